@@ -54,24 +54,25 @@ func NewApplication(name string, newState func() StateMachine, generate func(r *
 	return app
 }
 
-// ApplicationOf adapts a type according to its methods, so that a program registers both kinds of application alike:
+// ApplicationOf builds an application from the type that newValue returns, so that a program registers both kinds of
+// application in the same way. The type's methods select the kind:
+//   - A method Apply(s *Store, op []byte) []byte is passed to [NewStoreApplication], with the optional method Query.
+//   - A type that implements [StateMachine] is passed to [NewApplication], with newValue as its constructor.
 //
-//	Apply(s *Store, op []byte) []byte    as apply of [NewStoreApplication]; an optional method Query is its query
-//	the methods of [StateMachine]        as in [NewApplication], with newValue as newState
-//
-// A type of the first kind keeps all state in the Store, because all stores share one value of it. ApplicationOf calls
-// newValue, and panics if the result is of neither kind or has a method Query of the wrong kind.
+// A type of the first kind must keep all state in the Store, because all stores share one value of the type.
+// ApplicationOf calls newValue. It panics if the result is of neither kind, or if Query and Apply have different
+// signatures.
 func ApplicationOf(name string, newValue func() any, generate func(r *rand.Rand) []byte) workloads.App {
 	switch v := newValue().(type) {
 	case interface{ Apply(*Store, []byte) []byte }:
 		if q, ok := v.(interface{ Query(*Store, []byte) []byte }); ok {
 			return NewStoreApplication(name, v.Apply, q.Query, generate)
 		}
-		rejectQuery(name, v)
+		panicIfHasQuery(name, v)
 		return NewStoreApplication(name, v.Apply, nil, generate)
 	case StateMachine:
 		if _, ok := v.(interface{ Query([]byte) []byte }); !ok {
-			rejectQuery(name, v)
+			panicIfHasQuery(name, v)
 		}
 		return NewApplication(name, func() StateMachine { return newValue().(StateMachine) }, generate)
 	default:
@@ -80,8 +81,9 @@ func ApplicationOf(name string, newValue func() any, generate func(r *rand.Rand)
 	}
 }
 
-// rejectQuery panics if v has a method Query, which followers would otherwise ignore.
-func rejectQuery(name string, v any) {
+// panicIfHasQuery panics if v has a method Query. The caller has found no Query with the expected signature, so
+// followers would silently ignore the method.
+func panicIfHasQuery(name string, v any) {
 	if _, ok := reflect.TypeOf(v).MethodByName("Query"); ok {
 		panic(fmt.Sprintf("application %q: the method Query of %T must have the signature of its method Apply", name, v))
 	}

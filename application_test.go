@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// hashChain's results depend on all earlier operations and their order.
+// hashChain is a state machine whose results depend on all earlier operations and their order.
 type hashChain struct{ sum [sha256.Size]byte }
 
 func (h *hashChain) Apply(op []byte) []byte {
@@ -37,7 +37,7 @@ func (h *hashChain) Restore(r io.Reader) error {
 	return err
 }
 
-// noRestore ignores snapshots.
+// noRestore is a faulty hashChain that ignores the snapshot when it is restored.
 type noRestore struct{ hashChain }
 
 func (*noRestore) Restore(io.Reader) error { return nil }

@@ -33,9 +33,9 @@ type Program struct {
 // Main runs the command line, or a replica daemon when the process was started by "cluster up". It does not return.
 //
 // A copy of the binary named edgebftd always runs as a daemon.
-func (p Program) Main() { os.Exit(cli.Main(p.own(), instanceSources)) }
+func (p Program) Main() { os.Exit(cli.Main(p.extensions(), instanceSources)) }
 
-func (p Program) own() *catalog.Own {
+func (p Program) extensions() *catalog.Own {
 	own := catalog.Own(p)
 	return &own
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// These types have only the methods that the compiler demands.
+// These wrappers have only the required methods of their interfaces, and hide all optional methods.
 type (
 	bareOrderer struct{ smr.Orderer }
 	bareNode    struct{ protocols.Node }
@@ -34,7 +34,8 @@ func TestMissingMethods(t *testing.T) {
 	const (
 		join  = "membership={changes: [{at: 10ms, join: [4], leave: [0]}]}"
 		leave = "membership={changes: [{at: 10ms, leave: [4]}]}"
-		// The check before a run builds a replica with default options.
+		// The check before a run builds a replica with default options, so it misses a method that is absent only with this
+		// option.
 		unusual = "options.batch_max=7"
 	)
 	replica := func(build func(*protocols.Config) protocols.Node, always bool) func(*protocols.Entry) {

@@ -32,7 +32,7 @@ func Run(ctx context.Context, text string, set ...string) (*Outcome, error) {
 
 // Run is like the package-level [Run], but the scenario can also use the extensions in p.
 func (p Program) Run(ctx context.Context, text string, set ...string) (*Outcome, error) {
-	own := p.own()
+	own := p.extensions()
 	if err := own.Check(); err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (p Program) Run(ctx context.Context, text string, set ...string) (*Outcome,
 // Check runs a protocol under the given number of random fault schedules, like "edgebft check". It returns an error
 // that describes the first violation, if any.
 func (p Program) Check(ctx context.Context, protocol string, seeds int) error {
-	own := p.own()
+	own := p.extensions()
 	if err := own.Check(); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (p Program) CheckBinding(ctx context.Context, protocol string, seeds int, r
 	if seeds < 1 {
 		return fmt.Errorf("the number of seeds is %d; it must be at least 1", seeds)
 	}
-	own := p.own()
+	own := p.extensions()
 	if err := own.Check(); err != nil {
 		return err
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// toggle inserts or deletes a key. Its result depends on the whole store.
-func toggle(s *edgebft.Store, op []byte) []byte {
+// toggleKey inserts or deletes a key. Its result depends on the whole store.
+func toggleKey(s *edgebft.Store, op []byte) []byte {
 	h := sha256.New()
 	for key, value := range s.Range("", "") {
 		h.Write(append(value, key...))
@@ -46,7 +46,7 @@ func TestStoreRunsOnEveryProtocol(t *testing.T) {
 		e, err := registry.Lookup(name)
 		require.NoError(t, err)
 		if e.Hosts&protocols.OnSimulator != 0 {
-			require.NoError(t, checkStore(t, toggle, lab.CheckOptions{Protocol: name, Seeds: 10}), name)
+			require.NoError(t, checkStore(t, toggleKey, lab.CheckOptions{Protocol: name, Seeds: 10}), name)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func loadThroughput(b *testing.B, cl cluster) float64 {
 }
 
 func libraryThroughput(b *testing.B, cl cluster) float64 {
-	c, ctx := dial(b, cl.path("clients-0")), hangLimit(b)
+	c, ctx := dial(b, cl.path("clients-0")), timeoutContext(b)
 	defer c.Close()
 	var (
 		callers   errgroup.Group

@@ -30,19 +30,19 @@ var (
 type Option func(*options)
 
 type options struct {
-	own    registry.Own
-	logger *slog.Logger
+	extensions registry.Own
+	logger     *slog.Logger
 }
 
 // WithProtocols registers protocols that are not built in. Pass the entries that the replicas' program passes to
 // edgebft.Main.
 func WithProtocols(entries ...protocols.Entry) Option {
-	return func(o *options) { o.own.Protocols = append(o.own.Protocols, entries...) }
+	return func(o *options) { o.extensions.Protocols = append(o.extensions.Protocols, entries...) }
 }
 
 // WithInstances registers Abstract instances that are not built in, for a cluster whose composition uses them.
 func WithInstances(kinds ...abstract.Kind) Option {
-	return func(o *options) { o.own.Instances = append(o.own.Instances, kinds...) }
+	return func(o *options) { o.extensions.Instances = append(o.extensions.Instances, kinds...) }
 }
 
 // WithLogger logs connection failures and expiring certificates. By default nothing is logged.
@@ -58,7 +58,7 @@ func Dial(ctx context.Context, identity string, opts ...Option) (*Client, error)
 	for _, apply := range opts {
 		apply(&o)
 	}
-	id, err := clusterclient.LoadIdentity(identity, &o.own, cmp.Or(o.logger, slog.New(slog.DiscardHandler)))
+	id, err := clusterclient.LoadIdentity(identity, &o.extensions, cmp.Or(o.logger, slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return nil, err
 	}

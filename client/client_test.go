@@ -40,7 +40,7 @@ func TestOperationsExecuteExactlyOnce(t *testing.T) {
 
 			c := dial(t, cl.path("clients-0"))
 			n := 1 + invokeDuring(t, c, func() { cl.run("cluster member replace 0") })
-			require.Equal(t, n+1, count(t, c, nil))
+			require.Equal(t, n+1, invokeCounter(t, c, nil))
 			require.NoError(t, c.Close())
 
 			for range 2 {
@@ -50,14 +50,14 @@ func TestOperationsExecuteExactlyOnce(t *testing.T) {
 				require.Equal(t, fmt.Sprint(n+2), string(resent.Results[unsent.Key]))
 			}
 			restarted := dial(t, cl.path("clients-0/node.yaml"))
-			require.Equal(t, n+3, count(t, restarted, make([]byte, protocols.MaxOperation)))
+			require.Equal(t, n+3, invokeCounter(t, restarted, make([]byte, protocols.MaxOperation)))
 		})
 	}
 }
 
-// interruptedRequests returns the requests of a process that stopped after sending the first and before the second.
+// interruptedRequests simulates a process that allocates two requests, sends only one of them and then stops.
 func interruptedRequests(t *testing.T, id *clusterclient.Identity) (executed, unsent clusterclient.Request) {
-	ctx := hangLimit(t)
+	ctx := timeoutContext(t)
 	conn, err := clusterclient.Dial(ctx, id)
 	require.NoError(t, err)
 	defer conn.Close()
@@ -73,7 +73,8 @@ func interruptedRequests(t *testing.T, id *clusterclient.Identity) (executed, un
 	return executed, unsent
 }
 
-// invokeDuring sends bursts of more calls than there are client ids, and returns the number of distinct results.
+// invokeDuring calls Invoke from more goroutines than there are client ids, while action runs. It requires all results
+// to differ, and returns their number.
 func invokeDuring(t *testing.T, c *client.Client, action func()) int {
 	var (
 		callers errgroup.Group
@@ -81,10 +82,10 @@ func invokeDuring(t *testing.T, c *client.Client, action func()) int {
 		calls   atomic.Int64
 		stop    atomic.Bool
 	)
-	ctx := hangLimit(t)
+	ctx := timeoutContext(t)
 	for range 8 {
 		callers.Go(func() error {
-			for pace := time.Tick(20 * time.Millisecond); !stop.Load(); <-pace { // saves CPU time
+			for pace := time.Tick(20 * time.Millisecond); !stop.Load(); <-pace { // pacing saves CPU time
 				result, err := c.Invoke(ctx, []byte("count"))
 				if err != nil {
 					return err
@@ -139,10 +140,10 @@ func TestErrorsTellWhetherAnOperationWasSent(t *testing.T) {
 	for i := 1; i <= 3; i++ { // more cancellations than client ids
 		ctx, cancel := context.WithCancel(t.Context())
 		interrupt(ctx, cancel, context.Canceled)
-		require.Equal(t, 2*i, count(t, c, nil))
+		require.Equal(t, 2*i, invokeCounter(t, c, nil))
 	}
 	interrupt(t.Context(), func() { require.NoError(t, c.Close()) }, client.ErrClosed)
-	require.Equal(t, 8, count(t, dial(t, cl.path("clients-0"), outside), nil))
+	require.Equal(t, 8, invokeCounter(t, dial(t, cl.path("clients-0"), outside), nil))
 }
 
 func TestFailedDialUnlocksTheIdentity(t *testing.T) {
@@ -161,7 +162,7 @@ func TestIdleClientOutlivesAllMembers(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
 	cl := startCluster(t, "--workload counter --protocol xpaxos")
-	identity := filepath.Join(t.TempDir(), "clients-0") // a machine that never gets new files
+	identity := filepath.Join(t.TempDir(), "clients-0") // a copy that cluster commands never update
 	require.NoError(t, exec.Command("cp", "-Rp", cl.path("clients-0"), cl.path(node.ClusterFile),
 		cl.path(node.ScenarioFile), cl.path(node.CAFile), filepath.Dir(identity)).Run())
 	c := dial(t, identity)
@@ -173,18 +174,18 @@ func TestIdleClientOutlivesAllMembers(t *testing.T) {
 			return len(links) > replica
 		})
 	}
-	require.Equal(t, 1, count(t, c, nil))
+	require.Equal(t, 1, invokeCounter(t, c, nil))
 	require.NoError(t, c.Close())
-	require.Equal(t, 2, count(t, dial(t, identity), nil))
+	require.Equal(t, 2, invokeCounter(t, dial(t, identity), nil))
 }
 
 func TestClientReachesLedgers(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
-	ctx, founded := hangLimit(t), cluster{t, t.TempDir()}
+	ctx, founded := timeoutContext(t), cluster{t, t.TempDir()}
 	founded.run("portal genesis new trial")
 	founded.up("--protocol rbft --genesis trial/genesis.yaml --keys trial/keys")
-	for founded.command("cluster identity add clients-0").Run() != nil { // it stops at each proposal
+	for founded.command("cluster identity add clients-0").Run() != nil { // fails while a proposal needs approvals
 		require.NoError(t, ctx.Err())
 		for i := range 2 {
 			founded.run(fmt.Sprintf("cluster admin approve %s --key trial/keys/administrator-%d.key",
@@ -218,7 +219,8 @@ func TestClientLinksFewModules(t *testing.T) {
 	require.LessOrEqual(t, len(modules), 13, "every program that uses the client inherits these modules: %v", modules)
 }
 
-// The client has its own protocol registry. The quick run covers raft, whose entry there differs from the daemon's.
+// The client has its own protocol registry, so every protocol is tested. The quick tier tests only raft, whose entry in
+// the client's registry differs from its entry in the daemon's.
 func TestClientReachesEveryProtocol(t *testing.T) {
 	t.Parallel()
 	all := catalog.Protocols()
@@ -233,7 +235,7 @@ func TestClientReachesEveryProtocol(t *testing.T) {
 				testenv.Campaign(t)
 			}
 			cl := startCluster(t, "--workload counter --clients 1 --protocol "+name)
-			require.Equal(t, 1, count(t, dial(t, cl.path("clients-0")), []byte("count")))
+			require.Equal(t, 1, invokeCounter(t, dial(t, cl.path("clients-0")), []byte("count")))
 		})
 	}
 }

@@ -24,9 +24,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// tally counts each caller's operations, so a repeated or lost operation shows in the next result. An operation that is
-// a number adds so many dots to the result.
-var tally = edgebft.NewStoreApplication("tally", func(s *edgebft.Store, op []byte) []byte {
+// tallyApp counts each caller's operations, so a repeated or lost operation shows in the next result. If the operation
+// is a number N, the result is padded with N dots.
+var tallyApp = edgebft.NewStoreApplication("tally", func(s *edgebft.Store, op []byte) []byte {
 	n, _ := strconv.Atoi(string(s.Get(s.Caller())))
 	s.Put(s.Caller(), []byte(strconv.Itoa(n+1)))
 	if string(op) == "panic" {
@@ -36,14 +36,15 @@ var tally = edgebft.NewStoreApplication("tally", func(s *edgebft.Store, op []byt
 	return fmt.Appendf(nil, "%s=%d%s", s.Caller(), n+1, strings.Repeat(".", dots))
 }, nil, nil)
 
-// caller sends requests on one connection. It costs less processor time than net/http's client.
-type caller struct {
+// rawHTTPClient sends requests on one connection. It costs less processor time than net/http's client.
+type rawHTTPClient struct {
 	conn   net.Conn
 	reader *bufio.Reader
 }
 
-// send returns the status, and the body or a problem's code. It connects to url only if it has no connection.
-func (c *caller) send(url, request string) (status int, body string, err error) {
+// send sends a raw request and returns the HTTP status and body. Unless the status is 200, it returns the error code
+// from the JSON body in place of the body. It connects to url only if it has no connection yet.
+func (c *rawHTTPClient) send(url, request string) (status int, body string, err error) {
 	if c.conn == nil {
 		if c.conn, err = net.Dial("tcp", strings.TrimPrefix(url, "http://")); err != nil {
 			return 0, "", err
@@ -67,21 +68,21 @@ func (c *caller) send(url, request string) (status int, body string, err error) 
 	return response.StatusCode, problem.Code, err
 }
 
-func (c *caller) disconnect() {
+func (c *rawHTTPClient) disconnect() {
 	if c.conn != nil {
 		c.conn.Close()
 		c.conn = nil
 	}
 }
 
-func httpPost(path, headers, body string) string {
+func formatHTTPPost(path, headers, body string) string {
 	return fmt.Sprintf("POST %s HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: %d\r\n\r\n%s",
 		path, headers, len(body), body)
 }
 
 // send returns the status and the body of one response.
 func (g gateway) send(request string) string {
-	var c caller
+	var c rawHTTPClient
 	defer c.disconnect()
 	status, body, err := c.send(g.url, request)
 	if err != nil {
@@ -101,9 +102,9 @@ func newSensor(name, cluster string) sensor {
 	return sensor{name, cluster, ed25519.NewKeyFromSeed(seed[:])}
 }
 
-func (s sensor) request(sequence int, op string) string {
+func (s sensor) signedRequest(sequence int, op string) string {
 	signature := ed25519.Sign(s.key, fmt.Appendf(nil, "edgebft device request 1\n%s\n%d\n%s", s.cluster, sequence, op))
-	return httpPost("/v1/device", fmt.Sprintf(
+	return formatHTTPPost("/v1/device", fmt.Sprintf(
 		"Device-Cluster: %s\r\nDevice-Key: %x\r\nDevice-Sequence: %d\r\nDevice-Signature: %s\r\n",
 		s.cluster, s.key.Public(), sequence, base64.StdEncoding.EncodeToString(signature)), op)
 }

@@ -34,7 +34,7 @@ func TestDevicesPageRuns(t *testing.T) {
 	modules, err := filepath.Abs("../python")
 	require.NoError(t, err)
 	run := func(program string, args ...string) string {
-		cmd := exec.CommandContext(hangLimit(t), program, args...)
+		cmd := exec.CommandContext(timeoutContext(t), program, args...)
 		cmd.Dir, cmd.Env, cmd.Stderr = c.dir, append(os.Environ(), "PYTHONPATH="+modules, "no_proxy=*"), t.Output()
 		out, err := cmd.Output()
 		require.NoError(t, err)

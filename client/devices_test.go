@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// refused runs a command that must fail, and returns its error output.
-func (c cluster) refused(line string) string {
+// runExpectingFailure runs a command that must fail, and returns its error output.
+func (c cluster) runExpectingFailure(line string) string {
 	cmd := c.command(line)
 	require.Error(c.t, cmd.Run(), line)
 	return fmt.Sprint(cmd.Stderr)
@@ -33,7 +33,7 @@ func (c cluster) awaitHealthy() {
 	testenv.Eventually(c.t, "all replicas agree", func() bool { return c.command("cluster status --check").Run() == nil })
 }
 
-// runForProtocols runs a test for one protocol, or in the long tier for all four.
+// runForProtocols runs a test for the given protocol. In the long tier, it runs the test for all four main protocols.
 func runForProtocols(t *testing.T, protocol string, test func(t *testing.T, protocol string)) {
 	testenv.Campaign(t)
 	for _, p := range mainProtocols {
@@ -48,60 +48,61 @@ func TestSignedRequestsGetDistinctAnswers(t *testing.T) {
 	c := startCluster(t, "--workload tally --protocol xpaxos --cluster-version 5")
 	g := c.startGateway("")
 	require.Equal(t, "200 =1", g.post("", "x"))
-	require.Contains(t, c.refused("cluster device list"), "cluster upgrade")
+	require.Contains(t, c.runExpectingFailure("cluster device list"), "cluster upgrade")
 	c.run("cluster upgrade")
 	sensors := c.enrol(2)
 	a, b, late := sensors[0], sensors[1], newSensor("late", sensors[0].cluster)
 	require.Equal(t, "200 =2", g.post("", "x"))
-	require.Equal(t, "200 d1=1", g.send(b.request(1, "x")))
+	require.Equal(t, "200 d1=1", g.send(b.signedRequest(1, "x")))
 	c.run("cluster device revoke --name d1")
-	foreign := newSensor(a.name, "7").request(1, "x")
+	foreign := newSensor(a.name, "7").signedRequest(1, "x")
 	for i, step := range [][2]string{
-		{strings.TrimSuffix(a.request(1, "x"), "x") + "y", "403 bad_signature"},
+		{strings.TrimSuffix(a.signedRequest(1, "x"), "x") + "y", "403 bad_signature"},
 		{foreign, "403 wrong_cluster"},
 		{strings.Replace(foreign, "Cluster: 7", "Cluster: "+a.cluster, 1), "403 bad_signature"},
-		{late.request(1, "x"), "403 unknown_key"},
-		{b.request(2, "x"), "403 revoked_key"},
-		{a.request(2, "x"), "409 sequence_gap"},
-		{a.request(0, ""), "409 sequence_used"},
-		{a.request(1, "\x00edgebft/noop"), "400 bad_request"},
-		{a.request(1, strings.Repeat("x", 16<<10+1)), "413 too_large"},
-		{a.request(1, "x"), "200 d0=1"},
-		{a.request(1, "x"), "200 d0=1"},
-		{a.request(1, "y"), "409 sequence_used"},
-		{a.request(2, "panic"), "200 edgebft: the application panicked; the operation had no effect"},
-		{a.request(3, "2000"), "200 d0=2" + strings.Repeat(".", 2000)},
-		{a.request(3, "2000"), "410 result_dropped"},
-		{a.request(1, "x"), "409 sequence_used"},
-		{a.request(4, ""), "200 d0=3"},
+		{late.signedRequest(1, "x"), "403 unknown_key"},
+		{b.signedRequest(2, "x"), "403 revoked_key"},
+		{a.signedRequest(2, "x"), "409 sequence_gap"},
+		{a.signedRequest(0, ""), "409 sequence_used"},
+		{a.signedRequest(1, "\x00edgebft/noop"), "400 bad_request"},
+		{a.signedRequest(1, strings.Repeat("x", 16<<10+1)), "413 too_large"},
+		{a.signedRequest(1, "x"), "200 d0=1"},
+		{a.signedRequest(1, "x"), "200 d0=1"},
+		{a.signedRequest(1, "y"), "409 sequence_used"},
+		{a.signedRequest(2, "panic"), "200 edgebft: the application panicked; the operation had no effect"},
+		{a.signedRequest(3, "2000"), "200 d0=2" + strings.Repeat(".", 2000)},
+		{a.signedRequest(3, "2000"), "410 result_dropped"},
+		{a.signedRequest(1, "x"), "409 sequence_used"},
+		{a.signedRequest(4, ""), "200 d0=3"},
 	} {
 		require.Equal(t, step[1], g.send(step[0]), "step %d", i)
 	}
 
-	// A new key continues under the name of the revoked one, with an approval from outside the cluster's directory.
+	// Enrol a new key under the name of the revoked device. The administrator's key is moved out of the cluster's
+	// directory first, so the enrolment needs an explicit approval.
 	require.NoError(t, os.Rename(c.path("administrator.key"), filepath.Join(c.dir, "mine.key")))
 	enrol := fmt.Sprintf("cluster device enrol --name d1 --key %x", late.key.Public())
-	require.Contains(t, c.refused(enrol), "0 of 1 required")
+	require.Contains(t, c.runExpectingFailure(enrol), "0 of 1 required")
 	c.run("cluster device approve --key mine.key " + c.path("device-proposal.json"))
 	c.run(enrol)
-	require.Equal(t, "200 d1=2", g.send(late.request(1, "x")))
+	require.Equal(t, "200 d1=2", g.send(late.signedRequest(1, "x")))
 	require.Contains(t, string(c.run("cluster device list")), fmt.Sprintf("%x  revoked   d1", b.key.Public()))
 }
 
-// fleet keeps sensors writing through two gateways, and checks every result.
-type fleet struct {
-	urls     [2]atomic.Value
-	executed []atomic.Int64
-	retries  atomic.Int64
-	stopping atomic.Bool
+// sensorFleet keeps sensors writing through two gateways, and checks every result.
+type sensorFleet struct {
+	urls             [2]atomic.Value
+	executedBySensor []atomic.Int64
+	retries          atomic.Int64
+	stopping         atomic.Bool
 }
 
-func (f *fleet) write(ctx context.Context, i int, s sensor) error {
-	var c caller
+func (f *sensorFleet) write(ctx context.Context, i int, s sensor) error {
+	var c rawHTTPClient
 	defer c.disconnect()
-	pace, at := time.Tick(200*time.Millisecond), i%2 // saves CPU time
+	pace, at := time.Tick(200*time.Millisecond), i%2 // pacing saves CPU time
 	for n := 1; !f.stopping.Load(); n++ {
-		for request := s.request(n, "x"); ; at = 1 - at {
+		for request := s.signedRequest(n, "x"); ; at = 1 - at {
 			if <-pace; ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -114,7 +115,7 @@ func (f *fleet) write(ctx context.Context, i int, s sensor) error {
 			f.retries.Add(1)
 			c.disconnect()
 		}
-		f.executed[i].Add(1)
+		f.executedBySensor[i].Add(1)
 	}
 	return nil
 }
@@ -127,7 +128,7 @@ func TestDevicesOutliveEveryGatewayAndReplica(t *testing.T) {
 		if !testenv.IsLong() {
 			sensors = sensors[:100]
 		}
-		f := &fleet{executed: make([]atomic.Int64, len(sensors))}
+		f := &sensorFleet{executedBySensor: make([]atomic.Int64, len(sensors))}
 		var gateways [2]gateway
 		start := func(i int) {
 			gateways[i] = c.startGateway(c.path(fmt.Sprint("clients-", i)))
@@ -144,12 +145,12 @@ func TestDevicesOutliveEveryGatewayAndReplica(t *testing.T) {
 		progress := func(after string) {
 			began, before := time.Now(), make([]int64, len(sensors))
 			for i := range before {
-				before[i] = f.executed[i].Load()
+				before[i] = f.executedBySensor[i].Load()
 			}
 			for i := range before {
 				testenv.Eventually(t, "all devices write after "+after, func() bool {
 					require.NoError(t, context.Cause(ctx))
-					return f.executed[i].Load() >= before[i]+2
+					return f.executedBySensor[i].Load() >= before[i]+2
 				})
 			}
 			t.Logf("%s: %.1f s", after, time.Since(began).Seconds())
@@ -169,11 +170,11 @@ func TestDevicesOutliveEveryGatewayAndReplica(t *testing.T) {
 		var total int64
 		var readers errgroup.Group
 		readers.SetLimit(100)
-		for i, s := range sensors { // the last request may also have executed twice
-			n := f.executed[i].Load() + 1
+		for i, s := range sensors { // one more request reveals whether the sensor's last request executed twice
+			n := f.executedBySensor[i].Load() + 1
 			total += n
 			readers.Go(func() error {
-				if got := gateways[0].send(s.request(int(n), "x")); got != fmt.Sprint("200 ", s.name, "=", n) {
+				if got := gateways[0].send(s.signedRequest(int(n), "x")); got != fmt.Sprint("200 ", s.name, "=", n) {
 					return fmt.Errorf("request %d of %s: %s", n, s.name, got)
 				}
 				return nil
@@ -198,14 +199,14 @@ func TestSessionsSurviveTransferReconfigurationAndRestore(t *testing.T) {
 		n := 0
 		advance := func() {
 			if n > 0 {
-				require.Equal(t, fmt.Sprint("200 d0=", n), g.send(a.request(n, "x")))
+				require.Equal(t, fmt.Sprint("200 d0=", n), g.send(a.signedRequest(n, "x")))
 			}
 			n++
-			require.Equal(t, fmt.Sprint("200 d0=", n), g.send(a.request(n, "x")))
+			require.Equal(t, fmt.Sprint("200 d0=", n), g.send(a.signedRequest(n, "x")))
 		}
 		advance()
-		require.Equal(t, "200 d1=1", g.send(b.request(1, "x")))
-		require.Contains(t, g.send(b.request(2, "panic")), "panicked")
+		require.Equal(t, "200 d1=1", g.send(b.signedRequest(1, "x")))
+		require.Contains(t, g.send(b.signedRequest(2, "panic")), "panicked")
 
 		founders, _ := filepath.Glob(c.path("replica-*"))
 		for id := range founders {
@@ -213,7 +214,7 @@ func TestSessionsSurviveTransferReconfigurationAndRestore(t *testing.T) {
 		}
 		c.run("cluster up")
 		advance()
-		for id := range founders { // afterwards every member has its sessions from a state transfer
+		for id := range founders { // replace all members, so that every member gets its sessions by state transfer
 			c.run(fmt.Sprint("cluster member replace ", id))
 			advance()
 		}
@@ -230,19 +231,19 @@ func TestSessionsSurviveTransferReconfigurationAndRestore(t *testing.T) {
 		restored.up("")
 		g = restored.startGateway("")
 		for sequence := saved; sequence <= n; sequence++ {
-			require.Equal(t, "403 wrong_cluster", g.send(a.request(sequence, "x")))
+			require.Equal(t, "403 wrong_cluster", g.send(a.signedRequest(sequence, "x")))
 		}
 		id := strings.Fields(string(restored.run("cluster device list")))[1]
-		require.Equal(t, "403 bad_signature", g.send(strings.Replace(a.request(saved+1, "x"), a.cluster, id, 1)))
+		require.Equal(t, "403 bad_signature", g.send(strings.Replace(a.signedRequest(saved+1, "x"), a.cluster, id, 1)))
 		a.cluster, b.cluster, revoked.cluster = id, id, id
-		require.Equal(t, "409 sequence_gap", g.send(a.request(n, "x")))
+		require.Equal(t, "409 sequence_gap", g.send(a.signedRequest(n, "x")))
 		n = saved
 		advance()
-		require.Contains(t, g.send(b.request(2, "panic")), "panicked")
-		require.Equal(t, "200 d1=2", g.send(b.request(3, "x")))
-		require.Equal(t, "403 revoked_key", g.send(revoked.request(1, "x")))
+		require.Contains(t, g.send(b.signedRequest(2, "panic")), "panicked")
+		require.Equal(t, "200 d1=2", g.send(b.signedRequest(3, "x")))
+		require.Equal(t, "403 revoked_key", g.send(revoked.signedRequest(1, "x")))
 		restored.run("cluster device revoke --name " + b.name)
-		require.Equal(t, "403 revoked_key", g.send(b.request(4, "x")))
+		require.Equal(t, "403 revoked_key", g.send(b.signedRequest(4, "x")))
 	})
 }
 
@@ -256,7 +257,7 @@ func TestGatewayIsReadyOnlyWhileTheClusterCommits(t *testing.T) {
 			})
 		}
 		await("200 ")
-		c.run("cluster fault kill 2")        // Quorum needs no links between replicas while all of them run
+		c.run("cluster fault kill 2")        // while all replicas run, the Quorum protocol needs no links between them
 		c.run("cluster fault partition 0|1") // the gateway still reaches a quorum
 		await("503 unavailable")
 		c.run("cluster fault heal")
@@ -276,7 +277,7 @@ func TestBatchedKeysSurviveKill(t *testing.T) {
 			callers.SetLimit(100)
 			for i := range results {
 				callers.Go(func() error {
-					op := []string{"x", "600000"}[i%20/18] // a reply has room for one of these results
+					op := []string{"x", "600000"}[i%20/18] // only one 600 kB result fits into a reply
 					got, ok := strings.CutPrefix(strings.TrimRight(g.post(fmt.Sprint(i), op), ". true"), "200 =")
 					switch {
 					case !ok && killAt < 0, ok && results[i] != "" && results[i] != got:
@@ -299,10 +300,11 @@ func TestBatchedKeysSurviveKill(t *testing.T) {
 	})
 }
 
-// requireResultsAreVerified needs a cluster of the application pairs with the identity clients-1.
+// requireResultsAreVerified checks that VerifyResult accepts a device's real result and rejects wrong ones. The cluster
+// must run pairsApp and have the identity clients-1.
 func requireResultsAreVerified(t *testing.T, c cluster, reader *client.Reader) {
 	s, g := c.enrol(1)[0], c.startGateway(c.path("clients-1"))
-	require.Equal(t, "200 ", g.send(s.request(1, "a=b")))
+	require.Equal(t, "200 ", g.send(s.signedRequest(1, "a=b")))
 	verify := func(s sensor, sequence uint64, op, result string) error {
 		return reader.VerifyResult(t.Context(), s.key.Public().(ed25519.PublicKey), sequence, []byte(op), []byte(result))
 	}

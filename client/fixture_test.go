@@ -30,12 +30,13 @@ const programName = "counterbft"
 
 var mainProtocols = []string{"chain", "quorum", "rbft", "xpaxos"}
 
-// The test binary is also the command line and the daemon of a program with its own application and protocol.
+// TestMain lets the test binary also act as the command-line tool and the daemon of an extended edgebft program, which
+// has its own application and protocol.
 func TestMain(m *testing.M) {
 	testenv.UnixPackage("real replicas")
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
 		app := edgebft.NewApplication("counter", func() edgebft.StateMachine { return new(counter) }, nil)
-		edgebft.Program{Protocols: []protocols.Entry{outsideProtocol()}, Applications: []workloads.App{app, pairs, tally}}.Main()
+		edgebft.Program{Protocols: []protocols.Entry{outsideProtocol()}, Applications: []workloads.App{app, pairsApp, tallyApp}}.Main()
 	}
 	os.Exit(m.Run())
 }
@@ -68,19 +69,19 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// gate is a file that blocks the execution of one operation until it is removed.
-type gate string
+// gateFile is a file that blocks the execution of one operation until it is removed.
+type gateFile string
 
-func newGate(t *testing.T) gate {
+func newGate(t *testing.T) gateFile {
 	path := filepath.Join(t.TempDir(), "gate")
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
-	return gate(path)
+	return gateFile(path)
 }
 
-func (g gate) op() string        { return "gate " + string(g) }
-func (g gate) open(t *testing.T) { require.NoError(t, os.Remove(string(g))) }
+func (g gateFile) op() string        { return "gate " + string(g) }
+func (g gateFile) open(t *testing.T) { require.NoError(t, os.Remove(string(g))) }
 
-func (g gate) await(t *testing.T) {
+func (g gateFile) await(t *testing.T) {
 	testenv.Eventually(t, "a replica executes the operation", func() bool { return exists(string(g) + ".reached") })
 }
 
@@ -119,7 +120,7 @@ func (c cluster) run(line string) []byte {
 	return out
 }
 
-func hangLimit(t testing.TB) context.Context {
+func timeoutContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), testenv.Hang)
 	t.Cleanup(cancel)
 	return ctx
@@ -127,16 +128,16 @@ func hangLimit(t testing.TB) context.Context {
 
 func dial(t testing.TB, identity string, opts ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.Dial(hangLimit(t), identity, opts...)
+	c, err := client.Dial(timeoutContext(t), identity, opts...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return c
 }
 
-// count invokes an operation and returns its number.
-func count(t *testing.T, c *client.Client, op []byte) int {
+// invokeCounter invokes an operation on the counter application, and returns the counter's value.
+func invokeCounter(t *testing.T, c *client.Client, op []byte) int {
 	t.Helper()
-	result, err := c.Invoke(hangLimit(t), op)
+	result, err := c.Invoke(timeoutContext(t), op)
 	require.NoError(t, err)
 	n, err := strconv.Atoi(string(result))
 	require.NoError(t, err)

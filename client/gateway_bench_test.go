@@ -39,35 +39,35 @@ func BenchmarkGateway(b *testing.B) {
 		}
 		b.Run(protocol+"/unsigned", func(b *testing.B) {
 			measureGateway(b, start(b, "pairs").startGateway(""), func(int, int) string {
-				return httpPost("/v1/invoke", "", newPair())
+				return formatHTTPPost("/v1/invoke", "", newPair())
 			})
 		})
 		b.Run(protocol+"/idempotent", func(b *testing.B) {
 			measureGateway(b, start(b, "pairs").startGateway(""), func(int, int) string {
-				return httpPost("/v1/invoke", fmt.Sprintf("Idempotency-Key: %036x\r\n", rand.Uint64()), newPair())
+				return formatHTTPPost("/v1/invoke", fmt.Sprintf("Idempotency-Key: %036x\r\n", rand.Uint64()), newPair())
 			})
 		})
 		b.Run(protocol+"/devices", func(b *testing.B) {
 			c := start(b, "pairs")
 			sensors := c.enrol(gatewayCallers)
-			measureGateway(b, c.startGateway(""), func(i, n int) string { return sensors[i].request(n, newPair()) })
+			measureGateway(b, c.startGateway(""), func(i, n int) string { return sensors[i].signedRequest(n, newPair()) })
 		})
 		b.Run(protocol+"/attacked", func(b *testing.B) {
 			c := start(b, "pairs")
 			sensors, g := c.enrol(gatewayCallers), c.startGateway("")
 			for _, s := range sensors { // four hostile connections for each device
-				forged := strings.Replace(s.request(1, "a=b"), "a=b", "a=c", 1)
-				for _, request := range slices.Repeat([]string{forged, newSensor("x"+s.name, s.cluster).request(1, "")}, 2) {
+				forged := strings.Replace(s.signedRequest(1, "a=b"), "a=b", "a=c", 1)
+				for _, request := range slices.Repeat([]string{forged, newSensor("x"+s.name, s.cluster).signedRequest(1, "")}, 2) {
 					go flood(g, request)
 				}
 			}
-			measureGateway(b, g, func(i, n int) string { return sensors[i].request(n, newPair()) })
+			measureGateway(b, g, func(i, n int) string { return sensors[i].signedRequest(n, newPair()) })
 		})
 		for _, keys := range []int{10_000, 1_000_000} {
 			b.Run(fmt.Sprint(protocol, "/keys=", keys), func(b *testing.B) {
 				measureGateway(b, start(b, fmt.Sprint("store-puts --set workload.keys=", keys)).startGateway(""),
 					func(int, int) string {
-						return httpPost("/v1/invoke", "", fmt.Sprintf("%016d%s", rand.IntN(keys), newPair()[:84]))
+						return formatHTTPPost("/v1/invoke", "", fmt.Sprintf("%016d%s", rand.IntN(keys), newPair()[:84]))
 					})
 			})
 		}
@@ -76,20 +76,21 @@ func BenchmarkGateway(b *testing.B) {
 
 // flood repeats a request until the gateway stops.
 func flood(g gateway, request string) {
-	var c caller
+	var c rawHTTPClient
 	defer c.disconnect()
 	for err := error(nil); err == nil; {
 		_, _, err = c.send(g.url, request)
 	}
 }
 
-// measureGateway sends each caller's requests, which count from 1.
+// measureGateway runs closed-loop callers, and reports their throughput and latency. The function request builds a
+// caller's n-th request; n starts at 1.
 func measureGateway(b *testing.B, g gateway, request func(caller, n int) string) {
 	var callers errgroup.Group
 	start, latencies := time.Now().Add(gatewayWarmup), make([][]time.Duration, gatewayCallers)
 	for i := range latencies {
 		callers.Go(func() error {
-			var c caller
+			var c rawHTTPClient
 			defer c.disconnect()
 			for n := 1; ; n++ {
 				sent := time.Since(start)

@@ -57,8 +57,8 @@ func (g gateway) post(key, op string) string {
 	return strings.TrimSpace(fmt.Sprintf("%d %s %s", res.StatusCode, body, res.Header.Get("Idempotent-Replayed")))
 }
 
-// retry posts until the response is final.
-func (g gateway) retry(t *testing.T, key, op string) (response string) {
+// postUntilFinal repeats a request while the gateway responds with status 503 or 504.
+func (g gateway) postUntilFinal(t *testing.T, key, op string) (response string) {
 	testenv.Eventually(t, "the gateway has a final response", func() bool {
 		response = g.post(key, op)
 		return !strings.HasPrefix(response, "503") && !strings.HasPrefix(response, "504")
@@ -132,21 +132,21 @@ func TestGatewayReportsResultThatAnotherClientDisplaced(t *testing.T) {
 	held.open(t)
 	id, err := clusterclient.LoadIdentity(cl.path("clients-0"), nil, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	c, err := clusterclient.Dial(hangLimit(t), id)
+	c, err := clusterclient.Dial(timeoutContext(t), id)
 	require.NoError(t, err)
 	for _, want := range []string{"2", "3"} { // the gateway may have used either client id
-		session, err := c.Acquire(hangLimit(t))
+		session, err := c.Acquire(timeoutContext(t))
 		require.NoError(t, err)
-		result, err := session.Invoke(hangLimit(t), nil)
+		result, err := session.Invoke(timeoutContext(t), nil)
 		require.NoError(t, err)
 		require.Equal(t, want, string(result))
 	}
 	require.NoError(t, c.Close())
 
 	g = cl.startGateway("--timeout 4s")
-	require.Contains(t, g.retry(t, "a", held.op()), "result_lost")
+	require.Contains(t, g.postUntilFinal(t, "a", held.op()), "result_lost")
 	g.kill()
-	require.Equal(t, 4, count(t, dial(t, cl.path("clients-0")), nil))
+	require.Equal(t, 4, invokeCounter(t, dial(t, cl.path("clients-0")), nil))
 }
 
 func TestGatewayKeepsKeyPendingThroughRestartInOutage(t *testing.T) {
@@ -166,8 +166,8 @@ func TestGatewayKeepsKeyPendingThroughRestartInOutage(t *testing.T) {
 			require.Equal(t, "200 1 true", g.post("a", "x"))
 			require.Contains(t, g.post("b", held.op()), "outcome_unknown")
 			held.open(t)
-			require.Equal(t, "200 2 true", g.retry(t, "b", held.op()))
-			require.Contains(t, g.retry(t, "c", "x"), "200 3")
+			require.Equal(t, "200 2 true", g.postUntilFinal(t, "b", held.op()))
+			require.Contains(t, g.postUntilFinal(t, "c", "x"), "200 3")
 		})
 	}
 }

@@ -26,7 +26,7 @@ func TestIdentitySurvivesReissueAndRestore(t *testing.T) {
 			identity := cl.path("clients-1")
 			require.NoError(t, nettcp.LiveAfter(identity, math.MaxUint32-1000)) // a clock that is decades ahead
 			c := dial(t, identity)
-			require.Equal(t, 1, count(t, c, nil))
+			require.Equal(t, 1, invokeCounter(t, c, nil))
 			require.NoError(t, c.Close())
 			require.NoError(t, os.RemoveAll(identity))
 			cl.run("cluster identity revoke clients-1")
@@ -75,7 +75,7 @@ func rotateWithMovedIdentity(t *testing.T, protocol string) {
 	cl.run("cluster cert renew --check")
 	require.NoError(t, os.Rename(cl.path("clients-0.crt"), cl.path("moved/tls.crt")))
 	cl.up("")
-	require.Equal(t, 1, count(t, dial(t, cl.path("moved")), nil))
+	require.Equal(t, 1, invokeCounter(t, dial(t, cl.path("moved")), nil))
 }
 
 func TestNewXPaxosClusterRotatesAKey(t *testing.T) {
@@ -83,5 +83,5 @@ func TestNewXPaxosClusterRotatesAKey(t *testing.T) {
 	t.Parallel()
 	cl := startCluster(t, "--workload counter --protocol xpaxos")
 	cl.run("cluster key rotate 1")
-	require.Equal(t, 1, count(t, dial(t, cl.path("clients-0")), nil))
+	require.Equal(t, 1, invokeCounter(t, dial(t, cl.path("clients-0")), nil))
 }

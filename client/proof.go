@@ -19,7 +19,7 @@ type Proof struct {
 	// Root is the store's root after Applied operations.
 	Root    protocols.Digest
 	Applied uint64
-	// Path leads from the key to Root, in the format of docs/reference/followers.md.
+	// Path is the Merkle path from the key to Root, in the format of docs/reference/followers.md.
 	Path json.RawMessage
 }
 
@@ -38,7 +38,7 @@ func (c *Client) Prove(ctx context.Context, key string) (*Proof, error) {
 	if err != nil {
 		return nil, fmt.Errorf("proving %.64q: %w", key, err)
 	}
-	path, _ := json.Marshal(h.Proof) // its types always encode
+	path, _ := json.Marshal(h.Proof) // encoding a proof cannot fail
 	return &Proof{Key: key, Value: value, Root: root, Applied: h.Applied, Path: path}, nil
 }
 

@@ -18,10 +18,10 @@ func TestProveNeedsNoFollower(t *testing.T) {
 			c := dial(t, startCluster(t, "--workload pairs --protocol "+protocol).path("clients-0"))
 			for key, want := range map[string][]byte{"colour": []byte("red\nblue"), "": {}, "absent": nil} {
 				if want != nil {
-					_, err := c.Invoke(hangLimit(t), append([]byte(key+"="), want...))
+					_, err := c.Invoke(timeoutContext(t), append([]byte(key+"="), want...))
 					require.NoError(t, err)
 				}
-				p, err := c.Prove(hangLimit(t), key)
+				p, err := c.Prove(timeoutContext(t), key)
 				require.NoError(t, err)
 				require.Equal(t, want, p.Value)
 				require.NoError(t, p.Verify(p.Root))

@@ -25,8 +25,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// maxResponse bounds a follower's response. The largest is the chain of epochs.
-const maxResponse = 16 << 20
+// maxResponseBytes bounds a follower's response. The largest response is the chain of epochs (membership changes).
+const maxResponseBytes = 16 << 20
 
 // followerClient does not let an untrusted follower redirect requests to other servers.
 var followerClient = http.Client{
@@ -35,12 +35,12 @@ var followerClient = http.Client{
 
 // Reader reads the keys of an edgebft.Store from a follower that it does not trust. It is safe for concurrent use.
 type Reader struct {
-	follower string
+	followerURL string
 
-	mu       sync.Mutex // guards the remaining fields
-	trail    *epoch.Trail
-	verifier protocols.Auth
-	claim    ageClaim // the latest claim whose height the follower has reached
+	mu             sync.Mutex // guards the remaining fields
+	epochTrail     *epoch.Trail
+	verifier       protocols.Auth
+	cachedAgeClaim ageClaim // the latest claim whose height the follower has reached
 }
 
 // NewReader returns a Reader for a follower's URL, such as http://127.0.0.1:8480. It trusts the public keys in dir,
@@ -53,10 +53,10 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 	for _, apply := range opts {
 		apply(&o)
 	}
-	if err := o.own.Check(); err != nil {
+	if err := o.extensions.Check(); err != nil {
 		return nil, err
 	}
-	names := cluster.Catalog(o.own.Registry(), &o.own)
+	names := cluster.Catalog(o.extensions.Registry(), &o.extensions)
 	names.Apps = nil // accept any application
 	c, err := cluster.LoadCluster(filepath.Join(dir, cluster.ClusterFile), names)
 	if err != nil {
@@ -66,13 +66,13 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{follower: strings.TrimSuffix(follower, "/"), trail: epoch.NewTrail(c.Founding())}
+	r := &Reader{followerURL: strings.TrimSuffix(follower, "/"), epochTrail: epoch.NewTrail(c.Founding())}
 	if r.verifier, err = system.Verifier(); err != nil {
 		return nil, err
 	}
 	epochs, err := os.ReadFile(c.Path(cluster.EpochsFile))
 	if err == nil {
-		err = r.learn(epochs)
+		err = r.addEpochs(epochs)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", c.Path(cluster.EpochsFile), err)
@@ -87,7 +87,7 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 // A follower can answer from an old state. Use [Reader.GetFresh] to bound its age.
 func (r *Reader) Get(ctx context.Context, key string) (value []byte, applied uint64, err error) {
 	if value, applied, err = r.get(ctx, "/v1/proof", keyproof.Table, key); err != nil {
-		return nil, 0, fmt.Errorf("reading %.64q from %s: %w", key, r.follower, err)
+		return nil, 0, fmt.Errorf("reading %.64q from %s: %w", key, r.followerURL, err)
 	}
 	return value, applied, nil
 }
@@ -116,12 +116,12 @@ func (r *Reader) get(ctx context.Context, path string, table byte, key string) (
 
 func (r *Reader) verifyCertificate(ctx context.Context, c *smr.Certificate) error {
 	return r.verifyInEpoch(ctx, c.Epoch, func() error {
-		return cmp.Or(r.trail.Certified(c, r.verifier), r.trail.Current(c))
+		return cmp.Or(r.epochTrail.Certified(c, r.verifier), r.epochTrail.Current(c))
 	})
 }
 
-// verifyInEpoch calls check with the lock held. If that returns epoch.ErrLater, it fetches the chain of epochs and
-// calls check again.
+// verifyInEpoch calls the function check with r.mu held. The error epoch.ErrLater from that function means that the
+// Reader lacks an epoch. verifyInEpoch then fetches the chain of epochs and retries once.
 func (r *Reader) verifyInEpoch(ctx context.Context, number uint64, check func() error) error {
 	verify := func() error {
 		r.mu.Lock()
@@ -133,7 +133,7 @@ func (r *Reader) verifyInEpoch(ctx context.Context, number uint64, check func() 
 	}
 	epochs, err := r.fetch(ctx, http.MethodGet, "/epochs", "")
 	if err == nil {
-		err = r.learn(epochs)
+		err = r.addEpochs(epochs)
 	}
 	if err != nil {
 		return fmt.Errorf("verifying the membership changes up to epoch %d: %w", number, err)
@@ -141,19 +141,19 @@ func (r *Reader) verifyInEpoch(ctx context.Context, number uint64, check func() 
 	return verify()
 }
 
-func (r *Reader) learn(epochs []byte) error {
+func (r *Reader) addEpochs(epochs []byte) error {
 	links, err := epoch.Saved(epochs)
 	if err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, err = r.trail.Learn(&epoch.Links{Links: links}, r.verifier)
+	_, err = r.epochTrail.Learn(&epoch.Links{Links: links}, r.verifier)
 	return err
 }
 
 func (r *Reader) fetch(ctx context.Context, method, path, body string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, method, r.follower+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, r.followerURL+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -162,12 +162,12 @@ func (r *Reader) fetch(ctx context.Context, method, path, body string) ([]byte, 
 		return nil, err
 	}
 	defer response.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(data) > maxResponse:
-		return nil, fmt.Errorf("the response exceeds %d bytes", maxResponse)
+	case len(data) > maxResponseBytes:
+		return nil, fmt.Errorf("the response exceeds %d bytes", maxResponseBytes)
 	case response.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("status %d: %#.256q", response.StatusCode, bytes.TrimSpace(data))
 	}

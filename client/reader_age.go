@@ -15,16 +15,17 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// ageClaim is a quorum's verified statement that the state at a given height includes every write that was acknowledged
-// before a given local time.
+// ageClaim is a verified statement by a quorum of replicas: the state at this height includes every write that was
+// acknowledged before the local time requestedAt.
 type ageClaim struct {
-	before        time.Time
+	requestedAt   time.Time
 	epoch, height uint64
 }
 
-// age uses both clocks, because the wall clock can be set back and the monotonic clock can stop during a suspension.
+// age returns the time since the claim was requested. It takes the larger of the wall-clock and monotonic durations,
+// because the wall clock can be set back and the monotonic clock can stop while the machine is suspended.
 func (c ageClaim) age() time.Duration {
-	return max(time.Since(c.before), time.Since(c.before.Round(0)))
+	return max(time.Since(c.requestedAt), time.Since(c.requestedAt.Round(0)))
 }
 
 // GetFresh is like Get, but reads a state that holds every write acknowledged more than maxAge before the call. With a
@@ -42,7 +43,7 @@ func (r *Reader) GetFresh(
 		return nil, 0, fmt.Errorf("%v is not a valid maximum age; give 0 or more", maxAge)
 	}
 	if value, applied, err = r.getFresh(ctx, key, maxAge); err != nil {
-		return nil, 0, fmt.Errorf("reading %.64q from %s with a maximum age of %v: %w", key, r.follower, maxAge, err)
+		return nil, 0, fmt.Errorf("reading %.64q from %s with a maximum age of %v: %w", key, r.followerURL, maxAge, err)
 	}
 	return value, applied, nil
 }
@@ -64,35 +65,36 @@ func (r *Reader) getFresh(ctx context.Context, key string, maxAge time.Duration)
 	// back.
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if claim.before.After(r.claim.before) {
-		r.claim = claim
+	if claim.requestedAt.After(r.cachedAgeClaim.requestedAt) {
+		r.cachedAgeClaim = claim
 	}
 	return value, applied, nil
 }
 
-// recentClaim returns the last claim if it is recent enough, and otherwise obtains a new one.
+// recentClaim returns the cached ageClaim if it is from the current epoch and younger than maxAge. Otherwise it fetches
+// and verifies a new claim.
 func (r *Reader) recentClaim(ctx context.Context, maxAge time.Duration) (ageClaim, error) {
 	r.mu.Lock()
-	claim, known := r.claim, r.trail.Record().Epoch
+	claim, known := r.cachedAgeClaim, r.epochTrail.Record().Epoch
 	r.mu.Unlock()
-	if !claim.before.IsZero() && claim.epoch == known && claim.age() < maxAge {
+	if !claim.requestedAt.IsZero() && claim.epoch == known && claim.age() < maxAge {
 		return claim, nil
 	}
 	// Claim to have the highest possible epoch, so that the follower replies with a proof and not with missing epochs.
-	claim, request := ageClaim{before: time.Now()}, &follow.GetProof{Epoch: math.MaxUint64, Urgent: true}
+	claim, request := ageClaim{requestedAt: time.Now()}, &follow.GetProof{Epoch: math.MaxUint64, Urgent: true}
 	_, _ = rand.Read(request.Nonce[:]) // never fails
 	proof, err := r.fetchAgeProof(ctx, request)
 	if err != nil {
 		return claim, err
 	}
 	err = r.verifyInEpoch(ctx, proof.Epoch, func() error {
-		record := r.trail.Record()
+		record := r.epochTrail.Record()
 		if proof.Epoch > record.Epoch {
 			return epoch.ErrLater
 		} else if proof.Epoch < record.Epoch {
 			return fmt.Errorf("the proof of age is from epoch %d, but epoch %d has begun; retry", proof.Epoch, record.Epoch)
 		}
-		claim.epoch, claim.height = proof.Epoch, proof.Position(r.trail)
+		claim.epoch, claim.height = proof.Epoch, proof.Position(r.epochTrail)
 		return proof.Verify(r.verifier, record, request.Nonce)
 	})
 	return claim, err

@@ -21,7 +21,7 @@ import (
 // writeAndReadFresh sets the key "colour". A fresh read may time out on a slow machine, but must not miss the write.
 func writeAndReadFresh(t *testing.T, writer *client.Client, reader *client.Reader, colour string) {
 	t.Helper()
-	_, err := writer.Invoke(hangLimit(t), []byte("colour="+colour))
+	_, err := writer.Invoke(timeoutContext(t), []byte("colour="+colour))
 	require.NoError(t, err)
 	var value []byte
 	testenv.Eventually(t, "a fresh read succeeds", func() bool {
@@ -33,14 +33,14 @@ func writeAndReadFresh(t *testing.T, writer *client.Client, reader *client.Reade
 	require.Equal(t, colour, string(value))
 }
 
-// replayingProxy forwards requests to a follower, but repeats its last response for the paths in frozen.
+// replayingProxy forwards requests to a follower. For the paths in frozenPaths, it replays its last response instead.
 type replayingProxy struct {
-	follower     string
-	frozen, last sync.Map
+	follower                   string
+	frozenPaths, lastResponses sync.Map
 }
 
 func (p *replayingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if _, frozen := p.frozen.Load(r.URL.Path); !frozen {
+	if _, frozen := p.frozenPaths.Load(r.URL.Path); !frozen {
 		response, err := http.Post(p.follower+r.URL.RequestURI(), "", r.Body)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadGateway)
@@ -48,10 +48,10 @@ func (p *replayingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		defer response.Body.Close()
 		body, _ := io.ReadAll(response.Body) // the reader rejects a truncated body
-		p.last.Store(r.URL.Path, body)
+		p.lastResponses.Store(r.URL.Path, body)
 		w.WriteHeader(response.StatusCode)
 	}
-	body, _ := p.last.Load(r.URL.Path)
+	body, _ := p.lastResponses.Load(r.URL.Path)
 	_, _ = w.Write(body.([]byte))
 }
 
@@ -78,20 +78,20 @@ func TestGetFreshRejectsStaleStates(t *testing.T) {
 	require.ErrorContains(t, err, "-1s is not a valid maximum age")
 
 	writeAndReadFresh(t, writer, reader, "red")
-	_, err = writer.Invoke(hangLimit(t), []byte("colour=green"))
+	_, err = writer.Invoke(timeoutContext(t), []byte("colour=green"))
 	require.NoError(t, err)
-	proxy.frozen.Store("/v1/proof", true)
+	proxy.frozenPaths.Store("/v1/proof", true)
 	requireRejection("but the replicas have reached")
-	proxy.frozen.Store("/v1/follow", true)
+	proxy.frozenPaths.Store("/v1/follow", true)
 	requireRejection("forged or replayed")
-	proxy.frozen.Clear()
+	proxy.frozenPaths.Clear()
 	writeAndReadFresh(t, writer, reader, "blue")
 
 	c.run("cluster fault partition m0|0,1,2,3,c0")
-	_, err = writer.Invoke(hangLimit(t), []byte("colour=black"))
+	_, err = writer.Invoke(timeoutContext(t), []byte("colour=black"))
 	require.NoError(t, err)
 	requireRejection("no quorum of validators has answered")
-	value, _, err := reader.GetFresh(hangLimit(t), "colour", 24*time.Hour)
+	value, _, err := reader.GetFresh(timeoutContext(t), "colour", 24*time.Hour)
 	require.NoError(t, err, "the last proof is recent enough")
 	require.Equal(t, "blue", string(value))
 	c.run("cluster fault heal")

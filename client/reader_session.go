@@ -12,14 +12,15 @@ import (
 )
 
 // VerifyResult returns nil if the replicas have certified that a device's signed request had this result, so that the
-// device need not trust its gateway. The replicas keep only a key's last request: call it before the next one is sent.
-// See docs/operations/devices.md.
+// device need not trust its gateway. The replicas keep only the last request of each key, so call VerifyResult before
+// the device sends its next request. See docs/operations/devices.md.
 func (r *Reader) VerifyResult(ctx context.Context, key ed25519.PublicKey, sequence uint64, op, result []byte) error {
-	// max_age makes the follower wait for the request's block. An older state could not confirm a wrong result.
+	// max_age=0 makes the follower wait for the request's block. The age needs no verification, because an older state
+	// could not confirm a wrong result.
 	value, applied, err := r.get(ctx, "/v1/session?max_age=0", keyproof.DeviceTable, string(key))
 	switch s, enrolled := device.DecodeSession(value); {
 	case err != nil:
-		return fmt.Errorf("reading the session of %x from %s: %w", key, r.follower, err)
+		return fmt.Errorf("reading the session of %x from %s: %w", key, r.followerURL, err)
 	case !enrolled:
 		return fmt.Errorf("the key %x is not enrolled in the certified state %d", key, applied)
 	case s.Sequence != sequence:

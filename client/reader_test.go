@@ -24,8 +24,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// pairs executes KEY=VALUE.
-var pairs = edgebft.NewStoreApplication("pairs", func(s *edgebft.Store, op []byte) []byte {
+// pairsApp is a key-value store whose operations have the form KEY=VALUE.
+var pairsApp = edgebft.NewStoreApplication("pairs", func(s *edgebft.Store, op []byte) []byte {
 	key, value, _ := bytes.Cut(op, []byte("="))
 	s.Put(string(key), value)
 	return nil
@@ -42,10 +42,10 @@ func TestReaderVerifiesFollowers(t *testing.T) {
 			writer, url := dial(t, c.path("clients-0")), "http://"+relay.Metrics
 			reader, err := client.NewReader(c.path(""), url)
 			require.NoError(t, err)
-			unused, err := client.NewReader(c.path(""), url) // first meets the second epoch in a proof of age
+			unused, err := client.NewReader(c.path(""), url) // this reader will first see the second epoch in a proof of age
 			require.NoError(t, err)
 			roundTrip := func(key, want string) {
-				_, err := writer.Invoke(hangLimit(t), []byte(key+"="+want))
+				_, err := writer.Invoke(timeoutContext(t), []byte(key+"="+want))
 				require.NoError(t, err)
 				testenv.Eventually(t, "the relay proves the value of "+key, func() bool {
 					value, _, err := reader.Get(t.Context(), key)
@@ -56,7 +56,7 @@ func TestReaderVerifiesFollowers(t *testing.T) {
 			roundTrip("", "")
 			c.run("cluster identity add edgebft-cluster clients-1") // begins an epoch that the reader does not know
 			roundTrip("colour", "blue")
-			value, applied, err := reader.Get(hangLimit(t), "absent")
+			value, applied, err := reader.Get(timeoutContext(t), "absent")
 			require.NoError(t, err)
 			require.Nil(t, value)
 			require.Greater(t, applied, uint64(3))
@@ -71,14 +71,14 @@ func TestReaderVerifiesFollowers(t *testing.T) {
 
 // requireCapacityMetrics checks that a replica and a relay notice a state that grows by 500 kB.
 func requireCapacityMetrics(t *testing.T, c cluster, writer *client.Client) {
-	_, err := writer.Invoke(hangLimit(t), []byte("large="+strings.Repeat("x", 500_000)))
+	_, err := writer.Invoke(timeoutContext(t), []byte("large="+strings.Repeat("x", 500_000)))
 	require.NoError(t, err)
 	grown := regexp.MustCompile(`_state_bytes\{.*\} 500\d{3}\n`)
 	for _, name := range []string{"replica-0", "relay-0"} {
 		n, err := node.LoadNode(c.path(name + "/node.yaml"))
 		require.NoError(t, err)
 		testenv.Eventually(t, name+" reports the size of its state", func() bool {
-			_, err := writer.Invoke(hangLimit(t), []byte("checkpoint=soon"))
+			_, err := writer.Invoke(timeoutContext(t), []byte("checkpoint=soon"))
 			require.NoError(t, err)
 			response, err := http.Get("http://" + n.Metrics + "/metrics")
 			require.NoError(t, err)
@@ -96,7 +96,7 @@ func requireForgeriesFail(t *testing.T, c cluster, url string) {
 	defer response.Body.Close()
 	var honest followhost.Answer
 	require.NoError(t, json.NewDecoder(response.Body).Decode(&honest))
-	other := pairs.NewApplication(nil, nil, protocols.Options{})
+	other := pairsApp.NewApplication(nil, nil, protocols.Options{})
 	for range honest.Applied {
 		other.Apply([]byte("colour=green"), nil)
 	}
@@ -128,7 +128,7 @@ func requireForgeriesFail(t *testing.T, c cluster, url string) {
 		t.Cleanup(server.Close)
 		reader, err := client.NewReader(c.path(""), server.URL)
 		require.NoError(t, err)
-		value, _, err := reader.Get(hangLimit(t), "colour")
+		value, _, err := reader.Get(timeoutContext(t), "colour")
 		require.ErrorContains(t, err, tc.want)
 		require.Nil(t, value)
 	}

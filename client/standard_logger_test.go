@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Recorded after the imports are initialized, and before a test or the test runner can change them.
+// These values are recorded after the imports are initialized, and before a test or the test runner can change them.
 var initialLogWriter, initialLogFlags, initialStderr = log.Writer(), log.Flags(), os.Stderr
 
 func TestImportKeepsStandardLogger(t *testing.T) {

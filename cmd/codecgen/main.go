@@ -83,13 +83,13 @@ func directivesFor(path string) ([]string, error) {
 		"replace protocols.NodeID with:int32",
 		"replace protocols.Tag with:uint16",
 	}
-	specs := make(map[string]ast.Expr) // the types so far; a cycle is found at its last type
+	specs := make(map[string]ast.Expr) // the types seen so far; a cycle is detected when its last type is added
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl, *ast.ValueSpec:
 			return false
 		case *ast.Field:
-			return !omitted(n)
+			return !isOmitted(n)
 		case *ast.TypeSpec:
 			if specs[n.Name.Name] = n.Type; refersTo(n.Type, n.Name.Name, specs, map[string]bool{}) {
 				err = errors.Join(err, fmt.Errorf("%s: type %s contains itself, so a peer could overflow the decoder's "+
@@ -99,7 +99,7 @@ func directivesFor(path string) ([]string, error) {
 				directives = append(directives, "tuple "+n.Name.Name)
 			}
 		case ast.Expr:
-			if !encodable(n) {
+			if !isEncodable(n) {
 				err = errors.Join(err, fmt.Errorf("%s: %s has no canonical encoding; use a struct or a sorted slice, "+
 					"or move a type that is not a message to another file",
 					positions.Position(n.Pos()), types.ExprString(n)))
@@ -111,7 +111,7 @@ func directivesFor(path string) ([]string, error) {
 	return directives, err
 }
 
-func encodable(t ast.Expr) bool {
+func isEncodable(t ast.Expr) bool {
 	switch t := t.(type) {
 	case *ast.MapType, *ast.InterfaceType, *ast.ChanType, *ast.FuncType:
 		return false
@@ -121,7 +121,7 @@ func encodable(t ast.Expr) bool {
 	return true
 }
 
-func omitted(f *ast.Field) bool { return f.Tag != nil && strings.Contains(f.Tag.Value, `msg:"-"`) }
+func isOmitted(f *ast.Field) bool { return f.Tag != nil && strings.Contains(f.Tag.Value, `msg:"-"`) }
 
 // refersTo reports whether the encoding of t can contain the named type.
 func refersTo(t ast.Expr, name string, specs map[string]ast.Expr, seen map[string]bool) bool {
@@ -136,7 +136,7 @@ func refersTo(t ast.Expr, name string, specs map[string]ast.Expr, seen map[strin
 		return refersTo(t.Elt, name, specs, seen)
 	case *ast.StructType:
 		return slices.ContainsFunc(t.Fields.List, func(f *ast.Field) bool {
-			return !omitted(f) && refersTo(f.Type, name, specs, seen)
+			return !isOmitted(f) && refersTo(f.Type, name, specs, seen)
 		})
 	}
 	return false

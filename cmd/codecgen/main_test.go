@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The tests of protocols/kit run generated code.
+// This test covers only the generator. The tests of protocols/kit run the generated code.
 func TestGenerate(t *testing.T) {
 	for _, c := range []struct{ name, source, want, refusal string }{
 		{name: "tuple", source: "type vote struct{ view, Slot uint64 }", want: "append(o, 0x92)"},

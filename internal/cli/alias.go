@@ -4,9 +4,9 @@ package cli
 
 import "github.com/spf13/pflag"
 
-// alias keeps the former name of a renamed flag working and mentions it in the flag's help. Both names resolve to the
-// same flag, so Changed and flag groups treat them alike. The flag must already be defined in f.
-func alias(f *pflag.FlagSet, name, former string) {
+// addFlagAlias keeps the former name of a renamed flag working and mentions it in the flag's help. Both names resolve
+// to the same flag, so Changed and flag groups treat them alike. The flag must already be defined in f.
+func addFlagAlias(f *pflag.FlagSet, name, former string) {
 	f.Lookup(name).Usage += " (alias: --" + former + ")"
 	next := f.GetNormalizeFunc()
 	f.SetNormalizeFunc(func(set *pflag.FlagSet, given string) pflag.NormalizedName {

@@ -24,7 +24,8 @@ import (
 
 const (
 	releaseWithoutDevices = "d313ee95"
-	// releaseSourceVariable can name a checkout of that release. With a fixed path, reruns use Go's build cache.
+	// releaseSourceVariable is an environment variable that can name a checkout of releaseWithoutDevices. A checkout at a
+	// fixed path lets reruns use Go's build cache.
 	releaseSourceVariable = "EDGEBFT_TEST_RELEASE_SOURCE"
 
 	keyedCallers    = 8
@@ -37,11 +38,11 @@ func TestReleasedApplicationUpgradesUnderLoad(t *testing.T) {
 	for protocol, gatewayFirst := range map[string]bool{"quorum": true, "chain": false, "rbft": true, "xpaxos": false} {
 		t.Run(protocol, func(t *testing.T) {
 			dir := t.TempDir()
-			store := invoker{t, dir, filepath.Join(dir, "store")}
+			store := binaryRunner{t, dir, filepath.Join(dir, "store")}
 			require.NoError(t, os.Link(released, store.binary))
-			t.Cleanup(func() { store.ok("cluster down --purge edge") })
-			store.ok("cluster up edge --wait 2m --workload store --protocol " + protocol)
-			load := startKeyedLoad(t, store.gateway("edge/clients-0"))
+			t.Cleanup(func() { store.mustRun("cluster down --purge edge") })
+			store.mustRun("cluster up edge --wait 2m --workload store --protocol " + protocol)
+			load := startKeyedLoad(t, store.startGateway("edge/clients-0"))
 			require.False(t, load.isBatched())
 
 			require.NoError(t, os.Remove(store.binary))
@@ -50,8 +51,8 @@ func TestReleasedApplicationUpgradesUnderLoad(t *testing.T) {
 				load.replaceGateway(store)
 				require.False(t, load.isBatched(), "the released replicas cannot execute batches")
 			}
-			t.Log(store.ok("cluster upgrade edge --wait 2m"))
-			require.Contains(t, store.ok("cluster status edge"), fmt.Sprint("cluster version ", epoch.MaxVersion()))
+			t.Log(store.mustRun("cluster upgrade edge --wait 2m"))
+			require.Contains(t, store.mustRun("cluster status edge"), fmt.Sprint("cluster version ", epoch.MaxVersion()))
 			if !gatewayFirst {
 				require.False(t, load.isBatched())
 				load.replaceGateway(store)
@@ -74,27 +75,27 @@ func buildReleasedApplication(t *testing.T) (released, current string) {
 	source, module := os.Getenv(releaseSourceVariable), t.TempDir()
 	if source == "" {
 		source = t.TempDir()
-		invoker{t, tree, "git"}.ok("clone --shared --no-checkout . " + source)
-		invoker{t, source, "git"}.ok("checkout " + releaseWithoutDevices)
+		binaryRunner{t, tree, "git"}.mustRun("clone --shared --no-checkout . " + source)
+		binaryRunner{t, source, "git"}.mustRun("checkout " + releaseWithoutDevices)
 	}
 	released, current = filepath.Join(module, "released"), filepath.Join(module, "current")
-	goCommand(t, source, nil, "run", "./cmd/edgebft", "new", "application", "store", module, "--edgebft", source)
-	goCommand(t, module, nil, "build", "-ldflags=-w", "-o", released, ".")
-	goCommand(t, module, nil, "mod", "edit", "-replace", "github.com/edgebft/edgebft="+tree)
-	goCommand(t, module, nil, "build", "-mod=mod", "-ldflags=-w", "-o", current, ".")
-	goCommand(t, module, nil, "build", "./...")
+	runGo(t, source, nil, "run", "./cmd/edgebft", "new", "application", "store", module, "--edgebft", source)
+	runGo(t, module, nil, "build", "-ldflags=-w", "-o", released, ".")
+	runGo(t, module, nil, "mod", "edit", "-replace", "github.com/edgebft/edgebft="+tree)
+	runGo(t, module, nil, "build", "-mod=mod", "-ldflags=-w", "-o", current, ".")
+	runGo(t, module, nil, "build", "./...")
 	return released, current
 }
 
 // keyedLoad sends requests with idempotency keys. Each caller appends to its own values, so the length of a result
 // shows how many appends were executed.
 type keyedLoad struct {
-	t        *testing.T
-	gateway  atomic.Pointer[gatewayProcess]
-	callers  *errgroup.Group
-	ctx      context.Context // ends with the first error of a caller
-	answered atomic.Int64
-	stopped  atomic.Bool
+	t           *testing.T
+	gateway     atomic.Pointer[gatewayProcess]
+	callers     *errgroup.Group
+	ctx         context.Context // ends with the first error of a caller
+	resultCount atomic.Int64
+	stopped     atomic.Bool
 }
 
 func startKeyedLoad(t *testing.T, gateway *gatewayProcess) *keyedLoad {
@@ -119,7 +120,7 @@ func (l *keyedLoad) run(caller int) error {
 		if err := send(sent, false); err != nil {
 			return err
 		}
-		l.answered.Add(1)
+		l.resultCount.Add(1)
 	}
 	for n := range sent {
 		err := send(n, true)
@@ -158,20 +159,21 @@ func (l *keyedLoad) invoke(key, op string) (gatewayResponse, error) {
 	}
 }
 
-// isBatched waits for more results, and reports whether the replicas executed fewer requests than there were results.
+// isBatched reports whether the gateway batches operations. It waits for 200 more results, and checks whether the
+// replicas needed fewer requests than results.
 func (l *keyedLoad) isBatched() bool {
 	const results = 200
-	applied := l.applied()
-	target := l.answered.Load() + keyedCallers + results // applied may already include one pending result per caller
+	applied := l.fetchAppliedCount()
+	target := l.resultCount.Load() + keyedCallers + results // applied may already include one pending result per caller
 	testenv.Eventually(l.t, "the callers get results", func() bool {
 		require.NoError(l.t, context.Cause(l.ctx))
-		return l.answered.Load() >= target
+		return l.resultCount.Load() >= target
 	})
-	answered := l.answered.Load() - target + results
-	return l.applied()-applied < answered
+	answered := l.resultCount.Load() - target + results
+	return l.fetchAppliedCount()-applied < answered
 }
 
-func (l *keyedLoad) applied() int64 {
+func (l *keyedLoad) fetchAppliedCount() int64 {
 	r, err := l.invoke(rand.Text(), "\x00edgebft/proof absent")
 	require.NoError(l.t, err)
 	require.Equal(l.t, http.StatusOK, r.status, r.body)
@@ -181,21 +183,21 @@ func (l *keyedLoad) applied() int64 {
 }
 
 // replaceGateway kills the gateway while paused replicas keep its operations in flight, and starts the installed binary.
-func (l *keyedLoad) replaceGateway(store invoker) {
+func (l *keyedLoad) replaceGateway(store binaryRunner) {
 	fault := func(kind string) {
 		for replica := range 3 {
-			store.ok(fmt.Sprintf("cluster fault %s %d edge", kind, replica))
+			store.mustRun(fmt.Sprintf("cluster fault %s %d edge", kind, replica))
 		}
 	}
 	fault("pause")
 	l.gateway.Load().kill()
-	l.t.Logf("the released gateway answered %d keys", l.answered.Load())
+	l.t.Logf("the released gateway answered %d keys", l.resultCount.Load())
 	fault("resume")
-	l.gateway.Store(store.gateway("edge/clients-0"))
+	l.gateway.Store(store.startGateway("edge/clients-0"))
 }
 
 func (l *keyedLoad) stopAndVerify() {
 	l.stopped.Store(true)
 	require.NoError(l.t, l.callers.Wait())
-	l.t.Logf("%d keys executed once and replayed", l.answered.Load())
+	l.t.Logf("%d keys executed once and replayed", l.resultCount.Load())
 }

@@ -39,7 +39,7 @@ directory. The directory, the profile and the topology are named "boards" by def
 	f.BoolVar(&o.Real, "real", false, "measure under the conditions of real replicas: TLS, process wake-ups, AES-CMAC")
 	f.IntVar(&o.Rounds, "rounds", 7, "number of measurement rounds")
 	f.BoolVar(&o.Force, "force", false, "accept measurements that spread by more than 25 %, and a RAM disk")
-	machineFlags(f, &machines)
+	addMachineFlags(f, &machines)
 	f.Lookup("cluster").Usage = "cluster directory whose hosts are measured"
 	return cmd
 }

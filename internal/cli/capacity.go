@@ -26,7 +26,7 @@ window.`,
 		Example: "  edgebft capacity --protocol chain --topology site-2.4ghz --devices 1000 --interval 10s",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	parse := simFlags(cmd, &o.Sim,
+	parse := addSimFlags(cmd, &o.Sim,
 		shorthand{"devices", "devices", "number of devices to check; the workload defaults to market"},
 		shorthand{"radios", "radios", "number of radios that the devices share (default: one per device, up to 2000)"},
 		shorthand{"portals", "portals", "number of portals (default: f+1)"})

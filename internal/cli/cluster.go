@@ -37,13 +37,13 @@ SSH. DIR defaults to ` + defaultClusterDir + ".",
 			"with --genesis, allocate client ids for this many portals; --scenario can raise the default")
 		f.IntVar(&o.Relays, "relays", 0, "number of relays (see cluster follower); their --hosts follow the replicas'")
 		f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
-		clusterVersionFlag(sub, &o.ClusterVersion)
-		return scenarioFlags(sub)
+		addClusterVersionFlag(sub, &o.ClusterVersion)
+		return addScenarioFlags(sub)
 	}
 	initCmd := &cobra.Command{Use: "init [DIR]", Short: "generate keys, certificates and a configuration for each node", Args: cobra.MaximumNArgs(1)}
 	initSet := addCreationFlags(initCmd)
 	initCmd.Example = "  edgebft cluster init edge --protocol pbft --f 1 --hosts 192.168.1.11,192.168.1.12,192.168.1.13,192.168.1.14"
-	initCmd.Flags().Var(addressList(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
+	initCmd.Flags().Var(newAddressesFlag(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
 	initCmd.RunE = func(_ *cobra.Command, args []string) error {
 		dir(args)
 		o.Set, o.AdoptPortals = initSet(), !initCmd.Flags().Changed("portals")
@@ -95,7 +95,7 @@ A path is '0->2', '0<->2', or one process (1, c0, g0) for all of its links. Eith
 	return cmd
 }
 
-func clusterVersionFlag(cmd *cobra.Command, version *int) {
+func addClusterVersionFlag(cmd *cobra.Command, version *int) {
 	cmd.Flags().IntVar(version, "cluster-version", 0,
 		"cluster version to start at; binaries of earlier releases need 1 (default: the newest)")
 }

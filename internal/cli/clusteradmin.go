@@ -26,7 +26,7 @@ public key.`,
 		Use: "list [DIR]", Short: "list the administrators", Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var o lab.MemberOptions
-			if err := dirArg(&o, args); err != nil {
+			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
 			return lab.AdminList(c.io(), o.Dir)
@@ -42,7 +42,7 @@ of the new administrators must also sign, to prove that they hold their keys. If
 writes proposal.yaml; rerun it once that file is signed.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o := lab.MemberOptions{DryRun: dryRun}
-			if err := dirArg(&o, args); err != nil {
+			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
 			if len(keys) == 0 {
@@ -59,7 +59,7 @@ writes proposal.yaml; rerun it once that file is signed.`,
 	}
 	set.Flags().StringSliceVar(&keys, "keys", nil, "public keys of the complete new set of administrators")
 	set.Flags().IntVar(&approvals, "approvals", 0, "number of approvals required for a change (default: a majority)")
-	dryRunFlag(set.Flags(), &dryRun)
+	addDryRunFlag(set.Flags(), &dryRun)
 	var privateKeyFile string
 	approve := &cobra.Command{
 		Use: "approve PROPOSAL", Short: "review and sign a proposed reconfiguration", Args: cobra.ExactArgs(1),

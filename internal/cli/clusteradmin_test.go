@@ -97,7 +97,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	require.Equal(t, []struct{ State string }{{"left"}, {"member"}, {"member"}, {"member"}}, list.Members)
 
 	run(exit.Usage, "key rotate edge 3") // abandoned: the next command must not resume this proposal
-	for range 3 {                        // a step for each member
+	for range 3 {                        // each member's rotation needs its own approvals
 		run(exit.Usage, "key rotate edge")
 		approve("a", "b")
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-// backupTrustFlags adds the flags that select how a backup is authenticated.
-func backupTrustFlags(cmd *cobra.Command, o *lab.BackupOptions) {
+// addBackupTrustFlags adds the flags that select how a backup is authenticated.
+func addBackupTrustFlags(cmd *cobra.Command, o *lab.BackupOptions) {
 	f := cmd.Flags()
 	f.StringVar(&o.Cluster, "cluster", "", "require the backup to belong to the cluster in this directory")
 	f.StringVar(&o.Anchor, "anchor", "", "require the backup to match this trust anchor, as printed by cluster backup")
@@ -50,7 +50,7 @@ It has no other private keys: to rebuild the same cluster, also keep ca.key and 
 			return lab.BackupVerify(c.io(), v)
 		},
 	}
-	backupTrustFlags(verify, &v)
+	addBackupTrustFlags(verify, &v)
 	cmd.AddCommand(verify)
 	return cmd
 }
@@ -67,15 +67,15 @@ certificates, and a marketplace gets a new chain id, so signatures made for the 
 			return lab.ClusterRestore(c.io(), o)
 		},
 	}
-	backupTrustFlags(cmd, &o.BackupOptions)
+	addBackupTrustFlags(cmd, &o.BackupOptions)
 	f := cmd.Flags()
-	f.Var(addressList(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
+	f.Var(newAddressesFlag(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
 	f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 	f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
 	f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
 	f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; if a key is missing, its owner must copy it to the file \"seed\" in the replica's directory")
 	f.Uint64Var(&o.Seen, "known-height", 0, "last known height of the old cluster, used to report the number of lost requests")
-	clusterVersionFlag(cmd, &o.ClusterVersion)
-	alias(f, "known-height", "seen")
+	addClusterVersionFlag(cmd, &o.ClusterVersion)
+	addFlagAlias(f, "known-height", "seen")
 	return cmd
 }

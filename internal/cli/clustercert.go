@@ -46,8 +46,8 @@ A step is rejected until every reachable process has applied the previous step.`
 	authority.Flags().BoolVar(&o.Copied, "copied", false,
 		"with --retire: confirm that identities on other machines have received their new certificates")
 	for _, x := range []*cobra.Command{renew, authority} {
-		deployFlags(x.Flags(), o.SSH)
-		dryRunFlag(x.Flags(), &o.SSH.Look)
+		addDeployFlags(x.Flags(), o.SSH)
+		addDryRunFlag(x.Flags(), &o.SSH.Look)
 	}
 	cmd.AddCommand(renew, authority)
 	return cmd

@@ -30,15 +30,15 @@ The command is idempotent: rerun it after a change or an error. Replicas restart
 		},
 	}
 	f := cmd.Flags()
-	sshFlags(f, &o.Options)
+	addSSHFlags(f, &o.Options)
 	f.IntSliceVar(&o.Without, "exclude", nil, "replicas to skip because their hosts are lost")
-	alias(f, "exclude", "without")
-	f.Var(destinationList(&o.Portals), "portals", "hosts on which to install portal-0, portal-1 and so on; later deployments remember them")
+	addFlagAlias(f, "exclude", "without")
+	f.Var(newDestinationsFlag(&o.Portals), "portals", "hosts on which to install portal-0, portal-1 and so on; later deployments remember them")
 	f.StringToStringVar(&o.Gateways, "gateways", nil,
 		"HTTP gateways to install, as clients-N=HOST; later deployments remember them")
 	f.BoolVar(&o.CopySecrets, "copy-secrets", false, "copy the locally generated private keys instead of generating keys on each host at first start")
 	f.BoolVar(&o.Look, "dry-run", false, "check the hosts without changing anything")
-	alias(f, "dry-run", "look")
+	addFlagAlias(f, "dry-run", "look")
 	f.DurationVar(&o.Wait, "wait", 5*time.Minute, "timeout for each replica to catch up")
 	return cmd
 }
@@ -59,12 +59,12 @@ the portal's device descriptions and broker key.`,
 		},
 	}
 	f := cmd.Flags()
-	f.Var(destinationList(&o.Hosts), "hosts", "hosts or SSH destinations (default: those of all current members, portals, gateways and followers)")
+	f.Var(newDestinationsFlag(&o.Hosts), "hosts", "hosts or SSH destinations (default: those of all current members, portals, gateways and followers)")
 	f.StringVar(&o.User, "user", "", "SSH user on the hosts")
 	f.StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
 	f.BoolVar(&o.Force, "force", false, "also delete current members, portals, gateways and followers")
 	f.StringVar(&o.OtherCluster, "other-cluster", "", "also delete the replicas and portals of the cluster with this id")
 	f.BoolVar(&o.FollowersOnly, "followers-only", false, "keep the replicas, portals and gateways on the hosts")
-	dryRunFlag(f, &o.Look)
+	addDryRunFlag(f, &o.Look)
 	return cmd
 }

@@ -60,7 +60,7 @@ name can get a new key.`,
 
 func (c *common) withDevices(cmd *cobra.Command, args []string, use func(*deviceadmin.Admin) error) error {
 	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelError}))
-	a, err := deviceadmin.Open(cmd.Context(), append(args, defaultClusterDir)[0], (*registry.Own)(c.own), logger)
+	a, err := deviceadmin.Open(cmd.Context(), append(args, defaultClusterDir)[0], (*registry.Own)(c.extensions), logger)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Comma
 	cmd.Flags().StringVar(&row.Name, "name", "", "name of one device")
 	cmd.Flags().StringVar(&row.Key, "key", "", "public key of one device, in hexadecimal")
 	cmd.Flags().StringVar(&file, "file", "", "CSV file with one device per row")
-	dryRunFlag(cmd.Flags(), &dryRun)
+	addDryRunFlag(cmd.Flags(), &dryRun)
 	verb, flags, entriesOf := "revoked", "--name or --key", (*deviceadmin.Roster).Revocations
 	if enrol {
 		verb, flags, entriesOf = "enrolled", "--name and --key", (*deviceadmin.Roster).Enrolments

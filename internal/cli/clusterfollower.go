@@ -50,7 +50,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
   edgebft cluster follower add edge leaf-depot --count 20`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := followerArgs(&o, args); err != nil {
+			if err := parseFollowerArgs(&o, args); err != nil {
 				return err
 			}
 			for _, name := range []string{"block", "count", "round"} {
@@ -62,7 +62,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 		},
 	}
 	f := cmd.Flags()
-	f.Var(addressList(&o.Addresses), "address",
+	f.Var(newAddressesFlag(&o.Addresses), "address",
 		"addresses of the relays, in order, as host (port 7100) or host:port (default: this machine)")
 	f.DurationVar(&o.Round, "round", 0,
 		"fix the gossip round of all relays, above 20 times the one-way delay (initially it follows the measured delay)")
@@ -71,14 +71,14 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 		"operations per certified block, unless already chosen (default: 1); each block costs every replica a state root")
 	f.BoolVar(&o.Readmit, "readmit", false, "lift the convictions of the named relays")
 	f.IntVar(&o.Count, "count", 0, "add this many leaves, named NAME-0, NAME-1 and so on")
-	f.Var(destinationList(&o.Hosts), "hosts",
+	f.Var(newDestinationsFlag(&o.Hosts), "hosts",
 		"SSH destinations on which to install the followers, in order (default: a relay's address; none for a leaf)")
 	f.StringVar(&o.SSH.User, "user", "", "SSH user on the followers' hosts; also installs the followers")
 	f.StringVar(&o.SSH.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
 	f.StringSliceVar(&o.SSH.Programs, "program", nil, "daemon binaries for the hosts' architectures")
 	f.BoolVar(&o.Force, "force", false,
 		"try even if no quorum answers on its status ports, or a relay cannot reach its own address")
-	dryRunFlag(f, &o.DryRun)
+	addDryRunFlag(f, &o.DryRun)
 	return cmd
 }
 
@@ -92,7 +92,7 @@ by its id, as in the relays' logs: leaf-ID. Keys and data are not deleted.
 If "follower add" enabled certified blocks, removing the last relay disables them.`,
 		Example: "  edgebft cluster follower remove edge relay-1 leaf-depot-7",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := followerArgs(&o, args); err != nil {
+			if err := parseFollowerArgs(&o, args); err != nil {
 				return err
 			}
 			return lab.FollowerRemove(cmd.Context(), c.io(), o)
@@ -100,12 +100,12 @@ If "follower add" enabled certified blocks, removing the last relay disables the
 	}
 	cmd.Flags().BoolVar(&o.Force, "force", false, "remove the last relay despite leaves, and try without a visible quorum")
 	cmd.Flags().BoolVar(&o.KeepBlocks, "keep-blocks", false, "keep certifying blocks after the last relay is removed")
-	dryRunFlag(cmd.Flags(), &o.DryRun)
+	addDryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd
 }
 
-// followerArgs reads [DIR] NAME... into the options.
-func followerArgs(o *lab.FollowerOptions, args []string) error {
+// parseFollowerArgs reads [DIR] NAME... into the options.
+func parseFollowerArgs(o *lab.FollowerOptions, args []string) error {
 	o.Dir, o.Names = defaultClusterDir, args
 	_, statErr := os.Stat(filepath.Join(args[0], node.ClusterFile))
 	if statErr == nil || len(args) > 1 && !strings.HasPrefix(args[0], "relay-") && !strings.HasPrefix(args[0], "leaf-") {

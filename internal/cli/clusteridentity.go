@@ -38,10 +38,10 @@ For a revoked identity, the command fetches the cluster's state, as a backup doe
 			}
 			return lab.IdentityChange(cmd.Context(), c.io(), o, args[len(args)-1], x == revoke)
 		}
-		dryRunFlag(x.Flags(), &o.DryRun)
+		addDryRunFlag(x.Flags(), &o.DryRun)
 		x.Flags().BoolVar(&o.Force, "force", false, "try even if no quorum answers on its status ports")
 	}
-	deployFlags(add.Flags(), &o.SSH)
+	addDeployFlags(add.Flags(), &o.SSH)
 	cmd.AddCommand(list, add, revoke)
 	return cmd
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-// memberArgs reads [DIR] REPLICA... into the options.
-func memberArgs(o *lab.MemberOptions, args []string) error {
+// parseMemberArgs reads [DIR] REPLICA... into the options.
+func parseMemberArgs(o *lab.MemberOptions, args []string) error {
 	if o.Dir = defaultClusterDir; len(args) > 0 {
 		if _, err := strconv.Atoi(args[0]); err != nil {
 			o.Dir, args = args[0], args[1:]
@@ -29,9 +29,9 @@ func memberArgs(o *lab.MemberOptions, args []string) error {
 	return nil
 }
 
-// dirArg reads the optional DIR argument into the options, and rejects replica numbers.
-func dirArg(o *lab.MemberOptions, args []string) error {
-	if err := memberArgs(o, args); err != nil || len(o.Remove) == 0 {
+// parseDirArg reads the optional DIR argument into the options, and rejects replica numbers.
+func parseDirArg(o *lab.MemberOptions, args []string) error {
+	if err := parseMemberArgs(o, args); err != nil || len(o.Remove) == 0 {
 		return err
 	}
 	return exit.Errorf(exit.Usage, "%s is not a cluster directory; this command does not accept replica numbers", args[0])
@@ -52,7 +52,7 @@ compromise. The members agree on each new key, the replica restarts with it, and
 remote replica, the private key is generated on its host over SSH.`,
 		Example: "  edgebft cluster key rotate edge 2",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := memberArgs(&o, args); err != nil {
+			if err := parseMemberArgs(&o, args); err != nil {
 				return err
 			}
 			return lab.KeyRotate(cmd.Context(), c.io(), o)
@@ -60,8 +60,8 @@ remote replica, the private key is generated on its host over SSH.`,
 	}
 	rotate.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up with its new key")
 	rotate.Flags().BoolVar(&o.Force, "force", false, "rotate even if a restart interrupts the service because a member is down")
-	sshFlags(rotate.Flags(), &o.SSH)
-	dryRunFlag(rotate.Flags(), &o.DryRun)
+	addSSHFlags(rotate.Flags(), &o.SSH)
+	addDryRunFlag(rotate.Flags(), &o.DryRun)
 	cmd.AddCommand(rotate)
 	return cmd
 }
@@ -78,7 +78,7 @@ old binary. A marketplace's administrators must approve the step (edgebft cluste
 
 With --set, the command only changes options of the protocol, in one reconfiguration and without a restart.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := dirArg(&o, args); err != nil {
+			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
 			return lab.Upgrade(cmd.Context(), c.io(), o)
@@ -87,8 +87,8 @@ With --set, the command only changes options of the protocol, in one reconfigura
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the rules of the marketplace or your application to this version; irreversible")
 	cmd.Flags().StringArrayVar(&o.Set, "set", nil, "change options.block=N or options.edge=true|false; repeatable")
-	deployFlags(cmd.Flags(), &o.SSH)
-	dryRunFlag(cmd.Flags(), &o.DryRun)
+	addDeployFlags(cmd.Flags(), &o.SSH)
+	addDryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd
 }
 
@@ -98,7 +98,7 @@ func clusterMemberCommand(c *common) *cobra.Command {
 	list := &cobra.Command{
 		Use: "list [DIR]", Short: "list the members", Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := dirArg(&o, args); err != nil {
+			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
 			return lab.MemberList(c.io(), o)
@@ -111,7 +111,7 @@ serving clients. Four to six members tolerate one fault; seven tolerate two. If 
 to resume.`,
 		Example: "  edgebft cluster member add edge --count 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := dirArg(&o, args); err != nil {
+			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
 			if o.Count < 0 || o.Count > maxNewMembers || o.Count+len(o.Hosts) == 0 && cmd.Flags().Changed("count") {
@@ -129,7 +129,7 @@ to resume.`,
 rejoin. Naming a replica that is still waiting to join cancels its addition.`,
 		Example: "  edgebft cluster member remove edge 0",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := memberArgs(&o, args); err != nil {
+			if err := parseMemberArgs(&o, args); err != nil {
 				return err
 			}
 			if len(o.Remove) == 0 {
@@ -147,7 +147,7 @@ With --user and no other host, the command reinstalls a machine that has a new d
 and port, and the machine's portal, gateway and follower. It refuses a machine that still has the member's key or data.`,
 		Example: "  edgebft cluster member replace edge 2\n  edgebft cluster member replace edge 2 --user pi",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := memberArgs(&o, args); err != nil {
+			if err := parseMemberArgs(&o, args); err != nil {
 				return err
 			}
 			if len(o.Remove) == 0 {
@@ -166,7 +166,7 @@ and port, and the machine's portal, gateway and follower. It refuses a machine t
 		Long: `Creates an administrator for an older cluster and performs a rolling restart. New clusters already have
 one. Restart portals and load generators too before you change the membership.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := dirArg(&o, args); err != nil {
+			if err := parseDirArg(&o, args); err != nil {
 				return err
 			}
 			return lab.MemberAdmin(cmd.Context(), c.io(), o)
@@ -174,13 +174,13 @@ one. Restart portals and load generators too before you change the membership.`,
 	}
 	add.Flags().IntVar(&o.Count, "count", 0, "number of new members on this machine (default: 1 without --hosts)")
 	for _, x := range []*cobra.Command{add, replace} {
-		x.Flags().Var(addressList(&o.Hosts), "hosts", "hosts of the new members; with --user, --machines or --ssh-config, they are installed before they join")
-		sshFlags(x.Flags(), &o.SSH)
+		x.Flags().Var(newAddressesFlag(&o.Hosts), "hosts", "hosts of the new members; with --user, --machines or --ssh-config, they are installed before they join")
+		addSSHFlags(x.Flags(), &o.SSH)
 		x.Flags().Lookup("machines").Usage = "SSH destinations of the new members, in order (default: their hosts)"
 		x.Flags().Int64SliceVar(&o.Accounts, "accounts", nil, "marketplace accounts that receive the new members' fees; a replacement inherits the old account by default")
 	}
-	deployFlags(admin.Flags(), &o.SSH)
-	dryRunFlag(admin.Flags(), &o.DryRun)
+	addDeployFlags(admin.Flags(), &o.SSH)
+	addDryRunFlag(admin.Flags(), &o.DryRun)
 	admin.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	for _, x := range []*cobra.Command{add, remove, replace} {
 		x.Flags().IntVar(&o.F, "f", -1, "number of faults to tolerate after the change; if unset, the maximum for the new membership")
@@ -200,15 +200,15 @@ func memberMoveCommand(c *common) *cobra.Command {
 their keys and data. The command also works while all of them are stopped.`,
 		Example: "  edgebft cluster member move edge 2 --hosts 192.168.1.33 --user pi",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := memberArgs(&o, args); err != nil {
+			if err := parseMemberArgs(&o, args); err != nil {
 				return err
 			}
 			return lab.MemberMove(cmd.Context(), c.io(), o)
 		},
 	}
-	cmd.Flags().Var(addressList(&o.Hosts), "hosts", "new hosts, as host or host:port (default port: the current one)")
+	cmd.Flags().Var(newAddressesFlag(&o.Hosts), "hosts", "new hosts, as host or host:port (default port: the current one)")
 	cmd.Flags().BoolVar(&o.Force, "force", false, "move a replica that still runs at its old address, or is not installed at the new one")
-	deployFlags(cmd.Flags(), &o.SSH)
-	dryRunFlag(cmd.Flags(), &o.DryRun)
+	addDeployFlags(cmd.Flags(), &o.SSH)
+	addDryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd
 }

@@ -57,8 +57,8 @@ func (o *operator) await(line, want string) {
 	})
 }
 
-// keepCopy copies the directory of a cluster that is not running.
-func (o *operator) keepCopy(name string) {
+// copyClusterDir copies the directory of a cluster that is not running.
+func (o *operator) copyClusterDir(name string) {
 	require.NoError(o.t, exec.Command("cp", "-a", filepath.Join(o.dir, "edge"), filepath.Join(o.dir, name)).Run())
 }
 
@@ -66,7 +66,7 @@ func TestMistakesOnALocalCluster(t *testing.T) {
 	o := newOperator(t)
 	o.run(exit.Usage, "init edge --protocol pbft --portals 3", "requires --genesis")
 	o.run(0, "init edge --protocol pbft --f 2 --workload kv --clients 1", "")
-	o.keepCopy("copy")
+	o.copyClusterDir("copy")
 	o.run(0, "up edge", "")
 	o.await("status edge --check", "7 of 7 members are ready; 2 more may fail")
 	o.run(exit.Usage, "down copy", "not as a local process of copy")
@@ -111,10 +111,10 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	o := newOperator(t)
 	hosts := make([]string, 6)
 	for i := range hosts {
-		hosts[i] = fmt.Sprint("Localhost:", portPair(t))
+		hosts[i] = fmt.Sprint("Localhost:", reservePortPair(t))
 	}
 	o.run(0, "init edge --protocol pbft --workload kv --clients 1 --hosts "+strings.Join(hosts[:4], ","), "")
-	o.keepCopy("copy")
+	o.copyClusterDir("copy")
 	for id := range 4 {
 		o.run(0, fmt.Sprintf("fault start %d edge", id), "")
 	}
@@ -128,7 +128,7 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 			o.run(exit.Usage, typo+hosts[5], "replica 4 is not running at "+hosts[5])
 		}
 	}
-	// defaults to the cluster's port
+	// A host without a port gets the cluster's port, which replica 0 already uses.
 	o.run(exit.Usage, "member add edge --hosts Localhost", hosts[0]+" is the address of replica 0")
 	o.run(exit.Usage, "member add edge --hosts "+hosts[5], "is not running")
 	o.run(0, "member remove edge 4", "epoch 0: 4 members")
@@ -143,7 +143,7 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	}
 	o.run(exit.Usage, "member replace edge 2 --hosts "+hosts[5], "has already left")
 
-	// The copy had given the number 4 to another replica.
+	// The stale copy of the cluster directory has assigned the number 4 to a different replica, but must still catch up.
 	o.await("status copy", "epoch 2,")
 	o.await("status copy", "4 of 4 members are ready")
 	o.run(0, "cert renew copy --check", "")
@@ -154,8 +154,8 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	o.run(0, "member replace edge 3 --hosts "+hosts[5], "counts as a fault until it is installed")
 }
 
-// portPair reserves two consecutive ports, for a replica and its metrics, and returns the first.
-func portPair(t *testing.T) int {
+// reservePortPair reserves two consecutive ports, for a replica and its metrics, and returns the first.
+func reservePortPair(t *testing.T) int {
 	for {
 		pair, err := ports.Free("127.0.0.1", 2)
 		require.NoError(t, err)

@@ -29,7 +29,7 @@ func TestMemberRejoinsAfterAllOtherKeysHaveChanged(t *testing.T) {
 	o := newOperator(t)
 	o.run(0, "up edge --protocol pbft --workload kv --clients 1", "")
 	o.run(0, "fault kill 1 edge", "")
-	o.keepCopy("board")
+	o.copyClusterDir("board")
 	t.Cleanup(func() { o.run(0, "down board --force", "") })
 	o.run(0, "key rotate edge 0 2 3 --force", "")
 	o.run(0, "fault start 1 board", "")
@@ -43,7 +43,7 @@ func TestXPaxosShrinksRotatesAndMoves(t *testing.T) {
 	o.run(0, "key rotate edge 0 --dry-run", "nothing was changed")
 	o.run(0, "key rotate edge 0", "replica 0 has a new key")
 
-	ports := []any{portPair(t), portPair(t), portPair(t)}
+	ports := []any{reservePortPair(t), reservePortPair(t), reservePortPair(t)}
 	move := fmt.Sprintf("member move edge --hosts 127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", ports...)
 	o.run(exit.Usage, move, "is still running at")
 	o.run(0, "down edge", "")
@@ -61,7 +61,7 @@ func TestXPaxosShrinksRotatesAndMoves(t *testing.T) {
 func TestRevokedIdentityIsDisconnected(t *testing.T) {
 	o := newOperator(t)
 	o.run(0, "init edge --protocol xpaxos --workload kv --clients 1 --cluster-version 1", "")
-	o.keepCopy("thief")
+	o.copyClusterDir("thief")
 	o.run(0, "up edge", "")
 	thief := newCounter(t, o.open("thief"), "clients-0")
 	thief.increment()

@@ -31,7 +31,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-var sequences = flag.Int("sequences", 4, "number of random sequences of cluster commands")
+var sequenceCount = flag.Int("sequences", 4, "number of random sequences of cluster commands")
 
 const commandsPerSequence = 5
 
@@ -41,15 +41,15 @@ const commandsPerSequence = 5
 //	EDGEBFT_TEST_ALL=1 go test ./internal/cli -run RandomCommandSequences -sequences 200 -parallel 6 -timeout 1h
 func TestRandomCommandSequences(t *testing.T) {
 	t.Parallel()
-	for seed := range *sequences {
+	for seed := range *sequenceCount {
 		protocol := []string{"chain", "xpaxos", "rbft", "aliph", "pbft"}[seed%5]
 		t.Run(fmt.Sprintf("%d-%s", seed, protocol), func(t *testing.T) {
-			s := &sequence{operator: newOperator(t), rand: rand.New(rand.NewPCG(uint64(seed), 1)), f: 1, down: -1}
+			s := &commandSequence{operator: newOperator(t), rand: rand.New(rand.NewPCG(uint64(seed), 1)), f: 1, killedMember: -1}
 			s.run(0, "init edge --f 1 --workload kv --clients 1 --cluster-version 1 --protocol "+protocol, "")
 			s.reservePorts()
-			s.keepCopy("copy")
+			s.copyClusterDir("copy")
 			s.run(0, "up edge", "")
-			s.counter = newCounter(t, s.open("edge"), "clients-0")
+			s.counterClient = newCounter(t, s.open("edge"), "clients-0")
 			s.increment()
 			for range commandsPerSequence {
 				s.step()
@@ -59,28 +59,29 @@ func TestRandomCommandSequences(t *testing.T) {
 	}
 }
 
-type sequence struct {
+type commandSequence struct {
 	*operator
-	*counter
-	rand *rand.Rand
-	f    int // the fault tolerance that a command last printed
-	down int // the member that was killed, or -1
+	*counterClient
+	rand         *rand.Rand
+	f            int // the fault tolerance that a command last printed
+	killedMember int // the member that was killed, or -1
 }
 
-// members returns the current members in random order.
-func (s *sequence) members() []int {
-	s.play("member list edge", 0) // learns the outcome of an interrupted command
+// shuffledMembers returns the current members in random order.
+func (s *commandSequence) shuffledMembers() []int {
+	s.runCommand("member list edge", 0) // picks up the outcome of an interrupted command
 	s.reservePorts()
 	ids := s.open("edge").Present()
-	if !slices.Contains(ids, s.down) {
-		s.down = -1
+	if !slices.Contains(ids, s.killedMember) {
+		s.killedMember = -1
 	}
 	s.rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	return ids
 }
 
-// reservePorts keeps parallel clusters from taking the ports of a stopped replica, in the way that package ports does.
-func (s *sequence) reservePorts() {
+// reservePorts binds the UDP ports with the numbers of all members' TCP ports, as package ports does. This keeps
+// parallel tests from taking the ports of a stopped replica.
+func (s *commandSequence) reservePorts() {
 	c := s.open("edge")
 	for _, id := range c.Present() {
 		n, err := node.LoadNode(filepath.Join(c.Path(deploy.ReplicaName(id)), node.NodeFile))
@@ -93,9 +94,10 @@ func (s *sequence) reservePorts() {
 	}
 }
 
-// step plays one command, with a mistake in most cases.
-func (s *sequence) step() {
-	ids := s.members()
+// step runs one random cluster command. In most cases it adds a mishap: a stale directory, a wrong host, a repetition,
+// an interruption or a killed member.
+func (s *commandSequence) step() {
+	ids := s.shuffledMembers()
 	commands := []string{
 		"member add edge", "member add edge --count 2", "member remove edge ID", "member remove edge ID --f 1", "member replace edge ID",
 		"member replace edge ID", "key rotate edge ID", "key rotate edge ID", "upgrade edge", "cert renew edge --all", "identity add edge clients-1",
@@ -105,34 +107,34 @@ func (s *sequence) step() {
 	line = strings.Replace(line, "ID", strconv.Itoa(ids[0]), 1)
 	switch s.rand.IntN(7) {
 	case 0:
-		s.play(strings.Replace(line, "edge", "copy", 1), 0)
+		s.runCommand(strings.Replace(line, "edge", "copy", 1), 0)
 	case 1:
 		typo := []string{"member add edge", fmt.Sprint("member replace edge ", ids[0]), fmt.Sprint("member move edge ", ids[0])}[s.rand.IntN(3)]
 		s.restart() // replacing or moving a stopped member would succeed, and leave a faulty member
-		s.play(fmt.Sprint(typo, " --hosts Localhost:", portPair(s.t)), 0)
+		s.runCommand(fmt.Sprint(typo, " --hosts Localhost:", reservePortPair(s.t)), 0)
 		require.ElementsMatch(s.t, ids, s.open("edge").Present())
 	case 2:
-		s.play(line, 0)
-		s.play(line, 0)
+		s.runCommand(line, 0)
+		s.runCommand(line, 0)
 	case 3:
-		s.play(line, time.Duration(1+s.rand.IntN(600))*time.Millisecond)
+		s.runCommand(line, time.Duration(1+s.rand.IntN(600))*time.Millisecond)
 		if strings.HasPrefix(line, "upgrade") || s.rand.IntN(2) == 0 { // an interrupted restart has to be completed
-			s.play(line, 0)
+			s.runCommand(line, 0)
 		}
 	case 4:
 		s.restart()
-		s.down = ids[s.rand.IntN(len(ids))]
-		s.play(fmt.Sprintf("fault kill %d edge", s.down), 0)
+		s.killedMember = ids[s.rand.IntN(len(ids))]
+		s.runCommand(fmt.Sprintf("fault kill %d edge", s.killedMember), 0)
 		fallthrough
 	default:
-		s.play(line, 0)
+		s.runCommand(line, 0)
 	}
 }
 
-func (s *sequence) restart() {
-	if s.down >= 0 {
-		s.play(fmt.Sprintf("fault start %d edge", s.down), 0)
-		s.down = -1
+func (s *commandSequence) restart() {
+	if s.killedMember >= 0 {
+		s.runCommand(fmt.Sprintf("fault start %d edge", s.killedMember), 0)
+		s.killedMember = -1
 	}
 	testenv.Eventually(s.t, "all members are ready", func() bool {
 		s.increment()
@@ -143,8 +145,9 @@ func (s *sequence) restart() {
 
 var printedTolerance = regexp.MustCompile(`members, of which (\d+) may fail`)
 
-// play runs a command while requests are ordered. It must succeed or be refused, unless it is killed after a delay.
-func (s *sequence) play(line string, killAfter time.Duration) {
+// runCommand runs a cluster command while the client sends a request. If killAfter is not zero, the command is killed
+// after that time. Otherwise it must succeed or exit with a usage error.
+func (s *commandSequence) runCommand(line string, killAfter time.Duration) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), cmp.Or(killAfter, testenv.Hang))
 	defer cancel()
 	var out bytes.Buffer
@@ -167,9 +170,9 @@ func (s *sequence) play(line string, killAfter time.Duration) {
 }
 
 // checkTolerance freezes members until f are faulty, and orders a request.
-func (s *sequence) checkTolerance() {
-	ids := slices.DeleteFunc(s.members(), func(id int) bool { return id == s.down })
-	ids = ids[:s.f-min(s.down+1, 1)]
+func (s *commandSequence) checkTolerance() {
+	ids := slices.DeleteFunc(s.shuffledMembers(), func(id int) bool { return id == s.killedMember })
+	ids = ids[:s.f-min(s.killedMember+1, 1)]
 	s.t.Log("freezing", ids)
 	c := s.open("edge")
 	for _, id := range ids {
@@ -181,14 +184,14 @@ func (s *sequence) checkTolerance() {
 	}
 }
 
-// counter is a client that counts in one register, so every reply shows whether an acknowledged request was lost.
-type counter struct {
+// counterClient increments one register, so every reply shows whether an acknowledged request was lost.
+type counterClient struct {
 	host      *nettcp.Host
 	increment func()
 	value     uint64
 }
 
-func newCounter(t *testing.T, c *deploy.Cluster, name string) *counter {
+func newCounter(t *testing.T, c *deploy.Cluster, name string) *counterClient {
 	system, err := node.NewSystem(c.Cluster, c.Resolved())
 	require.NoError(t, err)
 	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
@@ -207,7 +210,7 @@ func newCounter(t *testing.T, c *deploy.Cluster, name string) *counter {
 	}))
 	require.NoError(t, host.Start())
 	t.Cleanup(func() { require.NoError(t, host.Stop(context.Background())) })
-	x := &counter{host: host}
+	x := &counterClient{host: host}
 	x.increment = func() {
 		op := kv.Input{Kind: kv.Put, Value: x.value + 1}.Append(nil)
 		host.Do(identity.First, func(env protocols.LoadEnv) { env.Invoke(0, 0, op) })

@@ -27,12 +27,12 @@ import (
 	"github.com/edgebft/edgebft/internal/system/ports"
 )
 
-const noPrometheus = "%s is not installed; as root on Debian: apt-get install --no-install-recommends prometheus"
+const noPrometheusMessage = "%s is not installed; as root on Debian: apt-get install --no-install-recommends prometheus"
 
 func TestAlerts(t *testing.T) {
 	testenv.Needs(t, "Prometheus")
 	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skipf(noPrometheus, "promtool")
+		t.Skipf(noPrometheusMessage, "promtool")
 	}
 	for _, args := range [][]string{{"check", "rules", "alerts.yaml"}, {"test", "rules", "alerts_test.yaml"}} {
 		cmd := exec.Command("promtool", args...)
@@ -46,7 +46,7 @@ func TestDocumentedPrometheusAlertsOfADeadRelay(t *testing.T) {
 	testenv.Needs(t, "Prometheus")
 	program, err := exec.LookPath("prometheus")
 	if err != nil {
-		t.Skipf(noPrometheus, "prometheus")
+		t.Skipf(noPrometheusMessage, "prometheus")
 	}
 	o := newOperator(t)
 	o.run(0, "init edge --protocol chain --workload kv --relays 1", "")
@@ -54,7 +54,7 @@ func TestDocumentedPrometheusAlertsOfADeadRelay(t *testing.T) {
 	require.NoError(t, err)
 	rules, err := os.ReadFile("../../deploy/prometheus/alerts.yaml")
 	require.NoError(t, err)
-	// Only the waiting times differ from the originals.
+	// Use the documented configuration and alerts, but with shorter waiting times.
 	config := strings.ReplaceAll(regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(page))[1], "15s", "1s")
 	rules = regexp.MustCompile(`for: \w+`).ReplaceAll(rules, []byte("for: 0s"))
 	require.NoError(t, os.WriteFile(filepath.Join(o.dir, "alerts.yaml"), rules, 0o644))
@@ -200,7 +200,7 @@ func TestWatch(t *testing.T) {
 		testenv.Needs(t, "Prometheus")
 		program, err := exec.LookPath("prometheus")
 		if err != nil {
-			t.Skipf(noPrometheus, "prometheus")
+			t.Skipf(noPrometheusMessage, "prometheus")
 		}
 		var targets []string
 		for i := range 4 {

@@ -51,6 +51,6 @@ func (c *common) registerCompletions(cmd *cobra.Command) {
 
 func (c *common) completionFunc(list nameLister) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		return list(run.CatalogOf(c.own)), cobra.ShellCompDirectiveDefault
+		return list(run.CatalogOf(c.extensions)), cobra.ShellCompDirectiveDefault
 	}
 }

@@ -20,7 +20,7 @@ var updateDiagrams = flag.Bool("update-diagrams", false, "rewrite the message di
 
 // diagramFile returns the SVG file that a command line of edgebft trace writes, or "" if it writes none.
 func diagramFile(call string) string {
-	for _, word := range words(call) {
+	for _, word := range splitShellWords(call) {
 		if strings.HasPrefix(call, "edgebft trace ") && strings.HasSuffix(word, ".svg") {
 			return word
 		}
@@ -66,7 +66,7 @@ func TestDiagramsMatchTheirCommands(t *testing.T) {
 // drawDiagram runs a command line of edgebft trace in an empty directory and returns the SVG that it writes.
 func drawDiagram(t *testing.T, edgebft, call string) []byte {
 	t.Helper()
-	cmd := testenv.Command(t, edgebft, words(call)[1:]...)
+	cmd := testenv.Command(t, edgebft, splitShellWords(call)[1:]...)
 	cmd.Dir = t.TempDir()
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s: %s", call, out)
@@ -89,7 +89,7 @@ func TestRefusedDiagramChangesNoFile(t *testing.T) {
 		"--out old.svg --to 6ms":                 "exists",
 	} {
 		call := "trace --protocol pbft --clients 1 --topology lan-1ms --duration 200ms " + flags
-		cmd := testenv.Command(t, edgebft, words(call)...)
+		cmd := testenv.Command(t, edgebft, splitShellWords(call)...)
 		cmd.Dir = dir
 		out, _ := cmd.CombinedOutput()
 		require.Equal(t, exit.Usage, cmd.ProcessState.ExitCode(), "%s: %s", flags, out)

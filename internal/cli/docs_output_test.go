@@ -34,7 +34,7 @@ func TestDocumentedOutputIsCurrent(t *testing.T) {
 			if !strings.HasPrefix(call, "$ edgebft sim") {
 				continue
 			}
-			out, err := testenv.Command(t, binary(t), words(call)[2:]...).Output()
+			out, err := testenv.Command(t, binary(t), splitShellWords(call)[2:]...).Output()
 			require.NoError(t, err, call)
 			for line := range strings.Lines(shown) {
 				if line = squeeze(line); line != " ... " {

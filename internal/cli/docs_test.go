@@ -86,9 +86,9 @@ var (
 	codeBlock         = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
 )
 
-// examples returns the edgebft command lines in the documentation and the help texts. For most pages, it reads only the
-// code blocks, because the commands in their prose contain placeholders.
-func examples(t *testing.T) []string {
+// documentedExamples returns the edgebft command lines in the documentation and the help texts. For most pages, it
+// reads only the code blocks, because the commands in their prose contain placeholders.
+func documentedExamples(t *testing.T) []string {
 	t.Helper()
 	var calls []string
 	whole := []string{"README.md", "CONTRIBUTING.md", "docs/reference/commands.md", "docs/operations/deployment.md"}
@@ -123,12 +123,12 @@ func examples(t *testing.T) []string {
 			visit(sub)
 		}
 	}
-	visit(command(newCommon(nil)))
+	visit(rootCommand(newCommon(nil)))
 	return calls
 }
 
-// words splits a command line as a shell does, up to a comment, a redirection or another command.
-func words(line string) []string {
+// splitShellWords splits a command line as a shell does, up to a comment, a redirection or another command.
+func splitShellWords(line string) []string {
 	var list []string
 	word, quoted, sawQuote := "", false, false
 	for _, r := range line + " " {
@@ -157,10 +157,10 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	calls := examples(t)
+	calls := documentedExamples(t)
 	require.Greater(t, len(calls), 12, "%v", calls)
 	verbs := tryExamples(t, calls)
-	for _, c := range command(newCommon(nil)).Commands() {
+	for _, c := range rootCommand(newCommon(nil)).Commands() {
 		if name := c.Name(); name != "schema" && name != "report" {
 			require.True(t, verbs[name], "no example shows edgebft %s", name)
 		}
@@ -170,7 +170,7 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 func TestReadmeShowsTheOutputOfItsFirstSimulation(t *testing.T) {
 	code := codeBlock.FindAllStringSubmatch(readPage(t, "../README.md"), 2)
 	require.Len(t, code, 2)
-	out, err := testenv.Command(t, binary(t), words(commandLine.FindString(code[0][2]))[1:]...).Output()
+	out, err := testenv.Command(t, binary(t), splitShellWords(commandLine.FindString(code[0][2]))[1:]...).Output()
 	require.NoError(t, err)
 	unaligned := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	shown := unaligned(strings.TrimSuffix(code[1][2], "...\n"))
@@ -179,10 +179,10 @@ func TestReadmeShowsTheOutputOfItsFirstSimulation(t *testing.T) {
 }
 
 func TestExamplesInTheDocumentationParse(t *testing.T) {
-	calls := examples(t)
+	calls := documentedExamples(t)
 	require.NotEmpty(t, calls)
 	for _, call := range calls {
-		if args := words(call); !slices.Contains(args, "--help") && !slices.Contains(args, "--version") {
+		if args := splitShellWords(call); !slices.Contains(args, "--help") && !slices.Contains(args, "--version") {
 			parseLine(t, call)
 		}
 	}
@@ -191,7 +191,7 @@ func TestExamplesInTheDocumentationParse(t *testing.T) {
 // tryExamples runs shortened commands that need no running cluster, and returns their first words.
 func tryExamples(t *testing.T, calls []string) map[string]bool {
 	edgebft, dir := binary(t), t.TempDir()
-	// Dry runs check the machines that they name. This ssh keeps them from contacting the hosts of the examples.
+	// Dry runs check their machines over SSH. This fake ssh program prevents connections to the hosts in the examples.
 	const ssh = "#!/bin/sh\n[ \"$1\" = -G ] && echo hostname \"$3\"\n"
 	bin := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "ssh"), []byte(ssh), 0o755))
@@ -242,7 +242,7 @@ figures: [{kind: tput-latency}]
 			drawDiagram(t, edgebft, strings.ReplaceAll(call, "--protocol yours", "--protocol pbft"))
 			continue
 		}
-		args := words(call)[1:]
+		args := splitShellWords(call)[1:]
 		for i, a := range args {
 			if m := cell.FindStringSubmatch(a); m != nil {
 				args[i] = "results/" + m[1] + "/cells/" + cells[m[1]]
@@ -297,7 +297,7 @@ figures: [{kind: tput-latency}]
 				continue // a repeated command would refuse to overwrite its files
 			}
 			if tried[call] = true; slices.Contains(args, "collect") {
-				args = append(args, "--help") // it needs the entries of ten parties
+				args = append(args, "--help") // "collect" would need the entries of ten parties
 			}
 			if len(args) > 1 && args[1] != "key" && args[1] != "genesis" || slices.Contains(args, "replace") {
 				// These commands run until interrupted, or need a portal. Package portal, TestDemo and TestMarketsManual cover
@@ -306,7 +306,7 @@ figures: [{kind: tput-latency}]
 			}
 		case "calibrate", "cluster", "gateway", "load", "validate":
 			if len(args) > 1 && args[1] == "cert" {
-				break // it works without processes
+				break // "cluster cert" needs no running replicas
 			}
 			// Only parse the flags: measurements are slow, and other tests cover real processes.
 			args = append(args, "--help")
@@ -314,7 +314,7 @@ figures: [{kind: tput-latency}]
 			t.Errorf("the test has no shortened form of %q", call)
 		}
 		verbs[args[0]] = true
-		// Several pages show the same command. One that does not depend on earlier commands runs once.
+		// Several pages show the same command. Run it only once if it does not depend on earlier commands.
 		if args[0] == "sim" || args[0] == "check" || slices.Contains(args, "--help") {
 			key := strings.Join(args, "\x00")
 			if tried[key] {

@@ -35,6 +35,6 @@ func TestEveryDurationFlagAcceptsPrintedForms(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(command(newCommon(nil)))
+	walk(rootCommand(newCommon(nil)))
 	require.Greater(t, found, 40)
 }

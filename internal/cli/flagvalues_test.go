@@ -19,7 +19,7 @@ func TestMistypedFlagValuesNameTheAcceptedForm(t *testing.T) {
 		"--method vote":     methodChoices,
 		"--portal http://north.example,south:8080": `"south:8080" is not a valid portal URL`,
 	} {
-		root := command(&common{out: io.Discard, err: io.Discard})
+		root := rootCommand(&common{out: io.Discard, err: io.Discard})
 		root.SetArgs(strings.Fields("portal service post " + flag))
 		err := root.ExecuteContext(t.Context())
 		require.ErrorContains(t, err, want, flag)

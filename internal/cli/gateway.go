@@ -56,7 +56,7 @@ for /v1/invoke a token.`,
 		if err := level.UnmarshalText([]byte(*levelName)); err != nil {
 			return usageError{fmt.Errorf("--log: %w", err)}
 		}
-		o.Identity, o.Own = append(args, identity)[0], (*registry.Own)(c.own)
+		o.Identity, o.Own = append(args, identity)[0], (*registry.Own)(c.extensions)
 		o.Logger = slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: level}))
 		o.OnReady = func(url string) {
 			_ = c.result(fields{"url": url}, "listening on %s\n", url)

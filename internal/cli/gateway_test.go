@@ -35,8 +35,8 @@ type gatewayResponse struct {
 	replayed bool
 }
 
-// gateway runs a gateway until it is killed or the test ends.
-func (i invoker) gateway(identity string) *gatewayProcess {
+// startGateway runs a gateway until it is killed or the test ends.
+func (i binaryRunner) startGateway(identity string) *gatewayProcess {
 	t, cmd := i.t, i.command("gateway "+identity+" --listen 127.0.0.1:0")
 	g := &gatewayProcess{t: t, cmd: cmd}
 	g.client.Transport = &http.Transport{MaxIdleConnsPerHost: 2 * keyedCallers}
@@ -76,7 +76,7 @@ func (g *gatewayProcess) send(ctx context.Context, route, op string, header http
 	return gatewayResponse{response.StatusCode, string(body), response.Header.Get("Idempotent-Replayed") == "true"}, err
 }
 
-func (g *gatewayProcess) result(route, op string, header http.Header) string {
+func (g *gatewayProcess) requireResult(route, op string, header http.Header) string {
 	r, err := g.send(g.t.Context(), route, op, header)
 	require.NoError(g.t, err)
 	require.Equal(g.t, http.StatusOK, r.status, r.body)
@@ -85,20 +85,20 @@ func (g *gatewayProcess) result(route, op string, header http.Header) string {
 
 // post returns the result of an operation with an idempotency key.
 func (g *gatewayProcess) post(key, op string) string {
-	return g.result("/v1/invoke", op, http.Header{"Idempotency-Key": {key}})
+	return g.requireResult("/v1/invoke", op, http.Header{"Idempotency-Key": {key}})
 }
 
 // enrolDevice enrols a new key in the cluster edge, and returns a function that sends the device's next request.
-func (i invoker) enrolDevice(name string, g *gatewayProcess) func(op string) string {
+func (i binaryRunner) enrolDevice(name string, g *gatewayProcess) func(op string) string {
 	public, private, err := ed25519.GenerateKey(nil)
 	require.NoError(i.t, err)
 	var r device.Request
-	out := i.ok(fmt.Sprintf("cluster device enrol edge --name %s --key %x", name, public))
+	out := i.mustRun(fmt.Sprintf("cluster device enrol edge --name %s --key %x", name, public))
 	_, err = fmt.Sscanf(out, "cluster %d: 1 enrolled", &r.Cluster)
 	require.NoError(i.t, err, out)
 	return func(op string) string {
 		r.Sequence, r.Op = r.Sequence+1, []byte(op)
-		return g.result("/v1/device", op, http.Header{
+		return g.requireResult("/v1/device", op, http.Header{
 			"Device-Cluster":   {fmt.Sprint(r.Cluster)},
 			"Device-Key":       {hex.EncodeToString(public)},
 			"Device-Sequence":  {fmt.Sprint(r.Sequence)},

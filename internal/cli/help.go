@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// shortenHelp makes the help of a large group show only the named commands on a terminal, unless --all is set.
+// shortenHelp limits the help of a large command group to the given main subcommands. The short help appears only on a
+// terminal, and only without --all and --json.
 func (c *common) shortenHelp(group *cobra.Command, main ...string) {
 	c.addAllFlag(group)
 	full := new(cobra.Command).HelpFunc()

@@ -11,10 +11,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-func outputOn(t *testing.T, terminal bool, args string) string {
+func commandOutput(t *testing.T, terminal bool, args string) string {
 	t.Helper()
 	var out strings.Builder
-	c := &common{out: &out, err: &out, help: &out, stdoutIsTerminal: terminal}
+	c := &common{out: &out, err: &out, helpOutput: &out, stdoutIsTerminal: terminal}
 	require.Equal(t, exit.OK, execute(c, append([]string{}, strings.Fields(args)...)), "%s: %s", args, &out)
 	return out.String()
 }
@@ -33,13 +33,13 @@ func TestTerminalsShowOnlyMainEntries(t *testing.T) {
 		{"list suites", " quickstart ", " rbft-calm "},
 	} {
 		t.Run(c.args, func(t *testing.T) {
-			brief, piped := outputOn(t, true, c.args), outputOn(t, false, c.args)
+			brief, piped := commandOutput(t, true, c.args), commandOutput(t, false, c.args)
 			require.Contains(t, brief, c.main)
 			require.Contains(t, brief, "--all")
 			require.NotContains(t, brief, c.other)
 			require.Contains(t, piped, c.other)
-			require.Equal(t, piped, outputOn(t, true, c.args+" --all"))
-			require.Equal(t, outputOn(t, false, c.args+" --json"), outputOn(t, true, c.args+" --json"))
+			require.Equal(t, piped, commandOutput(t, true, c.args+" --all"))
+			require.Equal(t, commandOutput(t, false, c.args+" --json"), commandOutput(t, true, c.args+" --json"))
 		})
 	}
 }
@@ -48,11 +48,11 @@ func TestOtherEntriesWorkOnTerminals(t *testing.T) {
 	for _, args := range []string{
 		"list workloads w1", "list protocols kauri", "list faults", "nines --help", "cluster cert --help",
 	} {
-		require.Equal(t, outputOn(t, false, args), outputOn(t, true, args), args)
+		require.Equal(t, commandOutput(t, false, args), commandOutput(t, true, args), args)
 	}
 }
 
 func TestListWithoutCategoryIsAnOverviewOnTerminals(t *testing.T) {
-	require.Regexp(t, `(?s) quorum .* auctions .* site-wired .*categories`, outputOn(t, true, "list"))
-	require.Contains(t, outputOn(t, true, "list --all"), " w1 ")
+	require.Regexp(t, `(?s) quorum .* auctions .* site-wired .*categories`, commandOutput(t, true, "list"))
+	require.Contains(t, commandOutput(t, true, "list --all"), " w1 ")
 }

@@ -15,11 +15,11 @@ type hostsFlag struct {
 	parse func(value string) ([]string, error)
 }
 
-// addressList returns a flag for the addresses of nodes, as host or host:port.
-func addressList(list *[]string) *hostsFlag { return &hostsFlag{list, hostlist.Addresses} }
+// newAddressesFlag returns a flag for the addresses of nodes, as host or host:port.
+func newAddressesFlag(list *[]string) *hostsFlag { return &hostsFlag{list, hostlist.Addresses} }
 
-// destinationList returns a flag for SSH destinations.
-func destinationList(list *[]string) *hostsFlag { return &hostsFlag{list, hostlist.Destinations} }
+// newDestinationsFlag returns a flag for SSH destinations.
+func newDestinationsFlag(list *[]string) *hostsFlag { return &hostsFlag{list, hostlist.Destinations} }
 
 func (*hostsFlag) Type() string     { return "stringSlice" }
 func (h *hostsFlag) String() string { return strings.Join(*h.list, ",") }
@@ -30,8 +30,8 @@ func (h *hostsFlag) Set(text string) error {
 	return err
 }
 
-// joinHostLists rejoins a list that the shell has split, as in --hosts a, b, c. The argument after a,b,c, is not joined,
-// because that list has no spaces and merely ends with a comma.
+// joinHostLists rejoins a list that the shell has split at spaces, as in "--hosts a, b, c". In "--hosts a,b,c, x", the
+// argument x stays separate, because that list has no spaces and merely ends with a comma.
 func joinHostLists(args []string) (joined []string) {
 	isList := func(flag string) bool {
 		return slices.Contains([]string{"--hosts", "--machines", "--portals", "--address"}, flag)

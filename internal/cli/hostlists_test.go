@@ -12,11 +12,11 @@ import (
 func TestHostListsAcceptCommonForms(t *testing.T) {
 	for _, text := range []string{"a,b,c", "a, b , c,", " a b\tc", "a\r\nb\r\nc\r\n", "a; b;c", `"a","b",c`} {
 		var list []string
-		require.NoError(t, addressList(&list).Set(text))
+		require.NoError(t, newAddressesFlag(&list).Set(text))
 		require.Equal(t, []string{"a", "b", "c"}, list)
 	}
-	require.NoError(t, addressList(new([]string)).Set("pi_1.local.:7000 fe80::1%eth0 [fe80::1%eth0.5]:7000 [::1] 1.lan"))
-	flag := destinationList(new([]string))
+	require.NoError(t, newAddressesFlag(new([]string)).Set("pi_1.local.:7000 fe80::1%eth0 [fe80::1%eth0.5]:7000 [::1] 1.lan"))
+	flag := newDestinationsFlag(new([]string))
 	require.NoError(t, flag.Set("pi@[fe80::1%eth0], 1"))
 	require.NoError(t, flag.Set("ssh://pi@a:22"))
 	require.Equal(t, "pi@fe80::1%eth0,1,ssh://pi@a:22", flag.String())
@@ -31,7 +31,7 @@ func TestHostListsAcceptCommonForms(t *testing.T) {
 }
 
 func TestHostListsRejectTypos(t *testing.T) {
-	addresses, destinations := addressList(new([]string)), destinationList(new([]string))
+	addresses, destinations := newAddressesFlag(new([]string)), newDestinationsFlag(new([]string))
 	for text, cause := range map[string]string{
 		"a,192.0.2.314": `"314" is not a number from 0 to 255`,
 		"192.0.2.1o":    `"1o" is not a number`,

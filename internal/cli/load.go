@@ -17,7 +17,7 @@ Flags override only the load settings of the cluster's scenario. The number of c
 when the cluster is created. To use --rate with the market workload, create the cluster with --rate too.`,
 		Example: "  edgebft load --duration 30s\n  edgebft load edge/ --rate 500/s --duration 60s",
 	}
-	set := scenarioFlags(cmd)
+	set := addScenarioFlags(cmd)
 	cmd.Flags().StringVar(&o.Results, "results", "results", "results directory")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Dir = defaultClusterDir; len(args) > 0 {

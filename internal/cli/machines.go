@@ -11,30 +11,30 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 )
 
-// sshFlags adds the flags that configure SSH access to the machines of a cluster.
-func sshFlags(f *pflag.FlagSet, o *remote.Options) {
+// addSSHFlags adds the flags that configure SSH access to the machines of a cluster.
+func addSSHFlags(f *pflag.FlagSet, o *remote.Options) {
 	o.CheckFlags = checkServiceFlags
-	f.Var(destinationList(&o.Machines), "machines", "SSH destinations of the replicas, in order (default: the cluster's hosts)")
+	f.Var(newDestinationsFlag(&o.Machines), "machines", "SSH destinations of the replicas, in order (default: the cluster's hosts)")
 	f.StringVar(&o.User, "user", "", "SSH user on the cluster's hosts")
 	f.StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
 	f.StringSliceVar(&o.Programs, "program", nil, "daemon binaries for the hosts' architectures; edgebftd* files next to this program are found automatically")
 }
 
-// machineFlags adds the flags that select the machines for --mode cluster.
-func machineFlags(f *pflag.FlagSet, o *lab.MachineOptions) {
+// addMachineFlags adds the flags that select the machines for --mode cluster.
+func addMachineFlags(f *pflag.FlagSet, o *lab.MachineOptions) {
 	f.StringVar(&o.Cluster, "cluster", "", "cluster directory for --mode cluster; the experiment runs on its hosts, alongside any deployed replicas")
-	sshFlags(f, &o.Options)
+	addSSHFlags(f, &o.Options)
 	o.Wait = time.Minute
 }
 
-func dryRunFlag(f *pflag.FlagSet, p *bool) {
+func addDryRunFlag(f *pflag.FlagSet, p *bool) {
 	f.BoolVar(p, "dry-run", false, "print what the command would do, and change nothing")
 }
 
-// deployFlags adds the SSH flags to a command that also runs "cluster deploy" if --user, --machines or --ssh-config is
-// set.
-func deployFlags(f *pflag.FlagSet, o *remote.Options) {
-	sshFlags(f, o)
+// addDeployFlags adds the SSH flags to a command that also runs "cluster deploy" if --user, --machines or --ssh-config
+// is set.
+func addDeployFlags(f *pflag.FlagSet, o *remote.Options) {
+	addSSHFlags(f, o)
 	f.Lookup("user").Usage += "; also runs cluster deploy"
 	f.IntSliceVar(&o.Without, "exclude", nil, "replicas that the deployment skips because their hosts are lost")
 }

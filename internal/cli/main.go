@@ -25,9 +25,9 @@ import (
 	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
-// Main runs the program and returns its exit code. own holds the program's additions to the built-in catalog. The
-// executable's name selects the role: edgebftd is the replica daemon, edgebft-echo is an echo server, and any other
-// name is the command-line tool.
+// Main runs the program and returns its exit code. The parameter own holds the program's additions to the built-in
+// catalog. The executable's name selects the role: edgebftd is the replica daemon, edgebft-echo is an echo server, and
+// any other name is the command-line tool.
 func Main(own *catalog.Own, instanceSources fs.FS) int {
 	name := filepath.Base(os.Args[0])
 	if err := own.Check(); err != nil {
@@ -59,8 +59,8 @@ type usageError struct{ err error }
 func (e usageError) Error() string { return e.err.Error() }
 
 func execute(c *common, args []string) int {
-	root := command(c)
-	root.SetOut(c.help)
+	root := rootCommand(c)
+	root.SetOut(c.helpOutput)
 	root.InitDefaultHelpCmd()
 	c.addAllFlag(subcommand(root, "help"))
 	root.SetArgs(joinHostLists(args))
@@ -80,16 +80,16 @@ func execute(c *common, args []string) int {
 type common struct {
 	json, quiet, all bool
 	stdoutIsTerminal bool
-	own              *catalog.Own
+	extensions       *catalog.Own
 	out, err         io.Writer
-	help             io.Writer // receives the help texts; nil means standard output
+	helpOutput       io.Writer // receives the help texts; nil means standard output
 	// instanceSources has the packages that "new instance --from" copies, at their paths in the repository.
 	instanceSources fs.FS
 }
 
 func newCommon(own *catalog.Own) *common {
 	return &common{
-		own: own, out: withProgramName(os.Stdout, own.Program()), err: withProgramName(os.Stderr, own.Program()),
+		extensions: own, out: withProgramName(os.Stdout, own.Program()), err: withProgramName(os.Stderr, own.Program()),
 		stdoutIsTerminal: term.IsTerminal(int(os.Stdout.Fd())),
 	}
 }
@@ -97,7 +97,7 @@ func newCommon(own *catalog.Own) *common {
 func (c *common) io() lab.IO {
 	return lab.IO{
 		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.brief(), Terminal: isInteractive(os.Stderr),
-		Own: c.own,
+		Own: c.extensions,
 	}
 }
 

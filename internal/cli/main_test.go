@@ -245,7 +245,8 @@ runs:
 	require.Contains(t, strings.Join(all, "\n"), "interrupted; run the same command again to resume")
 }
 
-// Flags that share a variable would all have the default of the last one.
+// Every flag starts with its declared default. This catches flags that share a variable, because they would all get the
+// default of the flag that was defined last.
 func TestFlagsHaveTheirDefaults(t *testing.T) {
 	var walk func(*cobra.Command)
 	walk = func(c *cobra.Command) {
@@ -256,5 +257,5 @@ func TestFlagsHaveTheirDefaults(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(command(newCommon(nil)))
+	walk(rootCommand(newCommon(nil)))
 }

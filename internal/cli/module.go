@@ -37,17 +37,17 @@ const modulePath = "github.com/edgebft/edgebft"
 const minGoVersion = "1.26.0"
 
 type moduleOptions struct {
-	name, dir string
-	byzantine bool
-	from      string // the built-in instance to copy, if any
-	// edgebft is a version, or the directory of a clone; "" stands for the version of this program.
-	edgebft string
+	name, dir      string
+	byzantine      bool
+	sourceInstance string // the built-in instance to copy, if any
+	// edgebftSource is a version, or the directory of a clone; "" stands for the version of this program.
+	edgebftSource string
 }
 
 func (o *moduleOptions) importPath() string { return "example.org/" + o.name }
 
 func (o *moduleOptions) addSourceFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.edgebft, "edgebft", "",
+	cmd.Flags().StringVar(&o.edgebftSource, "edgebft", "",
 		"edgebft version to depend on, or the directory of a clone (default: this binary's source)")
 }
 
@@ -55,27 +55,28 @@ func (o *moduleOptions) addSourceFlag(cmd *cobra.Command) {
 type moduleTemplate struct {
 	// kind is the subcommand of "new".
 	kind string
-	// files are copied without the suffix .txt, and with the module's name in place of the word "example".
+	// files holds the template files. Copying removes the suffix .txt, and replaces the word "example" with the module's
+	// name.
 	files fs.FS
-	// omitted names the files that are not copied.
-	omitted []string
-	// verbatim adds or replaces files, by name.
-	verbatim map[string][]byte
-	// codecs is set if the module generates message codecs.
-	codecs bool
+	// omittedFiles names the files that are not copied.
+	omittedFiles []string
+	// verbatimFiles maps file names to contents that are written unchanged. They replace template files of the same name.
+	verbatimFiles map[string][]byte
+	// generatesCodecs is set if the module generates message codecs.
+	generatesCodecs bool
 	// summary completes the sentence "DIR: a module with".
 	summary string
-	// next lists the commands to run after the build.
-	next []string
+	// nextCommands lists the commands to run after the build.
+	nextCommands []string
 }
 
 // checkProtocolName returns an error if a program cannot register a protocol of that name.
 func checkProtocolName(c *common, name string) error {
 	extended := catalog.Own{}
-	if c.own != nil {
-		extended = *c.own
+	if c.extensions != nil {
+		extended = *c.extensions
 	}
-	e, err := catalog.Protocols().Lookup("pbft") // NewRegistry panics without the other fields
+	e, err := catalog.Protocols().Lookup("pbft") // copy a complete entry: NewRegistry panics on a bare name
 	if err != nil {
 		return err
 	}
@@ -96,11 +97,11 @@ func newModule(c *common, o moduleOptions) error {
 	}
 	run, dir := "./"+o.name, "module/crash"
 	t := moduleTemplate{
-		kind: "protocol", codecs: o.byzantine, summary: "the protocol " + o.name + " in protocol.go",
-		next: []string{run + " sim --protocol " + o.name, run + " check --protocol " + o.name + " --seeds 10000"},
+		kind: "protocol", generatesCodecs: o.byzantine, summary: "the protocol " + o.name + " in protocol.go",
+		nextCommands: []string{run + " sim --protocol " + o.name, run + " check --protocol " + o.name + " --seeds 10000"},
 	}
 	if o.byzantine {
-		dir, t.next = "module/byzantine", append(t.next, run+" sweep suite.yaml")
+		dir, t.nextCommands = "module/byzantine", append(t.nextCommands, run+" sweep suite.yaml")
 	}
 	if t.files, err = fs.Sub(templates, dir); err != nil {
 		return err
@@ -133,7 +134,7 @@ func writeModule(c *common, o moduleOptions, t moduleTemplate) error {
 	if tidy {
 		next = append(next, "go mod tidy")
 	}
-	next = append(append(next, "go build ."), t.next...)
+	next = append(append(next, "go build ."), t.nextCommands...)
 	if c.json {
 		b, err := json.MarshalIndent(struct {
 			Dir  string   `json:"dir"`
@@ -151,12 +152,12 @@ func writeModule(c *common, o moduleOptions, t moduleTemplate) error {
 
 // moduleFiles returns the files by name, and whether the go command still has to look up the required modules.
 func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, tidy bool, err error) {
-	source := o.edgebft
+	source := o.edgebftSource
 	if source == "" {
-		source = builtFrom()
+		source = findEdgebftSource()
 	}
 	head := fmt.Sprintf("module %s\n\ngo %s\n\n", o.importPath(), minGoVersion)
-	if t.codecs { // so that "go mod tidy" keeps the generator's dependencies
+	if t.generatesCodecs { // so that "go mod tidy" keeps the generator's dependencies
 		head += "tool " + modulePath + "/cmd/codecgen\n\n"
 	}
 	files = map[string][]byte{}
@@ -186,14 +187,14 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 		if err != nil || e.IsDir() {
 			return err
 		}
-		if slices.Contains(t.omitted, name) {
+		if slices.Contains(t.omittedFiles, name) {
 			return nil
 		}
 		text, err := fs.ReadFile(t.files, name)
 		files[strings.TrimSuffix(name, ".txt")] = placeholder.ReplaceAll(text, []byte(o.name))
 		return err
 	})
-	maps.Copy(files, t.verbatim)
+	maps.Copy(files, t.verbatimFiles)
 	return files, tidy, err
 }
 
@@ -217,9 +218,9 @@ func readCloneModFiles(dir string) (mod, sum []byte, err error) {
 	return mod, sum, err
 }
 
-// builtFrom returns the edgebft version in this binary, or its source directory if that still exists. It returns "" if
-// neither is known.
-func builtFrom() string {
+// findEdgebftSource returns the edgebft dependency for a generated module: the published version in this binary, or a
+// local source directory. It returns "" if it finds neither.
+func findEdgebftSource() string {
 	if b, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range append(b.Deps, &b.Main) {
 			for m.Replace != nil {

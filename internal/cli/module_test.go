@@ -24,13 +24,13 @@ func generateProtocolModule(t *testing.T, name, from string) string {
 	c := newCommon(nil)
 	var out strings.Builder
 	c.out = &out
-	require.NoError(t, newModule(c, moduleOptions{name: name, dir: dir, edgebft: from}))
+	require.NoError(t, newModule(c, moduleOptions{name: name, dir: dir, edgebftSource: from}))
 	require.Contains(t, out.String(), "./"+name+" sim --protocol "+name)
 	return dir
 }
 
-// goCommand runs the go command in a directory.
-func goCommand(t *testing.T, dir string, env []string, args ...string) string {
+// runGo runs the go command in a directory.
+func runGo(t *testing.T, dir string, env []string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
@@ -47,7 +47,7 @@ func TestGeneratedProtocolModule(t *testing.T) {
 		t.Skip("it builds a program")
 	}
 	dir := generateProtocolModule(t, "mine", filepath.Join("..", ".."))
-	goCommand(t, dir, []string{"GOPROXY=off"}, "build", ".")
+	runGo(t, dir, []string{"GOPROXY=off"}, "build", ".")
 	// The program must ignore an edgebftd in its directory, which would lack the protocol.
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "edgebftd"), []byte("#!/bin/sh\nexit 1\n"), 0o755))
 	run := func(args ...string) (code int, stdout, stderr string) {
@@ -125,12 +125,13 @@ func TestModuleDownloadedFromGitIsComplete(t *testing.T) {
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + root + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + modulePath,
 	}
 	var got struct{ Dir, Version string }
-	out := goCommand(t, t.TempDir(), env, "mod", "download", "-json", modulePath+"@"+strings.TrimSpace(string(revision)))
+	out := runGo(t, t.TempDir(), env, "mod", "download", "-json", modulePath+"@"+strings.TrimSpace(string(revision)))
 	require.NoError(t, json.Unmarshal([]byte(out), &got), out)
 	require.True(t, versionPattern.MatchString(got.Version))
-	goCommand(t, generateProtocolModule(t, "mine", got.Dir), []string{"GOPROXY=off"}, "list", "-deps", ".")
+	runGo(t, generateProtocolModule(t, "mine", got.Dir), []string{"GOPROXY=off"}, "list", "-deps", ".")
 
-	files, tidy, err := moduleFiles(moduleOptions{name: "mine", edgebft: got.Version}, moduleTemplate{files: templates})
+	files, tidy, err := moduleFiles(moduleOptions{name: "mine", edgebftSource: got.Version},
+		moduleTemplate{files: templates})
 	require.NoError(t, err)
 	require.True(t, tidy)
 	require.Contains(t, string(files["go.mod"]), "require "+modulePath+" "+got.Version+"\n")
@@ -173,7 +174,7 @@ func TestNewModuleRejectsInvalidArguments(t *testing.T) {
 		{"mine", "x", full, "is not a clone of edgebft"},
 		{"mine", filepath.Join(full, "a", "b"), "../..", "no such file or directory"},
 	} {
-		err := newModule(newCommon(nil), moduleOptions{name: c.name, dir: c.dir, edgebft: c.from})
+		err := newModule(newCommon(nil), moduleOptions{name: c.name, dir: c.dir, edgebftSource: c.from})
 		require.ErrorContains(t, err, c.want)
 		require.Equal(t, exit.Usage, exit.Code(err), "%v", err)
 	}

@@ -30,7 +30,7 @@ results until you edit it. See docs/research/modifying-chain.md.`,
 		},
 	}
 	o.addSourceFlag(cmd)
-	cmd.Flags().StringVar(&o.from, "from", "", "copy a built-in instance: chain, quorum or zlight")
+	cmd.Flags().StringVar(&o.sourceInstance, "from", "", "copy a built-in instance: chain, quorum or zlight")
 	return cmd
 }
 
@@ -48,10 +48,10 @@ func newInstance(c *common, o moduleOptions) error {
 	}
 	run, flag := "./"+o.name, " --protocol "+o.name
 	t := moduleTemplate{
-		kind: "instance", files: files, codecs: true, summary: "the instance " + o.name + " in instance.go",
-		next: []string{run + " sim" + flag, run + " check" + flag + " --seeds 10000", run + " sweep suite.yaml"},
+		kind: "instance", files: files, generatesCodecs: true, summary: "the instance " + o.name + " in instance.go",
+		nextCommands: []string{run + " sim" + flag, run + " check" + flag + " --seeds 10000", run + " sweep suite.yaml"},
 	}
-	if o.from != "" {
+	if o.sourceInstance != "" {
 		if err := useCopiedInstance(&t, c.instanceSources, o); err != nil {
 			return err
 		}

@@ -29,33 +29,35 @@ var (
 	repositoryGenerator = regexp.MustCompile(`(?m)^//go:generate go tool .*$`)
 )
 
-// useCopiedInstance replaces the template's own instance with a copy of the built-in instance o.from.
+// useCopiedInstance replaces the template's own instance with a copy of o.sourceInstance.
 func useCopiedInstance(t *moduleTemplate, sources fs.FS, o moduleOptions) error {
-	if !slices.Contains(copyableInstances, o.from) {
+	if !slices.Contains(copyableInstances, o.sourceInstance) {
 		return exit.Errorf(exit.Usage, "--from: %q is not an instance that can be copied%s",
-			o.from, strict.Suggest(o.from, copyableInstances))
+			o.sourceInstance, strict.Suggest(o.sourceInstance, copyableInstances))
 	}
-	original, err := catalog.Protocols().Lookup(o.from)
+	original, err := catalog.Protocols().Lookup(o.sourceInstance)
 	if err != nil {
 		return err
 	}
-	t.summary = fmt.Sprintf("the instance %s in %s/%[2]s.go", o.name, o.from)
-	t.omitted = []string{"instance.go.txt", "messages.go.txt", "messages_gen.go.txt"}
-	t.verbatim = map[string][]byte{}
+	t.summary = fmt.Sprintf("the instance %s in %s/%[2]s.go", o.name, o.sourceInstance)
+	t.omittedFiles = []string{"instance.go.txt", "messages.go.txt", "messages_gen.go.txt"}
+	t.verbatimFiles = map[string][]byte{}
 
 	files, err := template.ParseFS(templates, "module/copy/*")
 	if err != nil {
 		return err
 	}
-	values := map[string]any{"Name": o.name, "Module": o.importPath(), "From": o.from, "Share": original.Throughput}
+	values := map[string]any{
+		"Name": o.name, "Module": o.importPath(), "From": o.sourceInstance, "Share": original.Throughput,
+	}
 	for _, file := range files.Templates() {
 		var text bytes.Buffer
 		if err := file.Execute(&text, values); err != nil {
 			return err
 		}
-		t.verbatim[strings.TrimSuffix(file.Name(), ".txt")] = text.Bytes()
+		t.verbatimFiles[strings.TrimSuffix(file.Name(), ".txt")] = text.Bytes()
 	}
-	return copyPackage(t.verbatim, sources, "abstract/"+o.from, o.importPath())
+	return copyPackage(t.verbatimFiles, sources, "abstract/"+o.sourceInstance, o.importPath())
 }
 
 // copyPackage adds a package to files, with the internal packages that it imports or runs. It omits tests and injected

@@ -20,7 +20,8 @@ import (
 func TestNewInstanceRejectsUnknownOriginal(t *testing.T) {
 	for from, want := range map[string]string{"chian": `did you mean "chain"?`, "backup": "chain, quorum, zlight"} {
 		dir := filepath.Join(t.TempDir(), "module")
-		require.ErrorContains(t, newInstance(newCommon(nil), moduleOptions{name: "mine", dir: dir, from: from}), want)
+		require.ErrorContains(t, newInstance(newCommon(nil),
+			moduleOptions{name: "mine", dir: dir, sourceInstance: from}), want)
 		require.NoDirExists(t, dir)
 	}
 }
@@ -68,7 +69,8 @@ func TestCopiedInstancesAreSelfContained(t *testing.T) {
 	}
 }
 
-// addCopy merges a new module into the module "mine", so that one build serves all copies.
+// addCopy generates a copy of a built-in instance and merges it into the module "mine", so that all copies need only
+// one build.
 func addCopy(t *testing.T, module, from string) {
 	for name, text := range generateCopy(t, from) {
 		file := filepath.Join(module, "my"+from, name)

@@ -48,7 +48,7 @@ func newApplication(c *common, o moduleOptions) error {
 	run, flags := "./"+o.name, " --protocol rbft --workload "+o.name
 	return writeModule(c, o, moduleTemplate{
 		kind: "application", files: files, summary: "the application " + o.name + " in store.go",
-		next: []string{
+		nextCommands: []string{
 			run + " sim" + flags, run + " check" + flags, run + " cluster up edge" + flags,
 			"go run ./cmd/client edge/clients-0 put colour blue", run + " cluster down edge --purge",
 		},

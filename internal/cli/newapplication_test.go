@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// The counts leave out the package clause, imports, comments and blank lines.
+// The application template stays within its line limits. The package clause, imports, comments and blank lines do not
+// count.
 func TestApplicationTemplateSize(t *testing.T) {
 	codeLine := regexp.MustCompile(`(?m)^\t*[^\s/]`)
 	for file, limit := range map[string]int{"store.go": 30, "cmd/client/client.go": 10} {
@@ -39,19 +40,19 @@ func TestApplicationTemplateRejectsNames(t *testing.T) {
 	}
 }
 
-// invoker runs a binary in a directory.
-type invoker struct {
+// binaryRunner runs a binary in a directory.
+type binaryRunner struct {
 	t           *testing.T
 	dir, binary string
 }
 
-func (i invoker) command(line string) *exec.Cmd {
+func (i binaryRunner) command(line string) *exec.Cmd {
 	cmd := testenv.Command(i.t, i.binary, strings.Fields(line)...)
 	cmd.Dir = i.dir
 	return cmd
 }
 
-func (i invoker) exits(code int, line string) string {
+func (i binaryRunner) requireExit(code int, line string) string {
 	i.t.Helper()
 	cmd := i.command(line)
 	out, err := cmd.CombinedOutput()
@@ -59,9 +60,9 @@ func (i invoker) exits(code int, line string) string {
 	return string(out)
 }
 
-func (i invoker) ok(line string) string {
+func (i binaryRunner) mustRun(line string) string {
 	i.t.Helper()
-	return i.exits(exit.OK, line)
+	return i.requireExit(exit.OK, line)
 }
 
 // The generated module is built outside the repository and runs on real processes.
@@ -72,16 +73,17 @@ func TestNewApplication(t *testing.T) {
 	}
 	t.Parallel()
 	module, offline := t.TempDir(), []string{"GOPROXY=off"}
-	invoker{t, ".", binary(t)}.ok("new application store " + module + " --edgebft ../..")
-	goCommand(t, module, offline, "build", "-ldflags=-w", "-o", ".", "./...")
-	goCommand(t, module, offline, "test", "-vet=off", ".")
-	programs := func(t *testing.T) (store, client, stock invoker) {
+	binaryRunner{t, ".", binary(t)}.mustRun("new application store " + module + " --edgebft ../..")
+	runGo(t, module, offline, "build", "-ldflags=-w", "-o", ".", "./...")
+	runGo(t, module, offline, "test", "-vet=off", ".")
+	programs := func(t *testing.T) (store, client, stock binaryRunner) {
 		dir := t.TempDir()
-		return invoker{t, dir, module + "/store"}, invoker{t, dir, module + "/client"}, invoker{t, dir, binary(t)}
+		return binaryRunner{t, dir, module + "/store"}, binaryRunner{t, dir, module + "/client"},
+			binaryRunner{t, dir, binary(t)}
 	}
-	up := func(store invoker, cluster, flags string) {
-		store.t.Cleanup(func() { store.ok("cluster down --purge " + cluster) })
-		store.ok("cluster up --wait 2m " + cluster + flags)
+	up := func(store binaryRunner, cluster, flags string) {
+		store.t.Cleanup(func() { store.mustRun("cluster down --purge " + cluster) })
+		store.mustRun("cluster up --wait 2m " + cluster + flags)
 	}
 
 	for _, protocol := range []string{"chain", "rbft", "xpaxos"} {
@@ -89,11 +91,11 @@ func TestNewApplication(t *testing.T) {
 			t.Parallel()
 			store, client, stock := programs(t)
 			flags := " --workload store --protocol " + protocol
-			store.ok("check --seeds 10" + flags)
+			store.mustRun("check --seeds 10" + flags)
 			up(store, "edge", flags)
-			store.ok("cluster identity add edge clients-1")
-			gateway := stock.gateway("edge/clients-1")
-			require.Equal(t, "ok a\n", client.ok("edge/clients-0 append k a"))
+			store.mustRun("cluster identity add edge clients-1")
+			gateway := stock.startGateway("edge/clients-1")
+			require.Equal(t, "ok a\n", client.mustRun("edge/clients-0 append k a"))
 			require.Equal(t, "ok ab", gateway.post("1", "append k b"))
 
 			const denied = "error: only the device that this key names can change it"
@@ -103,20 +105,20 @@ func TestNewApplication(t *testing.T) {
 			require.Equal(t, denied, gateway.post("unsigned", "delete device/meter-1/watts"))
 			require.Equal(t, "ok 230", gateway.post("read", "get device/meter-1/watts"))
 
-			store.ok("cluster member replace edge 0")
+			store.mustRun("cluster member replace edge 0")
 			require.Equal(t, "ok ab", gateway.post("1", "append k b"), "a retry is not executed")
 			require.Equal(t, "ok abc", gateway.post("2", "append k c"))
-			store.ok("cluster fault kill 1 edge") // every quorum now includes the new member
-			require.Equal(t, "ok abcd\n", client.ok("edge/clients-0 append k d"))
+			store.mustRun("cluster fault kill 1 edge") // every quorum now includes the new member
+			require.Equal(t, "ok abcd\n", client.mustRun("edge/clients-0 append k d"))
 
-			store.ok("cluster down edge")
-			store.ok("cluster up edge --wait 2m")
-			require.Equal(t, "ok abcde\n", client.ok("edge/clients-0 append k e"))
+			store.mustRun("cluster down edge")
+			store.mustRun("cluster up edge --wait 2m")
+			require.Equal(t, "ok abcde\n", client.mustRun("edge/clients-0 append k e"))
 
-			store.ok("cluster backup edge file")
-			store.ok("cluster restore file next --cluster edge")
+			store.mustRun("cluster backup edge file")
+			store.mustRun("cluster restore file next --cluster edge")
 			up(store, "next", "")
-			require.Equal(t, "ok abcde\n", client.ok("next/clients-0 get k"))
+			require.Equal(t, "ok abcde\n", client.mustRun("next/clients-0 get k"))
 		})
 	}
 
@@ -124,17 +126,17 @@ func TestNewApplication(t *testing.T) {
 		t.Parallel()
 		store, client, _ := programs(t)
 		up(store, "edge", " --workload store --protocol raft")
-		require.Equal(t, "ok a\n", client.ok("edge/clients-0 append k a"))
-		store.ok("cluster down edge")
-		store.ok("cluster up edge --wait 2m")
-		require.Equal(t, "ok ab\n", client.ok("edge/clients-0 append k b"))
+		require.Equal(t, "ok a\n", client.mustRun("edge/clients-0 append k a"))
+		store.mustRun("cluster down edge")
+		store.mustRun("cluster up edge --wait 2m")
+		require.Equal(t, "ok ab\n", client.mustRun("edge/clients-0 append k b"))
 	})
 
 	t.Run("mistakes", func(t *testing.T) {
 		store, _, stock := programs(t)
-		require.Contains(t, store.ok("cluster init other --protocol rbft"), "with --workload store")
-		store.ok("cluster init edge --protocol rbft --workload store")
-		require.Contains(t, stock.exits(exit.Usage, "cluster up edge"), `"store", which this binary does not contain`)
-		require.Contains(t, store.exits(exit.Usage, "cluster deploy edge --program "+stock.binary), "is a stock binary")
+		require.Contains(t, store.mustRun("cluster init other --protocol rbft"), "with --workload store")
+		store.mustRun("cluster init edge --protocol rbft --workload store")
+		require.Contains(t, stock.requireExit(exit.Usage, "cluster up edge"), `"store", which this binary does not contain`)
+		require.Contains(t, store.requireExit(exit.Usage, "cluster deploy edge --program "+stock.binary), "is a stock binary")
 	})
 }

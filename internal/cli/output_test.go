@@ -25,27 +25,28 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// jsonPaths statically analyses the code that a command can reach with --json, in packages cli and lab. It resolves
-// functions by name. Running the commands instead would take minutes, because most need a cluster.
-type jsonPaths struct {
-	files *token.FileSet
-	funcs map[string][]*ast.FuncDecl // keyed by "package.function" or "package..method"
-	seen  map[*ast.FuncDecl]bool
-	json  bool     // whether some path prints JSON
-	text  []string // positions that print text to stdout
+// jsonOutputAnalysis statically analyses the code that a command can reach with --json, in packages cli and lab. It
+// resolves functions by name. Running the commands instead would take minutes, because most need a cluster.
+type jsonOutputAnalysis struct {
+	files         *token.FileSet
+	funcs         map[string][]*ast.FuncDecl // keyed by "package.function" or "package..method"
+	seen          map[*ast.FuncDecl]bool
+	printsJSON    bool     // whether some path prints JSON
+	textPositions []string // positions that print text to stdout
 }
 
-// withJSON evaluates a condition assuming that --json is set. known is false if the flag does not determine the value.
-func withJSON(e ast.Expr) (value, known bool) {
+// evalAssumingJSON evaluates a condition assuming that --json is set. The second result is false if that flag alone
+// does not determine the value.
+func evalAssumingJSON(e ast.Expr) (value, known bool) {
 	switch e := e.(type) {
 	case *ast.SelectorExpr:
 		return true, strings.EqualFold(e.Sel.Name, "json")
 	case *ast.UnaryExpr:
-		value, known = withJSON(e.X)
+		value, known = evalAssumingJSON(e.X)
 		return !value, known
 	case *ast.BinaryExpr:
 		for _, side := range []ast.Expr{e.X, e.Y} {
-			if value, known = withJSON(side); known && value == (e.Op == token.LOR) {
+			if value, known = evalAssumingJSON(side); known && value == (e.Op == token.LOR) {
 				return value, true
 			}
 		}
@@ -54,7 +55,7 @@ func withJSON(e ast.Expr) (value, known bool) {
 }
 
 // walk visits the reachable part of a node, and reports whether the node always returns.
-func (p *jsonPaths) walk(pkg string, node ast.Node) bool {
+func (p *jsonOutputAnalysis) walk(pkg string, node ast.Node) bool {
 	block := func(list []ast.Stmt) bool {
 		return slices.ContainsFunc(list, func(s ast.Stmt) bool { return p.walk(pkg, s) })
 	}
@@ -65,14 +66,14 @@ func (p *jsonPaths) walk(pkg string, node ast.Node) bool {
 		return block(n.List)
 	case *ast.IfStmt:
 		p.walk(pkg, n.Init)
-		if value, known := withJSON(n.Cond); known && value {
+		if value, known := evalAssumingJSON(n.Cond); known && value {
 			return block(n.Body.List)
 		} else if known {
 			return p.walk(pkg, n.Else)
 		}
 	case *ast.CaseClause:
 		if len(n.List) == 1 {
-			if value, known := withJSON(n.List[0]); known {
+			if value, known := evalAssumingJSON(n.List[0]); known {
 				if value {
 					block(n.Body)
 				}
@@ -83,22 +84,22 @@ func (p *jsonPaths) walk(pkg string, node ast.Node) bool {
 		return false
 	case *ast.CallExpr:
 		if name := types.ExprString(n.Fun); name == "json.NewEncoder" || strings.HasSuffix(strings.ToLower(name), ".out.write") {
-			p.json = true // Write is the convention for encoded JSON
+			p.printsJSON = true // by convention, commands call out.Write only with encoded JSON
 			return false
 		}
 	case *ast.SelectorExpr:
 		switch name := types.ExprString(n); {
 		case name == "c.io":
 		case name == "w.Out", strings.HasSuffix(name, "c.out"), strings.HasSuffix(name, "c.line"):
-			p.text = append(p.text, p.files.Position(n.Pos()).String())
+			p.textPositions = append(p.textPositions, p.files.Position(n.Pos()).String())
 		case strings.HasPrefix(name, "lab."):
-			p.call("lab", n.Sel.Name, n)
+			p.followCall("lab", n.Sel.Name, n)
 		default:
-			p.call(pkg, "."+n.Sel.Name, n)
+			p.followCall(pkg, "."+n.Sel.Name, n)
 		}
 		return p.walk(pkg, n.X)
 	case *ast.Ident:
-		p.call(pkg, n.Name, n)
+		p.followCall(pkg, n.Name, n)
 	}
 	ast.Inspect(node, func(child ast.Node) bool {
 		if child != node {
@@ -110,8 +111,9 @@ func (p *jsonPaths) walk(pkg string, node ast.Node) bool {
 	return returns
 }
 
-// call follows a reference to a function. Of several methods with one name, it takes those in the caller's file.
-func (p *jsonPaths) call(pkg, name string, from ast.Node) {
+// followCall analyses the body of a referenced function. If several methods have that name, it analyses only the
+// methods in the caller's file.
+func (p *jsonOutputAnalysis) followCall(pkg, name string, from ast.Node) {
 	list := p.funcs[pkg+"."+name]
 	for _, f := range list {
 		if !p.seen[f] && (len(list) == 1 || p.files.File(f.Pos()) == p.files.File(from.Pos())) {
@@ -121,8 +123,8 @@ func (p *jsonPaths) call(pkg, name string, from ast.Node) {
 	}
 }
 
-// source returns the RunE of a command or, if that is a shared wrapper, the function that defines the command.
-func (p *jsonPaths) source(cmd *cobra.Command) (found ast.Node) {
+// commandSource returns the RunE of a command or, if that is a shared wrapper, the function that defines the command.
+func (p *jsonOutputAnalysis) commandSource(cmd *cobra.Command) (found ast.Node) {
 	run := runtime.FuncForPC(reflect.ValueOf(cmd.RunE).Pointer())
 	file, line := run.FileLine(run.Entry())
 	var definition ast.Node
@@ -149,7 +151,7 @@ func (p *jsonPaths) source(cmd *cobra.Command) (found ast.Node) {
 }
 
 func TestEveryCommandHandlesJSON(t *testing.T) {
-	p := jsonPaths{files: token.NewFileSet(), funcs: map[string][]*ast.FuncDecl{}}
+	p := jsonOutputAnalysis{files: token.NewFileSet(), funcs: map[string][]*ast.FuncDecl{}}
 	for _, pattern := range []string{"*.go", "../../experiments/lab/*.go"} {
 		names, err := filepath.Glob(pattern)
 		require.NoError(t, err)
@@ -170,13 +172,14 @@ func TestEveryCommandHandlesJSON(t *testing.T) {
 			if check(cmd); cmd.HasSubCommands() && cmd.DisableFlagsInUseLine { // a group only prints its help
 				continue
 			}
-			p.seen, p.json, p.text = map[*ast.FuncDecl]bool{}, false, nil
-			if p.walk("cli", p.source(cmd)); !p.json || len(p.text) > 0 {
-				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use common.result", cmd.CommandPath(), p.json, p.text)
+			p.seen, p.printsJSON, p.textPositions = map[*ast.FuncDecl]bool{}, false, nil
+			if p.walk("cli", p.commandSource(cmd)); !p.printsJSON || len(p.textPositions) > 0 {
+				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use common.result", cmd.CommandPath(), p.printsJSON,
+					p.textPositions)
 			}
 		}
 	}
-	check(command(newCommon(nil)))
+	check(rootCommand(newCommon(nil)))
 }
 
 func TestLocalCommandsPrintJSON(t *testing.T) {

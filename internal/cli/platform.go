@@ -18,8 +18,8 @@ var requiredFeatures = map[string]platform.Feature{
 	"calibrate": platform.Calibration,
 }
 
-// checkPlatform rejects a parsed command that the operating system cannot run. Modes are checked later, because a
-// scenario file can set them.
+// checkPlatform rejects a parsed command that the operating system cannot run. The run mode (--mode) is checked later,
+// because a scenario file can also set it.
 func checkPlatform(goos string, cmd *cobra.Command) error {
 	if cmd.Flags().Changed("machines") {
 		return platform.RequireOn(goos, platform.SSH, "--machines")

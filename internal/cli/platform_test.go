@@ -21,7 +21,7 @@ func TestWindowsRefusesCommandsWithTheReason(t *testing.T) {
 		"cluster deploy":                   platform.SSH,
 		"sweep marketplace --machines a,b": platform.SSH,
 	} {
-		cmd, args, err := command(newCommon(nil)).Find(strings.Fields(line))
+		cmd, args, err := rootCommand(newCommon(nil)).Find(strings.Fields(line))
 		require.NoError(t, err, line)
 		require.NoError(t, cmd.ParseFlags(args), line)
 		require.NoError(t, checkPlatform("darwin", cmd), line)

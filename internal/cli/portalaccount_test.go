@@ -23,12 +23,12 @@ func TestAccountAndMakerManual(t *testing.T) {
 	calls := commandLine.FindAllString(regexp.MustCompile(`(?s)## Manage accounts.*?## Change`).FindString(string(text)), -1)
 	require.Len(t, calls, 9)
 	x := &terminals{t, t.TempDir()}
-	url := x.awaitLine(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
+	url := x.awaitLine(x.start(splitShellWords("portal demo shop --listen 127.0.0.1:0")), "http")
 	arguments := func(call string) []string {
 		if !strings.Contains(call, "key new") {
 			call += " --portal " + url
 		}
-		return words("portal " + strings.TrimPrefix(call, "edgebft portal "))
+		return splitShellWords("portal " + strings.TrimPrefix(call, "edgebft portal "))
 	}
 	run := func(call string, succeeds bool) string {
 		cmd := testenv.Command(t, binary(t), arguments(call)...)

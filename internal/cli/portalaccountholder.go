@@ -22,14 +22,14 @@ func portalAccountShow(c *common) *cobra.Command {
 		Use: "show [ACCOUNT]", Short: "print an account's balance, roles and public key", Args: cobra.MaximumNArgs(1),
 		Example: "  edgebft portal account show --key alice.key\n  edgebft portal account show 13",
 	}
-	portalFlags(cmd.Flags(), &h.Portal)
+	addPortalFlags(cmd.Flags(), &h.Portal)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account; not needed with ACCOUNT")
 	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
 		var number uint64
 		if len(args) == 0 {
 			h.Key, err = readSeed(*key)
 		} else {
-			number, err = positiveArgument(args[0], "account number")
+			number, err = parsePositiveArg(args[0], "account number")
 		}
 		if err != nil {
 			return err
@@ -48,7 +48,7 @@ func portalAccountShow(c *common) *cobra.Command {
 	})
 }
 
-func positiveArgument(text, noun string) (uint64, error) {
+func parsePositiveArg(text, noun string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n == 0 {
 		return 0, usageError{fmt.Errorf("%q is not a valid %s: use a whole number above 0", text, noun)}
@@ -66,8 +66,8 @@ func portalAccountTransfer(c *common) *cobra.Command {
 	recipient := cmd.Flags().String("to", "", "account number of the recipient")
 	requireFlags(cmd, "to")
 	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
-		amount, errAmount := positiveArgument(args[0], "amount")
-		to, errTo := positiveArgument(*recipient, "account number")
+		amount, errAmount := parsePositiveArg(args[0], "amount")
+		to, errTo := parsePositiveArg(*recipient, "account number")
 		if err := cmp.Or(errAmount, errTo); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func portalAccountTransfer(c *common) *cobra.Command {
 	})
 }
 
-const rekeyEffects = `The account keeps its tokens, roles, devices, bids and purchases. Restart your programs and load
+const rekeyEffectsHelp = `The account keeps its tokens, roles, devices, bids and purchases. Restart your programs and load
 the new key in your browsers. Passwords of earlier purchases stay valid until they expire; with an external broker,
 only the old key recovers them. Unused device certificates and invitations must be issued again.`
 
@@ -91,7 +91,7 @@ func portalAccountRekey(c *common) *cobra.Command {
 		Long: `Gives your account the private key in the file NEWKEY, which is generated if it does not exist. The command
 never changes or deletes a key file. Rerun it after an interruption.
 
-` + rekeyEffects + replacedChannelsHelp,
+` + rekeyEffectsHelp + replacedChannelsHelp,
 		Example: "  edgebft portal account rekey alice-2.key --key alice.key",
 	}
 	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
@@ -105,6 +105,6 @@ never changes or deletes a key file. Rerun it after an interruption.
 		}
 		h.Key = next
 		return finishRekey(ctx, c, h.User, fields{"account": fmt.Sprint(number), "file": args[0]},
-			fmt.Sprintf("Account %d has the key in %s. Back up that file.\n%s\n", number, args[0], rekeyEffects))
+			fmt.Sprintf("Account %d has the key in %s. Back up that file.\n%s\n", number, args[0], rekeyEffectsHelp))
 	})
 }

@@ -33,7 +33,7 @@ type approval struct {
 // asAdministrator adds the approval flags to cmd, and makes it log in as an administrator before it calls run.
 func asAdministrator(cmd *cobra.Command, a *approval, run action) *cobra.Command {
 	var url string
-	portalFlags(cmd.Flags(), &url)
+	addPortalFlags(cmd.Flags(), &url)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of an administrator's account")
 	cmd.Flags().StringVar(&a.file, "file", cmd.Name()+".tx", "file that collects the signatures")
 	cmd.Long += "\n\n" + approvalHelp
@@ -63,8 +63,8 @@ func (a *approval) logIn(ctx context.Context, url, key string) error {
 	return err
 }
 
-// submit adds a signature and sends the transaction. On success, it prints the message in done. If more signatures are
-// needed, it saves the partly signed transaction in a.file.
+// submit adds the administrator's signature and sends the transaction. The parameter done is the message to print on
+// success. If more signatures are needed, submit saves the partly signed transaction in a.file.
 func (a *approval) submit(ctx context.Context, change market.Payload, out fields, done string) error {
 	signed, err := os.ReadFile(a.file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

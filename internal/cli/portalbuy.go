@@ -25,7 +25,7 @@ func portalBuyCommand(c *common) *cobra.Command {
 // b must belong to the agent that run starts.
 func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
 	f := cmd.Flags()
-	portalFlags(f, &b.Portal)
+	addPortalFlags(f, &b.Portal)
 	key := f.String("key", defaultKeyFile, "private key file of your account")
 	f.StringVar(&b.Save, "save", "", "CSV file to append readings to until access expires (time, device, value)")
 	if cmd.Name() != "list" {

@@ -44,7 +44,7 @@ See docs/marketplace/paid-calls.md.`,
 	}
 	var o callOptions
 	f := cmd.Flags()
-	portalFlags(f, &o.portal)
+	addPortalFlags(f, &o.portal)
 	f.StringVar(&o.key, "key", defaultKeyFile, "private key file of your account")
 	f.StringVarP(&o.method, "request", "X", "", "HTTP method, instead of GET or, with --data, POST")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "request header as 'NAME: VALUE'")
@@ -110,7 +110,7 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 		return err
 	}
 	defer t.CloseIdleConnections()
-	if err := o.checkOutput(); err != nil { // before paying
+	if err := o.checkOutput(); err != nil { // fail before the call is paid for
 		return usageError{err}
 	}
 	response, err := t.RoundTrip(request)
@@ -134,7 +134,7 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 			response.StatusCode, cmp.Or(chargeNote(h), "; nothing was charged"))
 	}
 	if to := h.Get("Location"); response.StatusCode >= http.StatusMultipleChoices && to != "" {
-		channelNote(c, "Status %d redirects to %q.", response.StatusCode, to)
+		printChannelNote(c, "Status %d redirects to %q.", response.StatusCode, to)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (o *callOptions) print(c *common, response *http.Response) error {
 		"maker": h.Get(payer.MakerHeader), "owner": h.Get(payer.OwnerHeader), "via": h.Get(payer.ViaHeader),
 	}
 	if !c.json {
-		channelNote(c, "Price %s, via %s. The device's owner is account %s, and its maker is account %s.",
+		printChannelNote(c, "Price %s, via %s. The device's owner is account %s, and its maker is account %s.",
 			result["price"], result["via"], result["owner"], result["maker"])
 	}
 	if o.include && !c.json {

@@ -41,12 +41,12 @@ func TestPaidCallsManual(t *testing.T) {
 	require.Len(t, calls, 9)
 	buy, terms, limit, list, end := calls[4], calls[5], calls[6], calls[7], calls[8]
 	x := &terminals{t, t.TempDir()}
-	url, id := x.awaitLine(x.start(words(calls[0] + " --listen 127.0.0.1:0")[1:]), "http"), ""
+	url, id := x.awaitLine(x.start(splitShellWords(calls[0] + " --listen 127.0.0.1:0")[1:]), "http"), ""
 	run := func(code int, call, want string) {
 		if call != calls[1] && !strings.Contains(call, " spending ") {
 			call += " --portal " + url
 		}
-		cmd := testenv.Command(t, binary(t), words(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
+		cmd := testenv.Command(t, binary(t), splitShellWords(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
 		cmd.Dir, cmd.Stdin = x.dir, strings.NewReader("\xff")
 		out, _ := cmd.CombinedOutput()
 		assert.Equal(t, code, cmd.ProcessState.ExitCode(), "%s\n%s", call, out)
@@ -55,7 +55,7 @@ func TestPaidCallsManual(t *testing.T) {
 	at := func(target string) string { return strings.Replace(buy, "DEVICE/forecast", target, 1) }
 	run(exit.OK, calls[1], "")
 	run(exit.OK, calls[2], "")
-	id = x.awaitLine(x.start(words(calls[3] + " --portal " + url)[1:]), "")
+	id = x.awaitLine(x.start(splitShellWords(calls[3] + " --portal " + url)[1:]), "")
 
 	run(exit.OK, buy, `^Price 2, via 127.* owner is account 12.*\nGET /forecast$`)
 	run(exit.OK, terms, `"path":"/forecast","price":"2"`)

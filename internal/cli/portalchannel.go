@@ -46,7 +46,7 @@ and locks nothing. Channels that you opened with an earlier key start settling.`
 	deposit := cmd.Flags().Uint64("deposit", 0, "tokens to lock; closing the channel refunds the unspent part")
 	requireFlags(cmd, "deposit")
 	var u portal.User
-	return asUser(cmd, &u, onID(func(ctx context.Context, device market.ID) error {
+	return asUser(cmd, &u, withIDArg(func(ctx context.Context, device market.ID) error {
 		api := client.New(u.Portal)
 		payer, err := api.Account(ctx, u.Key)
 		if err != nil {
@@ -66,10 +66,10 @@ and locks nothing. Channels that you opened with an earlier key start settling.`
 			}
 		}
 		if opened {
-			channelNote(c, "Locked %d tokens (fee %d). A reading costs %d. If the device is offline, a refund takes %v.",
+			printChannelNote(c, "Locked %d tokens (fee %d). A reading costs %d. If the device is offline, a refund takes %v.",
 				ch.Deposit, payer.Fee(), offer.Price, time.Duration(ch.SettleMS)*time.Millisecond)
 		} else {
-			channelNote(c, "This channel is already open, with a deposit of %d. Nothing more was locked.", ch.Deposit)
+			printChannelNote(c, "This channel is already open, with a deposit of %d. Nothing more was locked.", ch.Deposit)
 		}
 		x := channelFields(ch.ID, ch.ChannelRecord)
 		x["opened"], x["price"] = opened, fmt.Sprint(offer.Price)
@@ -83,23 +83,24 @@ func ensureChannel(ctx context.Context, payer *client.Account, o client.ReadingO
 	if _, err := payer.SettleReplacedChannels(ctx); err != nil {
 		return nil, false, err
 	}
-	if ch, err = channelTo(ctx, payer, o.Payee, o.Owner); err != nil || ch != nil && payable(ch, o.Owner) {
+	if ch, err = channelTo(ctx, payer, o.Payee, o.Owner); err != nil || ch != nil && isPayable(ch, o.Owner) {
 		return ch, false, err
 	}
 	ch, err = payer.OpenChannel(ctx, o, deposit)
 	return ch, true, err
 }
 
-// payable reports whether a channel is open and does not pay a former owner of the device.
-func payable(ch *client.Channel, owner uint64) bool {
+// isPayable reports whether a channel is open and does not pay a former owner of the device.
+func isPayable(ch *client.Channel, owner uint64) bool {
 	return ch.State == "open" && cmp.Or(ch.Owner, owner) == owner
 }
 
-// channelTo returns a payable channel to the payee, otherwise an open one, otherwise a settling one, otherwise nil.
+// channelTo returns the payer's best channel to the payee, or nil if there is none. It prefers a channel that satisfies
+// isPayable, then any open channel, then a channel that is settling.
 func channelTo(ctx context.Context, payer *client.Account, payee, owner uint64) (found *client.Channel, err error) {
 	list, err := payer.Channels(ctx)
 	for _, ch := range list {
-		if ch.Payee == payee && (found == nil || found.State != "open" || !payable(found, owner) && payable(ch, owner)) {
+		if ch.Payee == payee && (found == nil || found.State != "open" || !isPayable(found, owner) && isPayable(ch, owner)) {
 			found = ch
 		}
 	}
@@ -140,7 +141,7 @@ offline. After an interruption, rerun the command on any machine with your key; 
 	count := cmd.Flags().Uint64("count", 1, "readings to buy; 0 continues until the deposit is spent")
 	maxPrice := cmd.Flags().Uint64("max-price", 0, "maximum price per reading (default: the price at the opening)")
 	var u portal.User
-	return asUser(cmd, &u, onID(func(ctx context.Context, id market.ID) error {
+	return asUser(cmd, &u, withIDArg(func(ctx context.Context, id market.ID) error {
 		ch, err := findChannel(ctx, u, id)
 		if err != nil {
 			return err
@@ -151,10 +152,10 @@ offline. After an interruption, rerun the command on any machine with your key; 
 			}
 		}
 		if ch.MaxPrice == 0 {
-			channelNote(c, "The opening price of this channel is unknown, so the current price is the limit (--max-price).")
+			printChannelNote(c, "The opening price of this channel is unknown, so the current price is the limit (--max-price).")
 		}
 		if s, err := ch.Last(ctx); err == nil && s.Count > 0 {
-			channelNote(c, "Resuming with %d of %d tokens spent. Reading %d was %v. The next costs %d.",
+			printChannelNote(c, "Resuming with %d of %d tokens spent. Reading %d was %v. The next costs %d.",
 				s.Cum, ch.Deposit, s.Count, s.Value, s.Price)
 		}
 		return payReadings(ctx, c, ch, *count)
@@ -166,14 +167,14 @@ func payReadings(ctx context.Context, c *common, ch *client.Channel, count uint6
 	ch.OnRetry = func(err error) {
 		if err.Error() != cause {
 			cause = err.Error()
-			channelNote(c, "Waiting: %s", cause)
+			printChannelNote(c, "Waiting: %s", cause)
 		}
 	}
 	for n := uint64(0); count == 0 || n < count; n++ {
 		s, err := ch.Pay(ctx)
 		if err != nil {
 			if count == 0 && (ctx.Err() != nil || errors.Is(err, client.ErrDepositSpent)) {
-				channelNote(c, "Stopped: %v", err)
+				printChannelNote(c, "Stopped: %v", err)
 				return nil
 			}
 			return err
@@ -197,7 +198,7 @@ period for one transaction fee. A device that runs without its owner's key start
 refunds the unclaimed deposit by itself.`,
 	}
 	var u portal.User
-	return asUser(cmd, &u, onID(func(ctx context.Context, id market.ID) error {
+	return asUser(cmd, &u, withIDArg(func(ctx context.Context, id market.ID) error {
 		ch, err := findChannel(ctx, u, id)
 		if err != nil {
 			return err
@@ -232,7 +233,7 @@ deposit. To be paid at once, give the owner's key, and the device's file as --pr
 		claimed := false
 		x.OnClosed = func(id market.ID, r client.ChannelRecord) { claimed, _ = true, printChannel(c, id, r) }
 		if err = x.Run(ctx); err == nil && !claimed {
-			channelNote(c, "There is nothing to claim.")
+			printChannelNote(c, "There is nothing to claim.")
 		}
 		return err
 	})
@@ -254,7 +255,7 @@ func channelFields(id market.ID, r client.ChannelRecord) fields {
 	}
 }
 
-func channelNote(c *common, format string, args ...any) {
+func printChannelNote(c *common, format string, args ...any) {
 	if !c.quiet {
 		fmt.Fprintf(c.err, format+"\n", args...)
 	}

@@ -19,7 +19,8 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-// The manual's commands run against the demo. The device is killed, and claims by itself after its restart.
+// The manual's commands run against the demo. The device is killed, and claims its payments automatically after its
+// restart.
 func TestChannelManual(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -32,13 +33,13 @@ func TestChannelManual(t *testing.T) {
 	demo, key, account, sell := calls[0], calls[1], calls[2], calls[3]
 	open, pay, end, claim := calls[4], calls[5], calls[6], calls[7]
 	x := &terminals{t, t.TempDir()}
-	url, id := x.awaitLine(x.start(words(demo + " --listen 127.0.0.1:0")[1:]), "http"), ""
+	url, id := x.awaitLine(x.start(splitShellWords(demo + " --listen 127.0.0.1:0")[1:]), "http"), ""
 	api := client.New(url)
 	command := func(call string) *exec.Cmd {
 		if call != key {
 			call += " --portal " + url
 		}
-		cmd := testenv.Command(t, binary(t), words(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
+		cmd := testenv.Command(t, binary(t), splitShellWords(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
 		cmd.Dir = x.dir
 		return cmd
 	}

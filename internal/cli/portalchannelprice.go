@@ -15,15 +15,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// openingPrices is a file with a channel ID and its opening price on each line. It serves ledgers before rules version
-// 6, which do not record that price.
-type openingPrices string
+// openingPricesFile is the path of a file whose lines each hold a channel ID and the price at which the channel was
+// opened. The file is needed because ledgers before rules version 6 do not record that price.
+type openingPricesFile string
 
-func openingPricesOf(cmd *cobra.Command) openingPrices {
-	return openingPrices(strings.TrimSuffix(cmd.Flag("key").Value.String(), founders.KeySuffix) + ".prices")
+func openingPricesOf(cmd *cobra.Command) openingPricesFile {
+	return openingPricesFile(strings.TrimSuffix(cmd.Flag("key").Value.String(), founders.KeySuffix) + ".prices")
 }
 
-func (file openingPrices) add(channel market.ID, price uint64) error {
+func (file openingPricesFile) add(channel market.ID, price uint64) error {
 	f, err := os.OpenFile(string(file), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -33,7 +33,7 @@ func (file openingPrices) add(channel market.ID, price uint64) error {
 }
 
 // get returns a channel's opening price, or 0 for an unknown channel.
-func (file openingPrices) get(channel market.ID) (price uint64, err error) {
+func (file openingPricesFile) get(channel market.ID) (price uint64, err error) {
 	text, err := os.ReadFile(string(file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil

@@ -12,7 +12,7 @@ import (
 )
 
 func TestOpeningPricesAreStoredPerChannel(t *testing.T) {
-	file := openingPrices(filepath.Join(t.TempDir(), "bob.prices"))
+	file := openingPricesFile(filepath.Join(t.TempDir(), "bob.prices"))
 	get := func(channel byte) uint64 {
 		price, err := file.get(market.ID{channel})
 		require.NoError(t, err)

@@ -39,14 +39,14 @@ any price flag replaces the whole tariff.`,
   edgebft portal charger station.key --owner alice.key --listen 192.168.1.7:9000 --name garage --password garage.password`,
 	}
 	f := cmd.Flags()
-	portalFlags(f, &x.Portal)
-	hardware := hardwareFlags(f)
+	addPortalFlags(f, &x.Portal)
+	hardware := addHardwareFlags(f)
 	f.Uint64Var(&tariff.KwhPrice, "kwh-price", 0, "price per kWh")
 	f.Uint32Var(&tariff.StepWh, "step", 1, "billing increment in Wh")
 	f.Uint64Var(&tariff.HourPrice, "hour-price", 0, "price per hour of charging")
 	f.Uint64Var(&tariff.Flat, "flat-price", 0, "flat fee per session")
 	f.Uint64Var(&tariff.MinPrice, "min-price", 0, "minimum price per session")
-	alias(f, "min-price", "least-price")
+	addFlagAlias(f, "min-price", "least-price")
 	f.StringVar(&x.Listen, "listen", "127.0.0.1:9000", "listen address for the station; a non-loopback address requires --password")
 	f.StringVar(&x.Name, "name", "station", "identity of the station in OCPP")
 	password := f.String("password", "", "file with the password of the station: 16 to 40 characters")
@@ -125,7 +125,7 @@ the hourly price for the length of the reservation, and at least the ledger's ho
 	connector := reserve.Flags().Uint8("connector", 1, "connector number, starting at 1 (the EVSE in OCPP)")
 	duration := reserve.Flags().Duration("for", 15*time.Minute, "duration of the reservation")
 	requireFlags(reserve, "max")
-	cmd.AddCommand(asUser(reserve, &d.User, onID(func(ctx context.Context, station market.ID) error {
+	cmd.AddCommand(asUser(reserve, &d.User, withIDArg(func(ctx context.Context, station market.ID) error {
 		if *connector == 0 {
 			return usageError{errors.New("--connector must be at least 1")}
 		}
@@ -136,11 +136,11 @@ the hourly price for the length of the reservation, and at least the ledger's ho
 		return c.result(chargeFields(x), "%x\n%v\n", x.Session, x)
 	})), chargeStartCommand(c), asUser(&cobra.Command{
 		Use: "show SESSION", Short: "show the status of your session, with its token or bill", Args: cobra.ExactArgs(1),
-	}, &d.User, onID(chargeResult(c, d.Show))), asUser(&cobra.Command{
+	}, &d.User, withIDArg(withChargeOutput(c, d.Show))), asUser(&cobra.Command{
 		Use: "pay SESSION", Short: "wait for a session to end and accept the bill", Args: cobra.ExactArgs(1),
 		Long: `Pays the station and refunds the rest of the deposit immediately. Without this command, the session
 settles a day later.`,
-	}, &d.User, onID(chargeResult(c, d.Pay))))
+	}, &d.User, withIDArg(withChargeOutput(c, d.Pay))))
 	return cmd
 }
 
@@ -154,7 +154,7 @@ pay for whichever car is at the reserved connector.`,
 	}
 	charger := cmd.Flags().String("charger", "", "URL of the station's charger, as published by its operator")
 	requireFlags(cmd, "charger")
-	return asUser(cmd, &d.User, onID(func(ctx context.Context, session market.ID) error {
+	return asUser(cmd, &d.User, withIDArg(func(ctx context.Context, session market.ID) error {
 		x, err := d.Start(ctx, session, *charger)
 		if err != nil {
 			return err
@@ -163,8 +163,8 @@ pay for whichever car is at the reserved connector.`,
 	}))
 }
 
-// chargeResult prints the session that run returns as text or JSON.
-func chargeResult(
+// withChargeOutput wraps the function run, and prints the charging session that it returns as text or JSON.
+func withChargeOutput(
 	c *common, run func(context.Context, market.ID) (portal.Charging, error),
 ) func(context.Context, market.ID) error {
 	return func(ctx context.Context, session market.ID) error {

@@ -26,9 +26,9 @@ import (
 // defaultDemoDir is the demo's directory if the command line names none.
 const defaultDemoDir = "edgebft-demo"
 
-// demoTerm is the duration of the access that an auction sells. Each device's minimum bid is at least a quarter of the
-// cost of this duration at the hourly price.
-const demoTerm = 30 * 24 * time.Hour
+// demoAccessDuration is how long the winner of an auction may access a device. Each device's minimum bid is at least a
+// quarter of the cost of this duration at the hourly price.
+const demoAccessDuration = 30 * 24 * time.Hour
 
 // demoDevices are the simulated household appliances, all in one street.
 var demoDevices = []struct {
@@ -37,11 +37,11 @@ var demoDevices = []struct {
 	minPrice, hourPrice uint64
 	watts               func(time.Time) float64
 }{
-	{"Kitchen plug", "alice", 52520, 13405, 500, 2, demoKettle},
-	{"Washing machine", "alice", 52521, 13405, 900, 5, demoWasher},
-	{"Heat pump", "bob", 52523, 13409, 2000, 10, demoHeatPump},
-	{"Garage plug", "bob", 52523, 13410, 400, 2, demoBicycle},
-	{"Solar inverter", "bob", 52524, 13408, 1500, 8, demoSolar},
+	{"Kitchen plug", "alice", 52520, 13405, 500, 2, demoKettleWatts},
+	{"Washing machine", "alice", 52521, 13405, 900, 5, demoWasherWatts},
+	{"Heat pump", "bob", 52523, 13409, 2000, 10, demoHeatPumpWatts},
+	{"Garage plug", "bob", 52523, 13410, 400, 2, demoBicycleWatts},
+	{"Solar inverter", "bob", 52524, 13408, 1500, 8, demoSolarWatts},
 }
 
 type demoFlags struct {
@@ -81,12 +81,12 @@ Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + defaultDe
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return portalExitError(demo(ctx, c, append(args, defaultDemoDir)[0], flags))
+		return portalExitError(runDemo(ctx, c, append(args, defaultDemoDir)[0], flags))
 	}
 	return cmd
 }
 
-func demo(ctx context.Context, c *common, dir string, flags demoFlags) error {
+func runDemo(ctx context.Context, c *common, dir string, flags demoFlags) error {
 	host, _, err := net.SplitHostPort(flags.listen)
 	if err != nil && flags.listen != "" {
 		return usageError{fmt.Errorf("--listen: %q is not a valid address, such as 127.0.0.1:8080", flags.listen)}
@@ -110,7 +110,7 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) error {
 	}
 	defer unlock()
 	if flags.lan {
-		if err := errors.Join(lan.certify(dir, time.Now()), lan.trust()); err != nil {
+		if err := errors.Join(lan.ensureCertificate(dir, time.Now()), lan.trustCertificate()); err != nil {
 			return err
 		}
 	}
@@ -140,25 +140,25 @@ func lockDemo(dir string) (unlock func(), _ error) {
 	return unlock, nil
 }
 
-// demoAnnounce prints how to reach a ledger's portal. The JSON output also has the fields of result.
+// demoAnnounce prints how to reach a ledger's portal. The parameter result holds additional fields for the JSON output.
 func demoAnnounce(c *common, l *demoLedger, result fields) {
 	lan := l.lan
-	if lan.leaf != nil {
+	if lan.leafCert != nil {
 		result["urls"], result["certificate"], result["fingerprint"] = l.urls, lan.certificate, lan.fingerprint()
 	}
-	result["url"], result["keys"] = l.url(), l.keys()
+	result["url"], result["keys"] = l.url(), l.keysDir()
 	_ = c.result(result, "%s\n", l.url())
 	if !c.quiet {
-		fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", l.keys())
-		if lan.leaf != nil {
-			lan.explain(c.err, l.urls)
+		fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", l.keysDir())
+		if lan.leafCert != nil {
+			lan.printInstructions(c.err, l.urls)
 		}
 	}
 }
 
-// demoPart wraps one component of the demo, so that its failure is logged and does not stop the others. Failures are
-// expected, because users may have sold or revoked any device.
-func demoPart(ctx context.Context, log *slog.Logger, name string, run func(context.Context) error) func() error {
+// nonFatalTask wraps one component of the demo, so that its failure is logged and does not stop the others. Failures
+// are expected, because users may have sold or revoked any device.
+func nonFatalTask(ctx context.Context, log *slog.Logger, name string, run func(context.Context) error) func() error {
 	return func() error {
 		if err := run(ctx); err != nil && ctx.Err() == nil {
 			log.Warn("the demo continues without "+name, "reason", err)
@@ -167,8 +167,8 @@ func demoPart(ctx context.Context, log *slog.Logger, name string, run func(conte
 	}
 }
 
-// demoRegistrar opens accounts for invited users, and prints one invitation link at startup.
-func demoRegistrar(ctx context.Context, c *common, dir, keys, url string, logger *slog.Logger) error {
+// runDemoRegistrar opens accounts for invited users, and prints one invitation link at startup.
+func runDemoRegistrar(ctx context.Context, c *common, dir, keys, url string, logger *slog.Logger) error {
 	r := portal.Registrar{Portal: url, Logger: logger}
 	key := filepath.Join(keys, "registrar"+founders.KeySuffix)
 	var err error
@@ -187,11 +187,11 @@ func demoRegistrar(ctx context.Context, c *common, dir, keys, url string, logger
 	return r.Run(ctx)
 }
 
-// demoDevice runs demoDevices[i]. The device's key is generated at its first start.
-func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logger) error {
+// runDemoDevice runs demoDevices[i]. The device's key is generated at its first start.
+func runDemoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logger) error {
 	x := &demoDevices[i]
 	d := portal.Device{Portal: url, Title: x.title, Lat: x.lat, Lon: x.lon, Least: x.minPrice, Hour: x.hourPrice, Logger: logger}
-	h, err := demoHardware(keys, fmt.Sprintf("device-%d", i), x.owner)
+	h, err := loadDemoHardware(keys, fmt.Sprintf("device-%d", i), x.owner)
 	if err != nil {
 		return err
 	}
@@ -208,8 +208,8 @@ func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logge
 	return d.Run(ctx)
 }
 
-// demoHardware loads the private keys of a device, its maker and its owner.
-func demoHardware(keys, name, owner string) (h portal.Hardware, err error) {
+// loadDemoHardware loads the private keys of a device, its maker and its owner.
+func loadDemoHardware(keys, name, owner string) (h portal.Hardware, err error) {
 	h.Maker, h.Owner = new([32]byte), new([32]byte)
 	if h.Key, err = demoKey(keys, name); err != nil {
 		return h, err

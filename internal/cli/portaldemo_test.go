@@ -105,7 +105,7 @@ func TestDemo(t *testing.T) {
 			sellDemoDevices(t, url, filepath.Join(dir, "shop", "keys"))
 		} else {
 			for _, name := range []string{"device-0", "device-1"} {
-				h, err := demoHardware(filepath.Join(dir, "shop", "keys"), name, "bob")
+				h, err := loadDemoHardware(filepath.Join(dir, "shop", "keys"), name, "bob")
 				require.NoError(t, err)
 				testenv.Eventually(t, "a sold device publishes", func() bool {
 					var activity struct{ Heard bool }
@@ -140,7 +140,7 @@ func TestDemoStopsItsValidatorsIfInterruptedAtStartup(t *testing.T) {
 func sellDemoDevices(t *testing.T, url, keys string) {
 	c := client.New(url)
 	for i, name := range []string{"bob", "provider", "alice"} {
-		h, err := demoHardware(keys, fmt.Sprint("device-", i), demoDevices[i].owner)
+		h, err := loadDemoHardware(keys, fmt.Sprint("device-", i), demoDevices[i].owner)
 		require.NoError(t, err)
 		seller, err := c.Account(t.Context(), *h.Owner)
 		require.NoError(t, err)

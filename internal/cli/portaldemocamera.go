@@ -27,11 +27,11 @@ var demoDistrict = market.BBox{MinLat: 52510, MaxLat: 52530, MinLon: 13390, MaxL
 // rotate through the verification mechanisms. A service's first provider degrades after one good epoch, and is slashed
 // and replaced. All persistent state is in the ledger.
 type demoCameraScenario struct {
-	client  *demoParty
-	auditor [32]byte
-	device  market.ID // the city's own camera, if the ledger's rules do not support hiring
-	log     *slog.Logger
-	latest  atomic.Pointer[demoService]
+	client        *demoParty
+	auditor       [32]byte
+	device        market.ID // the city's own camera, if the ledger's rules do not support hiring
+	log           *slog.Logger
+	latestService atomic.Pointer[demoService]
 }
 
 type demoService struct {
@@ -44,7 +44,7 @@ type demoService struct {
 // voting, and low-resolution frames otherwise.
 func (s *demoCameraScenario) camera(provider uint64) portal.Camera {
 	return func(ctx context.Context) ([]byte, time.Time, error) {
-		x := s.latest.Load()
+		x := s.latestService.Load()
 		degraded := x != nil && x.Active == provider && x.LastSwitch == 0 && x.Epoch > 0
 		if degraded && x.Mechanism != "voting" {
 			return portal.SimulatedCamera(360)(ctx)
@@ -63,7 +63,7 @@ func (s *demoCameraScenario) run(ctx context.Context) error {
 		pause := 3 * time.Second
 		if err := s.step(ctx, c); err != nil && ctx.Err() == nil {
 			s.log.Warn("a camera service was skipped", "reason", err)
-			pause = demoRound
+			pause = demoRoundInterval
 		}
 		select {
 		case <-time.After(pause):
@@ -73,7 +73,7 @@ func (s *demoCameraScenario) run(ctx context.Context) error {
 	}
 }
 
-// step reads the latest service, and posts the next one if that has ended.
+// step reads the city's latest service. If that service has ended, step posts the next service.
 func (s *demoCameraScenario) step(ctx context.Context, c *client.Client) error {
 	var posted struct{ Items []demoService }
 	if err := c.Get(ctx, fmt.Sprintf("/v1/services?limit=500&client=%d", s.client.account.Number), &posted); err != nil {
@@ -85,7 +85,7 @@ func (s *demoCameraScenario) step(ctx context.Context, c *client.Client) error {
 			latest = x
 		}
 	}
-	if s.latest.Store(&latest); latest.State != "ended" {
+	if s.latestService.Store(&latest); latest.State != "ended" {
 		return nil
 	}
 	next := portal.Service{

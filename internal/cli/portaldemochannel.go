@@ -17,25 +17,25 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// At one token per reading, the first channel closes after a minute, so that the page soon shows a claim. Later
-// channels last ten minutes, which keeps the ledger small.
+// These amounts are in tokens. A reading costs one token, so the first channel closes after a minute, and the web page
+// soon shows a claimed payment. Later channels last ten minutes, which keeps the ledger small.
 const (
 	demoFirstDeposit = 120
 	demoDeposit      = 1200
 	demoFeeReserve   = 100
 )
 
-// channels runs a grid meter, and a home battery that pays for each of the meter's readings.
-func (t *demoTown) channels(ctx context.Context) error {
-	meter, err := t.machineAccount(ctx, "grid-meter", demoFeeReserve)
+// runPaymentChannels runs a grid meter, and a home battery that pays for each of the meter's readings.
+func (t *demoTown) runPaymentChannels(ctx context.Context) error {
+	meter, err := t.openMachineAccount(ctx, "grid-meter", demoFeeReserve)
 	if err != nil {
 		return err
 	}
-	battery, err := t.machineAccount(ctx, "battery", demoDeposit+demoFeeReserve)
+	battery, err := t.openMachineAccount(ctx, "battery", demoDeposit+demoFeeReserve)
 	if err != nil {
 		return err
 	}
-	h, err := demoHardware(t.keys, "grid-meter", "garage")
+	h, err := loadDemoHardware(t.keys, "grid-meter", "garage")
 	if err != nil {
 		return err
 	}
@@ -47,11 +47,11 @@ func (t *demoTown) channels(ctx context.Context) error {
 		Portal: t.url, Key: h.Key, Maker: h.Maker, Owner: h.Owner, Model: market.ID{1}, Title: "Grid meter",
 		Lat: 52520, Lon: 13409, ReadingPrice: 1, Promises: filepath.Join(t.keys, "grid-meter.promises"), Logger: t.log,
 	}
-	d.Signal = demoGrid
+	d.Signal = demoGridWatts
 	if !record.sold {
 		d.Hour, d.Least, d.Term = 3600, 3000, time.Hour
 	}
-	sponsors, err := t.sponsors(ctx, meter, h.Owner)
+	sponsors, err := t.earningsAccounts(ctx, meter, h.Owner)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (t *demoTown) channels(ctx context.Context) error {
 		for deposit := uint64(demoFirstDeposit); ; {
 			pause := 500 * time.Millisecond
 			if offer, err := client.New(t.url).ReadingOffer(ctx, h.ID()); err == nil {
-				if err := t.channelRound(ctx, battery, sponsors, offer, deposit); err != nil && ctx.Err() == nil {
+				if err := t.runChannelRound(ctx, battery, sponsors, offer, deposit); err != nil && ctx.Err() == nil {
 					t.log.Warn("the battery's payment channel was interrupted", "reason", err)
 					pause = 30 * time.Second
 				}
@@ -77,7 +77,7 @@ func (t *demoTown) channels(ctx context.Context) error {
 	return both.Wait()
 }
 
-func (t *demoTown) machineAccount(ctx context.Context, name string, tokens uint64) (_ *client.Account, err error) {
+func (t *demoTown) openMachineAccount(ctx context.Context, name string, tokens uint64) (_ *client.Account, err error) {
 	o := portal.Opening{Portal: t.url, Tokens: tokens}
 	if o.Registrar, err = demoKey(t.keys, "registrar"); err != nil {
 		return nil, err
@@ -91,9 +91,11 @@ func (t *demoTown) machineAccount(ctx context.Context, name string, tokens uint6
 	return client.New(t.url).Account(ctx, o.Key)
 }
 
-// sponsors returns the accounts that may hold a device's earnings: the device's own account (before rules version 6)
-// and its owner's account.
-func (t *demoTown) sponsors(ctx context.Context, device *client.Account, owner *[32]byte) ([]*client.Account, error) {
+// earningsAccounts returns the accounts that may hold a device's earnings: the device's own account (before rules
+// version 6) and its owner's account.
+func (t *demoTown) earningsAccounts(
+	ctx context.Context, device *client.Account, owner *[32]byte,
+) ([]*client.Account, error) {
 	if owner == nil {
 		return []*client.Account{device}, nil
 	}
@@ -104,8 +106,9 @@ func (t *demoTown) sponsors(ctx context.Context, device *client.Account, owner *
 	return []*client.Account{device, account}, nil
 }
 
-// refill returns earnings to a buyer until it can pay a deposit, so the same tokens circulate indefinitely.
-func (t *demoTown) refill(ctx context.Context, buyer, sponsor *client.Account) error {
+// refillBuyer transfers a seller's earnings from the sponsor account back to the buyer, up to a deposit plus fees. The
+// same tokens thus circulate indefinitely.
+func (t *demoTown) refillBuyer(ctx context.Context, buyer, sponsor *client.Account) error {
 	var funds [2]struct {
 		Balance uint64 `json:",string"`
 	}
@@ -123,17 +126,17 @@ func (t *demoTown) refill(ctx context.Context, buyer, sponsor *client.Account) e
 	return err
 }
 
-// channelRound funds the battery, buys readings until one channel's deposit is spent, and closes the channel.
-func (t *demoTown) channelRound(ctx context.Context, battery *client.Account, sponsors []*client.Account,
+// runChannelRound funds the battery, buys readings until one channel's deposit is spent, and closes the channel.
+func (t *demoTown) runChannelRound(ctx context.Context, battery *client.Account, sponsors []*client.Account,
 	o client.ReadingOffer, deposit uint64,
 ) error {
-	if ch, _ := channelTo(ctx, battery, o.Payee, o.Owner); ch != nil && !payable(ch, o.Owner) { // the meter was sold
+	if ch, _ := channelTo(ctx, battery, o.Payee, o.Owner); ch != nil && !isPayable(ch, o.Owner) { // the meter was sold
 		if err := ch.Close(ctx); err != nil {
 			return err
 		}
 	}
 	for _, sponsor := range sponsors {
-		if err := t.refill(ctx, battery, sponsor); err != nil {
+		if err := t.refillBuyer(ctx, battery, sponsor); err != nil {
 			return err
 		}
 	}

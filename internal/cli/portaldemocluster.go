@@ -22,9 +22,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// demoPlan checks the protocol before any file is written. It returns the options that start the demo's cluster, and
-// the number of validators if a genesis must be created.
-func demoPlan(catalog *scenario.Catalog, dir, protocol string) (o lab.ClusterOptions, validators int, err error) {
+// planDemoCluster checks the protocol before any file is written. It returns the options that start the demo's cluster,
+// and the number of validators if a genesis must be created.
+func planDemoCluster(
+	catalog *scenario.Catalog, dir, protocol string,
+) (o lab.ClusterOptions, validators int, err error) {
 	o = lab.ClusterOptions{Dir: filepath.Join(dir, "cluster"), Fsync: "always", Log: "info", Wait: 30 * time.Second, Portals: 1}
 	validators = 4
 	if protocol == "xpaxos" {
@@ -67,7 +69,7 @@ type demoValidators struct {
 	mu      sync.Mutex
 }
 
-func (v *demoValidators) set(ctx context.Context, id int, running bool) error {
+func (v *demoValidators) setRunning(ctx context.Context, id int, running bool) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	c, err := deploy.Open(v.dir, v.catalog)
@@ -97,14 +99,14 @@ func (v *demoValidators) set(ctx context.Context, id int, running bool) error {
 		return nil
 	}
 	_, f := c.Size()
-	if err := demoMayStop(list, id, f); err != nil {
+	if err := checkValidatorMayStop(list, id, f); err != nil {
 		return err
 	}
 	return c.Fault(deploy.Kill, id, "")
 }
 
-// demoMayStop returns an error if stopping a validator would leave more than f unavailable.
-func demoMayStop(list []deploy.Status, id, f int) error {
+// checkValidatorMayStop returns an error if stopping a validator would leave more than f unavailable.
+func checkValidatorMayStop(list []deploy.Status, id, f int) error {
 	unavailable := 1
 	for _, s := range list {
 		if s.Replica != id && (s.State != "up" || s.Said.Unready || s.Said.Learns) {

@@ -49,7 +49,7 @@ func (f *demoFarm) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.account, err = f.machineAccount(ctx, "farm-controller", demoDeposit+demoFeeReserve); err != nil {
+	if f.account, err = f.openMachineAccount(ctx, "farm-controller", demoDeposit+demoFeeReserve); err != nil {
 		return err
 	}
 	f.transport = payer.New(f.url, key, f.spendingDir())
@@ -67,7 +67,7 @@ func (f *demoFarm) run(ctx context.Context) error {
 	for calls, failing := 1, false; ; calls++ {
 		err := f.buy(ctx)
 		if calls%demoForecastsPerChannel == 0 {
-			err = errors.Join(err, f.recycle(ctx), f.pruneSpending(time.Now()))
+			err = errors.Join(err, f.closeAndRefill(ctx), f.pruneSpending(time.Now()))
 		}
 		if err != nil && !failing && ctx.Err() == nil {
 			f.log.Warn("the farm controller was interrupted; retrying every minute", "reason", err)
@@ -98,17 +98,18 @@ func (f *demoFarm) buy(ctx context.Context) error {
 	return err
 }
 
-// recycle closes the channel, so that the page shows a claim, and returns the earnings to the controller.
-func (f *demoFarm) recycle(ctx context.Context) error {
+// closeAndRefill closes the controller's open channels, so that the web page shows a claimed payment. It then returns
+// the weather station's earnings to the controller.
+func (f *demoFarm) closeAndRefill(ctx context.Context) error {
 	channels, err := f.account.Channels(ctx)
 	for _, ch := range channels {
 		if ch.State == "open" {
 			err = errors.Join(err, ch.Close(ctx))
 		}
 	}
-	sponsors, failure := f.sponsors(ctx, f.station, f.owner)
+	sponsors, failure := f.earningsAccounts(ctx, f.station, f.owner)
 	for _, sponsor := range sponsors {
-		err = errors.Join(err, f.refill(ctx, f.account, sponsor))
+		err = errors.Join(err, f.refillBuyer(ctx, f.account, sponsor))
 	}
 	return errors.Join(err, failure)
 }

@@ -57,7 +57,7 @@ func (f *demoFederation) start(ctx context.Context) error {
 		}
 	}
 	f.announce()
-	return demoPart(ctx, f.sites[0].portal.Logger, "the payment through a cut uplink", f.showOutage)()
+	return nonFatalTask(ctx, f.sites[0].portal.Logger, "the payment through a cut uplink", f.showOutage)()
 }
 
 // startLedger runs a ledger in the background, and returns when its portal is ready.
@@ -84,10 +84,10 @@ func (f *demoFederation) startSite(ctx context.Context, site *demoLedger) error 
 	if err := f.startLedger(ctx, site); err != nil {
 		return err
 	}
-	if err := f.open(ctx, site); err != nil {
+	if err := f.openSite(ctx, site); err != nil {
 		return err
 	}
-	f.tasks.Go(demoPart(ctx, site.portal.Logger, "its uplink", func(context.Context) error {
+	f.tasks.Go(nonFatalTask(ctx, site.portal.Logger, "its uplink", func(context.Context) error {
 		return f.serveUplink(uplink, site.portal.UplinkCut)
 	}))
 	return nil
@@ -111,9 +111,9 @@ func (f *demoFederation) serveUplink(uplink net.Listener, cut *atomic.Bool) erro
 	return server.Serve(uplink)
 }
 
-// open performs "portal federation join" and "portal federation open" for a site, skipping steps that an earlier run
-// completed.
-func (f *demoFederation) open(ctx context.Context, l *demoLedger) error {
+// openSite performs "portal federation join" and "portal federation open" for a site, skipping steps that an earlier
+// run completed.
+func (f *demoFederation) openSite(ctx context.Context, l *demoLedger) error {
 	const sponsor = "administrator-0"
 	sitePortal, hubPortal := client.New(l.url()), client.New(f.hub.url())
 	hub, err := fedclient.Status(ctx, hubPortal)
@@ -129,7 +129,7 @@ func (f *demoFederation) open(ctx context.Context, l *demoLedger) error {
 		if err != nil {
 			return err
 		}
-		if err := demoAdminister(ctx, sitePortal, l.keys(), sponsor, terms); err != nil {
+		if err := demoAdminister(ctx, sitePortal, l.keysDir(), sponsor, terms); err != nil {
 			return err
 		}
 	}
@@ -141,13 +141,13 @@ func (f *demoFederation) open(ctx context.Context, l *demoLedger) error {
 	if err != nil {
 		return err
 	}
-	return demoAdminister(ctx, hubPortal, f.hub.keys(), sponsor, terms)
+	return demoAdminister(ctx, hubPortal, f.hub.keysDir(), sponsor, terms)
 }
 
 func (f *demoFederation) announce() {
 	describe := func(l *demoLedger) fields {
-		f.narrate("%-6s  %s/federation  keys in %s", filepath.Base(l.dir), l.url(), l.keys())
-		return fields{"url": l.url(), "keys": l.keys()}
+		f.narrate("%-6s  %s/federation  keys in %s", filepath.Base(l.dir), l.url(), l.keysDir())
+		return fields{"url": l.url(), "keys": l.keysDir()}
 	}
 	var sites []fields
 	for _, site := range f.sites {

@@ -15,8 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoIdleTick is the time between clock ticks while the demo has no visitors. Each tick costs every validator several
-// syncs. The period divides the epochs of the camera services, which need a tick anyway.
+// demoIdleTick is the time between ticks of the ledger's clock while the demo has no visitors. It is long because each
+// tick costs every validator several disk syncs. The epochs of the camera services need a tick anyway, and last a
+// multiple of this period.
 const demoIdleTick = 20 * time.Second
 
 // demoTransport marks the simulated participants' requests, so that the portal does not count them as visits.
@@ -48,7 +49,7 @@ func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 		change := market.ParamSet{
 			Key: market.IdleTickMS, Value: uint64(demoIdleTick.Milliseconds()), EffectiveAt: ledger.Position + lead,
 		}
-		// The sender is the last administrator, whose nonce users are least likely to need.
+		// Send as the last administrator. Users are least likely to use that account, so nonce conflicts are rare.
 		err := demoAdminister(ctx, c, keys, "administrator-2", &change)
 		if p := new(client.Problem); !errors.As(err, &p) || market.Code(p.Code) != market.ErrPastHeight {
 			return err

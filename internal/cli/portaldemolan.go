@@ -26,10 +26,11 @@ import (
 type demoLAN struct {
 	hosts            []net.IP // the first is advertised
 	certificate, key string   // file paths
-	leaf             *x509.Certificate
+	leafCert         *x509.Certificate
 }
 
-// demoSubject marks the certificates that the demo may replace.
+// demoSubject is the common name of the demo's own certificates. The demo refuses to replace a certificate with another
+// name.
 const demoSubject = "edgebft demo"
 
 // lanHosts returns the addresses at which a listener on host is reachable. The addresses of the interface with the
@@ -67,8 +68,9 @@ func lanHosts(host string) (hosts []net.IP, err error) {
 	return hosts, nil
 }
 
-// certify loads the demo's certificate. It issues a new one if that is missing, expires soon or lacks an address.
-func (l *demoLAN) certify(dir string, now time.Time) error {
+// ensureCertificate loads the demo's certificate. It issues a new certificate if the old one is missing, expires within
+// a month, or lacks an address in l.hosts.
+func (l *demoLAN) ensureCertificate(dir string, now time.Time) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
@@ -76,23 +78,24 @@ func (l *demoLAN) certify(dir string, now time.Time) error {
 	l.certificate, l.key = filepath.Join(dir, "lan.crt"), filepath.Join(dir, "lan.key")
 	pair, err := tls.LoadX509KeyPair(l.certificate, l.key)
 	if err != nil {
-		return l.issue(now)
+		return l.issueCertificate(now)
 	}
-	l.leaf = pair.Leaf
-	lacks := func(ip net.IP) bool { return l.leaf.VerifyHostname(ip.String()) != nil }
+	l.leafCert = pair.Leaf
+	lacks := func(ip net.IP) bool { return l.leafCert.VerifyHostname(ip.String()) != nil }
 	switch {
-	case l.leaf.Subject.CommonName != demoSubject:
+	case l.leafCert.Subject.CommonName != demoSubject:
 		return usageError{fmt.Errorf("%s was not issued by the demo; move it and its key elsewhere, "+
 			"and use them with edgebft portal serve --tls-certificate", l.certificate)}
-	case now.Before(l.leaf.NotBefore), now.AddDate(0, 1, 0).After(l.leaf.NotAfter), slices.ContainsFunc(l.hosts, lacks):
-		return l.issue(now)
+	case now.Before(l.leafCert.NotBefore), now.AddDate(0, 1, 0).After(l.leafCert.NotAfter),
+		slices.ContainsFunc(l.hosts, lacks):
+		return l.issueCertificate(now)
 	}
 	return nil
 }
 
-// issue writes a self-signed certificate. The certificate is not a CA, so it cannot be used to impersonate other sites
-// to a user who trusts it. The key is ECDSA, because browsers reject Ed25519.
-func (l *demoLAN) issue(now time.Time) error {
+// issueCertificate writes a self-signed certificate. The certificate is not a CA, so it cannot be used to impersonate
+// other sites to a user who trusts it. The key is ECDSA, because browsers reject Ed25519.
+func (l *demoLAN) issueCertificate(now time.Time) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -111,7 +114,7 @@ func (l *demoLAN) issue(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if l.leaf, err = x509.ParseCertificate(der); err != nil {
+	if l.leafCert, err = x509.ParseCertificate(der); err != nil {
 		return err
 	}
 	return errors.Join(
@@ -119,15 +122,16 @@ func (l *demoLAN) issue(now time.Time) error {
 		os.WriteFile(l.certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644))
 }
 
-// trust lets the simulated participants verify the portal and reach it without a proxy. It must run before the
-// process's first HTTP request, because the standard library reads these variables once.
-func (l *demoLAN) trust() error {
+// trustCertificate sets SSL_CERT_FILE and NO_PROXY, so that the simulated participants can verify the portal and reach
+// it directly. It must run before the process's first HTTP request, because the standard library reads these
+// environment variables only once.
+func (l *demoLAN) trustCertificate() error {
 	return errors.Join(os.Setenv("SSL_CERT_FILE", l.certificate), os.Setenv("NO_PROXY", "*"))
 }
 
 // host returns the address on which the broker and devices listen.
 func (l *demoLAN) host() string {
-	if l.leaf == nil {
+	if l.leafCert == nil {
 		return "127.0.0.1"
 	}
 	return l.hosts[0].String()
@@ -142,9 +146,9 @@ func (l *demoLAN) urls(address string) (urls []string) {
 	return urls
 }
 
-func (l *demoLAN) fingerprint() string { return fmt.Sprintf("% X", sha256.Sum256(l.leaf.Raw)) }
+func (l *demoLAN) fingerprint() string { return fmt.Sprintf("% X", sha256.Sum256(l.leafCert.Raw)) }
 
-func (l *demoLAN) explain(w io.Writer, urls []string) {
+func (l *demoLAN) printInstructions(w io.Writer, urls []string) {
 	if l.hosts[0].IsLoopback() {
 		fmt.Fprintln(w, "Only this machine can reach a loopback address; for phones, use --listen :PORT.")
 	} else {

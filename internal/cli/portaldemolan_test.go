@@ -35,7 +35,7 @@ func TestDemoRejectsFlagsBeforeWriting(t *testing.T) {
 		`did you mean "pbft"`: {listen: "127.0.0.1:0", sites: 2, protocol: "pbtf"},
 	} {
 		dir := filepath.Join(t.TempDir(), "demo")
-		err := demo(t.Context(), &common{out: io.Discard, err: io.Discard}, dir, flags)
+		err := runDemo(t.Context(), &common{out: io.Discard, err: io.Discard}, dir, flags)
 		require.ErrorContains(t, err, want)
 		require.ErrorAs(t, err, new(usageError))
 		require.NoDirExists(t, dir)
@@ -47,9 +47,9 @@ func TestDemoStopsAtMostF(t *testing.T) {
 		{State: "down"}, {State: "starting"}, {State: "paused"}, {State: "up", Said: node.State{Unready: true}},
 	} {
 		list := []deploy.Status{s, {Replica: 1, State: "up"}, {Replica: 2, State: "up"}}
-		require.NoError(t, demoMayStop(list, 0, 1))
-		require.ErrorContains(t, demoMayStop(list, 1, 1), "tolerates 1")
-		require.NoError(t, demoMayStop(list, 1, 2))
+		require.NoError(t, checkValidatorMayStop(list, 0, 1))
+		require.ErrorContains(t, checkValidatorMayStop(list, 1, 1), "tolerates 1")
+		require.NoError(t, checkValidatorMayStop(list, 1, 2))
 	}
 }
 
@@ -61,10 +61,10 @@ func TestDemoCertificatePersistsWhileValid(t *testing.T) {
 		reused bool
 	}{{"127.0.0.2", 0, false}, {"127.0.0.2", 300, true}, {"127.0.0.2", 350, false}, {"127.0.0.3", 350, false}} {
 		l := demoLAN{hosts: []net.IP{net.ParseIP(c.host)}}
-		require.NoError(t, l.certify(dir, time.Now().AddDate(0, 0, c.day)))
+		require.NoError(t, l.ensureCertificate(dir, time.Now().AddDate(0, 0, c.day)))
 		require.Equal(t, c.reused, l.fingerprint() == previous, c)
-		require.NoError(t, l.leaf.VerifyHostname(c.host))
-		require.False(t, l.leaf.IsCA)
+		require.NoError(t, l.leafCert.VerifyHostname(c.host))
+		require.False(t, l.leafCert.IsCA)
 		previous = l.fingerprint()
 	}
 }
@@ -109,7 +109,7 @@ func TestDemoOverTLSSurvivesAStoppedValidator(t *testing.T) {
 		require.Contains(t, string(text), want)
 	}
 	await("/v1/status", "mqtts://127.0.0.1:")
-	await("/metrics", "\nedgebft_portal_mqtt_clients [1-9]") // the devices trust both page and broker
+	await("/metrics", "\nedgebft_portal_mqtt_clients [1-9]") // the devices trust the portal and its MQTT broker
 	leader := regexp.MustCompile(`<b>Validator (\d)</b>`)
 	var match []string
 	testenv.Eventually(t, "the leader stops", func() bool {

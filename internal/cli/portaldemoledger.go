@@ -28,39 +28,39 @@ type demoLedger struct {
 	rules   rulesFlag
 	cluster lab.ClusterOptions
 	portal  portal.Options
-	// newValidators is the number of validators for a new genesis, or 0 if the genesis exists.
-	newValidators int
-	// backing is the number of tokens with which a hub backs its sites. It is nonzero only for a hub, which runs no
+	// newValidatorCount is the number of validators for a new genesis, or 0 if the genesis exists.
+	newValidatorCount int
+	// backingTokens is the number of tokens with which a hub backs its sites. It is nonzero only for a hub, which runs no
 	// simulated participants.
-	backing uint64
-	urls    []string // set once the portal is ready
+	backingTokens uint64
+	urls          []string // set once the portal is ready
 }
 
 // planDemoLedger configures a ledger without writing any file.
 func planDemoLedger(c *common, lan *demoLAN, dir string, flags demoFlags) (l *demoLedger, err error) {
 	l = &demoLedger{c: c, lan: lan, dir: dir, rules: flags.rules}
-	catalog := node.CatalogOf(c.own)
-	l.cluster, l.newValidators, err = demoPlan(catalog, dir, flags.protocol)
+	catalog := node.CatalogOf(c.extensions)
+	l.cluster, l.newValidatorCount, err = planDemoCluster(catalog, dir, flags.protocol)
 	validators := &demoValidators{dir: l.cluster.Dir, catalog: catalog}
 	l.portal = portal.Options{
 		Dir: filepath.Join(l.cluster.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen,
 		Logger:       slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		SetValidator: validators.set, IdleTick: demoIdleTick,
+		SetValidator: validators.setRunning, IdleTick: demoIdleTick,
 		SaveEvery: 5 * time.Minute,    // after a crash, the validators resend the unsaved blocks
 		Reads:     1000, Streams: 100, // high limits, because all clients share one address
 	}
 	return l, err
 }
 
-func (l *demoLedger) keys() string { return filepath.Join(l.dir, "keys") }
-func (l *demoLedger) url() string  { return l.urls[0] }
+func (l *demoLedger) keysDir() string { return filepath.Join(l.dir, "keys") }
+func (l *demoLedger) url() string     { return l.urls[0] }
 
 // run creates or resumes the marketplace, and stops its validators when ctx ends.
 func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 	quiet := l.c.io()
 	quiet.Out, quiet.JSON = io.Discard, false
-	if l.newValidators > 0 {
-		if err := lab.GenesisNewWithBacking(quiet, l.dir, l.newValidators, uint8(l.rules), l.backing); err != nil {
+	if l.newValidatorCount > 0 {
+		if err := lab.GenesisNewWithBacking(quiet, l.dir, l.newValidatorCount, uint8(l.rules), l.backingTokens); err != nil {
 			return err
 		}
 	}
@@ -79,30 +79,30 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 	// Devices reconnect when the portal returns, so the components can stop in any order.
 	all, ctx := errgroup.WithContext(ctx)
-	o, keys := l.portal, l.keys()
-	if l.lan.leaf != nil {
+	o, keys := l.portal, l.keysDir()
+	if l.lan.leafCert != nil {
 		o.Certificate, o.Key = l.lan.certificate, l.lan.key
 	}
-	names, samples := new(demoNames), &demoSamples{keys: keys, log: o.Logger}
-	if l.backing == 0 {
+	names, samples := new(demoNames), &demoSamplePlugs{keys: keys, log: o.Logger}
+	if l.backingTokens == 0 {
 		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, l.lan.host()), names.lookup, samples.next
 	}
-	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, o.Logger, name, run)) }
+	start := func(name string, run func(context.Context) error) { all.Go(nonFatalTask(ctx, o.Logger, name, run)) }
 	o.Ready = func(address string) {
 		l.urls = l.urlsOf(address)
 		url := l.url()
 		onReady()
 		start("slower ticks while idle", func(ctx context.Context) error { return demoPermitIdleTicks(ctx, keys, url) })
-		if l.backing > 0 {
+		if l.backingTokens > 0 {
 			return
 		}
-		start("account names", func(ctx context.Context) error { return names.follow(ctx, keys, url) })
-		all.Go(func() error { return demoRegistrar(ctx, l.c, l.dir, keys, url, o.Logger) })
-		all.Go(func() error { return demoMarkets(ctx, l.c, l.lan, l.dir, keys, url, o.Logger) })
+		start("account names", func(ctx context.Context) error { return names.watchKeyFiles(ctx, keys, url) })
+		all.Go(func() error { return runDemoRegistrar(ctx, l.c, l.dir, keys, url, o.Logger) })
+		all.Go(func() error { return runDemoMarkets(ctx, l.c, l.lan, l.dir, keys, url, o.Logger) })
 		start("saving the broker's port", func(ctx context.Context) error { return demoSaveBrokerPort(ctx, l.dir, url) })
 		start("sample devices", func(ctx context.Context) error { return samples.run(ctx, url) })
 		for i := range demoDevices {
-			start(demoDevices[i].title, func(ctx context.Context) error { return demoDevice(ctx, i, keys, url, o.Logger) })
+			start(demoDevices[i].title, func(ctx context.Context) error { return runDemoDevice(ctx, i, keys, url, o.Logger) })
 		}
 	}
 	all.Go(func() error { return portal.Serve(ctx, o) })
@@ -111,7 +111,7 @@ func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 
 // urlsOf returns the page's URLs for a listener's address.
 func (l *demoLedger) urlsOf(address string) []string {
-	if l.lan.leaf != nil {
+	if l.lan.leafCert != nil {
 		return l.lan.urls(address)
 	}
 	if host, port, _ := net.SplitHostPort(address); net.ParseIP(host).IsUnspecified() {

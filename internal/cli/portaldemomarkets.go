@@ -22,8 +22,8 @@ import (
 
 // demoHouses are the households that trade energy in each slot. Consumption is negative.
 var demoHouses = []struct {
-	expected, metered int32 // Wh
-	price             uint32
+	expectedWh, meteredWh int32 // Wh
+	price                 uint32
 }{{-1200, -1200, 30}, {-800, -800, 24}, {900, 900, 10}, {1500, 1000, 20}}
 
 const (
@@ -31,8 +31,8 @@ const (
 	demoTokens = 25_000
 	// demoSellerTokens covers a seller's fees and collateral.
 	demoSellerTokens = 1000
-	// demoRound is the interval between simulated charging sessions, parcels and insurance policies.
-	demoRound = 10 * time.Minute
+	// demoRoundInterval is the interval between simulated charging sessions, parcels and insurance policies.
+	demoRoundInterval = 10 * time.Minute
 )
 
 // demoTown holds the simulated participants that charge cars, trade energy, ship parcels and buy insurance. The
@@ -46,8 +46,8 @@ type demoTown struct {
 	accounts       map[string]uint64
 }
 
-// demoMarkets runs the simulated participants until ctx ends, if the ledger supports the tier 2 markets.
-func demoMarkets(ctx context.Context, c *common, lan *demoLAN, dir, keys, url string, log *slog.Logger) error {
+// runDemoMarkets runs the simulated participants until ctx ends, if the ledger supports the tier 2 markets.
+func runDemoMarkets(ctx context.Context, c *common, lan *demoLAN, dir, keys, url string, log *slog.Logger) error {
 	t := &demoTown{c, lan, dir, keys, url, log, make(map[string]portal.User), make(map[string]uint64)}
 	err := portal.Tier2(ctx, url)
 	if errors.Is(err, portal.ErrTier) {
@@ -69,7 +69,7 @@ func (t *demoTown) run(ctx context.Context) error {
 	if err := t.openAccounts(ctx); err != nil {
 		return err
 	}
-	station, err := demoHardware(t.keys, "station", "garage")
+	station, err := loadDemoHardware(t.keys, "station", "garage")
 	if err != nil {
 		return err
 	}
@@ -83,15 +83,15 @@ func (t *demoTown) run(ctx context.Context) error {
 		tariff = nil
 	}
 	all, ctx := errgroup.WithContext(ctx)
-	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, t.log, name, run)) }
+	start := func(name string, run func(context.Context) error) { all.Go(nonFatalTask(ctx, t.log, name, run)) }
 	street := portal.Schedule{Market: 1, Length: time.Minute}
 	start("the energy market", (&portal.Slots{User: t.people["operator"], Schedule: street, Gate: 20 * time.Second, Floor: 5, Cap: 40, Logger: t.log}).Run)
 	for i, h := range demoHouses {
 		meter := portal.Hardware{Key: t.people[fmt.Sprint("house-", i)].Key}
-		start("a meter", (&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expected, h.metered), Price: &h.price, Logger: t.log}).Run)
+		start("a meter", (&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expectedWh, h.meteredWh), Price: &h.price, Logger: t.log}).Run)
 	}
-	start("payment channels", t.channels)
-	start("cameras and thermometers", t.services)
+	start("payment channels", t.runPaymentChannels)
+	start("cameras and thermometers", t.runServices)
 	start("parcels", t.everyRound("a parcel", t.shipParcel))
 	start("the charging station", (&portal.Charger{
 		Portal: t.url, Hardware: station, Tariff: tariff, Car: &defaultCar,
@@ -116,7 +116,7 @@ func (t *demoTown) openAccounts(ctx context.Context) error {
 	}
 	for i, h := range demoHouses {
 		o := portal.Opening{Role: "meter"}
-		if h.expected < 0 {
+		if h.expectedWh < 0 {
 			o.Tokens = demoTokens
 		}
 		openings[fmt.Sprint("house-", i)] = o
@@ -140,7 +140,7 @@ func (t *demoTown) openAccounts(ctx context.Context) error {
 	return nil
 }
 
-// everyRound returns a task that calls round repeatedly, pausing for demoRound. Failures are only logged.
+// everyRound returns a task that calls round repeatedly, pausing for demoRoundInterval. Failures are only logged.
 func (t *demoTown) everyRound(activity string, round func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
@@ -148,7 +148,7 @@ func (t *demoTown) everyRound(activity string, round func(context.Context) error
 				t.log.Warn(activity+" was skipped", "reason", err)
 			}
 			select {
-			case <-time.After(demoRound):
+			case <-time.After(demoRoundInterval):
 			case <-ctx.Done():
 				return nil
 			}
@@ -170,7 +170,7 @@ func (t *demoTown) charge(ctx context.Context, station market.ID) error {
 func (t *demoTown) shipParcel(ctx context.Context) error {
 	name := fmt.Sprintf("urn:epc:id:sscc:0614141.%010d", rand.Int64N(1e10))
 	escrow := portal.Escrow{
-		User: t.people["grocer"], Parcel: name, Payee: t.accounts["dairy"], Amount: 1000, Within: demoRound,
+		User: t.people["grocer"], Parcel: name, Payee: t.accounts["dairy"], Amount: 1000, Within: demoRoundInterval,
 		Celsius: 8, Penalty: 15,
 	}
 	if _, err := escrow.Lock(ctx); err != nil {
@@ -195,7 +195,7 @@ func (t *demoTown) insure(ctx context.Context, station market.ID) error {
 	if err != nil {
 		return err
 	}
-	_, payErr := garage.Pay(ctx, x.ID, uint32(demoRound/time.Minute))
+	_, payErr := garage.Pay(ctx, x.ID, uint32(demoRoundInterval/time.Minute))
 	_, err = insurer.Close(ctx, x.ID)
 	return errors.Join(payErr, err)
 }

@@ -23,8 +23,8 @@ func (n *demoNames) lookup(account uint64) string {
 	return name
 }
 
-// follow looks up the accounts of new key files until ctx ends.
-func (n *demoNames) follow(ctx context.Context, keys, url string) error {
+// watchKeyFiles looks up the accounts of new key files until ctx ends.
+func (n *demoNames) watchKeyFiles(ctx context.Context, keys, url string) error {
 	c, known := client.New(url), make(map[string]bool)
 	for pause := time.Second; ; pause = min(pause*3/2, time.Minute) { // most accounts open at startup
 		files, err := os.ReadDir(keys)

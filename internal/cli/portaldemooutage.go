@@ -26,7 +26,7 @@ type demoUser struct {
 }
 
 func (l *demoLedger) user(ctx context.Context, name string) (*demoUser, error) {
-	seed, err := readSeed(filepath.Join(l.keys(), name+founders.KeySuffix))
+	seed, err := readSeed(filepath.Join(l.keysDir(), name+founders.KeySuffix))
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (l *demoLedger) user(ctx context.Context, name string) (*demoUser, error) {
 	return &demoUser{account, c, status.Chain, market.Key(founders.Seed(seed).Public())}, err
 }
 
-// page returns the URL of the user's payments.
-func (u *demoUser) page() string {
+// paymentsURL returns the URL of the user's payments.
+func (u *demoUser) paymentsURL() string {
 	return fmt.Sprintf("%s/federation?account=%d", u.portal.URL(), u.Number)
 }
 
@@ -55,7 +55,7 @@ func (f *demoFederation) showOutage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := f.payWhileCut(ctx, alice, bob); err != nil {
+	if err := f.payDuringOutage(ctx, alice, bob); err != nil {
 		return err
 	}
 	f.narrate("The uplink of site 1 is restored.")
@@ -67,14 +67,14 @@ func (f *demoFederation) showOutage(ctx context.Context) error {
 		payments, _ := fedclient.Payments(ctx, bob.portal, bob.Number) // an error is retried
 		return slices.ContainsFunc(payments, isNew)
 	}) {
-		f.narrate("Bob has received the payment: %s", bob.page())
+		f.narrate("Bob has received the payment: %s", bob.paymentsURL())
 	}
 	return nil
 }
 
-// payWhileCut disconnects the first site's uplink and sends the payment. It restores the uplink after a minute, unless
-// a visitor does so first.
-func (f *demoFederation) payWhileCut(ctx context.Context, alice, bob *demoUser) error {
+// payDuringOutage disconnects the first site's uplink and sends the payment. It restores the uplink after a minute,
+// unless a visitor does so first.
+func (f *demoFederation) payDuringOutage(ctx context.Context, alice, bob *demoUser) error {
 	const amount = 100
 	cut := f.sites[0].portal.UplinkCut
 	cut.Store(true)
@@ -83,7 +83,7 @@ func (f *demoFederation) payWhileCut(ctx context.Context, alice, bob *demoUser) 
 		return err
 	}
 	f.narrate("The uplink of site 1 is cut for a minute. Alice's payment of %d tokens to bob at site 2 is pending: %s",
-		amount, alice.page())
+		amount, alice.paymentsURL())
 	f.narrate("Both sites keep trading: %s/operator and %s/operator", alice.portal.URL(), bob.portal.URL())
 	outage, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -24,23 +24,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoRecord is the state in which earlier runs left a device.
-type demoRecord struct {
+// demoDeviceRecord is the state in which earlier runs left a device.
+type demoDeviceRecord struct {
 	Owner, Term uint64 `json:",string"`
 	sold        bool
 }
 
-// auctionTerm returns the device's recorded term if the owner has edited it. It returns demoTerm if the term is unset,
-// or is the four hours that earlier releases set.
-func (d demoRecord) auctionTerm() time.Duration {
+// auctionTerm returns the device's recorded term if the owner has edited it. It returns demoAccessDuration if the term
+// is unset, or is the four hours that earlier releases set.
+func (d demoDeviceRecord) auctionTerm() time.Duration {
 	if term := time.Duration(d.Term) * time.Millisecond; term != 0 && term != 4*time.Hour {
 		return term
 	}
-	return demoTerm
+	return demoAccessDuration
 }
 
 // demoResolveOwner sets h.Owner to the key of the device's current owner, or to nil if the demo lacks that key.
-func demoResolveOwner(ctx context.Context, portalURL, keys string, h *portal.Hardware) (d demoRecord, err error) {
+func demoResolveOwner(ctx context.Context, portalURL, keys string, h *portal.Hardware) (d demoDeviceRecord, err error) {
 	c := client.New(portalURL)
 	if err := c.Get(ctx, fmt.Sprintf("/v1/devices/%x", h.ID()), &d); err != nil {
 		if p := (*client.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
@@ -69,8 +69,9 @@ func demoResolveOwner(ctx context.Context, portalURL, keys string, h *portal.Har
 	return d, err
 }
 
-// demoVerifierState returns the path of a verifier's state file. A demo of release 0.3 has one file per camera. The
-// second is merged into the first, because a lost observation leaves an epoch unpaid and a lost sealed vote is fined.
+// demoVerifierState returns the path of a verifier's state file. A demo of release 0.3 has two files, one per camera,
+// so the second file is merged into the first. No record may be lost: a lost observation leaves an epoch unpaid, and a
+// lost sealed vote is fined.
 func demoVerifierState(keys, name string) (string, error) {
 	first, second := filepath.Join(keys, name+"-camera-0.json"), filepath.Join(keys, name+"-camera-1.json")
 	if _, err := os.Stat(second); errors.Is(err, fs.ErrNotExist) {
@@ -102,7 +103,8 @@ func demoVerifierState(keys, name string) (string, error) {
 // the description of a sold device.
 const demoPortFile = "mqtt-port"
 
-// demoBrokerAddress returns the listen address of the last run if it is free, and otherwise any port.
+// demoBrokerAddress returns the MQTT broker's listen address. It uses the port of the last run if that port is free,
+// and port 0 (any free port) otherwise.
 func demoBrokerAddress(dir, host string) string {
 	if port, err := os.ReadFile(filepath.Join(dir, demoPortFile)); err == nil {
 		if l, err := net.Listen("tcp", net.JoinHostPort(host, string(port))); err == nil && l.Close() == nil {

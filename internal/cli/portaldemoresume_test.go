@@ -27,7 +27,7 @@ func TestDemoVerifierResumesBothCameras(t *testing.T) {
 
 func TestDemoAuctionsSellAMonth(t *testing.T) {
 	for recorded, hours := range map[uint64]float64{0: 720, 4: 720, 48: 48} {
-		require.Equal(t, hours, demoRecord{Term: recorded * 3_600_000}.auctionTerm().Hours())
+		require.Equal(t, hours, demoDeviceRecord{Term: recorded * 3_600_000}.auctionTerm().Hours())
 	}
 	for _, x := range demoDevices {
 		require.GreaterOrEqual(t, 4*x.minPrice, 720*x.hourPrice, x.title)

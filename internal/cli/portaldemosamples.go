@@ -17,47 +17,48 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoMaxSamples bounds the plugs that visitors can add to a demo.
-const demoMaxSamples = 20
+// demoMaxSamplePlugs bounds the plugs that visitors can add to a demo.
+const demoMaxSamplePlugs = 20
 
-// demoSamples offers one certified plug at a time for registration on the page, and simulates the registered ones.
-type demoSamples struct {
-	keys    string
-	log     *slog.Logger
-	offered atomic.Pointer[demoSample]
+// demoSamplePlugs offers one certified smart plug at a time, which visitors can register on the web page. It also
+// simulates the registered plugs.
+type demoSamplePlugs struct {
+	keys        string
+	log         *slog.Logger
+	offeredPlug atomic.Pointer[demoSamplePlug]
 }
 
-type demoSample struct {
+type demoSamplePlug struct {
 	certificate []byte
 	key         [32]byte
 }
 
 // next implements portal.Options.SampleDevice.
-func (s *demoSamples) next() (certificate []byte, key [32]byte) {
-	if x := s.offered.Load(); x != nil {
+func (s *demoSamplePlugs) next() (certificate []byte, key [32]byte) {
+	if x := s.offeredPlug.Load(); x != nil {
 		return x.certificate, x.key
 	}
 	return nil, key
 }
 
-func (s *demoSamples) run(ctx context.Context, url string) error {
-	if rules, err := ledgerRules(ctx, url); err == nil && rules < 5 { // these rules lack device certificates
+func (s *demoSamplePlugs) run(ctx context.Context, url string) error {
+	if rules, err := ledgerRules(ctx, url); err == nil && rules < 5 { // earlier rules lack device certificates
 		return nil
 	}
 	var plugs errgroup.Group
-	defer func() { _ = plugs.Wait() }() // demoPart logs their errors
-	for i := range demoMaxSamples {
+	defer func() { _ = plugs.Wait() }() // nonFatalTask has logged the plugs' errors
+	for i := range demoMaxSamplePlugs {
 		name := fmt.Sprint("sample-", i)
-		h, err := demoHardware(s.keys, name, "maker") // demoResolveOwner finds the real owner
+		h, err := loadDemoHardware(s.keys, name, "maker") // placeholder owner; demoResolveOwner finds the real one
 		if err == nil {
 			err = s.offer(ctx, url, &h)
 		}
 		if err != nil {
 			return err
 		}
-		plugs.Go(demoPart(ctx, s.log, name, func(ctx context.Context) error {
+		plugs.Go(nonFatalTask(ctx, s.log, name, func(ctx context.Context) error {
 			if h.Owner == nil { // the owner's key is in a browser, so the plug needs an account to deliver access keys
-				if _, err := (&demoTown{keys: s.keys, url: url}).machineAccount(ctx, name, demoFeeReserve); err != nil {
+				if _, err := (&demoTown{keys: s.keys, url: url}).openMachineAccount(ctx, name, demoFeeReserve); err != nil {
 					return err
 				}
 			}
@@ -68,15 +69,15 @@ func (s *demoSamples) run(ctx context.Context, url string) error {
 }
 
 // offer certifies a plug, and waits until a visitor registers it. It retries while the portal is unavailable.
-func (s *demoSamples) offer(ctx context.Context, url string, h *portal.Hardware) error {
-	defer s.offered.Store(nil)
+func (s *demoSamplePlugs) offer(ctx context.Context, url string, h *portal.Hardware) error {
+	defer s.offeredPlug.Store(nil)
 	maker := portal.Maker{User: portal.User{Portal: url, Key: *h.Maker}}
 	for {
 		record, err := demoResolveOwner(ctx, url, s.keys, h)
 		if record.sold || err == nil && record.Owner != 0 {
 			return err
 		}
-		if err == nil && s.offered.Load() == nil {
+		if err == nil && s.offeredPlug.Load() == nil {
 			issued, err := maker.Certify(ctx, fmt.Sprintf("%x", market.ID{1}), market.Key(founders.Seed(h.Key).Public()))
 			if err != nil {
 				return err
@@ -85,7 +86,7 @@ func (s *demoSamples) offer(ctx context.Context, url string, h *portal.Hardware)
 			if err != nil {
 				return err
 			}
-			s.offered.Store(&demoSample{certificate, h.Key})
+			s.offeredPlug.Store(&demoSamplePlug{certificate, h.Key})
 		}
 		select {
 		case <-time.After(2 * time.Second):

@@ -48,9 +48,9 @@ func (x *demoSensor) reading(now time.Time) float64 {
 	return math.Round(10*v) / 10
 }
 
-// sensor runs a device, and calls ready once it publishes.
-func (t *demoTown) sensor(ctx context.Context, x *demoSensor, maker [32]byte, ready func(market.ID)) error {
-	h, err := demoHardware(t.keys, x.key, x.owner)
+// runSensor runs a device, and calls ready once it publishes.
+func (t *demoTown) runSensor(ctx context.Context, x *demoSensor, maker [32]byte, ready func(market.ID)) error {
+	h, err := loadDemoHardware(t.keys, x.key, x.owner)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoParty takes part in the camera services. Its tokens last for about a day.
+// demoParty is a simulated participant in the camera services. Its tokens last for about a day.
 type demoParty struct {
 	name          string
 	role          uint16
@@ -32,8 +32,8 @@ type demoParty struct {
 // independent.
 const demoFirstOrg = 1001
 
-// services runs the cameras and thermometers, the weather station, the providers and the verifiers.
-func (t *demoTown) services(ctx context.Context) error {
+// runServices runs the cameras and thermometers, the weather station, the providers and the verifiers.
+func (t *demoTown) runServices(ctx context.Context) error {
 	maker, city := &demoParty{name: "optics", role: market.OEM, tokens: 100}, &demoParty{name: "city", tokens: 50_000}
 	providers := []*demoParty{
 		{name: "streetcam", role: market.Provider, tokens: 6000, price: 10},
@@ -59,13 +59,13 @@ func (t *demoTown) services(ctx context.Context) error {
 		return err
 	}
 	auditor := &demoParty{name: "auditor", User: portal.User{Portal: t.url, Key: key}}
-	sensors, hires, err := t.sensorsFor(ctx)
+	sensors, hires, err := t.chooseSensors(ctx)
 	if err != nil {
 		return err
 	}
 	var all errgroup.Group
-	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, t.log, name, run)) }
-	start("the weather station", func(ctx context.Context) error { return t.weather(ctx, maker.Key) })
+	start := func(name string, run func(context.Context) error) { all.Go(nonFatalTask(ctx, t.log, name, run)) }
+	start("the weather station", func(ctx context.Context) error { return t.runWeatherStation(ctx, maker.Key) })
 	scenario := &demoCameraScenario{client: city, auditor: auditor.Key, log: t.log}
 	if hires {
 		start("the city's camera service", scenario.run)
@@ -100,7 +100,7 @@ func (t *demoTown) services(ctx context.Context) error {
 	}
 	for _, x := range sensors {
 		start(x.title, func(ctx context.Context) error {
-			return t.sensor(ctx, &x, maker.Key, func(device market.ID) {
+			return t.runSensor(ctx, &x, maker.Key, func(device market.ID) {
 				if x.model == demoCamera {
 					serve(&x, device)
 				}
@@ -118,8 +118,8 @@ func ledgerRules(ctx context.Context, url string) (int64, error) {
 	return rules, err
 }
 
-// sensorsFor returns the demo's sensors, and whether the ledger's rules support hiring cameras.
-func (t *demoTown) sensorsFor(ctx context.Context) (sensors []demoSensor, hires bool, err error) {
+// chooseSensors returns the demo's sensors, and whether the ledger's rules support hiring cameras.
+func (t *demoTown) chooseSensors(ctx context.Context) (sensors []demoSensor, hires bool, err error) {
 	rules, err := ledgerRules(ctx, t.url)
 	if err != nil {
 		return nil, false, err

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// demoSitesFile stores the number of sites. The hub's genesis has the backing for exactly that many.
+	// demoSitesFile stores the number of sites. The hub's genesis has the tokens to back exactly that many sites.
 	demoSitesFile = "sites"
 	// demoSupply is the total token supply of a genesis from founders.Trial.
 	demoSupply = 1_000_000
@@ -37,7 +37,7 @@ func (s *sitesFlag) Set(text string) error {
 	return nil
 }
 
-// resume adopts the number of sites of an existing demo, and rejects any other.
+// resume sets the flag to the number of sites of an existing demo. It fails if the flag specifies a different number.
 func (s *sitesFlag) resume(dir string) error {
 	requested, path := *s, filepath.Join(dir, demoSitesFile)
 	if _, err := os.Stat(filepath.Join(dir, founding.Name)); err == nil {
@@ -81,7 +81,7 @@ func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*d
 		if err != nil {
 			return nil, err
 		}
-		l.backing, l.portal.Listen, l.portal.Logger = backing, address, l.portal.Logger.With("ledger", name)
+		l.backingTokens, l.portal.Listen, l.portal.Logger = backing, address, l.portal.Logger.With("ledger", name)
 		ledgers = append(ledgers, l)
 	}
 	return ledgers, nil

@@ -24,16 +24,16 @@ import (
 
 const demoForecastPrice = 2
 
-// weather runs a weather station that sells forecasts per call, and the farm controller that buys them.
-func (t *demoTown) weather(ctx context.Context, maker [32]byte) error {
-	station, err := t.machineAccount(ctx, "weather-station", demoFeeReserve)
+// runWeatherStation runs a weather station that sells forecasts per call, and the farm controller that buys them.
+func (t *demoTown) runWeatherStation(ctx context.Context, maker [32]byte) error {
+	station, err := t.openMachineAccount(ctx, "weather-station", demoFeeReserve)
 	if err != nil {
 		return err
 	}
-	if _, err := t.machineAccount(ctx, "forecaster", demoFeeReserve); err != nil {
+	if _, err := t.openMachineAccount(ctx, "forecaster", demoFeeReserve); err != nil {
 		return err
 	}
-	h, err := demoHardware(t.keys, "weather-station", "forecaster")
+	h, err := loadDemoHardware(t.keys, "weather-station", "forecaster")
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (t *demoTown) weather(ctx context.Context, maker [32]byte) error {
 			fmt.Fprintf(t.c.err, "Buy a forecast from the weather station:\n  %s\n", t.forecastCommand(id))
 		}
 		farm := &demoFarm{demoTown: t, device: id, station: station, owner: h.Owner}
-		both.Go(demoPart(ctx, t.log, "the farm controller", farm.run))
+		both.Go(nonFatalTask(ctx, t.log, "the farm controller", farm.run))
 	}
 	both.Go(func() error { return d.Run(ctx) })
 	return both.Wait()
@@ -81,23 +81,24 @@ func demoWeatherService() http.Handler {
 	return mux
 }
 
-// forecastCommand returns a shell command that works in any directory.
+// forecastCommand returns a shell command that buys one forecast. The key's path is absolute, so the command works in
+// any directory.
 func (t *demoTown) forecastCommand(device market.ID) string {
 	key := filepath.Join(t.keys, "bob"+founders.KeySuffix)
 	if absolute, err := filepath.Abs(key); err == nil {
 		key = absolute
 	}
 	command := fmt.Sprintf("edgebft portal call %x/forecast --portal %s --key %s",
-		device, shellWord(t.url), shellWord(key))
-	if t.lan.leaf != nil {
-		return "SSL_CERT_FILE=" + shellWord(t.lan.certificate) + " " + command
+		device, shellQuote(t.url), shellQuote(key))
+	if t.lan.leafCert != nil {
+		return "SSL_CERT_FILE=" + shellQuote(t.lan.certificate) + " " + command
 	}
 	return command
 }
 
 var plainShellWord = regexp.MustCompile(`^[\w./:-]+$`)
 
-func shellWord(text string) string {
+func shellQuote(text string) string {
 	if plainShellWord.MatchString(text) {
 		return text
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 func demoWeatherStation(t *testing.T, keys string) *portal.Hardware {
-	h, err := demoHardware(keys, "weather-station", "forecaster")
+	h, err := loadDemoHardware(keys, "weather-station", "forecaster")
 	require.NoError(t, err)
 	return &h
 }
@@ -46,7 +46,7 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 	require.NoError(t, err)
 	require.NoError(t, f.open(ctx))
 	defer f.transport.CloseIdleConnections()
-	require.NoError(t, f.recycle(ctx))
+	require.NoError(t, f.closeAndRefill(ctx))
 	var funds struct {
 		Balance int `json:",string"`
 	}
@@ -56,7 +56,7 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 }
 
 func TestDemoForecastCommandQuotesPaths(t *testing.T) {
-	lan := &demoLAN{leaf: new(x509.Certificate), certificate: "/my demo/lan.crt"}
+	lan := &demoLAN{leafCert: new(x509.Certificate), certificate: "/my demo/lan.crt"}
 	town := demoTown{lan: lan, keys: "/bob's $demo", url: "https://[::1]:8080"}
 	require.Equal(t, `SSL_CERT_FILE='/my demo/lan.crt' edgebft portal call 00000000000000000000000000000000/forecast `+
 		`--portal 'https://[::1]:8080' --key '/bob'\''s $demo/bob.key'`, town.forecastCommand(market.ID{}))

@@ -22,12 +22,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// portalFlags adds --portal and --max-fee, which all portal clients share.
-func portalFlags(f *pflag.FlagSet, into *string) {
+// addPortalFlags adds --portal and --max-fee, which all portal clients share.
+func addPortalFlags(f *pflag.FlagSet, into *string) {
 	*into = "http://127.0.0.1:8080"
 	f.Var((*portalsFlag)(into), "portal", "portal URL, or several separated by commas for failover")
 	f.Var(maxFeeFlag(portal.MostFee), "max-fee", "maximum fee per transaction, regardless of the fee that the portal quotes")
-	alias(f, "max-fee", "most-fee")
+	addFlagAlias(f, "max-fee", "most-fee")
 }
 
 // maxFeeFlag is the value of --max-fee. Setting it changes the process-wide limit on the fee per transaction.
@@ -67,12 +67,12 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
   edgebft portal device station.key --owner alice.key --listen :8443 --upstream http://127.0.0.1:8000 --route /forecast=2`,
 	}
 	f := cmd.Flags()
-	portalFlags(f, &d.Portal)
-	hardware := hardwareFlags(f)
+	addPortalFlags(f, &d.Portal)
+	hardware := addHardwareFlags(f)
 	f.Uint64Var(&d.Hour, "hour-price", 0, "price per hour of access; 0 keeps the current price")
 	f.BoolVar(&d.StopHourly, "stop-hourly", false, "stop selling by the hour; access that was bought continues")
 	f.Uint64Var(&d.Least, "min-price", 0, "reserve price in auctions; 0 keeps the current price")
-	alias(f, "min-price", "least-price")
+	addFlagAlias(f, "min-price", "least-price")
 	f.Uint64Var(&d.ReadingPrice, "reading-price", 0,
 		"price of a single reading through a payment channel, for this run; the device needs its own account")
 	f.StringVar(&d.Promises, "promises", "", promisesUsage)
@@ -114,9 +114,9 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
 	return cmd
 }
 
-// hardwareFlags adds the flags shared by all commands that act for a device. The returned function reads these flags
+// addHardwareFlags adds the flags shared by all commands that act for a device. The returned function reads these flags
 // and the device's private key file.
-func hardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (portal.Hardware, error) {
+func addHardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (portal.Hardware, error) {
 	var maker, owner, model, title string
 	var lat, lon float64
 	f.StringVar(&maker, "maker", "", "private key file of the manufacturer's account, as an alternative to --certificate")

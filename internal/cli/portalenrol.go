@@ -75,7 +75,7 @@ it.`,
 		Example: "  edgebft portal invite --key shop/keys/registrar.key --tokens 1200 --for 168h",
 	}
 	f := cmd.Flags()
-	portalFlags(f, &r.Portal)
+	addPortalFlags(f, &r.Portal)
 	key := f.String("key", defaultKeyFile, "private key file of a registrar's account")
 	tokens := f.Uint64("tokens", 0, "initial balance, paid from the registrar's account")
 	validity := f.Duration("for", 7*24*time.Hour, "validity period of the invitation")
@@ -116,7 +116,7 @@ after a restart.`,
 		Example: "  edgebft portal enrol --key shop/keys/registrar.key",
 	}
 	f := cmd.Flags()
-	portalFlags(f, &r.Portal)
+	addPortalFlags(f, &r.Portal)
 	key := f.String("key", defaultKeyFile, "private key file of a registrar's account")
 	f.StringVar(&r.Guests, "guests", "", "file that records this registrar's redeemed invitations; if it is lost, they can be redeemed again (default: next to the key file)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {

@@ -28,7 +28,7 @@ func portalFeatureCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-func featureNumber(text string) (uint16, error) {
+func parseFeatureNumber(text string) (uint16, error) {
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
 		return 0, usageError{fmt.Errorf("%q is not a valid feature: expected a number from 0 to 65535", text)}
@@ -36,8 +36,8 @@ func featureNumber(text string) (uint16, error) {
 	return uint16(n), nil
 }
 
-// featureDuration parses the value of --for. It returns 0 for "forever".
-func featureDuration(text string) (time.Duration, error) {
+// parseFeatureDuration parses the value of --for. It returns 0 for "forever".
+func parseFeatureDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if text != "forever" && (err != nil || d < time.Second) {
 		return 0, usageError{fmt.Errorf("--for: %q is not a valid period: use 1s or more, such as 720h, or forever", text)}
@@ -59,11 +59,11 @@ when the period that the owner already has ends.`,
 	cmd.Flags().Uint64Var(&terms.Price, "price", 0, "tokens that the owner pays you")
 	period := cmd.Flags().String("for", "", "period for which the feature is unlocked, such as 720h, or forever")
 	requireFlags(cmd, "price", "for")
-	return asUser(cmd, &maker, mustFinish(func(ctx context.Context, args []string) (err error) {
-		if terms.Feature, err = featureNumber(args[1]); err != nil {
+	return asUser(cmd, &maker, failIfInterrupted(func(ctx context.Context, args []string) (err error) {
+		if terms.Feature, err = parseFeatureNumber(args[1]); err != nil {
 			return err
 		}
-		if terms.Duration, err = featureDuration(*period); err != nil {
+		if terms.Duration, err = parseFeatureDuration(*period); err != nil {
 			return err
 		}
 		if terms.Price == 0 {
@@ -105,7 +105,7 @@ offer in FILE. Rerunning the command never pays twice.`,
 		Example: "  edgebft portal feature buy plug.offer --max 300 --key alice.key",
 	}
 	maxPrice := cmd.Flags().Uint64("max", 0, "maximum price")
-	return asUser(cmd, &owner, mustFinish(func(ctx context.Context, args []string) error {
+	return asUser(cmd, &owner, failIfInterrupted(func(ctx context.Context, args []string) error {
 		offer, err := software.ReadOffer(args[0])
 		if err != nil {
 			return err
@@ -131,8 +131,8 @@ func portalFeatureCheck(c *common) *cobra.Command {
 it is locked. After any other code, the state is unknown.`,
 		Example: "  edgebft portal feature check plug.key 7",
 	}
-	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
-		number, err := featureNumber(args[1])
+	return withRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
+		number, err := parseFeatureNumber(args[1])
 		if err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ between sites wait. See docs/operations/federation.md.`,
 	return cmd
 }
 
-func chainArgument(text string) (uint32, error) {
+func parseChainArg(text string) (uint32, error) {
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || n == 0 {
 		return 0, usageError{fmt.Errorf("%q is not a valid chain id: use a number from 1 to 4294967295", text)}
@@ -41,11 +41,11 @@ func chainArgument(text string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// onPortal adds the portal flags to cmd, and makes it call run with a client of that portal.
-func onPortal(cmd *cobra.Command, run func(context.Context, *client.Client, []string) error) *cobra.Command {
+// withPortalClient adds the portal flags to cmd, and makes it call run with a client of that portal.
+func withPortalClient(cmd *cobra.Command, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	var url string
-	portalFlags(cmd.Flags(), &url)
-	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, args []string) error {
+	addPortalFlags(cmd.Flags(), &url)
+	return untilInterrupted(cmd, failIfInterrupted(func(ctx context.Context, args []string) error {
 		return run(ctx, client.New(url), args)
 	}))
 }
@@ -73,9 +73,9 @@ account has that key. While an uplink is down, the payment waits and cannot be c
 	chain := cmd.Flags().String("chain", "", `chain id of the recipient's ledger, which "federation status" prints there`)
 	recipient := cmd.Flags().String("to", "", `public key of the recipient, which "account show" prints there`)
 	requireFlags(cmd, "chain", "to")
-	return asUser(cmd, &u, mustFinish(func(ctx context.Context, args []string) error {
-		amount, errAmount := positiveArgument(args[0], "amount")
-		to, errChain := chainArgument(*chain)
+	return asUser(cmd, &u, failIfInterrupted(func(ctx context.Context, args []string) error {
+		amount, errAmount := parsePositiveArg(args[0], "amount")
+		to, errChain := parseChainArg(*chain)
 		key, errKey := hex.DecodeString(*recipient)
 		if errKey != nil || len(key) != len(market.Key{}) {
 			errKey = usageError{fmt.Errorf("--to: %q is not a public key of 64 hexadecimal digits", *recipient)}
@@ -106,7 +106,7 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 		Example: "  edgebft portal federation payments --key alice.key",
 	}
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account; not needed with ACCOUNT")
-	return onPortal(cmd, func(ctx context.Context, portal *client.Client, args []string) error {
+	return withPortalClient(cmd, func(ctx context.Context, portal *client.Client, args []string) error {
 		account, err := accountArgument(ctx, portal, args, *key)
 		if err != nil {
 			return err
@@ -127,7 +127,7 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 // accountArgument returns the account in args, or else the account of a key file.
 func accountArgument(ctx context.Context, portal *client.Client, args []string, key string) (uint64, error) {
 	if len(args) > 0 {
-		return positiveArgument(args[0], "account number")
+		return parsePositiveArg(args[0], "account number")
 	}
 	seed, err := readSeed(key)
 	if err != nil {
@@ -141,7 +141,7 @@ func accountArgument(ctx context.Context, portal *client.Client, args []string, 
 }
 
 func federationStatusCommand(c *common) *cobra.Command {
-	return onPortal(&cobra.Command{
+	return withPortalClient(&cobra.Command{
 		Use: "status", Short: "print the ledger's chain id, fingerprint, uplink and peers", Args: cobra.NoArgs,
 	}, func(ctx context.Context, portal *client.Client, _ []string) error {
 		f, err := fedclient.Status(ctx, portal)
@@ -171,12 +171,12 @@ func peerRow(p fedapi.Peer) string {
 }
 
 func federationBacklogCommand(c *common) *cobra.Command {
-	return onPortal(&cobra.Command{
+	return withPortalClient(&cobra.Command{
 		Use: "backlog CHAIN", Short: "list the payments and returns that a peer has not acknowledged",
 		Args: cobra.ExactArgs(1),
 		Long: `Lists the backlog to a peer. The peer has taken the entries up to the number "received" in its own status.`,
 	}, func(ctx context.Context, portal *client.Client, args []string) error {
-		peer, err := chainArgument(args[0])
+		peer, err := parseChainArg(args[0])
 		if err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func fingerprintFlag(cmd *cobra.Command, owner string) *string {
+func addFingerprintFlag(cmd *cobra.Command, owner string) *string {
 	return cmd.Flags().String("fingerprint", "",
 		"fingerprint that the "+owner+`'s operator reads from "federation status"`)
 }
@@ -41,10 +41,10 @@ func federationJoinCommand(c *common) *cobra.Command {
 The hub's administrators then run "open". A site can join a given hub only once.`,
 		Example: "  edgebft portal federation join https://hub.example:8443 --fingerprint $HUB --key administrator-0.key",
 	}
-	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "hub")
+	a, fingerprint := &approval{common: c}, addFingerprintFlag(cmd, "hub")
 	requireFlags(cmd, "fingerprint")
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
-		hub, err := portalURLs("HUB", args)
+		hub, err := parsePortalURLs("HUB", args)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ The hub's administrators then run "open". A site can join a given hub only once.
 }
 
 func federationExportCommand(c *common) *cobra.Command {
-	return onPortal(&cobra.Command{
+	return withPortalClient(&cobra.Command{
 		Use: "export", Short: "print the proof of a site's validators and terms, for the hub", Args: cobra.NoArgs,
 		Long:    `Prints the JSON that "open" needs if the hub cannot reach the site's portal. It contains no secrets.`,
 		Example: "  edgebft portal federation export > site.json",
@@ -83,11 +83,11 @@ SITE is the URL of the site's portal, or a file from "export". The first signer 
 tokens of the site.`,
 		Example: "  edgebft portal federation open site.json --fingerprint $SITE --backing 1000000 --key administrator-0.key",
 	}
-	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "site")
+	a, fingerprint := &approval{common: c}, addFingerprintFlag(cmd, "site")
 	backing := cmd.Flags().String("backing", "", "tokens that you agree to pay; must equal the site's supply")
 	requireFlags(cmd, "fingerprint", "backing")
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
-		agreed, err := positiveArgument(*backing, "backing")
+		agreed, err := parsePositiveArg(*backing, "backing")
 		if err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func federationFreezeCommand(c *common) *cobra.Command {
 At the hub, the site's backing becomes unclaimed money. Unacknowledged payments are not refunded automatically.`,
 		Example: "  edgebft portal federation freeze 2971215073 --key administrator-0.key",
 	}, a, func(ctx context.Context, args []string) error {
-		chain, err := chainArgument(args[0])
+		chain, err := parseChainArg(args[0])
 		if err != nil {
 			return err
 		}
@@ -161,9 +161,9 @@ func federationPayoutCommand(c *common) *cobra.Command {
 	requireFlags(cmd, "chain", "to")
 	a := &approval{common: c}
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
-		amount, errAmount := positiveArgument(args[0], "amount")
-		peer, errChain := chainArgument(*chain)
-		to, errTo := positiveArgument(*recipient, "account number")
+		amount, errAmount := parsePositiveArg(args[0], "amount")
+		peer, errChain := parseChainArg(*chain)
+		to, errTo := parsePositiveArg(*recipient, "account number")
 		if err := cmp.Or(errAmount, errChain, errTo); err != nil {
 			return err
 		}

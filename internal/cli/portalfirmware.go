@@ -45,12 +45,12 @@ func registeredDevice(ctx context.Context, url, text string) (*software.Device, 
 	return software.DeviceByKey(ctx, client.New(url), key)
 }
 
-// onRegisteredDevice makes a command run an action on the device in its first argument.
-func onRegisteredDevice(cmd *cobra.Command, run func(context.Context, *software.Device, []string) error,
+// withRegisteredDevice makes a command run an action on the device in its first argument.
+func withRegisteredDevice(cmd *cobra.Command, run func(context.Context, *software.Device, []string) error,
 ) *cobra.Command {
 	var url string
-	portalFlags(cmd.Flags(), &url)
-	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, args []string) error {
+	addPortalFlags(cmd.Flags(), &url)
+	return untilInterrupted(cmd, failIfInterrupted(func(ctx context.Context, args []string) error {
 		d, err := registeredDevice(ctx, url, args[0])
 		if err != nil {
 			return err
@@ -59,7 +59,8 @@ func onRegisteredDevice(cmd *cobra.Command, run func(context.Context, *software.
 	}))
 }
 
-// checkImageName keeps a mistyped command from publishing or replacing a private key or a device node.
+// checkImageName rejects a firmware image path that names a private key or a non-regular file, so that a mistyped
+// command cannot publish or overwrite such a file.
 func checkImageName(file string) error {
 	const maxKeyFileBytes = 4096
 	info, err := os.Stat(file)
@@ -70,7 +71,7 @@ func checkImageName(file string) error {
 	case !info.Mode().IsRegular():
 		return usageError{fmt.Errorf("%s is not a regular file: name the image's file", file)}
 	case info.Size() <= maxKeyFileBytes:
-		text, _ := os.ReadFile(file) // readSeed would reject a key that others can read
+		text, _ := os.ReadFile(file) // not readSeed, which would miss a key file that other users can read
 		if new(strict.Key).ParseScalar(strings.TrimSpace(string(text))) == nil {
 			return usageError{fmt.Errorf("%s is a private key: name the image's file", file)}
 		}
@@ -90,7 +91,7 @@ any web server. The release replaces all earlier releases for the model. Rerunni
 	model := cmd.Flags().String("model", "", "name or ID of the model")
 	cmd.Flags().Uint32Var(&p.Version, "version", 0, "number of the release, above all earlier numbers")
 	requireFlags(cmd, "model", "version")
-	return asUser(cmd, &m.User, mustFinish(func(ctx context.Context, args []string) (err error) {
+	return asUser(cmd, &m.User, failIfInterrupted(func(ctx context.Context, args []string) (err error) {
 		p.File, p.Dir = args[0], args[1]
 		if err := checkImageName(p.File); err != nil {
 			return err
@@ -121,7 +122,7 @@ needs no update.`,
 	source := cmd.Flags().String("from", "", "URL or path of the maker's directory of releases, or of a mirror")
 	installed := cmd.Flags().Uint32("installed", 0, "version that the device runs; if omitted, the last confirmed one")
 	requireFlags(cmd, "from")
-	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
+	return withRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
 		if err := checkImageName(args[1]); err != nil {
 			return err
 		}
@@ -146,7 +147,8 @@ needs no update.`,
 	})
 }
 
-// negativeResult prints v with --json, and returns the exit code by which scripts distinguish "no" from a failure.
+// negativeResult reports the answer "no". It prints v if --json is set, and returns an error with the code
+// exit.Liveness, so that scripts can distinguish this answer from a failure.
 func (c *common) negativeResult(v any, format string, args ...any) error {
 	return cmp.Or(c.result(v, ""), exit.Errorf(exit.Liveness, format, args...))
 }
@@ -158,7 +160,7 @@ func portalFirmwareConfirm(c *common) *cobra.Command {
 The device needs an account, which "portal register" opens. Rerunning the command is safe.`,
 		Example: "  edgebft portal firmware confirm plug.key update.bin",
 	}
-	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
+	return withRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
 		key, err := readSeed(args[0])
 		if err != nil {
 			return fmt.Errorf("confirming needs the device's private key file: %w", err)
@@ -177,7 +179,7 @@ func portalFirmwareShow(c *common) *cobra.Command {
 		Long:    "Prints the release that DEVICE, an ID or a key file, last confirmed, and the latest for its model.",
 		Example: "  edgebft portal firmware show plug.key",
 	}
-	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, _ []string) error {
+	return withRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, _ []string) error {
 		installed, err := d.Installed(ctx)
 		if err != nil {
 			return err

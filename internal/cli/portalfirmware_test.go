@@ -25,9 +25,9 @@ func TestFirmwareAndFeatureManual(t *testing.T) {
 	require.Len(t, calls, 10)
 	x := &terminals{t, t.TempDir()}
 	require.NoError(t, os.WriteFile(filepath.Join(x.dir, "p100.bin"), []byte("image"), 0o600))
-	url := x.awaitLine(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
+	url := x.awaitLine(x.start(splitShellWords("portal demo shop --listen 127.0.0.1:0")), "http")
 	run := func(code int, call, want string) {
-		args := words("portal " + strings.TrimPrefix(call, "edgebft portal ") + " --portal " + url)
+		args := splitShellWords("portal " + strings.TrimPrefix(call, "edgebft portal ") + " --portal " + url)
 		cmd := testenv.Command(t, binary(t), args...)
 		cmd.Dir = x.dir
 		out, _ := cmd.CombinedOutput()

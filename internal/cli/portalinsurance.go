@@ -30,7 +30,7 @@ period triggers the full payout. You must trust the device, anyone who holds its
 	f.Uint64Var(&terms.MinutePrice, "minute-price", 0, "premium per minute")
 	f.Uint64Var(&terms.Gateway, "gateway", 0, "the device's appointed gateway account, if its readings also count")
 	requireFlags(open, "insured", "threshold", "sum", "minute-price")
-	asUser(open, &u.User, onCover(c, func(ctx context.Context, device market.ID) (portal.Cover, error) {
+	asUser(open, &u.User, policyAction(c, func(ctx context.Context, device market.ID) (portal.Cover, error) {
 		terms.Device = device
 		x, err := u.Open(ctx, terms)
 		if err == nil && !c.json {
@@ -40,18 +40,18 @@ period triggers the full payout. You must trust the device, anyone who holds its
 	}))
 
 	show := &cobra.Command{Use: "show COVER", Short: "show a policy's terms and paid period", Args: cobra.ExactArgs(1)}
-	portalFlags(show.Flags(), &u.Portal)
-	untilInterrupted(show, onCover(c, u.Show))
+	addPortalFlags(show.Flags(), &u.Portal)
+	untilInterrupted(show, policyAction(c, u.Show))
 
 	pay := &cobra.Command{Use: "pay COVER", Short: "prepay the premium, starting now or extending the paid period", Args: cobra.ExactArgs(1)}
 	pay.Long = `Prepays the premium. If the device has 128 or more paid policies, its owner is also paid
 hold_price (1 token by default) per hour.`
 	minutes := pay.Flags().Uint32("minutes", 0, "number of minutes to pay for")
 	requireFlags(pay, "minutes")
-	asUser(pay, &u.User, onCover(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
+	asUser(pay, &u.User, policyAction(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
 
 	end := &cobra.Command{Use: "close COVER", Short: "stop accepting premiums and reclaim the locked payout when the paid period ends", Args: cobra.ExactArgs(1)}
-	asUser(end, &u.User, onCover(c, u.Close))
+	asUser(end, &u.User, policyAction(c, u.Close))
 
 	report := &cobra.Command{
 		Use: "report", Short: "submit a device reading to the ledger", Args: cobra.NoArgs,
@@ -72,8 +72,9 @@ key; the device needs its own account ("portal account open").`,
 	return cmd
 }
 
-// onCover is the action of a command that takes an ID and prints a policy.
-func onCover(c *common, run func(context.Context, market.ID) (portal.Cover, error)) action {
+// policyAction returns an action that passes its ID argument to the function run, and prints the resulting insurance
+// policy.
+func policyAction(c *common, run func(context.Context, market.ID) (portal.Cover, error)) action {
 	return func(ctx context.Context, args []string) error {
 		id, err := portal.ParseID(args[0])
 		if err != nil {

@@ -102,7 +102,7 @@ func TestMarketsManual(t *testing.T) {
 	known, running := make(map[string]string), make(map[string]*bufio.Scanner)
 	for _, call := range commandLine.FindAllString(string(text), -1) {
 		var args []string
-		for _, word := range words(call)[1:] {
+		for _, word := range splitShellWords(call)[1:] {
 			if strings.Contains(word, "*") {
 				files, err := filepath.Glob(filepath.Join(x.dir, word))
 				require.NoError(t, err)

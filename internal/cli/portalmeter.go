@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/portal"
 )
 
-// scheduleFlags adds the flags that must be the same for an energy market's operator and its households.
-func scheduleFlags(f *pflag.FlagSet, s *portal.Schedule) {
+// addScheduleFlags adds the flags that must be the same for an energy market's operator and its households.
+func addScheduleFlags(f *pflag.FlagSet, s *portal.Schedule) {
 	f.Uint32Var(&s.Market, "market", 1, "number of the local energy market")
 	f.DurationVar(&s.Length, "slot", 15*time.Minute, "duration of a trading slot")
 }
@@ -33,7 +33,7 @@ interrupted and resumes after a restart. The account needs the market_operator r
 		Example: "  edgebft portal slots --key operator.key --market 1 --floor 5 --cap 40",
 	}
 	f := cmd.Flags()
-	scheduleFlags(f, &s.Schedule)
+	addScheduleFlags(f, &s.Schedule)
 	f.DurationVar(&s.Gate, "gate", 0, "time from gate closure to the start of the slot (default: a third of the slot)")
 	f.Uint32Var(&s.Floor, "floor", 0, "minimum price per kWh, also paid for surplus energy")
 	f.Uint32Var(&s.Cap, "cap", 0, "maximum price per kWh, also charged for a shortfall")
@@ -70,9 +70,9 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
   edgebft portal meter meter.key --maker shop/keys/maker.key --owner shop/keys/alice.key --sell 1500 --price 20 --flowed 1000`,
 	}
 	f := cmd.Flags()
-	portalFlags(f, &m.Portal)
-	hardware := hardwareFlags(f)
-	scheduleFlags(f, &m.Schedule)
+	addPortalFlags(f, &m.Portal)
+	hardware := addHardwareFlags(f)
+	addScheduleFlags(f, &m.Schedule)
 	profile := f.String("profile", "home", "load profile: home, or solar for a home with solar panels")
 	buy, sell := f.Uint32("buy", 0, "Wh to buy in each slot, instead of a profile"), f.Uint32("sell", 0, "Wh to sell in each slot")
 	flowed := f.Uint32("flowed", 0, "Wh actually delivered in each slot (default: the amount of --buy or --sell)")

@@ -24,7 +24,7 @@ current height as "position", which counts transactions.`,
 	from := cmd.Flags().Uint64("height", 0, "height (position of a transaction) at which the value takes effect; all signatures must be collected before then")
 	var change market.ParamSet
 	cmd.PreRunE = func(_ *cobra.Command, args []string) (err error) {
-		if change, err = paramChange(args[0], args[1], *from); err != nil {
+		if change, err = parseParamChange(args[0], args[1], *from); err != nil {
 			return usageError{err}
 		}
 		return nil
@@ -39,7 +39,7 @@ current height as "position", which counts transactions.`,
 	})
 }
 
-func paramChange(name, value string, from uint64) (p market.ParamSet, err error) {
+func parseParamChange(name, value string, from uint64) (p market.ParamSet, err error) {
 	p.EffectiveAt = from
 	if p.Key, err = market.ParamNamed(name); err != nil {
 		return p, err

@@ -21,10 +21,10 @@ KEY, which is generated if it does not exist. Your account must be a registrar. 
 unless you name others. Rerun the command after an interruption.`,
 		Example: "  edgebft portal register sensor.key --key edge/installer.key --portal http://pi1:7003",
 	}
-	hardware := hardwareFlags(cmd.Flags())
+	hardware := addHardwareFlags(cmd.Flags())
 	cmd.Flags().Lookup("title").Hidden = true
 	var registrar portal.User
-	return asUser(cmd, &registrar, mustFinish(func(ctx context.Context, args []string) error {
+	return asUser(cmd, &registrar, failIfInterrupted(func(ctx context.Context, args []string) error {
 		if cmd.Flags().Changed("title") {
 			return usageError{fmt.Errorf("--title is part of a description; set it with: edgebft portal device %s", args[0])}
 		}

@@ -64,7 +64,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	mosquitto := f.String("mosquitto", "", "Mosquitto URL with its admin user: mqtt://admin@127.0.0.1:1884, or mqtts:// for a remote broker")
 	password := f.String("mosquitto-password", "", "file with the Mosquitto admin password")
 	f.BoolVar(&o.Reserve, "no-clock", false, "do not advance ledger time; another portal or \"portal clock\" must do so")
-	alias(f, "no-clock", "reserve")
+	addFlagAlias(f, "no-clock", "reserve")
 	follower := f.String("follow", "", "HTTP address of a leaf or relay to use instead of the validators; implies --no-clock")
 	peers := f.StringSlice("peer", nil, "URL of a portal from which to copy missing device descriptions (repeatable)")
 	hubs := f.StringSlice("hub", nil, "URL of a portal of the federation's hub, to relay payments (repeatable, preferred first)")
@@ -77,14 +77,14 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	cmd.MarkFlagsRequiredTogether("mosquitto", "mosquitto-password")
 	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
 		if f.Changed("follow") {
-			if o.Follow, err = followerURL(*follower); err != nil {
+			if o.Follow, err = parseFollowerURL(*follower); err != nil {
 				return usageError{err}
 			}
 		}
-		if o.Peers, err = portalURLs("--peer", *peers); err != nil {
+		if o.Peers, err = parsePortalURLs("--peer", *peers); err != nil {
 			return err
 		}
-		if o.Hubs, err = portalURLs("--hub", *hubs); err != nil {
+		if o.Hubs, err = parsePortalURLs("--hub", *hubs); err != nil {
 			return err
 		}
 		if o.HubCA != "" && !slices.ContainsFunc(o.Hubs, func(u *url.URL) bool { return u.Scheme == "https" }) {
@@ -113,7 +113,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			return usageError{fmt.Errorf("--log: %w", err)}
 		}
 		o.Dir = portalDir(append(args, defaultClusterDir)[0])
-		o.Catalog, o.Logger = node.CatalogOf(c.own), slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: minLevel}))
+		o.Catalog, o.Logger = node.CatalogOf(c.extensions), slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: minLevel}))
 		o.Ready = func(address string) {
 			scheme := "http"
 			if o.Certificate != "" {
@@ -149,10 +149,10 @@ func notifySystemd() {
 	}
 }
 
-// portalURLs parses the base URLs in a flag or argument.
-func portalURLs(name string, addresses []string) (urls []*url.URL, err error) {
+// parsePortalURLs parses the base URLs in a flag or argument.
+func parsePortalURLs(name string, addresses []string) (urls []*url.URL, err error) {
 	for _, address := range addresses {
-		u, err := followerURL(address)
+		u, err := parseFollowerURL(address)
 		if err != nil || u.RawQuery != "" || u.User != nil {
 			return nil, usageError{fmt.Errorf("%s: %q is not a valid portal URL, such as https://portal.example:8443", name, address)}
 		}
@@ -161,14 +161,14 @@ func portalURLs(name string, addresses []string) (urls []*url.URL, err error) {
 	return urls, nil
 }
 
-// followerURL parses the value of --follow: a URL, or HOST:PORT.
-func followerURL(address string) (*url.URL, error) {
+// parseFollowerURL parses the value of --follow: a URL, or HOST:PORT.
+func parseFollowerURL(address string) (*url.URL, error) {
 	full, bare := address, !strings.Contains(address, "/")
 	if bare {
 		full = "http://" + address
 	}
 	u, err := url.Parse(full)
-	if _, notIP := netip.ParseAddrPort(address); err != nil && notIP == nil { // an unescaped IPv6 zone
+	if _, notIP := netip.ParseAddrPort(address); err != nil && notIP == nil { // IPv6 zone that needs escaping
 		u, err = url.Parse(netaddr.URL("http", address))
 	}
 	if err == nil && (bare || u.Port() != "") {
@@ -232,7 +232,7 @@ DIR is a portal directory that no running portal uses. To create extra directori
 		Example: "  edgebft portal clock edgebft-cluster/portal-1",
 	}
 	cmd.Flags().DurationVar(&o.Patience, "timeout", 5*time.Second, "how long ledger time may stall before this process takes over")
-	alias(cmd.Flags(), "timeout", "patience")
+	addFlagAlias(cmd.Flags(), "timeout", "patience")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Patience <= 0 {
 			return usageError{fmt.Errorf("--timeout: %v is not a valid timeout", o.Patience)}
@@ -241,7 +241,7 @@ DIR is a portal directory that no running portal uses. To create extra directori
 			return usageError{fmt.Errorf("%s is a cluster directory; pass one of its portal directories that is not served, such as %s", args[0], filepath.Join(args[0], deploy.PortalName(1)))}
 		}
 		o.Works = func(active bool) { _ = c.result(fields{"active": active}, "") }
-		o.Dir, o.Catalog, o.Logger = args[0], node.CatalogOf(c.own), slog.New(slog.NewTextHandler(c.err, nil))
+		o.Dir, o.Catalog, o.Logger = args[0], node.CatalogOf(c.extensions), slog.New(slog.NewTextHandler(c.err, nil))
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return portalExitError(portal.Clock(ctx, o))

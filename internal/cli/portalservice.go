@@ -30,7 +30,7 @@ func asServiceParty(c *common, cmd *cobra.Command, url *string, key *[32]byte, d
 	if cmd.Args == nil {
 		cmd.Args = cobra.ExactArgs(1)
 	}
-	portalFlags(cmd.Flags(), url)
+	addPortalFlags(cmd.Flags(), url)
 	file := cmd.Flags().String("key", defaultKeyFile, "private key file of your account")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) > 0 {

@@ -20,14 +20,14 @@ func TestUptimeManual(t *testing.T) {
 	text, err := os.ReadFile("../../docs/marketplace/sensor-data.md")
 	require.NoError(t, err)
 	x := &terminals{t, t.TempDir()}
-	url := x.awaitLine(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
+	url := x.awaitLine(x.start(splitShellWords("portal demo shop --listen 127.0.0.1:0")), "http")
 	var device, service string
 	start := func(command string) *bufio.Scanner {
 		_, call, found := strings.Cut(string(text), "\nedgebft portal "+command)
 		require.True(t, found, command)
 		call, _, _ = strings.Cut(call, "\n")
 		call = strings.NewReplacer("00112233445566778899aabbccddeeff", device, exampleService, service).Replace(call)
-		return x.start(words("portal " + command + call + " --portal " + url))
+		return x.start(splitShellWords("portal " + command + call + " --portal " + url))
 	}
 	_, err = founders.DurableSeed(x.dir + "/plug.key")
 	require.NoError(t, err)

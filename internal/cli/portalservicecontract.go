@@ -73,8 +73,8 @@ func serviceShowCommand(c *common) *cobra.Command {
 		Use: "show SERVICE", Short: "show a service's state, and its verdicts with their reasons", Args: cobra.ExactArgs(1),
 		Example: "  edgebft portal service show " + exampleService,
 	}
-	portalFlags(cmd.Flags(), &x.Portal)
-	return untilInterrupted(cmd, onID(func(ctx context.Context, id market.ID) error {
+	addPortalFlags(cmd.Flags(), &x.Portal)
+	return untilInterrupted(cmd, withIDArg(func(ctx context.Context, id market.ID) error {
 		x.Service = id
 		s, err := x.Status(ctx)
 		if err != nil {
@@ -95,9 +95,9 @@ func serviceShowCommand(c *common) *cobra.Command {
 
 // frameSaver writes frames to a directory, at most one per period.
 type frameSaver struct {
-	dir    string
-	period time.Duration
-	last   time.Time
+	dir         string
+	period      time.Duration
+	lastSavedAt time.Time
 }
 
 // prepare creates the directory and checks that it is writable, because the first frame may be an epoch away.
@@ -112,12 +112,13 @@ func (s *frameSaver) prepare() error {
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
-// save returns the new file, or "" if none was due. A file appears only when it is complete.
+// save writes a frame and returns the file's path. It returns "" if no directory is set or the period has not elapsed.
+// The file appears only when it is complete.
 func (s *frameSaver) save(f *portal.ServiceFrame) (string, error) {
-	if s.dir == "" || f.Arrived.Sub(s.last) < s.period {
+	if s.dir == "" || f.Arrived.Sub(s.lastSavedAt) < s.period {
 		return "", nil
 	}
-	s.last = f.Arrived
+	s.lastSavedAt = f.Arrived
 	arrived := f.Arrived.UTC().Format("20060102T150405.000Z")
 	path := filepath.Join(s.dir, fmt.Sprintf("%s-%x.%s", arrived, f.Camera[:4], f.Format))
 	if err := os.WriteFile(path+".part", f.Image, 0o644); err != nil {
@@ -172,7 +173,7 @@ although nothing arrived.`,
 			"event": "access", "broker": b.Broker, "topic": b.Topic, "user": b.User, "password": b.Password,
 		}, "%x: %s\n  topic %s, user %s, password %s\n", b.Device, b.Broker, b.Topic, b.User, b.Password)
 	}
-	return asUser(cmd, &x.User, onID(func(ctx context.Context, id market.ID) error {
+	return asUser(cmd, &x.User, withIDArg(func(ctx context.Context, id market.ID) error {
 		if saver.dir != "" {
 			if err := saver.prepare(); err != nil {
 				return usageError{fmt.Errorf("--save: %w", err)}
@@ -206,14 +207,15 @@ the running epoch ends. Stop "portal verify" first, or it enrols again.`,
 		`notice given; keep "portal provide" running until the epoch ends, in `)
 }
 
-// noticeCommand gives notice, and prints whether that took effect at once or when it will.
+// noticeCommand completes a command that gives notice on a service contract. The command prints the text atOnce if the
+// notice takes effect immediately. Otherwise it prints the parameter later, followed by the remaining time.
 func noticeCommand(
 	c *common, cmd *cobra.Command, give func(*portal.ServiceContract, context.Context) (time.Duration, error),
 	atOnce, later string,
 ) *cobra.Command {
 	var x portal.ServiceContract
 	cmd.Args = cobra.ExactArgs(1)
-	return asUser(cmd, &x.User, onID(func(ctx context.Context, id market.ID) error {
+	return asUser(cmd, &x.User, withIDArg(func(ctx context.Context, id market.ID) error {
 		x.Service = id
 		remaining, err := give(&x, ctx)
 		if err != nil {

@@ -30,7 +30,7 @@ clients share. Needs no portal. See docs/marketplace/paid-calls.md.`,
 
 func asPayer(cmd *cobra.Command, run func(context.Context, *payer.Transport) error) *cobra.Command {
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of the paying account")
-	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, _ []string) error {
+	return untilInterrupted(cmd, failIfInterrupted(func(ctx context.Context, _ []string) error {
 		t, err := payer.Open("", *key)
 		if err != nil {
 			return err

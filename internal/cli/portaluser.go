@@ -32,7 +32,7 @@ func untilInterrupted(cmd *cobra.Command, run action) *cobra.Command {
 
 // asUser adds the portal flags and --key to cmd. It stores the portal URL and private key in u before it calls run.
 func asUser(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
-	portalFlags(cmd.Flags(), &u.Portal)
+	addPortalFlags(cmd.Flags(), &u.Portal)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account")
 	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
 		if u.Key, err = readSeed(*key); err != nil {
@@ -42,8 +42,9 @@ func asUser(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
 	})
 }
 
-// mustFinish makes an interrupted action exit with exit.Interrupted. By default, an interruption counts as success.
-func mustFinish(run action) action {
+// failIfInterrupted makes an interrupted action exit with exit.Interrupted. By default, an interruption counts as
+// success.
+func failIfInterrupted(run action) action {
 	return func(ctx context.Context, args []string) error {
 		err := run(ctx, args)
 		if errors.Is(err, context.Canceled) {
@@ -53,8 +54,8 @@ func mustFinish(run action) action {
 	}
 }
 
-// onID returns an action that parses its first argument as an ID and passes it to run.
-func onID(run func(context.Context, market.ID) error) action {
+// withIDArg returns an action that parses its first argument as an ID and passes it to run.
+func withIDArg(run func(context.Context, market.ID) error) action {
 	return func(ctx context.Context, args []string) error {
 		id, err := portal.ParseID(args[0])
 		if err != nil {

@@ -52,7 +52,7 @@ func TestDemoDegradesOnlyTheFirstProviderAfterItsFirstEpoch(t *testing.T) {
 		{Active: 7, Epoch: 3, LastSwitch: 2}: demoResolution,
 	} {
 		var story demoCameraScenario
-		story.latest.Store(&service)
+		story.latestService.Store(&service)
 		frame, _, err := story.camera(7)(t.Context())
 		require.NoError(t, err)
 		size, err := png.DecodeConfig(bytes.NewReader(frame))

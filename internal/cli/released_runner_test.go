@@ -24,19 +24,19 @@ import (
 type pageRunner struct {
 	*testing.T
 	dir, programs string
-	// values maps the page's placeholders to their replacements.
-	values map[string]string
+	// replacements maps the page's placeholders to their replacements.
+	replacements map[string]string
 	// portal is the URL of the running portal, or empty.
 	portal string
-	// servers are the jobs that run until stopServers. Before it stops them, stopServers calls the functions in outcomes,
-	// which wait for auctions and verdicts.
-	servers  []*shellJob
-	outcomes []func()
+	// servers are the jobs that run until stopServers is called. outcomeWaiters wait for auctions and verdicts;
+	// stopServers calls them before it stops the jobs.
+	servers        []*shellJob
+	outcomeWaiters []func()
 	// edgeUp is set while the cluster "edge" runs.
 	edgeUp bool
-	// post is the last "service post" job. proposer is the command line that is waiting for approvals.
-	post     *shellJob
-	proposer string
+	// servicePostJob is the last "service post" job. proposalLine is the command line that is waiting for approvals.
+	servicePostJob *shellJob
+	proposalLine   string
 }
 
 // shellJob is a command line that was started. Its stdout and stderr go to the file log.
@@ -51,7 +51,7 @@ func (j *shellJob) output() string {
 	return string(text)
 }
 
-func (j *shellJob) exited() bool {
+func (j *shellJob) hasExited() bool {
 	select {
 	case <-j.done:
 		return true
@@ -65,9 +65,9 @@ func newPageRunner(t *testing.T) *pageRunner {
 	dir, err := os.MkdirTemp("", "page") // the test's name would make the paths of control sockets too long
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(dir)) })
-	return &pageRunner{T: t, dir: dir, programs: filepath.Dir(binary(t)), values: map[string]string{
+	return &pageRunner{T: t, dir: dir, programs: filepath.Dir(binary(t)), replacements: map[string]string{
 		"/mnt/usb/edge-$(date +%F)": "edge-2027-01-31",
-		// localize replaces these
+		// The method localize later replaces these IP addresses with loopback addresses.
 		"replica-0,replica-1,replica-2,replica-3": "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4",
 		"HOST1,HOST2,HOST3,HOST4":                 "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4",
 		"/run/camera.jpg":                         "camera.jpg",
@@ -75,27 +75,27 @@ func newPageRunner(t *testing.T) *pageRunner {
 	}}
 }
 
-func (r *pageRunner) follow(lines []string) {
+func (r *pageRunner) runLines(lines []string) {
 	defer r.stopClusters()
 	defer r.stopServers()
 	if slices.ContainsFunc(lines, regexp.MustCompile(`cluster upgrade.* --rules`).MatchString) {
-		// A new cluster has no upgrade to approve. COMPATIBILITY.md names this remedy.
-		r.values["cluster up --genesis"] = "cluster up --cluster-version 1 --genesis"
+		// A new cluster would have no upgrade to approve, so start it at version 1, as COMPATIBILITY.md advises.
+		r.replacements["cluster up --genesis"] = "cluster up --cluster-version 1 --genesis"
 	}
 	for _, line := range lines {
 		if dir, ok := strings.CutPrefix(line, "cd "); ok {
 			r.dir = r.path(dir)
 		} else {
-			r.do(line)
+			r.runLine(line)
 		}
 	}
 }
 
-// do runs a line as its releasedStep describes, and returns nil if the line is only parsed.
-func (r *pageRunner) do(line string) *shellJob {
+// runLine runs a line as its releasedStep describes, and returns nil if the line is only parsed.
+func (r *pageRunner) runLine(line string) *shellJob {
 	s := stepOf(line)
-	if s.parsedOnly != "" {
-		r.Logf("only parsed, because %s: %s", s.parsedOnly, line)
+	if s.skipReason != "" {
+		r.Logf("only parsed, because %s: %s", s.skipReason, line)
 		return nil
 	}
 	if s.before != nil {
@@ -103,24 +103,24 @@ func (r *pageRunner) do(line string) *shellJob {
 	}
 	r.provideCluster(line)
 	local := r.localize(line) + s.extraFlags
-	if s.remedy != "" {
-		require.Contains(r, r.finish(r.start(local), exit.Usage), s.remedy)
-		require.Regexp(r, regexp.QuoteMeta(strings.TrimPrefix(line, "edgebft "))+"`.*`"+s.remedy,
+	if s.remedyFlag != "" {
+		require.Contains(r, r.finish(r.start(local), exit.Usage), s.remedyFlag)
+		require.Regexp(r, regexp.QuoteMeta(strings.TrimPrefix(line, "edgebft "))+"`.*`"+s.remedyFlag,
 			readPage(r.T, "../COMPATIBILITY.md"))
-		local += " " + s.remedy
+		local += " " + s.remedyFlag
 	}
 	j := r.start(local)
 	switch {
-	case s.server:
+	case s.isServer:
 		r.servers = append(r.servers, j)
-	case s.proposes && r.proposer != local:
+	case s.needsApprovals && r.proposalLine != local:
 		require.Contains(r, r.finish(j, exit.Usage), "cluster admin approve")
-		r.proposer = local
+		r.proposalLine = local
 	default:
 		r.finish(j, exit.OK)
 	}
-	if found := r.await(j, s.prints); s.placeholder != "" {
-		r.values[s.placeholder] = found
+	if found := r.await(j, s.wantOutput); s.placeholder != "" {
+		r.replacements[s.placeholder] = found
 	}
 	if s.after != nil {
 		s.after(r, j)
@@ -129,10 +129,10 @@ func (r *pageRunner) do(line string) *shellJob {
 }
 
 var (
-	// overSSH matches the flags that install software on another machine. For a leaf, these include --hosts.
-	overSSH    = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user \w+| --user \w+`)
-	remoteHost = regexp.MustCompile(`192\.168\.\d+\.\d+`)
-	listenFlag = regexp.MustCompile(` --listen \S+`)
+	// sshInstallFlags matches the flags that install software on another machine. For a leaf, these include --hosts.
+	sshInstallFlags = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user \w+| --user \w+`)
+	remoteHost      = regexp.MustCompile(`192\.168\.\d+\.\d+`)
+	listenFlag      = regexp.MustCompile(` --listen \S+`)
 )
 
 // localize fills in placeholders, and moves every address to a free loopback port.
@@ -143,21 +143,21 @@ func (r *pageRunner) localize(line string) string {
 	} else if strings.HasPrefix(line, "edgebft ") {
 		flags := parseLine(r.T, line).Flags()
 		for _, name := range []string{"listen", "mqtt"} {
-			if flags.Lookup(name) != nil && !strings.Contains(line, " portal device ") { // it has no default port
+			if flags.Lookup(name) != nil && !strings.Contains(line, " portal device ") { // devices have no default port
 				line += " --" + name + " 127.0.0.1:0"
 			}
 		}
 		if flags.Lookup("portal") != nil {
 			if r.portal == "" {
-				r.do("edgebft portal serve edgebft-cluster")
+				r.runLine("edgebft portal serve edgebft-cluster")
 			}
 			line += " --portal " + r.portal
 		}
 	}
-	for placeholder, value := range r.values {
+	for placeholder, value := range r.replacements {
 		line = strings.ReplaceAll(line, placeholder, value)
 	}
-	return remoteHost.ReplaceAllStringFunc(overSSH.ReplaceAllString(line, "$1"), func(string) string { return r.freeHost() })
+	return remoteHost.ReplaceAllStringFunc(sshInstallFlags.ReplaceAllString(line, "$1"), func(string) string { return r.freeHost() })
 }
 
 // freeHost returns a loopback address whose next port is also free, for the metrics.
@@ -180,7 +180,7 @@ func (r *pageRunner) provideCluster(line string) {
 		if !r.exists("edge/cluster.yaml") {
 			r.sh("edgebft cluster init edge --protocol pbft --f 1")
 		}
-		r.do("edgebft cluster up edge")
+		r.runLine("edgebft cluster up edge")
 	case strings.Contains(line, " edgebft-cluster") && !r.exists("edgebft-cluster/cluster.yaml"):
 		if !r.exists("shop") {
 			r.sh("edgebft portal genesis new shop")
@@ -223,9 +223,9 @@ func (r *pageRunner) finish(j *shellJob, code int) string {
 	if strings.HasPrefix(j.line, "go ") { // compiling with an empty cache can take longer than testenv.Hang
 		<-j.done
 	}
-	testenv.Eventually(r, j.line+" exits", j.exited)
+	testenv.Eventually(r, j.line+" exits", j.hasExited)
 	if j.cmd.ProcessState.ExitCode() == exit.Invalid && strings.Contains(j.output(), "the generator sent late") {
-		return j.output() // an open load passed its checks, but a busy host cannot measure it
+		return j.output() // the open-loop load passed its checks, but the host was too busy to measure it
 	}
 	require.Equal(r, code, j.cmd.ProcessState.ExitCode(), "%s: %s", j.line, j.output())
 	return j.output()
@@ -236,14 +236,14 @@ func (r *pageRunner) sh(line string) string { return r.finish(r.start(line), exi
 // await returns the first match of a pattern in a job's output.
 func (r *pageRunner) await(j *shellJob, pattern string) string {
 	want := regexp.MustCompile("(?m)" + pattern)
-	testenv.Eventually(r, j.line+" prints "+pattern, func() bool { return j.exited() || want.MatchString(j.output()) })
+	testenv.Eventually(r, j.line+" prints "+pattern, func() bool { return j.hasExited() || want.MatchString(j.output()) })
 	require.Regexp(r, want, j.output(), j.line)
 	return want.FindString(j.output())
 }
 
 func (r *pageRunner) interrupt(j *shellJob) {
 	_ = j.cmd.Process.Signal(os.Interrupt) // it may have exited
-	testenv.Eventually(r, j.line+" exits", j.exited)
+	testenv.Eventually(r, j.line+" exits", j.hasExited)
 	if assert.Zero(r, j.cmd.ProcessState.ExitCode(), j.line); r.Failed() {
 		r.Logf("%s: %s", j.line, j.output())
 	}
@@ -254,9 +254,9 @@ func (r *pageRunner) stopServers() {
 		for _, j := range slices.Backward(r.servers) {
 			r.interrupt(j)
 		}
-		r.servers, r.outcomes, r.portal = nil, nil, ""
+		r.servers, r.outcomeWaiters, r.portal = nil, nil, ""
 	}()
-	for _, wait := range r.outcomes {
+	for _, wait := range r.outcomeWaiters {
 		if !r.Failed() {
 			wait()
 		}

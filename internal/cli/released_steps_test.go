@@ -32,18 +32,18 @@ import (
 // releasedStep describes how to run the lines that match a pattern. Any other line must just exit with code 0.
 type releasedStep struct {
 	match string
-	// parsedOnly is the reason why the line cannot run.
-	parsedOnly string
+	// skipReason, if set, explains why the line cannot run. Such a line is only parsed.
+	skipReason string
 	// extraFlags is appended to the line, usually to shorten its run time.
 	extraFlags string
-	// remedy is a flag without which the released line now fails. The error message and COMPATIBILITY.md must name it.
-	remedy string
-	// server marks a line that runs until interrupted. proposes marks a line whose first run exits with code 2 to request
-	// approvals.
-	server, proposes bool
-	// prints is a pattern that the output must match. The matched text replaces placeholder in later lines.
-	prints, placeholder string
-	// before performs the steps that the page describes in prose. after checks the line's effect.
+	// remedyFlag is a flag without which the released line now fails. The error message and COMPATIBILITY.md must name it.
+	remedyFlag string
+	// isServer marks a line that runs until interrupted. needsApprovals marks a line whose first run exits with code 2 to
+	// request approvals.
+	isServer, needsApprovals bool
+	// wantOutput is a pattern that the output must match. In later lines, the matched text replaces the placeholder.
+	wantOutput, placeholder string
+	// The hook before performs the steps that the page describes in prose. The hook after checks the line's effect.
 	before func(*pageRunner)
 	after  func(*pageRunner, *shellJob)
 }
@@ -64,11 +64,11 @@ func stepOf(line string) releasedStep {
 	return releasedStep{}
 }
 
-// runs returns a setup function that runs the given lines.
-func runs(lines ...string) func(*pageRunner) {
+// setupWith returns a setup function that runs the given lines.
+func setupWith(lines ...string) func(*pageRunner) {
 	return func(r *pageRunner) {
 		for _, line := range lines {
-			r.do(line)
+			r.runLine(line)
 		}
 	}
 }
@@ -77,55 +77,55 @@ func clusterSteps() []releasedStep {
 	// Each section of a page assumes the original members and administrator.
 	discard := func(r *pageRunner, _ *shellJob) { r.discardEdge() }
 	return []releasedStep{
-		{match: `cluster (deploy|uninstall) `, parsedOnly: "it needs SSH and systemd; package remote tests it"},
+		{match: `cluster (deploy|uninstall) `, skipReason: "it needs SSH and systemd; package remote tests it"},
 		{match: `^(edgebft|\./\w+) load`, extraFlags: " --duration 1s --set window.warmup=0s --set window.cooldown=0s"},
 		{match: `^\./\w+ sim`, extraFlags: " --duration 100ms"},
 		{match: `^\./\w+ check`, extraFlags: " --seeds 5"},
-		{match: `^edgebft new `, extraFlags: ` --edgebft "$SOURCE"`, before: runs("rm -rf mine")},
+		{match: `^edgebft new `, extraFlags: ` --edgebft "$SOURCE"`, before: setupWith("rm -rf mine")},
 		{
 			match:  `up --scenario results/farm`,
-			before: runs("edgebft choose farm --no-tune --nodes 3 --faults cross-fault --workload micro"),
+			before: setupWith("edgebft choose farm --no-tune --nodes 3 --faults cross-fault --workload micro"),
 		},
 		{match: `cluster init edge`, before: (*pageRunner).discardEdge},
 		{match: `cluster up edge( |$)`, after: func(r *pageRunner, _ *shellJob) { r.edgeUp = true }},
 		{match: `cluster down --purge`, before: (*pageRunner).stopServers},
 		{match: `cluster watch`, extraFlags: " --count 2"},
-		{match: `backup edge /mnt`, before: runs("edgebft load edge"), prints: `[0-9a-f]{64}`, placeholder: "446ae47b2681216c..."},
-		{match: `--offline node`, before: runs("edgebft cluster down edge", "cp -a edge/replica-0 node")},
+		{match: `backup edge /mnt`, before: setupWith("edgebft load edge"), wantOutput: `[0-9a-f]{64}`, placeholder: "446ae47b2681216c..."},
+		{match: `--offline node`, before: setupWith("edgebft cluster down edge", "cp -a edge/replica-0 node")},
 		{match: `cluster restore`, after: func(r *pageRunner, _ *shellJob) {
-			runs("edgebft cluster up edge2", "edgebft load edge2", "edgebft cluster down edge2")(r)
+			setupWith("edgebft cluster up edge2", "edgebft load edge2", "edgebft cluster down edge2")(r)
 		}},
-		{match: `member remove edge 0$`, remedy: "--f 1", after: discard},
-		{match: `member move edge 2`, before: runs("edgebft cluster fault kill 2 edge"), after: discard},
+		{match: `member remove edge 0$`, remedyFlag: "--f 1", after: discard},
+		{match: `member move edge 2`, before: setupWith("edgebft cluster fault kill 2 edge"), after: discard},
 		{match: `member (remove|replace) edge `, after: discard},
-		{match: `admin key mine.key`, prints: `[0-9a-f]{64}`, placeholder: "KEY1"},
-		{match: `admin key second.key`, prints: `[0-9a-f]{64}`, placeholder: "KEY2"},
-		{match: `admin key third.key`, prints: `[0-9a-f]{64}`, placeholder: "KEY3"},
+		{match: `admin key mine.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY1"},
+		{match: `admin key second.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY2"},
+		{match: `admin key third.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY3"},
 		{
-			match: `admin set`, proposes: true,
-			before: runs("edgebft cluster admin key second.key", "edgebft cluster admin key third.key"),
+			match: `admin set`, needsApprovals: true,
+			before: setupWith("edgebft cluster admin key second.key", "edgebft cluster admin key third.key"),
 		},
-		{match: `approve proposal.yaml$`, before: runs("cp edge/proposal.yaml .")},
+		{match: `approve proposal.yaml$`, before: setupWith("cp edge/proposal.yaml .")},
 		{match: `approve proposal.yaml --key mine.key`, after: func(r *pageRunner, _ *shellJob) {
-			runs("edgebft cluster admin approve proposal.yaml --key second.key", "cp proposal.yaml edge")(r)
-			r.sh(r.proposer)
+			setupWith("edgebft cluster admin approve proposal.yaml --key second.key", "cp proposal.yaml edge")(r)
+			r.sh(r.proposalLine)
 			r.discardEdge()
 		}},
-		{match: ` --join `, server: true, after: func(r *pageRunner, j *shellJob) {
-			data := strings.TrimSuffix(words(j.line)[2], ".leaf")
+		{match: ` --join `, isServer: true, after: func(r *pageRunner, j *shellJob) {
+			data := strings.TrimSuffix(splitShellWords(j.line)[2], ".leaf")
 			testenv.Eventually(r, "the leaf runs", func() bool { return r.exists(data + "/status.json") })
 		}},
 		{match: `follower add edge relay-0`, before: func(r *pageRunner) { r.stopServers(); r.discardEdge() }},
-		{match: `relay-3 --readmit`, before: runs("edgebft cluster follower add edge relay-2 relay-3")},
+		{match: `relay-3 --readmit`, before: setupWith("edgebft cluster follower add edge relay-2 relay-3")},
 		{
-			match: `^edgebft gateway.*--tls`, server: true, prints: printedURL, placeholder: "https://gateway.example:8470",
+			match: `^edgebft gateway.*--tls`, isServer: true, wantOutput: printedURL, placeholder: "https://gateway.example:8470",
 			before: func(r *pageRunner) {
 				r.stopServers()
 				r.sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=gateway -addext subjectAltName=IP:127.0.0.1 " +
 					"-keyout tls.key -out tls.crt")
 			},
 		},
-		{match: `^edgebft gateway`, server: true, prints: printedURL, placeholder: "http://127.0.0.1:8470"},
+		{match: `^edgebft gateway`, isServer: true, wantOutput: printedURL, placeholder: "http://127.0.0.1:8470"},
 		{match: `^curl.*https:`, extraFlags: " --fail --noproxy 127.0.0.1 --cacert tls.crt"},
 		{match: `^curl`, extraFlags: " --fail --noproxy 127.0.0.1"},
 	}
@@ -141,76 +141,84 @@ func (r *pageRunner) discardEdge() {
 
 func marketSteps() []releasedStep {
 	return []releasedStep{
-		{match: `serve .*--mosquitto`, parsedOnly: "it needs the system's Mosquitto; package portal tests it"},
-		{match: `portal (demo shop|serve)`, server: true, before: (*pageRunner).stopServers, after: (*pageRunner).usePortal},
-		{match: `portal demo`, server: true, after: func(r *pageRunner, j *shellJob) {
+		{match: `serve .*--mosquitto`, skipReason: "it needs the system's Mosquitto; package portal tests it"},
+		{
+			match: `portal (demo shop|serve)`, isServer: true, before: (*pageRunner).stopServers, after: (*pageRunner).usePortal,
+		},
+		{match: `portal demo`, isServer: true, after: func(r *pageRunner, j *shellJob) {
 			r.usePortal(j)
 			r.awaitResponse("/v1/devices", `"checkedIn":true`)
 			r.stopServers()
 		}},
-		{match: `portal clock`, server: true, prints: `active|standby`},
-		{match: `portal enrol`, server: true, prints: `accepting invitations`},
+		{match: `portal clock`, isServer: true, wantOutput: `active|standby`},
+		{match: `portal enrol`, isServer: true, wantOutput: `accepting invitations`},
 		{match: `genesis collect`, before: func(r *pageRunner) {
-			commandTree.Lock()
-			defer commandTree.Unlock()
+			commandTreeMu.Lock()
+			defer commandTreeMu.Unlock()
 			writeEntries(r.T, r.dir)
 		}},
-		{match: `member replace edgebft-cluster`, proposes: true},
-		{match: `cluster upgrade edgebft-cluster --rules`, proposes: true},
-		{match: `cluster upgrade --rules`, proposes: true, after: func(r *pageRunner, j *shellJob) {
+		{match: `member replace edgebft-cluster`, needsApprovals: true},
+		{match: `cluster upgrade edgebft-cluster --rules`, needsApprovals: true},
+		{match: `cluster upgrade --rules`, needsApprovals: true, after: func(r *pageRunner, j *shellJob) {
 			const approve = "edgebft cluster admin approve edgebft-cluster/proposal.yaml --key shop/keys/administrator-"
-			runs(approve+"0.key", approve+"1.key")(r)
+			setupWith(approve+"0.key", approve+"1.key")(r)
 			require.Contains(r, r.sh(j.line), "is at version")
 		}},
 		{match: `portal param`, after: func(r *pageRunner, j *shellJob) {
 			r.sh(strings.Replace(j.line, "administrator-0", "administrator-1", 1))
 		}},
 
-		{match: `portal device.*--reading-price`, server: true, prints: printedID, placeholder: "DEVICE"},
-		{match: `portal device`, server: true, prints: printedID, placeholder: exampleDevice},
-		{match: `portal key replace`, before: func(r *pageRunner) { r.do("edgebft portal demo shop"); r.useStoppedPlug() }},
-		{match: `buy (access|list)`, server: true, prints: `password`, after: func(r *pageRunner, _ *shellJob) {
+		{match: `portal device.*--reading-price`, isServer: true, wantOutput: printedID, placeholder: "DEVICE"},
+		{match: `portal device`, isServer: true, wantOutput: printedID, placeholder: exampleDevice},
+		{
+			match: `portal key replace`, before: func(r *pageRunner) { r.runLine("edgebft portal demo shop"); r.useStoppedPlug() },
+		},
+		{match: `buy (access|list)`, isServer: true, wantOutput: `password`, after: func(r *pageRunner, _ *shellJob) {
 			testenv.Eventually(r, "a reading is saved", func() bool {
 				text, _ := os.ReadFile(r.path("power.csv"))
-				return strings.Contains(string(text), r.values[exampleDevice])
+				return strings.Contains(string(text), r.replacements[exampleDevice])
 			})
 			r.awaitTick() // until then, a bid for the same hour would add no time and be refused
 		}},
-		{match: `buy auction`, server: true, prints: `reserve=`, after: func(r *pageRunner, j *shellJob) {
-			r.outcomes = append(r.outcomes, func() { r.await(j, `msg=revealed`); r.await(j, `, password `) })
+		{match: `buy auction`, isServer: true, wantOutput: `reserve=`, after: func(r *pageRunner, j *shellJob) {
+			r.outcomeWaiters = append(r.outcomeWaiters, func() { r.await(j, `msg=revealed`); r.await(j, `, password `) })
 		}},
-		{match: `channel pay`, prints: `(^\d{4}-.*\n){2}`},
+		{match: `channel pay`, wantOutput: `(^\d{4}-.*\n){2}`},
 		{match: `channel close`, after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
 
-		{match: `service post.*--district`, prints: printedID, placeholder: exampleService},
+		{match: `service post.*--district`, wantOutput: printedID, placeholder: exampleService},
 		{match: `service post --key`, after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
 		{match: `service watch`, extraFlags: " --count 2"},
 		{match: `service end`, after: (*pageRunner).hireProvidersCamera},
 		{match: `service post.*--resolution`, before: (*pageRunner).useGardenCamera, after: func(r *pageRunner, j *shellJob) {
-			r.post = j
+			r.servicePostJob = j
 			r.expectVerdict(j, "pass|fail") // a busy host can miss the documented delay
 		}},
-		{match: `service post`, before: (*pageRunner).useStoppedPlug, after: func(r *pageRunner, j *shellJob) { r.post = j }},
-		{match: `provide.*--frames`, server: true, before: (*pageRunner).startCamera, after: (*pageRunner).awaitOffer},
-		{match: `provide.*--from`, server: true, before: (*pageRunner).startHomeBroker, after: (*pageRunner).awaitOffer},
-		{match: `portal provide`, server: true, after: (*pageRunner).awaitOffer},
-		{match: `portal verify --key shop`, server: true, extraFlags: " --state hired.json", prints: `verifying`},
-		{match: `portal verify`, server: true, prints: `verifying`},
-		{match: `portal audit`, server: true, after: func(r *pageRunner, _ *shellJob) {
-			// The documented service has its first verdict after two hours, so a short copy shows the payment.
-			r.expectVerdict(r.start(r.post.line+" --epoch 15s --epochs 8 --uptime 10"), "pass")
+		{
+			match: `service post`, before: (*pageRunner).useStoppedPlug, after: func(r *pageRunner, j *shellJob) { r.servicePostJob = j },
+		},
+		{match: `provide.*--frames`, isServer: true, before: (*pageRunner).startCamera, after: (*pageRunner).awaitOffer},
+		{match: `provide.*--from`, isServer: true, before: (*pageRunner).startHomeBroker, after: (*pageRunner).awaitOffer},
+		{match: `portal provide`, isServer: true, after: (*pageRunner).awaitOffer},
+		{match: `portal verify --key shop`, isServer: true, extraFlags: " --state hired.json", wantOutput: `verifying`},
+		{match: `portal verify`, isServer: true, wantOutput: `verifying`},
+		{match: `portal audit`, isServer: true, after: func(r *pageRunner, _ *shellJob) {
+			// The documented service has its first verdict after two hours, so test the payment on a copy with short epochs.
+			r.expectVerdict(r.start(r.servicePostJob.line+" --epoch 15s --epochs 8 --uptime 10"), "pass")
 		}},
 
-		{match: `portal charger`, server: true, extraFlags: " --car-wait 0s", prints: printedID, placeholder: "STATION"},
-		{match: `charge reserve`, prints: printedID, placeholder: "SESSION"},
-		{match: `charge (pay|show)`, prints: `cost 1178`},
-		{match: `portal slots`, server: true, extraFlags: " --slot 4s --gate 0s", prints: `takes orders`},
-		{match: `portal meter`, server: true, extraFlags: " --slot 4s", after: func(r *pageRunner, j *shellJob) {
-			r.outcomes = append(r.outcomes, func() { r.await(j, `(sold|bought) 1200 Wh`) })
+		{
+			match: `portal charger`, isServer: true, extraFlags: " --car-wait 0s", wantOutput: printedID, placeholder: "STATION",
+		},
+		{match: `charge reserve`, wantOutput: printedID, placeholder: "SESSION"},
+		{match: `charge (pay|show)`, wantOutput: `cost 1178`},
+		{match: `portal slots`, isServer: true, extraFlags: " --slot 4s --gate 0s", wantOutput: `takes orders`},
+		{match: `portal meter`, isServer: true, extraFlags: " --slot 4s", after: func(r *pageRunner, j *shellJob) {
+			r.outcomeWaiters = append(r.outcomeWaiters, func() { r.await(j, `(sold|bought) 1200 Wh`) })
 		}},
-		{match: `parcel receive`, prints: `the shipper gets 8500, and 1500 go back`},
-		{match: `cover open`, prints: printedID, placeholder: "COVER"},
-		{match: `cover show`, prints: `paidOut: account 12 pays 5000 to account 13`},
+		{match: `parcel receive`, wantOutput: `the shipper gets 8500, and 1500 go back`},
+		{match: `cover open`, wantOutput: printedID, placeholder: "COVER"},
+		{match: `cover show`, wantOutput: `paidOut: account 12 pays 5000 to account 13`},
 	}
 }
 
@@ -219,14 +227,14 @@ func (r *pageRunner) usePortal(j *shellJob) {
 	r.awaitResponse("/v1/accounts/12", "balance")
 }
 
-// responds reports whether the portal's response matches a pattern.
-func (r *pageRunner) responds(path, pattern string) bool {
+// responseMatches reports whether the portal's response matches a pattern.
+func (r *pageRunner) responseMatches(path, pattern string) bool {
 	var body json.RawMessage
 	return client.New(r.portal).Get(r.Context(), path, &body) == nil && regexp.MustCompile(pattern).Match(body)
 }
 
 func (r *pageRunner) awaitResponse(path, pattern string) {
-	r.poll(path+" has "+pattern, func() bool { return r.responds(path, pattern) })
+	r.poll(path+" has "+pattern, func() bool { return r.responseMatches(path, pattern) })
 }
 
 // poll is like testenv.Eventually, but slow enough that the page's commands do not hit the portal's rate limit.
@@ -247,13 +255,13 @@ func (r *pageRunner) awaitTick() {
 }
 
 func (r *pageRunner) awaitOffer(*shellJob) {
-	r.awaitResponse("/v1/services/"+r.await(r.post, printedID)+"/offers", `"provider":"10"`)
+	r.awaitResponse("/v1/services/"+r.await(r.servicePostJob, printedID)+"/offers", `"provider":"10"`)
 }
 
 // expectVerdict requires that the verifiers give some epoch of a posted service one of the verdicts.
 func (r *pageRunner) expectVerdict(post *shellJob, verdicts string) {
 	path := "/v1/services/" + r.await(post, printedID)
-	r.outcomes = append(r.outcomes, func() {
+	r.outcomeWaiters = append(r.outcomeWaiters, func() {
 		// Verifiers skip the epochs in which the host stalled, so wait for as long as the service makes progress.
 		var s struct {
 			State         string
@@ -265,7 +273,7 @@ func (r *pageRunner) expectVerdict(post *shellJob, verdicts string) {
 				return client.New(r.portal).Get(r.Context(), path, &s) == nil && s != before
 			})
 			for epoch := range s.Epoch {
-				if r.responds(fmt.Sprint(path, "/verdicts/", epoch), `"verdict":"(`+verdicts+`)"`) {
+				if r.responseMatches(fmt.Sprint(path, "/verdicts/", epoch), `"verdict":"(`+verdicts+`)"`) {
 					return
 				}
 			}
@@ -281,25 +289,25 @@ func (r *pageRunner) useGardenCamera() {
 		camera.Key, err = readSeed(r.path("shop/keys/camera-1.key"))
 		return err == nil
 	})
-	r.values[exampleDevice] = fmt.Sprintf("%x", camera.ID())
-	r.awaitResponse("/v1/devices/"+r.values[exampleDevice], `"checkedIn":true`)
+	r.replacements[exampleDevice] = fmt.Sprintf("%x", camera.ID())
+	r.awaitResponse("/v1/devices/"+r.replacements[exampleDevice], `"checkedIn":true`)
 }
 
 // hireProvidersCamera registers a camera of the provider, and posts a service in its district.
 func (r *pageRunner) hireProvidersCamera(*shellJob) {
-	runs("edgebft portal key new optics.key", // later lines assume that the demo's maker has one model
+	setupWith("edgebft portal key new optics.key", // later lines assume that the demo's maker has one model
 		"edgebft portal account open optics.key --key shop/keys/registrar.key --role maker --organisation 70 --tokens 500",
 		"edgebft portal maker model C720 --key optics.key --class camera",
 		"edgebft portal key new hired.key",
 		"edgebft portal maker certify hired.key hired.cert --key optics.key --model C720")(r)
-	r.interrupt(r.do("edgebft portal device hired.key --certificate hired.cert --owner shop/keys/provider.key --lat 48 --lon 11"))
-	r.post = r.do("edgebft portal service post --key shop/keys/bob.key --price 12 --fee 3 --stake 100 --epoch 1m " +
+	r.interrupt(r.runLine("edgebft portal device hired.key --certificate hired.cert --owner shop/keys/provider.key --lat 48 --lon 11"))
+	r.servicePostJob = r.runLine("edgebft portal service post --key shop/keys/bob.key --price 12 --fee 3 --stake 100 --epoch 1m " +
 		"--resolution 720 --delay 1s --district 47,10,49,12")
 }
 
 func (r *pageRunner) useStoppedPlug() {
-	r.do("edgebft portal key new stopped.key")
-	r.interrupt(r.do("edgebft portal device stopped.key --maker shop/keys/maker.key --owner shop/keys/alice.key"))
+	r.runLine("edgebft portal key new stopped.key")
+	r.interrupt(r.runLine("edgebft portal device stopped.key --maker shop/keys/maker.key --owner shop/keys/alice.key"))
 }
 
 // repeat calls produce now, and then twice a second until the test ends.
@@ -328,26 +336,26 @@ func (r *pageRunner) startCamera() {
 	})
 }
 
-// openAccess lets every client connect and subscribe.
-type openAccess struct{ mqtt.HookBase }
+// allowAllHook lets every client connect and subscribe.
+type allowAllHook struct{ mqtt.HookBase }
 
-func (*openAccess) Provides(b byte) bool {
+func (*allowAllHook) Provides(b byte) bool {
 	return b == mqtt.OnConnectAuthenticate || b == mqtt.OnACLCheck
 }
 
-func (*openAccess) OnConnectAuthenticate(*mqtt.Client, packets.Packet) bool { return true }
+func (*allowAllHook) OnConnectAuthenticate(*mqtt.Client, packets.Packet) bool { return true }
 
-func (*openAccess) OnACLCheck(*mqtt.Client, string, bool) bool { return true }
+func (*allowAllHook) OnACLCheck(*mqtt.Client, string, bool) bool { return true }
 
 // startHomeBroker stands in for the broker to which a real plug publishes.
 func (r *pageRunner) startHomeBroker() {
 	home := mqtt.New(&mqtt.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(r, err)
-	require.NoError(r, home.AddHook(new(openAccess), nil))
+	require.NoError(r, home.AddHook(new(allowAllHook), nil))
 	require.NoError(r, home.AddListener(listeners.NewNet("home", l)))
 	require.NoError(r, home.Serve())
 	r.Cleanup(func() { assert.NoError(r, home.Close()) })
-	r.values["192.168.1.5:1883"] = l.Addr().String()
+	r.replacements["192.168.1.5:1883"] = l.Addr().String()
 	r.repeat(func() error { return home.Publish("tele/plug", []byte("230"), false, 0) })
 }

@@ -20,26 +20,26 @@ import (
 // releasedPage holds the commands of one document of a release, as test/golden/make.sh extracted them.
 type releasedPage struct {
 	name string
-	// lines are from code blocks, in order, and include the sentenceSteps.
+	// lines are the commands from code blocks and the commands that match proseStepPattern, in page order.
 	lines []string
-	// mentions are the other commands in sentences, many of them incomplete.
-	mentions []string
+	// proseCommands are the other commands in sentences, many of them incomplete.
+	proseCommands []string
 }
 
 var (
-	// sentenceSteps matches the commands that belong to a page's sequence but appear in prose instead of a code block.
-	sentenceSteps = regexp.MustCompile(`^edgebft (portal demo \w|portal param \w|cluster upgrade --rules)`)
-	// sequenceLine matches the lines that TestReleasedSequences runs. Lines of other programs, such as make, ssh, docker
-	// and sudo, would change this machine or need others.
+	// proseStepPattern matches the commands that belong to a page's sequence but appear in prose instead of a code block.
+	proseStepPattern = regexp.MustCompile(`^edgebft (portal demo \w|portal param \w|cluster upgrade --rules)`)
+	// sequenceLine matches the lines that TestReleasedSequences runs. It excludes programs such as make, ssh, docker and
+	// sudo, which would change this machine or need other machines.
 	sequenceLine = regexp.MustCompile(
 		`^(edgebft (cluster|portal|load|gateway|new) |edgebft gateway$|edgebftd |\./|cd |go build \.|go run |curl |\(umask )`)
-	// completeMention matches a command in a sentence that names a built-in suite, benchmark or list.
-	completeMention = regexp.MustCompile(`^edgebft (sweep|bench|reproduce|list|schema) [^A-Z/]+$`)
+	// completeProseCommand matches a command in a sentence that names a built-in suite, benchmark or list.
+	completeProseCommand = regexp.MustCompile(`^edgebft (sweep|bench|reproduce|list|schema) [^A-Z/]+$`)
 )
 
-// testedInPlace maps released pages to current pages that have their own test, because they need source edits or a
+// pagesWithOwnTest maps released pages to current pages that have their own test, because they need source edits or a
 // prepared ledger. The current page must still contain every released line.
-var testedInPlace = map[string]string{
+var pagesWithOwnTest = map[string]string{
 	"bft-tutorial.md":      "research/bft-tutorial.md",
 	"instance-tutorial.md": "research/instance-tutorial.md",
 	"application-bugs.md":  "operations/application-bugs.md",
@@ -56,8 +56,8 @@ func releasedPages(t *testing.T) (pages []releasedPage) {
 			lines := strings.Split(strings.TrimSpace(section), "\n")
 			p := releasedPage{name: revision + "/" + strings.TrimPrefix(lines[0], "docs/")}
 			for _, line := range lines[1:] {
-				if bare := strings.Trim(line, "`"); bare != line && !sentenceSteps.MatchString(bare) {
-					p.mentions = append(p.mentions, bare)
+				if bare := strings.Trim(line, "`"); bare != line && !proseStepPattern.MatchString(bare) {
+					p.proseCommands = append(p.proseCommands, bare)
 				} else {
 					p.lines = append(p.lines, strings.Split(bare, " && ")...)
 				}
@@ -69,14 +69,15 @@ func releasedPages(t *testing.T) (pages []releasedPage) {
 	return pages
 }
 
-// commandTree guards the global state that building the commands changes.
-var commandTree sync.Mutex
+// commandTreeMu guards the global state that building the commands changes.
+var commandTreeMu sync.Mutex
 
 // parseLine checks the command, flags and number of arguments of a line without running it.
 func parseLine(t *testing.T, line string) *cobra.Command {
-	commandTree.Lock()
-	defer commandTree.Unlock()
-	cmd, rest, err := command(newCommon(nil)).Find(words(strings.ReplaceAll(line, "$(date +%F)", "today"))[1:])
+	commandTreeMu.Lock()
+	defer commandTreeMu.Unlock()
+	cmd, rest, err := rootCommand(newCommon(nil)).Find(splitShellWords(strings.ReplaceAll(line, "$(date +%F)",
+		"today"))[1:])
 	require.NoError(t, err, line)
 	require.False(t, cmd.HasSubCommands() && !cmd.Runnable(), "%s: unknown command", line)
 	require.NoError(t, cmd.ParseFlags(rest), line)
@@ -90,7 +91,7 @@ func TestReleasedCommandsParse(t *testing.T) {
 			if strings.HasPrefix(line, "edgebft ") {
 				parseLine(t, line)
 			}
-			if current := testedInPlace[filepath.Base(p.name)]; current != "" {
+			if current := pagesWithOwnTest[filepath.Base(p.name)]; current != "" {
 				text := regexp.MustCompile(` *\\\n *`).ReplaceAllString(readPage(t, current), " ")
 				require.True(t, strings.Contains(text, line), "%s lacks this line of %s: %s", current, p.name, line)
 			}
@@ -103,16 +104,16 @@ func TestReleasedExperiments(t *testing.T) {
 	testenv.Long(t)
 	releasedCampaign(t)
 	seen := map[string]bool{}
-	for _, call := range examples(t) {
-		seen[strings.Join(words(call), " ")] = true
+	for _, call := range documentedExamples(t) {
+		seen[strings.Join(splitShellWords(call), " ")] = true
 	}
 	var calls []string
 	for _, p := range releasedPages(t) {
-		mentions := slices.DeleteFunc(p.mentions, func(s string) bool {
-			return !completeMention.MatchString(s) || strings.Contains(s, "sweep status") // it needs earlier results
+		mentions := slices.DeleteFunc(p.proseCommands, func(s string) bool {
+			return !completeProseCommand.MatchString(s) || strings.Contains(s, "sweep status") // needs earlier results
 		})
 		for _, line := range append(p.lines, mentions...) {
-			key := strings.Join(words(line), " ")
+			key := strings.Join(splitShellWords(line), " ")
 			if strings.HasPrefix(line, "edgebft ") && !sequenceLine.MatchString(line) && !seen[key] {
 				seen[key], calls = true, append(calls, line)
 			}
@@ -122,8 +123,8 @@ func TestReleasedExperiments(t *testing.T) {
 	tryExamples(t, calls)
 }
 
-// TestReleasedSequences follows each released page on new clusters and ledgers. With -v, it logs every line as it ran.
-// Only the long tier follows the releases before the last one.
+// TestReleasedSequences runs the commands of each released page on new clusters and ledgers. With -v, it logs every
+// line as it ran. Releases before the latest are tested only in the long tier.
 func TestReleasedSequences(t *testing.T) {
 	releasedCampaign(t)
 	var pages sync.WaitGroup
@@ -137,7 +138,7 @@ func TestReleasedSequences(t *testing.T) {
 		}
 		lines := slices.DeleteFunc(p.lines, func(s string) bool { return !sequenceLine.MatchString(s) })
 		text := strings.Join(lines, "\n")
-		if seen[text] || testedInPlace[filepath.Base(p.name)] != "" {
+		if seen[text] || pagesWithOwnTest[filepath.Base(p.name)] != "" {
 			continue
 		}
 		seen[text] = true
@@ -147,7 +148,7 @@ func TestReleasedSequences(t *testing.T) {
 				slots <- struct{}{}
 				defer func() { <-slots }()
 			}
-			t.Run(p.name, func(t *testing.T) { newPageRunner(t).follow(lines) })
+			t.Run(p.name, func(t *testing.T) { newPageRunner(t).runLines(lines) })
 		})
 	}
 }

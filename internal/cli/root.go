@@ -15,10 +15,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-func command(c *common) *cobra.Command {
+func rootCommand(c *common) *cobra.Command {
 	root := &cobra.Command{
 		Use: "edgebft", Short: "simulate, test and deploy BFT consensus protocols for edge clusters",
-		Long: "BFT consensus research framework and simulator for the edge.\n\nExit codes:\n" + exitCodes(), SilenceUsage: true, SilenceErrors: true,
+		Long: "BFT consensus research framework and simulator for the edge.\n\nExit codes:\n" + exitCodesHelp(), SilenceUsage: true, SilenceErrors: true,
 		Example: "  edgebft sim --protocol chain --topology site-2.4ghz --workload auctions\n" +
 			"  edgebft sweep quickstart\n  edgebft cluster up --protocol rbft\n  edgebft portal demo",
 		Version: lab.Program().String(),
@@ -57,7 +57,7 @@ func command(c *common) *cobra.Command {
 	}
 	extendDurationFlags(root)
 	c.registerCompletions(root)
-	if name := c.own.Program(); name != "" {
+	if name := c.extensions.Program(); name != "" {
 		renameProgram(root, name)
 	}
 	return root
@@ -72,8 +72,8 @@ func addGroup(parent *cobra.Command, name string, commands ...*cobra.Command) {
 	parent.AddCommand(commands...)
 }
 
-// exitCodes describes the exit codes of the program.
-func exitCodes() string {
+// exitCodesHelp describes the exit codes of the program.
+func exitCodesHelp() string {
 	var b strings.Builder
 	for _, m := range exit.Meanings() {
 		fmt.Fprintf(&b, "  %3d  %s\n", m.Code, m.Text)

@@ -15,9 +15,9 @@ const sitesUsage = "sites of the topology or latency table to use, for example '
 // shorthand is a flag that sets a scenario key.
 type shorthand struct{ flag, key, usage string }
 
-// scenarioFlags adds --set and the shorthand flags for scenario keys. The returned function lists the overrides in
+// addScenarioFlags adds --set and the shorthand flags for scenario keys. The returned function lists the overrides in
 // ascending precedence: shorthands, then --set.
-func scenarioFlags(cmd *cobra.Command, extra ...shorthand) func() []string {
+func addScenarioFlags(cmd *cobra.Command, extra ...shorthand) func() []string {
 	f := cmd.Flags()
 	keys := []shorthand{
 		{"protocol", "protocol", "protocol name"},
@@ -64,7 +64,7 @@ func markShorthand(f *pflag.FlagSet, name, key string) {
 
 // withShorthandFlags rewrites an error message about an override to name the shorthand flag that the user typed.
 func withShorthandFlags(f *pflag.FlagSet, message string) string {
-	overrides, _ := f.GetStringArray("set") // not every command has it
+	overrides, _ := f.GetStringArray("set") // not every command has --set
 	f.Visit(func(flag *pflag.Flag) {
 		for _, key := range flag.Annotations[keyAnnotation] {
 			if !slices.ContainsFunc(overrides, func(o string) bool { return strings.HasPrefix(o, key+"=") }) {

@@ -288,7 +288,7 @@ func TestSlurmArray(t *testing.T) {
 	run("scancel", job)
 }
 
-// The memory options of sbatch are mutually exclusive.
+// The Slurm script uses only one memory option, because the memory options of sbatch are mutually exclusive.
 func TestSlurmScriptNamesOneMemoryOption(t *testing.T) {
 	script, err := os.ReadFile("../../deploy/slurm/sweep.sh")
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ func simCommand(c *common) *cobra.Command {
 		Example: "  edgebft sim --protocol pbft --f 1 --clients 4 --workload micro --topology lan --duration 5s --seed 7",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	parse := simFlags(cmd, &o,
+	parse := addSimFlags(cmd, &o,
 		shorthand{"devices", "devices", "number of devices; another name for --clients"},
 		shorthand{"radios", "radios", "number of radios that the devices share"},
 		shorthand{"portals", "portals", "number of portals, on the boards of the replicas; if omitted, direct clients"},
@@ -33,13 +33,13 @@ func simCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-// simFlags defines the flags that describe one run. The returned function completes o once they are parsed.
-func simFlags(cmd *cobra.Command, o *lab.SimOptions, extra ...shorthand) func(args []string) {
-	set := scenarioFlags(cmd, extra...)
+// addSimFlags defines the flags that describe one run. The returned function completes o once they are parsed.
+func addSimFlags(cmd *cobra.Command, o *lab.SimOptions, extra ...shorthand) func(args []string) {
+	set := addScenarioFlags(cmd, extra...)
 	cmd.MarkFlagsMutuallyExclusive("clients", "devices")
 	mode := cmd.Flags().String("mode", "", "sim (simulator), local (processes on this machine) or cluster (remote hosts)")
 	markShorthand(cmd.Flags(), "mode", "mode")
-	machineFlags(cmd.Flags(), &o.Machines)
+	addMachineFlags(cmd.Flags(), &o.Machines)
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the resolved scenario and do not run it")
 	return func(args []string) {
 		if len(args) == 1 {

@@ -33,12 +33,12 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	p.StringVar(&o.Results, "results", "results", "results directory")
 	p.StringVar(&o.Profile, "profile", "", "profile of the suite, for example laptop")
 	p.StringVar(&o.Mode, "mode", "", "override the suite's mode: sim, local or cluster; results go to a separate directory")
-	overrides := suiteFlags(p)
+	overrides := addSuiteFlags(p)
 	f := cmd.Flags()
 	details := f.Bool("details", false, "print all tables (the default unless stdout is a terminal)")
 	summary := f.Bool("summary", false, "print a one-screen summary (the default if stdout is a terminal)")
 	cmd.MarkFlagsMutuallyExclusive("details", "summary")
-	machineFlags(f, &o.Machines)
+	addMachineFlags(f, &o.Machines)
 	f.IntVar(&o.Jobs, "jobs", 0, "number of parallel runs; 0 means one per core")
 	f.StringVar(&o.Shard, "shard", "", "run only shard i of N, written i/N; auto/N reads i from a Slurm array or Kubernetes Indexed Job; auto reads both i and N from a Slurm array")
 	f.StringVar(&o.Rerun, "rerun", "", "rerun recorded cells with these statuses: failed, invalid, undecided, stale (comma-separated); "+
@@ -88,8 +88,9 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	return cmd
 }
 
-// suiteFlags adds the flags that change all cells of a suite. The returned function lists them as key=value overrides.
-func suiteFlags(f *pflag.FlagSet) func() []string {
+// addSuiteFlags adds the flags that change all cells of a suite. The returned function lists them as key=value
+// overrides.
+func addSuiteFlags(f *pflag.FlagSet) func() []string {
 	f.String("topology", "", "topology name or file, for all cells")
 	f.String("sites", "", sitesUsage)
 	f.String("costs", "", "CPU profile name or file, or none, for all cells")

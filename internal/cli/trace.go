@@ -28,11 +28,11 @@ Select fewer with --nodes, --messages, --events and --hide.`,
 			"  edgebft trace results/quickstart/cells/3f9c0a12b4de --around committed:20 --out cell.html\n" +
 			"  edgebft trace --protocol pbft --clients 4 --duration 20ms --compare options.batch_max=1 --out both.html",
 	}
-	set := scenarioFlags(cmd)
+	set := addScenarioFlags(cmd)
 	f := cmd.Flags()
 	f.StringSliceVarP(&o.Files, "out", "o", nil, "files to write")
 	f.StringArrayVar(&o.Beside, "compare", nil, "compare with a second run that overrides this key: path=value (repeatable)")
-	alias(f, "compare", "beside")
+	addFlagAlias(f, "compare", "beside")
 	f.StringVar(&o.Around, "around", "", "record a window around the first violation, fault or named event (such as committed:17 or view-change); replaces --from and --to")
 	f.DurationVar(&o.From, "from", 0, "start of the recorded window, in virtual time")
 	f.DurationVar(&o.To, "to", 0, "end of the recorded window; 0 means the end of the run")

@@ -25,7 +25,7 @@ Raspberry Pis. The flags change that scenario, or a scenario file. A suite defin
   edgebft tune marketplace --profile full --dry-run`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	overrides := scenarioFlags(cmd)
+	overrides := addScenarioFlags(cmd)
 	f := cmd.Flags()
 	f.Lookup("protocol").Usage = "protocol names (comma-separated)"
 	f.StringVar(&o.Objective, "objective", "", "metric to optimise (default: goodput, or latency_p99 for an open load)")

@@ -84,7 +84,7 @@ func TestNewModuleUsesThePackagedSource(t *testing.T) {
 			"mine/.DS_Store": {},
 		}))
 		o := moduleOptions{name: "mine", dir: filepath.Join(root, "mine")}
-		o.edgebft = packagedSource(filepath.Join(root, program))
+		o.edgebftSource = packagedSource(filepath.Join(root, program))
 		require.NoError(t, newModule(&common{out: io.Discard}, o))
 		mod, err := os.ReadFile(filepath.Join(o.dir, "go.mod"))
 		require.NoError(t, err)

@@ -26,42 +26,45 @@ const (
 	maxTrials = 3
 )
 
-// unsealed marks the names of fields in a message that has neither a complete seal nor a proof of its own.
-const unsealed = ".(unsealed)"
+// unsealedMarker is inserted into the field names of a message that is not fully authenticated. Such a message holds no
+// proof (MAC or signature) of its own, and its seal does not cover all of it.
+const unsealedMarker = ".(unsealed)"
 
 // Run executes one deterministic simulation. It must pass its configuration to configure first, and must end without
 // an error if a node panics.
 type Run func(configure func(*netsim.Config)) error
 
-// Checker collects the statements of one protocol and falsifies them.
+// Checker collects the statements of one protocol, which are the structs that hold a MAC or signature. It tampers with
+// their fields and checks that receivers can detect each change.
 type Checker struct {
 	// TrustLinks accepts messages without a seal or a proof, as a crash fault tolerant protocol may send them.
 	TrustLinks bool
-	// Counts has the number of changes for which Check's trials gave the results bound and dropped.
+	// Counts has the number of changes that authentication detected (Bound), and the number for which the receiver did
+	// not verify the proof (Dropped). Check updates it.
 	Counts struct{ Bound, Dropped int }
 
-	coverage *Coverage
-	subjects map[string]*testedField
+	coverage     *Coverage
+	testedFields map[string]*testedField
 }
 
 // testedField is one field of one type of statement.
 type testedField struct {
-	trials map[fields.Change][]trial // the cheapest trials for each change
-	last   reflect.Value             // the value in the previous statement
-	// missing records whether the value was ever absent from the hashed input of a statement. The key is the result of
-	// statement.checked.
-	missing map[bool]bool
-	exempt  bool // see statement.exempt
-	wide    bool // a 64-bit integer, which is often truncated
+	trials    map[fields.Change][]trial // the cheapest trials for each change
+	lastValue reflect.Value             // the value in the previous statement
+	// missingFromHash records whether the value was ever absent from the hashed input of a statement. The key is the
+	// result of statement.wasChecked.
+	missingFromHash map[bool]bool
+	exempt          bool // see statement.isExempt
+	is64Bit         bool // 64-bit integers are often truncated by mistake
 }
 
 // NewChecker returns a checker that records its coverage in c, and skips the fields for which c has an exception.
 func NewChecker(c *Coverage) *Checker {
-	return &Checker{coverage: c, subjects: map[string]*testedField{}}
+	return &Checker{coverage: c, testedFields: map[string]*testedField{}}
 }
 
-// shape groups similar deliveries.
-type shape struct {
+// deliveryShape is the key by which similar deliveries are grouped, so that only a few of each group are examined.
+type deliveryShape struct {
 	tag                 protocols.Tag
 	path                string
 	view                uint64
@@ -70,28 +73,30 @@ type shape struct {
 
 // Record executes a run and collects its statements.
 func (c *Checker) Record(run Run) error {
-	t := &tap{proofs: map[prefix]claim{}, preimages: map[protocols.Digest][]byte{}}
+	t := &tap{proofs: map[proofPrefix]claim{}, preimages: map[protocols.Digest][]byte{}}
 	var samples []*delivery
-	counts := map[shape]int{}
+	counts := map[deliveryShape]int{}
 	t.onDelivery = func(node protocols.Node, d *delivery) {
 		if d.number > maxDeliveries {
 			panic(endOfRun{})
 		}
 		m, mt := d.message(), d.envelope.Type
 		t.deliver(node, d, m)
-		s := shape{mt.Tag, d.envelope.Path, 0, bits.Len(uint(len(d.body))), bits.Len(uint(len(d.trace.verified)))}
+		s := deliveryShape{
+			mt.Tag, d.envelope.Path, 0, bits.Len(uint(len(d.body))), bits.Len(uint(len(d.trace.verifications))),
+		}
 		if mt.Round != nil {
 			s.view = min(mt.Round(m).View, 4)
 		}
-		if t.correct[d.envelope.From] && !d.trace.failed && counts[s] < samplesPerShape {
+		if t.correctNodes[d.envelope.From] && !d.trace.hasInvalidProof && counts[s] < samplesPerShape {
 			counts[s]++
 			d.run, samples = run, append(samples, d)
 		}
 	}
-	if err := t.play(run); err != nil {
+	if err := t.execute(run); err != nil {
 		return err
 	}
-	c.coverage.expect(t, c.TrustLinks)
+	c.coverage.addExpected(t, c.TrustLinks)
 	for _, d := range samples {
 		all := fields.Of(d.message())
 		statements := t.statementsOf(d, all)
@@ -107,28 +112,28 @@ func (c *Checker) Record(run Run) error {
 	return nil
 }
 
-func (c *Checker) subject(name string) *testedField {
-	if c.subjects[name] == nil {
-		c.subjects[name] = &testedField{trials: map[fields.Change][]trial{}, missing: map[bool]bool{}}
+func (c *Checker) fieldNamed(name string) *testedField {
+	if c.testedFields[name] == nil {
+		c.testedFields[name] = &testedField{trials: map[fields.Change][]trial{}, missingFromHash: map[bool]bool{}}
 	}
-	return c.subjects[name]
+	return c.testedFields[name]
 }
 
 // nameOf names a field after the type of an enclosing struct, as in "xpaxos.Commit.View".
 func nameOf(outer, f fields.Field) string { return outer.Type().String() + f.Path[len(outer.Path):] }
 
 func (c *Checker) addChanges(s *statement, all []fields.Field, others []*statement, inputs [][]byte) {
-	for i := all[s.position].End - 1; i > s.position; i-- { // the last element of a list is the likeliest to be omitted
+	for i := all[s.position].End - 1; i > s.position; i-- { // backwards: a digest most likely omits a list's last element
 		f := all[i]
-		if len(f.Changes()) == 0 || c.coverage.reasons["any "+nameOf(all[enclosing(all, i)], f)] != "" {
+		if len(f.Changes()) == 0 || c.coverage.reasons["any "+nameOf(all[enclosingStruct(all, i)], f)] != "" {
 			continue
 		}
 		name := nameOf(all[s.position], f)
 		if len(s.proofs) == 0 {
-			name = all[0].Type().String() + unsealed + f.Path
+			name = all[0].Type().String() + unsealedMarker + f.Path
 		}
-		sub := c.subject(name)
-		if s.exempt(all, i, others) {
+		sub := c.fieldNamed(name)
+		if s.isExempt(all, i, others) {
 			sub.exempt = true
 			continue
 		}
@@ -138,38 +143,41 @@ func (c *Checker) addChanges(s *statement, all []fields.Field, others []*stateme
 		if !f.IsScalar() {
 			continue
 		}
-		if sub.last.IsValid() && !reflect.DeepEqual(sub.last.Interface(), f.Interface()) {
-			sub.add(trial{statement: s, field: i, change: otherValue, value: sub.last, target: s.delivery})
+		if sub.lastValue.IsValid() && !reflect.DeepEqual(sub.lastValue.Interface(), f.Interface()) {
+			sub.add(trial{statement: s, field: i, change: otherValue, value: sub.lastValue, target: s.delivery})
 		}
-		sub.last, sub.wide = f.Value, f.Kind() == reflect.Uint64 || f.Kind() == reflect.Int64
-		sub.missing[s.checked()] = sub.missing[s.checked()] || !s.namesSigner(all, i) && !occurs(f, inputs)
+		sub.lastValue, sub.is64Bit = f.Value, f.Kind() == reflect.Uint64 || f.Kind() == reflect.Int64
+		sub.missingFromHash[s.wasChecked()] = sub.missingFromHash[s.wasChecked()] || !s.namesSigner(all, i) &&
+			!occursIn(f, inputs)
 	}
 }
 
-// addReplay looks for a message of the same type on another path, which the statement's message can replace.
+// addReplay adds trials that replay the statement's message in another instance or epoch. Each trial replaces a sampled
+// message that has the same type but another path.
 func (c *Checker) addReplay(s *statement, all []fields.Field, samples []*delivery) {
-	if len(s.proofs) == 0 || !s.checked() {
+	if len(s.proofs) == 0 || !s.wasChecked() {
 		return
 	}
 	for _, d := range samples {
-		if d.envelope.Type == s.envelope.Type && d.envelope.Path != s.envelope.Path && len(d.trace.verified) > 0 {
+		if d.envelope.Type == s.envelope.Type && d.envelope.Path != s.envelope.Path && len(d.trace.verifications) > 0 {
 			name := all[s.position].Type().String() + ".(path)"
-			c.subject(name).add(trial{statement: s, change: otherPath, target: d})
+			c.fieldNamed(name).add(trial{statement: s, change: otherPath, target: d})
 		}
 	}
 }
 
-// add keeps the trials that come earliest in their runs, preferring statements that the receiver checked.
+// add adds a trial, and keeps only the best maxTrials for its change. It prefers statements that the receiver
+// authenticated, and then deliveries that come early in their runs.
 func (s *testedField) add(x trial) {
 	list := s.trials[x.change]
 	if slices.ContainsFunc(list, func(o trial) bool { return o.delivery == x.delivery }) {
 		return
 	}
 	cost := func(x trial) int {
-		if !x.checked() {
+		if !x.wasChecked() {
 			return x.target.number + 2*maxDeliveries
 		}
-		if len(x.recomputed) == 0 {
+		if len(x.recomputedDigests) == 0 {
 			return x.target.number + maxDeliveries
 		}
 		return x.target.number
@@ -179,16 +187,17 @@ func (s *testedField) add(x trial) {
 	s.trials[x.change] = list[:min(len(list), maxTrials)]
 }
 
-// Check performs the trials and returns a line for each field that is not bound and has no reason.
+// Check performs the trials. It returns a line for each field that no MAC or signature covers, unless the field has an
+// exception.
 func (c *Checker) Check(ctx context.Context) (findings []string, err error) {
-	for _, name := range slices.Sorted(maps.Keys(c.subjects)) {
+	for _, name := range slices.Sorted(maps.Keys(c.testedFields)) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if message, _, ok := strings.Cut(name, unsealed); ok && c.coverage.statements[message] {
-			continue // the message has a proof, which a Byzantine node made outside the tap
+		if message, _, ok := strings.Cut(name, unsealedMarker); ok && c.coverage.statementTypes[message] {
+			continue // this message type does hold a proof, but the tap missed one that a Byzantine node created
 		}
-		if s := c.subjects[name]; !s.exempt && !c.coverage.excused(name) {
+		if s := c.testedFields[name]; !s.exempt && !c.coverage.hasException(name) {
 			finding, err := c.check(s)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
@@ -219,11 +228,11 @@ func (c *Checker) check(s *testedField) (finding string, err error) {
 	}
 	c.Counts.Bound += len(changes[bound])
 	c.Counts.Dropped += len(changes[dropped])
-	missing, checked := s.missing[true]
+	missing, checked := s.missingFromHash[true]
 	if !checked {
-		missing = s.missing[false]
+		missing = s.missingFromHash[false]
 	}
-	unproven := len(changes[bound]) == 0 || s.wide && slices.Contains(changes[dropped], string(fields.HighBit))
+	unproven := len(changes[bound]) == 0 || s.is64Bit && slices.Contains(changes[dropped], string(fields.HighBit))
 	switch {
 	case len(changes[accepted]) > 0:
 		return fmt.Sprintf("%s still verifies after a change (%s)", carrier, strings.Join(changes[accepted], ", ")), nil

@@ -13,28 +13,29 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Coverage compares the statements that checkers saw with those that the message tables allow.
+// Coverage finds the message types, fields and proofs that the protocols define but that no checker has seen.
 type Coverage struct {
 	reasons map[string]string
 	// expected maps the names of types, fields and proofs to the type that they belong to.
 	expected map[string]reflect.Type
 	seen     map[string]bool
-	// messages and statements are the types that have been added to expected.
-	messages, statements map[string]bool
+	// messageTypes and statementTypes hold the names of the types that are already in the map expected.
+	messageTypes, statementTypes map[string]bool
 }
 
-// NewCoverage returns an empty coverage. reasons adds to the exceptions of the included protocols: it maps the name in
-// a finding, or a prefix that ends before a dot, to the reason why the finding is harmless.
+// NewCoverage returns an empty coverage. The parameter reasons lists exceptions in addition to the built-in ones. Each
+// key is the name in a finding, or a prefix of that name that ends before a dot. Each value explains why the finding is
+// harmless.
 func NewCoverage(reasons map[string]string) *Coverage {
 	c := &Coverage{
 		reasons: maps.Clone(includedReasons), expected: map[string]reflect.Type{}, seen: map[string]bool{},
-		messages: map[string]bool{}, statements: map[string]bool{},
+		messageTypes: map[string]bool{}, statementTypes: map[string]bool{},
 	}
 	maps.Copy(c.reasons, reasons)
 	return c
 }
 
-func (c *Coverage) excused(name string) bool {
+func (c *Coverage) hasException(name string) bool {
 	for prefix, reason := range c.reasons {
 		if fields.Within(name, prefix) && strings.TrimSpace(reason) != "" {
 			return true
@@ -45,25 +46,25 @@ func (c *Coverage) excused(name string) bool {
 
 func proofName(t protocols.Tag) string { return fmt.Sprintf("proof %#04x", uint16(t)) }
 
-// expect adds the proofs and the message table of a run. A completely sealed message needs no trial unless it holds a
-// proof, so only its byte strings must be seen.
-func (c *Coverage) expect(t *tap, trustLinks bool) {
+// addExpected adds a run's message types and kinds of proof to the expected set. A completely sealed message needs no
+// trial unless it holds a proof. Therefore only its byte strings, which could be proofs, are expected.
+func (c *Coverage) addExpected(t *tap, trustLinks bool) {
 	for _, mt := range t.table.Types() {
 		typ := reflect.TypeOf(mt.New()).Elem()
 		if mt.Record {
 			continue
 		}
-		if !sealsAll(mt) && !trustLinks {
+		if !isFullySealed(mt) && !trustLinks {
 			c.expected[typ.String()] = typ
 		}
-		if c.messages[typ.String()] {
+		if c.messageTypes[typ.String()] {
 			continue
 		}
-		c.messages[typ.String()] = true
+		c.messageTypes[typ.String()] = true
 		all := fields.Of(fields.Example(typ))
 		for i, f := range all {
 			if fields.IsBytes(f.Type()) && (f.Kind() == reflect.Slice || f.Len() != protocols.DigestSize) {
-				outer := all[holder(all, i)]
+				outer := all[statementPosition(all, i)]
 				c.expected[nameOf(outer, f)] = outer.Type()
 			}
 		}
@@ -86,7 +87,7 @@ func (c *Coverage) add(all []fields.Field, statements []*statement) {
 	c.seen[all[0].Type().String()] = true
 	for i, f := range all {
 		if fields.IsBytes(f.Type()) && f.Len() > 0 {
-			c.seen[nameOf(all[holder(all, i)], f)] = true
+			c.seen[nameOf(all[statementPosition(all, i)], f)] = true
 		}
 	}
 	for _, s := range statements {
@@ -97,8 +98,8 @@ func (c *Coverage) add(all []fields.Field, statements []*statement) {
 		for _, claim := range s.claims {
 			c.seen[proofName(claim.tag)] = true
 		}
-		if typ := outer.Type(); len(s.proofs) > 0 && !c.statements[typ.String()] {
-			c.statements[typ.String()] = true
+		if typ := outer.Type(); len(s.proofs) > 0 && !c.statementTypes[typ.String()] {
+			c.statementTypes[typ.String()] = true
 			for _, f := range fields.Of(fields.Example(typ)) {
 				c.expected[typ.String()+f.Path] = typ
 			}
@@ -106,13 +107,13 @@ func (c *Coverage) add(all []fields.Field, statements []*statement) {
 	}
 }
 
-// Unseen returns a line for each type, field and kind of proof that no checker saw and that has no reason. It considers
-// only the types whose import path satisfies include.
+// Unseen returns a line for each type, field and kind of proof that no checker saw and that has no exception. The
+// function include selects the types to consider, by import path.
 func (c *Coverage) Unseen(include func(importPath string) bool) (findings []string) {
 	reported := ""
 	for _, name := range slices.Sorted(maps.Keys(c.expected)) {
-		if !c.seen[name] && include(c.expected[name].PkgPath()) && !c.excused(name+unsealed) &&
-			!c.excused("unseen "+name) && !fields.Within(name, reported) {
+		if !c.seen[name] && include(c.expected[name].PkgPath()) && !c.hasException(name+unsealedMarker) &&
+			!c.hasException("unseen "+name) && !fields.Within(name, reported) {
 			reported = name
 			findings = append(findings, "unseen "+name+": no run delivered it, so it was not tested")
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// unboundIn returns the names in the findings for a cluster.
-func unboundIn(t *testing.T, coverage *Coverage, setup func() cluster.Setup) []string {
+// findUnboundFields returns the names in the findings for a cluster.
+func findUnboundFields(t *testing.T, coverage *Coverage, setup func() cluster.Setup) []string {
 	t.Helper()
 	c := NewChecker(coverage)
 	require.NoError(t, c.Record(func(configure func(*netsim.Config)) error {
@@ -41,7 +41,7 @@ func unboundIn(t *testing.T, coverage *Coverage, setup func() cluster.Setup) []s
 }
 
 func TestCheckerFindsTheLegacyBatchDigestOfRBFT(t *testing.T) {
-	got := unboundIn(t, NewCoverage(nil), func() cluster.Setup {
+	got := findUnboundFields(t, NewCoverage(nil), func() cluster.Setup {
 		inner := rbft.Protocol()
 		founding := epoch.Founding(inner.FaultModel, make([]epoch.Member, 4), 1, 0, nil)
 		founding.Version = epoch.Cofactored - 1
@@ -58,13 +58,13 @@ type vote = xpaxos.Checkpoint
 
 // voter signs one vote in each of two instances. Its handler verifies the votes of view 7.
 type voter struct {
-	env       protocols.Env
-	omit      func(*vote)
-	outerPath bool // the signatures do not name the instance
+	env            protocols.Env
+	omit           func(*vote)
+	signsOuterPath bool // the signatures do not name the instance
 }
 
 func (v *voter) instance(path string) protocols.Env {
-	if v.outerPath {
+	if v.signsOuterPath {
 		return v.env
 	}
 	return v.env.Sub(path)
@@ -110,22 +110,22 @@ func (v voter) setup() cluster.Setup {
 }
 
 func TestCheckerFindsOmissionsBehindASeal(t *testing.T) {
-	require.Empty(t, unboundIn(t, NewCoverage(nil), voter{}.setup))
+	require.Empty(t, findUnboundFields(t, NewCoverage(nil), voter{}.setup))
 	for field, v := range map[string]voter{
 		"View":   {omit: func(m *vote) { m.View = 0 }}, // the handler drops every changed view
 		"Seq":    {omit: func(m *vote) { m.Seq &= 1<<32 - 1 }},
 		"Digest": {omit: func(m *vote) { clear(m.Digest[16:]) }},
-		"(path)": {outerPath: true},
+		"(path)": {signsOuterPath: true},
 	} {
 		name := "xpaxos.Checkpoint." + field
-		require.Equal(t, []string{name}, unboundIn(t, NewCoverage(map[string]string{name: " "}), v.setup))
-		require.Empty(t, unboundIn(t, NewCoverage(map[string]string{name: "A reason."}), v.setup))
+		require.Equal(t, []string{name}, findUnboundFields(t, NewCoverage(map[string]string{name: " "}), v.setup))
+		require.Empty(t, findUnboundFields(t, NewCoverage(map[string]string{name: "A reason."}), v.setup))
 	}
 }
 
 func TestCoverageReportsTypesThatWereNeverSent(t *testing.T) {
 	coverage := NewCoverage(nil)
-	unboundIn(t, coverage, voter{}.setup)
+	findUnboundFields(t, coverage, voter{}.setup)
 	require.Equal(t, []string{"unseen xpaxos.Suspect: no run delivered it, so it was not tested"},
 		coverage.Unseen(func(string) bool { return true }))
 }

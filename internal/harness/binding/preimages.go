@@ -15,27 +15,28 @@ import (
 )
 
 const (
-	// maxDepth bounds the nesting of digests that is followed, because a hash chain leads back to the start of the run.
-	maxDepth = 4
-	// maxDomain is the longest domain separator in front of an encoded message, in bytes.
-	maxDomain = 48
+	// maxDigestDepth is the number of levels of nested digests that inputsOf expands. Without a limit, a hash chain would
+	// lead back to the start of the run.
+	maxDigestDepth = 4
+	// maxDomainBytes is the longest domain separator in front of an encoded message, in bytes.
+	maxDomainBytes = 48
 )
 
-// inputsOf returns the digests that a statement authenticates and the hash inputs behind them.
+// inputsOf returns the digests that a statement authenticates, and the bytes that were hashed to compute them.
 func (t *tap) inputsOf(s *statement) (inputs [][]byte) {
-	level, seen := slices.Clone(s.recomputed), map[protocols.Digest]bool{}
+	level, seen := slices.Clone(s.recomputedDigests), map[protocols.Digest]bool{}
 	for _, c := range s.claims {
 		level, inputs = append(level, c.digest), append(inputs, c.digest[:])
 	}
-	for _, v := range s.verified {
+	for _, v := range s.verifications {
 		level = append(level, v.digest)
 	}
-	if s.checked() && len(s.proofs) > 0 { // the receiver cannot compare a field with the input of an opaque digest
-		for _, d := range s.opaque {
+	if s.wasChecked() && len(s.proofs) > 0 { // skip opaque digests: the receiver cannot compare their input with a field
+		for _, d := range s.opaqueDigests {
 			seen[d] = true
 		}
 	}
-	for range maxDepth {
+	for range maxDigestDepth {
 		var next []protocols.Digest
 		for _, d := range level {
 			if seen[d] {
@@ -53,9 +54,9 @@ func (t *tap) inputsOf(s *statement) (inputs [][]byte) {
 	return inputs
 }
 
-// occurs reports whether one of the inputs contains the whole value of a field. Zero values, booleans and the lengths
+// occursIn reports whether one of the inputs contains the whole value of a field. Zero values, booleans and the lengths
 // of lists cannot be recognised, and count as present.
-func occurs(f fields.Field, inputs [][]byte) bool {
+func occursIn(f fields.Field, inputs [][]byte) bool {
 	if !f.IsScalar() || f.IsZero() || f.Kind() == reflect.Bool {
 		return true
 	}
@@ -80,7 +81,7 @@ func hasInteger(input []byte, v uint64, size uintptr, encoded []byte) bool {
 
 // encodedMessage returns the MessagePack tuple that follows the printable domain separator of an input, or nil.
 func encodedMessage(input []byte) []byte {
-	for i := 0; i < maxDomain && len(input) > 0 && input[0] < 0x80; i++ {
+	for i := 0; i < maxDomainBytes && len(input) > 0 && input[0] < 0x80; i++ {
 		input = input[1:]
 	}
 	if rest, err := msgp.Skip(input); err != nil || len(rest) > 0 || msgp.NextType(input) != msgp.ArrayType {

@@ -15,13 +15,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// schedules are the first seeds of edgebft check for a protocol; an empty strategy means all.
-type schedules struct {
+// scheduleSet selects the first fault schedules that "edgebft check" generates for a protocol. An empty strategy means
+// all strategies.
+type scheduleSet struct {
 	protocol, strategy, option string
 	seeds                      int
 }
 
-func requireBound(t *testing.T, coverage *Coverage, list ...schedules) {
+func requireBound(t *testing.T, coverage *Coverage, list ...scheduleSet) {
 	t.Helper()
 	c := NewChecker(coverage)
 	for _, s := range list {
@@ -47,31 +48,31 @@ func report(t *testing.T, findings []string) {
 }
 
 func TestChainIsBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil), schedules{protocol: "chain", strategy: "views", seeds: 6})
+	requireBound(t, NewCoverage(nil), scheduleSet{protocol: "chain", strategy: "views", seeds: 6})
 }
 
 func TestRBFTIsBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil), schedules{protocol: "rbft", strategy: "members", seeds: 2})
+	requireBound(t, NewCoverage(nil), scheduleSet{protocol: "rbft", strategy: "members", seeds: 2})
 }
 
 func TestXPaxosIsBound(t *testing.T) {
 	requireBound(t, NewCoverage(nil),
-		schedules{protocol: "xpaxos", strategy: "views", option: "detect=true", seeds: 10})
+		scheduleSet{protocol: "xpaxos", strategy: "views", option: "detect=true", seeds: 10})
 }
 
 func TestPackedProposalsAndRepliesAreBound(t *testing.T) {
 	for _, name := range []string{"pbft", "xpaxos"} {
-		requireBound(t, NewCoverage(nil), schedules{protocol: name, strategy: "views", option: "edge=true", seeds: 3})
+		requireBound(t, NewCoverage(nil), scheduleSet{protocol: name, strategy: "views", option: "edge=true", seeds: 3})
 	}
 }
 
 func TestFollowersAreBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil), schedules{protocol: "pbft", strategy: "followers", seeds: 1})
+	requireBound(t, NewCoverage(nil), scheduleSet{protocol: "pbft", strategy: "followers", seeds: 1})
 }
 
 func TestEveryStatementIsSeenAndBound(t *testing.T) {
 	testenv.Campaign(t)
-	cases := map[string][]schedules{
+	cases := map[string][]scheduleSet{
 		"pag":       {{protocol: "pag", seeds: 10}},
 		"followers": {{protocol: "pbft", strategy: "followers", seeds: 13}},
 		"xpaxos":    {{protocol: "xpaxos", strategy: "traitors", option: "detect=true", seeds: 40}},
@@ -84,12 +85,12 @@ func TestEveryStatementIsSeenAndBound(t *testing.T) {
 		require.NoError(t, err)
 		if e.Hosts == 0 || e.Hosts&protocols.OnSimulator != 0 {
 			names = append(names, name)
-			cases[name] = append(cases[name], schedules{protocol: name, seeds: 20},
-				schedules{protocol: name, strategy: "members", seeds: 3})
+			cases[name] = append(cases[name], scheduleSet{protocol: name, seeds: 20},
+				scheduleSet{protocol: name, strategy: "members", seeds: 3})
 		}
 	}
 	for _, name := range []string{"chain", "pbft", "rbft", "xpaxos"} {
-		cases[name] = append(cases[name], schedules{protocol: name, option: "edge=true", seeds: 20})
+		cases[name] = append(cases[name], scheduleSet{protocol: name, option: "edge=true", seeds: 20})
 	}
 	coverage, ran := NewCoverage(nil), 0
 	for _, name := range names {

@@ -37,8 +37,8 @@ func CheckProtocol(ctx context.Context, cat *scenario.Catalog, name string, seed
 	return nil
 }
 
-// RecordSchedules records the first schedules that edgebft check draws from a space, except the long ones that check
-// throughput or timing.
+// RecordSchedules calls Record for the first fault schedules that "edgebft check" generates from a search space. It
+// skips the long schedules that check throughput or timing.
 func (c *Checker) RecordSchedules(ctx context.Context, cat *scenario.Catalog, space *explore.Space, seeds int) error {
 	if e, _, err := cat.Select(space.Name()); err == nil {
 		c.TrustLinks = e.FaultModel == protocols.Crash

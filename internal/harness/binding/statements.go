@@ -11,26 +11,27 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// statement is an authenticated struct in a delivered message. Positions refer to fields.Of of the message.
+// statement is an authenticated struct in a delivered message. A position is an index into the list that fields.Of
+// returns for the message.
 type statement struct {
 	*delivery
 	position int
 	proofs   []int   // positions of the proofs; empty if the message is a statement only because its seal is incomplete
-	claims   []claim // the claims that the proofs authenticate
-	// verified holds the receiver's checks of the proofs. recomputed holds the digests in the statement that the receiver
-	// computed itself.
-	verified   []verification
-	recomputed []protocols.Digest
-	// opaque are the other digests in the statement.
-	opaque []protocols.Digest
+	claims   []claim // the signers, contexts and digests that the proofs authenticate
+	// verifications holds the receiver's checks of the proofs. recomputedDigests holds the digests in the statement that
+	// the receiver also computed itself.
+	verifications     []verification
+	recomputedDigests []protocols.Digest
+	// opaqueDigests are the digests in the statement that the receiver did not compute.
+	opaqueDigests []protocols.Digest
 }
 
-// checked reports whether the receiver authenticated the statement when it arrived.
-func (s *statement) checked() bool {
-	return len(s.verified) > 0 || len(s.proofs) == 0 && len(s.recomputed) > 0
+// wasChecked reports whether the receiver authenticated the statement when it arrived.
+func (s *statement) wasChecked() bool {
+	return len(s.verifications) > 0 || len(s.proofs) == 0 && len(s.recomputedDigests) > 0
 }
 
-func sealsAll(mt *protocols.MessageType) bool {
+func isFullySealed(mt *protocols.MessageType) bool {
 	return mt.Seal != protocols.SealNone && mt.Sealed == nil
 }
 
@@ -44,50 +45,51 @@ func (t *tap) statementsOf(d *delivery, all []fields.Field) (list []*statement) 
 		return list[i]
 	}
 	for i, f := range all {
-		if !fields.IsBytes(f.Type()) || f.Len() == 0 || f.Len()%len(prefix{}) != 0 {
+		if !fields.IsBytes(f.Type()) || f.Len() == 0 || f.Len()%len(proofPrefix{}) != 0 {
 			continue
 		}
-		if _, ok := t.proofs[prefix(f.Bytes())]; ok {
-			s := at(holder(all, i))
+		if _, ok := t.proofs[proofPrefix(f.Bytes())]; ok {
+			s := at(statementPosition(all, i))
 			s.proofs = append(s.proofs, i)
-			for chunk := range slices.Chunk(f.Bytes(), len(prefix{})) {
-				if c, ok := t.proofs[prefix(chunk)]; ok {
+			for chunk := range slices.Chunk(f.Bytes(), len(proofPrefix{})) {
+				if c, ok := t.proofs[proofPrefix(chunk)]; ok {
 					s.claims = append(s.claims, c)
 				}
 			}
-			for _, v := range d.trace.verified {
+			for _, v := range d.trace.verifications {
 				if bytes.Contains(f.Bytes(), v.proof) {
-					s.verified = append(s.verified, v)
+					s.verifications = append(s.verifications, v)
 				}
 			}
 		}
 	}
-	if mt := d.envelope.Type; !sealsAll(mt) && len(at(0).proofs) == 0 && mt.Seal == protocols.SealNone {
-		at(0).verified = d.trace.verified // inner proofs may bind the outer fields
+	if mt := d.envelope.Type; !isFullySealed(mt) && len(at(0).proofs) == 0 && mt.Seal == protocols.SealNone {
+		at(0).verifications = d.trace.verifications // the proofs of nested statements may also cover the outer fields
 	}
 	for _, s := range list {
 		for _, f := range all[s.position:all[s.position].End] {
-			if digest, ok := f.Addr().Interface().(*protocols.Digest); ok && d.trace.hashed[*digest] != 0 {
-				s.recomputed = append(s.recomputed, *digest)
+			if digest, ok := f.Addr().Interface().(*protocols.Digest); ok && d.trace.digestCallSites[*digest] != 0 {
+				s.recomputedDigests = append(s.recomputedDigests, *digest)
 			} else if ok {
-				s.opaque = append(s.opaque, *digest)
+				s.opaqueDigests = append(s.opaqueDigests, *digest)
 			}
 		}
 	}
 	return list
 }
 
-// holder returns the position of the statement that a proof belongs to.
-func holder(all []fields.Field, proof int) int {
-	i := enclosing(all, proof)
+// statementPosition returns the position of the statement that a proof belongs to.
+func statementPosition(all []fields.Field, proof int) int {
+	i := enclosingStruct(all, proof)
 	if i > 0 && onlyNamesSigners(all[i].Type()) {
-		return enclosing(all, i)
+		return enclosingStruct(all, i)
 	}
 	return i
 }
 
-// enclosing returns the position of the nearest struct that contains a field, or else the position of the message.
-func enclosing(all []fields.Field, i int) int {
+// enclosingStruct returns the position of the nearest struct that contains a field, or else the position of the
+// message.
+func enclosingStruct(all []fields.Field, i int) int {
 	for i = all[i].Parent; i > 0 && all[i].Kind() != reflect.Struct; {
 		i = all[i].Parent
 	}
@@ -108,9 +110,9 @@ func onlyNamesSigners(t reflect.Type) bool {
 	return t.NumField() <= 2
 }
 
-// exempt reports whether a field needs no trial for this statement. That is the case if the field is or contains one of
-// the statement's proofs, or if the message is unsealed and the field belongs to a nested statement.
-func (s *statement) exempt(all []fields.Field, field int, others []*statement) bool {
+// isExempt reports whether a field needs no trial for this statement. That is the case if the field is or contains one
+// of the statement's proofs, or if the message is unsealed and the field belongs to a nested statement.
+func (s *statement) isExempt(all []fields.Field, field int, others []*statement) bool {
 	if slices.ContainsFunc(s.proofs, func(p int) bool { return fields.Within(all[p].Path, all[field].Path) }) {
 		return true
 	}
@@ -126,6 +128,7 @@ func (s *statement) namesSigner(all []fields.Field, field int) bool {
 		slices.ContainsFunc(s.claims, func(c claim) bool { return c.signer == id }) {
 		return true
 	}
-	outer := enclosing(all, field)
-	return outer != s.position && slices.ContainsFunc(s.proofs, func(p int) bool { return enclosing(all, p) == outer })
+	outer := enclosingStruct(all, field)
+	return outer != s.position && slices.ContainsFunc(s.proofs,
+		func(p int) bool { return enclosingStruct(all, p) == outer })
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// claim is the content and context that a proof authenticates.
+// claim holds the inputs of a proof (a MAC or signature): the signer, the context and the digest.
 type claim struct {
 	signer  protocols.NodeID
-	signers string // of an aggregate signature
+	signers string // the signers of an aggregate signature
 	path    string
 	tag     protocols.Tag
 	digest  protocols.Digest
@@ -32,29 +32,30 @@ func (v verification) equal(o verification) bool {
 	return v.claim == o.claim && bytes.Equal(v.proof, o.proof)
 }
 
-// trace records the cryptography of one delivery, in admission and in the handler.
+// trace records the hashing and the verifications for one delivery, both in the host's admission checks and in the
+// node's handler.
 type trace struct {
-	verified []verification
-	failed   bool                         // a proof was invalid
-	hashed   map[protocols.Digest]uintptr // the computed digests, each with its call site
+	verifications   []verification
+	hasInvalidProof bool                         // a proof was invalid
+	digestCallSites map[protocols.Digest]uintptr // the computed digests, each with its call site
 }
 
-// prefix identifies a proof by its first bytes.
-type prefix [protocols.MACSize]byte
+// proofPrefix identifies a proof by its first bytes.
+type proofPrefix [protocols.MACSize]byte
 
-// tap decorates all correct nodes of one run.
+// tap wraps all correct nodes of one run, to intercept their deliveries and record what they hash, sign and verify.
 type tap struct {
 	// onDelivery is called in place of each handler, and must call deliver.
 	onDelivery func(node protocols.Node, d *delivery)
 
-	table      *protocols.MessageTable
-	hasher     protocols.Hasher // charges no CPU time
-	correct    map[protocols.NodeID]bool
-	deliveries int
-	current    *trace // nil between deliveries
-	acceptAll  bool
+	table        *protocols.MessageTable
+	hasher       protocols.Hasher // charges no CPU time
+	correctNodes map[protocols.NodeID]bool
+	deliveries   int
+	currentTrace *trace // nil between deliveries
+	acceptAll    bool
 	// proofs and preimages are nil in trials.
-	proofs    map[prefix]claim
+	proofs    map[proofPrefix]claim
 	preimages map[protocols.Digest][]byte
 }
 
@@ -69,7 +70,7 @@ type delivery struct {
 	trace    *trace
 }
 
-// message decodes a copy, which has no cached digests.
+// message decodes a fresh copy of the delivered message. The copy has no cached digests.
 func (d *delivery) message() protocols.WireMessage {
 	m, err := protocols.DecodeMessage(d.envelope.Type, d.body)
 	if err != nil {
@@ -81,21 +82,21 @@ func (d *delivery) message() protocols.WireMessage {
 // endOfRun is the panic that ends a run from inside a handler.
 type endOfRun struct{}
 
-// play executes a run under the tap.
-func (t *tap) play(run Run) error {
-	t.correct = map[protocols.NodeID]bool{}
+// execute executes a run under the tap.
+func (t *tap) execute(run Run) error {
+	t.correctNodes = map[protocols.NodeID]bool{}
 	return run(func(c *netsim.Config) { c.Tap, t.table, t.hasher = t, c.Table, netsim.KeysOf(c, 0) })
 }
 
-// admit starts a trace with the parts that admission verifies.
+// admit starts a new trace. It records the proofs that the host verifies before the message reaches its handler.
 func (t *tap) admit(d *delivery, m protocols.WireMessage) *trace {
-	t.current = &trace{hashed: map[protocols.Digest]uintptr{}}
+	t.currentTrace = &trace{digestCallSites: map[protocols.Digest]uintptr{}}
 	if parts := d.envelope.Type.Parts; parts != nil {
 		for i, p := range parts(nil, tappedHasher{d.hasher, t}, &d.envelope, m) {
-			t.verified(claimOf(&p), p.Proof, d.verdicts.OK(i))
+			t.recordVerification(claimOf(&p), p.Proof, d.verdicts.OK(i))
 		}
 	}
-	return t.current
+	return t.currentTrace
 }
 
 // deliver passes m to a node and sets the trace of the delivery.
@@ -103,37 +104,38 @@ func (t *tap) deliver(node protocols.Node, d *delivery, m protocols.WireMessage)
 	d.trace = t.admit(d, m)
 	envelope := d.envelope
 	node.Receive(&envelope, m, d.verdicts)
-	t.current = nil
+	t.currentTrace = nil
 }
 
 func claimOf(p *protocols.Part) claim {
 	return claim{signer: p.Signer, path: p.Path, tag: p.Type, digest: p.Digest}
 }
 
-func (t *tap) verified(c claim, proof []byte, valid bool) bool {
-	if valid = valid || t.acceptAll; valid && len(proof) > 0 && t.current != nil {
-		t.current.verified = append(t.current.verified, verification{c, bytes.Clone(proof)})
-		if len(proof) >= len(prefix{}) && t.proofs[prefix(proof)] == (claim{}) { // an aggregate or a Byzantine proof
-			t.record(c, proof[:len(prefix{})])
+func (t *tap) recordVerification(c claim, proof []byte, valid bool) bool {
+	if valid = valid || t.acceptAll; valid && len(proof) > 0 && t.currentTrace != nil {
+		t.currentTrace.verifications = append(t.currentTrace.verifications, verification{c, bytes.Clone(proof)})
+		if len(proof) >= len(proofPrefix{}) && t.proofs[proofPrefix(proof)] == (claim{}) { // an aggregate or a Byzantine proof
+			t.record(c, proof[:len(proofPrefix{})])
 		}
-	} else if t.current != nil {
-		t.current.failed = true
+	} else if t.currentTrace != nil {
+		t.currentTrace.hasInvalidProof = true
 	}
 	return valid
 }
 
-// record notes the claim of a proof, under each of its MACs.
+// record stores in t.proofs that the proof authenticates c, and returns the proof. A proof may consist of several MACs,
+// so each MAC-sized chunk becomes a key.
 func (t *tap) record(c claim, proof []byte) []byte {
-	for mac := range slices.Chunk(proof, len(prefix{})) {
-		if t.proofs != nil && len(mac) == len(prefix{}) && prefix(mac) != (prefix{}) {
-			t.proofs[prefix(mac)] = c
+	for mac := range slices.Chunk(proof, len(proofPrefix{})) {
+		if t.proofs != nil && len(mac) == len(proofPrefix{}) && proofPrefix(mac) != (proofPrefix{}) {
+			t.proofs[proofPrefix(mac)] = c
 		}
 	}
 	return proof
 }
 
 func (t *tap) Env(_ int, inner protocols.Env) protocols.Env {
-	t.correct[inner.Self()] = true
+	t.correctNodes[inner.Self()] = true
 	return tappedEnv{inner, t}
 }
 
@@ -149,7 +151,7 @@ func (n tappedNode) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 		n.Node.Receive(e, m, v)
 		return
 	}
-	body, _ := m.(protocols.WireMessage).MarshalMsg(nil) // the simulator has already encoded it once
+	body, _ := m.(protocols.WireMessage).MarshalMsg(nil) // cannot fail: the simulator has already encoded m
 	t := n.tap
 	t.deliveries++
 	t.onDelivery(n.Node, &delivery{number: t.deliveries, envelope: *e, body: body, verdicts: v, hasher: t.hasher})
@@ -185,10 +187,10 @@ func (t *tap) digest(h protocols.Hasher, data []byte) protocols.Digest {
 	if t.preimages != nil && t.preimages[d] == nil {
 		t.preimages[d] = bytes.Clone(data)
 	}
-	if t.current != nil {
+	if t.currentTrace != nil {
 		var site [1]uintptr
 		runtime.Callers(3, site[:]) // the caller of Digest
-		t.current.hashed[d] = site[0]
+		t.currentTrace.digestCallSites[d] = site[0]
 	}
 	return d
 }
@@ -201,27 +203,27 @@ type tappedAuth struct {
 
 func (a tappedAuth) Digest(data []byte) protocols.Digest { return a.env.tap.digest(a.Auth, data) }
 
-func (a tappedAuth) issued(t protocols.Tag, d protocols.Digest, proof []byte) []byte {
+func (a tappedAuth) recordOwnProof(t protocols.Tag, d protocols.Digest, proof []byte) []byte {
 	return a.env.tap.record(claim{signer: a.env.Self(), path: a.env.Path(), tag: t, digest: d}, proof)
 }
 
 func (a tappedAuth) Sign(t protocols.Tag, d protocols.Digest) []byte {
-	return a.issued(t, d, a.Auth.Sign(t, d))
+	return a.recordOwnProof(t, d, a.Auth.Sign(t, d))
 }
 
 func (a tappedAuth) Share(t protocols.Tag, d protocols.Digest) []byte {
-	return a.issued(t, d, a.Aggregator.Share(t, d))
+	return a.recordOwnProof(t, d, a.Aggregator.Share(t, d))
 }
 
 func (a tappedAuth) MACs(t protocols.Tag, group protocols.Group, d protocols.Digest) []byte {
-	return a.issued(t, d, a.Auth.MACs(t, group, d))
+	return a.recordOwnProof(t, d, a.Auth.MACs(t, group, d))
 }
 
 func (a tappedAuth) VerifyPart(p *protocols.Part, index, size int) bool {
-	return a.env.tap.verified(claimOf(p), p.Proof, a.Auth.VerifyPart(p, index, size))
+	return a.env.tap.recordVerification(claimOf(p), p.Proof, a.Auth.VerifyPart(p, index, size))
 }
 
 func (a tappedAuth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
 	c := claim{signer: protocols.Nobody, signers: fmt.Sprint(signers), path: a.env.Path(), tag: t, digest: d}
-	return a.env.tap.verified(c, sum, a.Aggregator.VerifySum(t, signers, d, sum))
+	return a.env.tap.recordVerification(c, sum, a.Aggregator.VerifySum(t, signers, d, sum))
 }

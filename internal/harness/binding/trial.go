@@ -27,18 +27,18 @@ const (
 	bound
 )
 
-// trial is one falsification of one statement.
+// trial is one attempt to deliver a statement after tampering with it.
 type trial struct {
 	*statement
 	field  int
 	change fields.Change
-	value  reflect.Value // for otherValue
+	value  reflect.Value // the substitute, if the change is otherValue
 	// target is the delivery that the falsified message replaces. It is the statement's own delivery, except for
 	// otherPath.
 	target *delivery
 }
 
-func (x trial) falsified() protocols.WireMessage {
+func (x trial) falsifiedMessage() protocols.WireMessage {
 	m := x.message()
 	switch f := fields.Of(m)[x.field]; x.change {
 	case otherPath:
@@ -56,13 +56,13 @@ func (x trial) perform() (result, error) {
 	d := *x.delivery
 	d.envelope.Path = x.target.envelope.Path
 	sealed := d.envelope.Type.Sealed
-	if sealed != nil && len(x.proofs) == 0 && !bytes.Equal(sealed(nil, x.message()), sealed(nil, x.falsified())) {
+	if sealed != nil && len(x.proofs) == 0 && !bytes.Equal(sealed(nil, x.message()), sealed(nil, x.falsifiedMessage())) {
 		return bound, nil
 	}
-	if x.compare((&tap{acceptAll: true}).admit(&d, x.falsified())) == bound {
+	if x.compare((&tap{acceptAll: true}).admit(&d, x.falsifiedMessage())) == bound {
 		return bound, nil
 	}
-	if !x.checked() {
+	if !x.wasChecked() {
 		return dropped, nil
 	}
 	t := new(tap)
@@ -73,11 +73,11 @@ func (x trial) perform() (result, error) {
 		}
 		if bytes.Equal(next.body, x.target.body) {
 			t.acceptAll, d.envelope.Type = true, next.envelope.Type
-			t.deliver(node, &d, x.falsified())
+			t.deliver(node, &d, x.falsifiedMessage())
 		}
 		panic(endOfRun{})
 	}
-	if err := t.play(x.run); err != nil {
+	if err := t.execute(x.run); err != nil {
 		return dropped, err
 	}
 	if !t.acceptAll {
@@ -89,11 +89,11 @@ func (x trial) perform() (result, error) {
 // compare returns the result of a trial by comparing the trace of the falsified statement with the original trace.
 func (s *statement) compare(after *trace) result {
 	r := accepted
-	for _, before := range s.verified {
+	for _, before := range s.verifications {
 		repeated := false
-		for _, v := range after.verified {
+		for _, v := range after.verifications {
 			if bytes.Equal(v.proof, before.proof) {
-				if !slices.ContainsFunc(s.trace.verified, v.equal) {
+				if !slices.ContainsFunc(s.trace.verifications, v.equal) {
 					return bound
 				}
 				repeated = repeated || v.claim == before.claim
@@ -104,13 +104,13 @@ func (s *statement) compare(after *trace) result {
 		}
 	}
 	var missing []uintptr // the call sites of digests that are no longer computed
-	for _, d := range s.recomputed {
-		if after.hashed[d] == 0 {
-			r, missing = dropped, append(missing, s.trace.hashed[d])
+	for _, d := range s.recomputedDigests {
+		if after.digestCallSites[d] == 0 {
+			r, missing = dropped, append(missing, s.trace.digestCallSites[d])
 		}
 	}
-	for d, site := range after.hashed {
-		if s.trace.hashed[d] == 0 && slices.Contains(missing, site) {
+	for d, site := range after.digestCallSites {
+		if s.trace.digestCallSites[d] == 0 && slices.Contains(missing, site) {
 			return bound
 		}
 	}

@@ -25,7 +25,7 @@ import (
 // text. An exception in the page or the script fails the test. The test is skipped if Chromium is not installed.
 func Look(t *testing.T, page []byte, script string) string {
 	t.Helper()
-	chromium := chromium(t)
+	chromium := findChromium(t)
 	dir := t.TempDir()
 	// Record errors from the start of the page. Replace animation frames with timers, which follow virtual time: a busy
 	// machine may render no frame before the virtual time runs out.
@@ -53,8 +53,8 @@ func Look(t *testing.T, page []byte, script string) string {
 	return result
 }
 
-// chromium returns the path of the Chromium executable, or skips the test.
-func chromium(t *testing.T) string {
+// findChromium returns the path of the Chromium executable, or skips the test.
+func findChromium(t *testing.T) string {
 	t.Helper()
 	testenv.Needs(t, "Chromium")
 	// Debian's headless shell starts with a fifth of the CPU time. Its wrapper in PATH does not forward signals.

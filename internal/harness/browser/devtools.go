@@ -27,7 +27,7 @@ func command(ctx context.Context, program, profile string, args ...string) *exec
 		"--headless", "--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 		"--user-data-dir=" + profile, "--hide-scrollbars",
 	}, args...)...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it writes its profile
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets Chromium save its profile
 	cmd.Env = append(os.Environ(), "TZ=UTC")                                 // pages show local times
 	cmd.WaitDelay = 10 * time.Second
 	return cmd
@@ -48,7 +48,7 @@ func launch(t *testing.T) *devtools {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	cmd := command(ctx, chromium(t), t.TempDir(), "--remote-debugging-pipe", "--no-startup-window")
+	cmd := command(ctx, findChromium(t), t.TempDir(), "--remote-debugging-pipe", "--no-startup-window")
 	input, requests, err := os.Pipe()
 	require.NoError(t, err)
 	defer input.Close()

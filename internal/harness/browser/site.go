@@ -22,17 +22,17 @@ import (
 
 // Site serves pages to a browser that can reach no other host. The browser keeps its profile between pages.
 type Site struct {
-	t       *testing.T
-	program string
-	profile string
-	server  *httptest.Server
-	pages   http.Handler
-	refused []string
+	t               *testing.T
+	program         string
+	profile         string
+	server          *httptest.Server
+	pages           http.Handler
+	allowedFailures []string
 
-	mu      sync.Mutex
-	failed  []string // status and path of each failed request
-	script  string
-	reports chan report
+	mu             sync.Mutex
+	failedRequests []string // status and path of each failed request
+	script         string
+	reports        chan report
 }
 
 type report struct {
@@ -66,13 +66,14 @@ window.until = async condition => {
 };
 `
 
-// Open starts a site. A failed request fails the test, unless refused lists it in the form "404 /v1/accounts".
+// Open starts a site. A failed request fails the test, unless the parameter refused lists the request in the form "404
+// /v1/accounts".
 func Open(t *testing.T, pages http.Handler, refused ...string) *Site {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("browsers take long")
 	}
-	s := &Site{t: t, program: chromium(t), profile: t.TempDir(), pages: pages, refused: refused, reports: make(chan report, 1)}
+	s := &Site{t: t, program: findChromium(t), profile: t.TempDir(), pages: pages, allowedFailures: refused, reports: make(chan report, 1)}
 	s.server = httptest.NewServer(s)
 	t.Cleanup(s.server.Close)
 	return s
@@ -114,9 +115,9 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Context().Err() != nil { // Look closes the browser with requests in flight, which a proxy reports as 502
 		return
 	}
-	if what := fmt.Sprintf("%d %s", a.Code, r.URL.Path); a.Code >= 400 && !slices.Contains(s.refused, what) {
+	if what := fmt.Sprintf("%d %s", a.Code, r.URL.Path); a.Code >= 400 && !slices.Contains(s.allowedFailures, what) {
 		s.mu.Lock()
-		s.failed = append(s.failed, what)
+		s.failedRequests = append(s.failedRequests, what)
 		s.mu.Unlock()
 	}
 	body := a.Body.Bytes()
@@ -128,7 +129,7 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header()[name] = values
 	}
 	if policy := w.Header().Get("Content-Security-Policy"); policy != "" {
-		// Look shows narrow pages in a frame.
+		// Allow framing, because Site.Look shows narrow pages in a frame.
 		w.Header().Set("Content-Security-Policy", strings.Replace(policy, "frame-ancestors 'none'", "frame-ancestors 'self'", 1))
 	}
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
@@ -167,6 +168,6 @@ func (s *Site) Look(path string, width int, script string) string {
 	require.Empty(s.t, x.Faults, path)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	require.Empty(s.t, s.failed, "failed requests")
+	require.Empty(s.t, s.failedRequests, "failed requests")
 	return x.Result
 }

@@ -19,5 +19,5 @@ func TestSiteIgnoresCancelledRequests(t *testing.T) {
 	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/awaited", nil))
 	cancel()
 	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/cancelled", nil))
-	require.Equal(t, []string{"502 /awaited"}, s.failed)
+	require.Equal(t, []string{"502 /awaited"}, s.failedRequests)
 }

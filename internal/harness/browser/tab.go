@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// screenshotDir is the environment variable that enables Tab.Screenshot.
-const screenshotDir = "EDGEBFT_SCREENSHOTS"
+// screenshotDirVariable is the environment variable that enables Tab.Screenshot.
+const screenshotDirVariable = "EDGEBFT_SCREENSHOTS"
 
-// usable defines the JavaScript helper usable(), which waits for a visible, enabled element. It also accepts all
+// usableScript defines the JavaScript helper usable(), which waits for a visible, enabled element. It also accepts all
 // confirmation dialogs.
-const usable = `window.usable = selector => until(() =>
+const usableScript = `window.usable = selector => until(() =>
   [...document.querySelectorAll(selector)].find(e => e.checkVisibility() && !e.disabled));
 window.confirm = () => true;
 `
@@ -37,7 +37,7 @@ func NewTab(t *testing.T, origin string) *Tab {
 	}
 	b := &Tab{t: t, origin: origin, tools: launch(t)}
 	b.call("Page.enable", object{}, nil)
-	b.call("Page.addScriptToEvaluateOnNewDocument", object{"source": watchScript + usable}, nil)
+	b.call("Page.addScriptToEvaluateOnNewDocument", object{"source": watchScript + usableScript}, nil)
 	b.resize(1280)
 	return b
 }
@@ -118,7 +118,7 @@ func (b *Tab) Wait(selector, text string) string {
 // directory.
 func (b *Tab) Screenshot(name string) {
 	b.t.Helper()
-	dir := os.Getenv(screenshotDir)
+	dir := os.Getenv(screenshotDirVariable)
 	if dir == "" {
 		return
 	}
@@ -128,7 +128,7 @@ func (b *Tab) Screenshot(name string) {
 		for _, scheme := range []string{"dark", "light"} {
 			features := []object{{"name": "prefers-color-scheme", "value": scheme}}
 			b.call("Emulation.setEmulatedMedia", object{"features": features}, nil)
-			b.Eval(`for (let i = 0; i < 4; i++) await new Promise(requestAnimationFrame)`) // charts redraw
+			b.Eval(`for (let i = 0; i < 4; i++) await new Promise(requestAnimationFrame)`) // let the charts redraw
 			var image struct{ Data []byte }
 			b.call("Page.captureScreenshot", object{"captureBeyondViewport": true}, &image)
 			file := filepath.Join(dir, fmt.Sprintf("%s-%d-%s.png", name, width, scheme))

@@ -18,7 +18,7 @@ import (
 
 const blockSize = 64 << 10
 
-// App is an application with Size more bytes of state, a multiple of 64 KiB.
+// App wraps an application and pads its snapshots with Size bytes. Size must be a multiple of 64 KiB.
 type App struct {
 	protocols.Application
 	Size int

@@ -19,7 +19,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Host records the outputs of a lane. The caller may read and reset the exported fields between handlers.
+// Host records the outputs of one lane (event loop) of a node. The caller may read and reset the exported fields
+// between handlers.
 type Host struct {
 	Now         protocols.Time
 	Lane        int
@@ -28,14 +29,14 @@ type Host struct {
 	Timers      []Timer // pending, the earliest first
 	Events      []protocols.Event
 	Completions []protocols.Completion
-	Records     []protocols.Record // after compaction
+	Records     []protocols.Record // the log, without the records that compaction has removed
 
-	keys      auth.Keys
-	table     *protocols.MessageTable
-	n         int
-	random    *rand.Rand
-	lastTimer protocols.TimerID
-	lazy      int // records at the end of the log that a crash may lose
+	keys            auth.Keys
+	table           *protocols.MessageTable
+	n               int
+	random          *rand.Rand
+	lastTimer       protocols.TimerID
+	unsyncedRecords int // records at the end of the log that a crash may lose
 }
 
 // Send is one call of Env.Send or Env.Multicast.
@@ -66,7 +67,8 @@ func NewHost(keys auth.Keys, table *protocols.MessageTable, n int) *Host {
 // Env returns the Env of the instance at path.
 func (h *Host) Env(path string) protocols.Env { return &env{h, path, auth.New(h.keys, path, nil)} }
 
-// Admit verifies the parts of a message as a real host does, and returns the arguments for the handler.
+// Admit verifies the MACs and signatures inside a message as a real host does, and returns the arguments for
+// Node.Receive.
 func (h *Host) Admit(from protocols.NodeID, path string, m protocols.WireMessage) (*protocols.Envelope, protocols.Verdicts) {
 	e := &protocols.Envelope{From: from, To: h.keys.Self(), Path: path, Type: h.table.Lookup(m.Tag()), Size: m.Msgsize()}
 	var v protocols.Verdicts
@@ -102,9 +104,9 @@ func (h *Host) Advance(node protocols.Node, d time.Duration) {
 	h.Now = end
 }
 
-// Crash discards all outputs except the durable records, and returns the boot of the next incarnation.
+// Crash discards all outputs except the durable records, and returns the Boot value with which to restart the node.
 func (h *Host) Crash() protocols.Boot {
-	h.Records, h.lazy = h.Records[:len(h.Records)-h.lazy], 0
+	h.Records, h.unsyncedRecords = h.Records[:len(h.Records)-h.unsyncedRecords], 0
 	h.Sends, h.Posts, h.Timers, h.Events, h.Completions = nil, nil, nil, nil, nil
 	return protocols.Boot{Kind: protocols.Recovered, Incarnation: 1, Records: slices.Clone(h.Records)}
 }
@@ -188,12 +190,12 @@ func (e *env) LogLazily(m protocols.WireMessage) {
 		panic(err)
 	}
 	e.h.Records = append(e.h.Records, protocols.Record{Path: e.path, Message: m})
-	e.h.lazy++
+	e.h.unsyncedRecords++
 }
 
 func (e *env) Log(m protocols.WireMessage) {
 	e.LogLazily(m)
-	e.h.lazy = 0
+	e.h.unsyncedRecords = 0
 }
 
 func (e *env) Compact(m protocols.WireMessage) {

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Replica runs all lanes of a node and carries the messages between them.
+// Replica runs all lanes (event loops) of a node and carries the messages between them.
 type Replica struct {
 	Hosts []*Host // by lane
 	lanes []protocols.Node
@@ -24,11 +24,11 @@ func Start(lanes []protocols.Node, boots []protocols.Boot, now protocols.Time, k
 		r.Hosts = append(r.Hosts, h)
 		lane.Start(h.Env(""), boots[i])
 	}
-	r.settle()
+	r.drainLocalMessages()
 	return r
 }
 
-// Deliver passes a message to the lane that its type names.
+// Deliver passes a message to the lane that its MessageType selects, and then delivers all resulting local messages.
 func (r *Replica) Deliver(from protocols.NodeID, path string, m protocols.WireMessage) {
 	e, v := r.Hosts[0].Admit(from, path, m)
 	lane := 0
@@ -38,7 +38,7 @@ func (r *Replica) Deliver(from protocols.NodeID, path string, m protocols.WireMe
 	if lane >= 0 && lane < len(r.lanes) {
 		r.lanes[lane].Receive(e, m, v)
 	}
-	r.settle()
+	r.drainLocalMessages()
 }
 
 // FireTimer moves the clock to the earliest timer, if there is one, and fires the timers that are due.
@@ -52,11 +52,11 @@ func (r *Replica) FireTimer() {
 	for i := 0; i < len(r.lanes) && len(due) > 0; i++ {
 		r.Hosts[i].Advance(r.lanes[i], slices.Min(due).Sub(r.Hosts[i].Now))
 	}
-	r.settle()
+	r.drainLocalMessages()
 }
 
-// settle delivers the posts between lanes and the node's messages to itself, until none is left.
-func (r *Replica) settle() {
+// drainLocalMessages delivers the posts between lanes and the node's messages to itself, until none is left.
+func (r *Replica) drainLocalMessages() {
 	for again := true; again; {
 		again = false
 		for _, h := range r.Hosts {

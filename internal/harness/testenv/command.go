@@ -13,9 +13,9 @@ import (
 // processTimeout is the time after which a test's process counts as hung. It is not a performance requirement.
 const processTimeout = 4 * Hang
 
-// Command is exec.Command for a process that must not block the other tests of the package. If the process hangs, the
-// test fails with its command line, and SIGQUIT makes a Go program print its goroutines to standard error. Cleanup
-// functions may run and stop such commands.
+// Command is like [exec.Command], but with a timeout, so that a hung process cannot block the package's other tests.
+// After the timeout, the test fails with the command line. The process receives SIGQUIT, which makes a Go program print
+// its goroutines to standard error. Cleanup functions may run and stop these commands.
 func Command(t testing.TB, program string, args ...string) *exec.Cmd {
 	return commandWithin(t, processTimeout, program, args...)
 }

@@ -41,15 +41,15 @@ func LastRelease(t testing.TB) string {
 func ReleasedPrograms(t testing.TB, revision string) string {
 	t.Helper()
 	source, programs := t.TempDir(), t.TempDir()
-	output(t, "git", "clone", "--shared", "--no-checkout", moduleRoot(t), source)
-	output(t, "git", "-C", source, "checkout", revision)
-	output(t, "go", "-C", source, "build", "-ldflags=-w", "-o", programs, "./cmd/edgebft", "./cmd/edgebftd")
+	commandOutput(t, "git", "clone", "--shared", "--no-checkout", moduleRoot(t), source)
+	commandOutput(t, "git", "-C", source, "checkout", revision)
+	commandOutput(t, "go", "-C", source, "build", "-ldflags=-w", "-o", programs, "./cmd/edgebft", "./cmd/edgebftd")
 	return programs
 }
 
-func moduleRoot(t testing.TB) string { return filepath.Dir(output(t, "go", "env", "GOMOD")) }
+func moduleRoot(t testing.TB) string { return filepath.Dir(commandOutput(t, "go", "env", "GOMOD")) }
 
-func output(t testing.TB, program string, args ...string) string {
+func commandOutput(t testing.TB, program string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
 	cmd := exec.Command(program, args...)

@@ -9,20 +9,20 @@ import (
 	"testing"
 )
 
-const needsUnix = "needs %s: run it on Linux or macOS, or in WSL 2"
+const needsUnixMessage = "needs %s: run it on Linux or macOS, or in WSL 2"
 
 // Unix skips a test on Windows. The skip message names the missing requirement, for example "signals".
 func Unix(t testing.TB, requirement string) {
 	t.Helper()
 	if runtime.GOOS == "windows" {
-		t.Skipf(needsUnix, requirement)
+		t.Skipf(needsUnixMessage, requirement)
 	}
 }
 
-// UnixPackage is like Unix for all tests of a package. TestMain calls it.
+// UnixPackage is like [Unix], but skips all tests of a package. Call it from TestMain.
 func UnixPackage(requirement string) {
 	if runtime.GOOS == "windows" {
-		fmt.Printf("SKIP: this package "+needsUnix+"\n", requirement)
+		fmt.Printf("SKIP: this package "+needsUnixMessage+"\n", requirement)
 		os.Exit(0)
 	}
 }

@@ -46,7 +46,7 @@ func Campaign(t testing.TB) {
 	Needs(t, "more time than the quick tests have")
 }
 
-// Size selects a test parameter by tier: it returns quick in the quick tier, and all otherwise.
+// Size selects a test parameter by tier. It returns its first argument in the quick tier, and its second otherwise.
 func Size[T any](quick, all T) T {
 	if All() {
 		return all

@@ -11,7 +11,8 @@ import (
 // Hang is the timeout for waits in tests. It only detects hung tests, and is not a performance requirement.
 const Hang = 2 * time.Minute
 
-// Eventually polls until done returns true. After Hang, it fails the test with a message that names the condition.
+// Eventually polls until done returns true. After the timeout [Hang], it fails the test with a message that names the
+// condition.
 func Eventually(t testing.TB, condition string, done func() bool) {
 	t.Helper()
 	for began := time.Now(); !done(); {

@@ -19,22 +19,22 @@ type Listener struct {
 	Restarted func(at protocols.Time, client protocols.NodeID)
 }
 
-// Load returns a load that does the same as inner and calls the listener. first is the first client of the
-// process.
+// Load wraps a load generator so that its events also reach the listener. The parameter first is the id of the
+// process's first client.
 func Load(inner protocols.Load, first protocols.NodeID, l Listener) protocols.Load {
-	t := &tapped{Load: inner, listener: l, first: first}
+	t := &tapped{Load: inner, listener: l, firstClient: first}
 	if _, ok := inner.(protocols.Restarter); ok {
-		return restartable{t}
+		return restartableLoad{t}
 	}
 	return t
 }
 
 type tapped struct {
 	protocols.Load
-	listener Listener
-	first    protocols.NodeID
-	env      protocols.LoadEnv
-	clients  int
+	listener    Listener
+	firstClient protocols.NodeID
+	env         protocols.LoadEnv
+	clients     int
 }
 
 // Start implements protocols.Load.
@@ -49,19 +49,19 @@ func (t *tapped) Start(env protocols.LoadEnv, clients int) {
 // Completed implements protocols.Load.
 func (t *tapped) Completed(client int, c protocols.Completion) {
 	if t.listener.Completed != nil {
-		t.listener.Completed(t.env.Now(), t.first+protocols.NodeID(client), c)
+		t.listener.Completed(t.env.Now(), t.firstClient+protocols.NodeID(client), c)
 	}
 	t.Load.Completed(client, c)
 }
 
-// restartable wraps a load that continues after a crash of its clients.
-type restartable struct{ *tapped }
+// restartableLoad wraps a load that continues after a crash of its clients.
+type restartableLoad struct{ *tapped }
 
 // Restarted implements protocols.Restarter.
-func (t restartable) Restarted() error {
+func (t restartableLoad) Restarted() error {
 	if t.listener.Restarted != nil {
 		for i := range t.clients {
-			t.listener.Restarted(t.env.Now(), t.first+protocols.NodeID(i))
+			t.listener.Restarted(t.env.Now(), t.firstClient+protocols.NodeID(i))
 		}
 	}
 	return t.Load.(protocols.Restarter).Restarted()
@@ -76,7 +76,7 @@ type tappedEnv struct {
 // Invoke implements protocols.LoadEnv.
 func (e *tappedEnv) Invoke(client int, id uint64, op []byte) {
 	if e.t.listener.Invoked != nil {
-		e.t.listener.Invoked(e.Now(), e.t.first+protocols.NodeID(client), id, op)
+		e.t.listener.Invoked(e.Now(), e.t.firstClient+protocols.NodeID(client), id, op)
 	}
 	e.LoadEnv.Invoke(client, id, op)
 }

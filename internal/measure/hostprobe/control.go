@@ -24,7 +24,7 @@ const Version = 1
 // idleTimeout ends a probe whose controlling machine has vanished without closing the input.
 const idleTimeout = 10 * time.Minute
 
-// Token is a random value that admits the traffic of one calibration.
+// Token is a random value that authenticates the traffic between the probes of one calibration.
 type Token [16]byte
 
 // Request asks for one action: exactly one of its pointers is set.
@@ -62,7 +62,7 @@ func (p *Probe) Do(ctx context.Context, q Request) (Reply, error) {
 	case q.Transfer != nil:
 		return p.transfer(ctx, q.Transfer)
 	case q.Train != nil:
-		return p.train(ctx, q.Train)
+		return p.runPacketTrain(ctx, q.Train)
 	}
 	return Reply{}, errors.New("empty probe request")
 }
@@ -116,7 +116,7 @@ type Client struct {
 	decoder *json.Decoder
 }
 
-// NewClient takes the input and output of a probe.
+// NewClient returns a client for the probe whose input and output are connected to conn.
 func NewClient(conn io.ReadWriter) *Client {
 	return &Client{json.NewEncoder(conn), json.NewDecoder(conn)}
 }
@@ -127,7 +127,7 @@ func (c *Client) Do(ctx context.Context, q Request) (Reply, error) {
 	var r Reply
 	done := make(chan error, 1)
 	go func() {
-		_ = c.encoder.Encode(q) // the read reports why the probe has ended
+		_ = c.encoder.Encode(q) // if this fails, reading the reply reports why the probe has ended
 		done <- c.decoder.Decode(&r)
 	}()
 	select {

@@ -64,13 +64,13 @@ func TestSummariseFindsRateAndQueue(t *testing.T) {
 		"large queue": {1000, time.Hour, Arrivals{500, 0}},
 		"too few":     {10, 50 * ms, Arrivals{}},
 	} {
-		// A datagram is sent every millisecond, and the link needs two.
+		// A datagram is sent every millisecond, but the link takes 2 ms per datagram.
 		var list []arrival
 		var free time.Duration
 		for i := range c.sent {
 			if sent := time.Duration(i) * ms; free-sent <= c.queue {
 				free += 2 * ms
-				list = append(list, arrival{sequence: i, sent: sent, at: time.Minute + free})
+				list = append(list, arrival{sequence: i, sentAt: sent, receivedAt: time.Minute + free})
 			}
 		}
 		got := summarise(list)

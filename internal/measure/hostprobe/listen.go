@@ -18,8 +18,8 @@ import (
 const (
 	// connectTimeout bounds a dial and the wait for the token.
 	connectTimeout = 5 * time.Second
-	// maxPending bounds the connections that have not sent the token yet. Further ones wait in the kernel.
-	maxPending = 64
+	// maxPendingConns bounds the connections that have not sent the token yet. Further ones wait in the kernel.
+	maxPendingConns = 64
 )
 
 // Roles of the accepting side of a connection.
@@ -38,9 +38,9 @@ type header struct {
 
 // Probe is one machine's end of the measurements. The zero value is ready for a Listen request.
 type Probe struct {
-	Token    Token
-	received atomic.Int64   // bytes of all transfers
-	packets  net.PacketConn // nil if the UDP port is taken
+	Token         Token
+	receivedBytes atomic.Int64   // bytes of all transfers
+	udpConn       net.PacketConn // nil if the UDP port is taken
 }
 
 // Listen accepts peers at the TCP and UDP port of Address until the context of the request ends. It sets
@@ -56,7 +56,7 @@ func (p *Probe) listen(ctx context.Context, q *Listen) (Reply, error) {
 		return Reply{}, err
 	}
 	local := q.Address
-	if interfaceOf(host) == "" { // a name, or an address that a router translates
+	if interfaceOf(host) == "" { // a host name or an address behind NAT: listen on all interfaces
 		local = ":" + port
 	}
 	l, err := net.Listen("tcp", local)
@@ -65,7 +65,7 @@ func (p *Probe) listen(ctx context.Context, q *Listen) (Reply, error) {
 	}
 	context.AfterFunc(ctx, func() { _ = l.Close() })
 	if c, err := net.ListenPacket("udp", l.Addr().String()); err == nil { // packet trains are optional
-		p.packets = c
+		p.udpConn = c
 		context.AfterFunc(ctx, func() { _ = c.Close() })
 	}
 	p.Token = q.Token
@@ -75,7 +75,7 @@ func (p *Probe) listen(ctx context.Context, q *Listen) (Reply, error) {
 }
 
 func (p *Probe) accept(ctx context.Context, l net.Listener) {
-	pending := make(chan struct{}, maxPending)
+	pending := make(chan struct{}, maxPendingConns)
 	for {
 		pending <- struct{}{}
 		c, err := l.Accept()
@@ -89,16 +89,18 @@ func (p *Probe) accept(ctx context.Context, l net.Listener) {
 			_ = c.SetDeadline(time.Now().Add(connectTimeout))
 			err := binary.Read(c, binary.BigEndian, &h)
 			<-pending
-			if err == nil && p.admits(h.Token[:]) && c.SetDeadline(time.Time{}) == nil {
+			if err == nil && p.isValidToken(h.Token[:]) && c.SetDeadline(time.Time{}) == nil {
 				_ = p.runRole(c, h) // the dialling side reports errors
 			}
 		}()
 	}
 }
 
-func (p *Probe) admits(token []byte) bool { return subtle.ConstantTimeCompare(token, p.Token[:]) == 1 }
+func (p *Probe) isValidToken(token []byte) bool {
+	return subtle.ConstantTimeCompare(token, p.Token[:]) == 1
+}
 
-// runRole performs a role until the connection fails.
+// runRole echoes, discards or sends data, as h.Role selects, until the connection fails.
 func (p *Probe) runRole(c net.Conn, h header) (err error) {
 	buffer := make([]byte, 1<<16)
 	for err == nil {
@@ -106,7 +108,7 @@ func (p *Probe) runRole(c net.Conn, h header) (err error) {
 		case roleSink:
 			var n int
 			n, err = c.Read(buffer)
-			p.received.Add(int64(n))
+			p.receivedBytes.Add(int64(n))
 		case roleSource:
 			_, err = c.Write(buffer)
 		default:

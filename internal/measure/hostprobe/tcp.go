@@ -11,12 +11,12 @@ import (
 const (
 	// PongBytes is the size of the answer to a ping.
 	PongBytes = 64
-	// MinPings is the number of round trips that are measured however long they take.
+	// MinPings is the minimum number of round trips in a measurement, even on a slow path.
 	MinPings = 7
 	// SampleInterval is the time between two samples of a transfer.
 	SampleInterval = 20 * time.Millisecond
-	// StartDelay precedes the traffic of a transfer or train. The requests to the other probes use the same network,
-	// and must arrive before it is congested.
+	// StartDelay is how long a probe waits before it starts a transfer or packet train. The requests to the other probes
+	// use the same network, so they must arrive before this traffic congests it.
 	StartDelay = 100 * time.Millisecond
 )
 
@@ -61,7 +61,7 @@ func (p *Probe) transfer(ctx context.Context, q *Transfer) (r Reply, err error) 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	time.Sleep(StartDelay)
-	start, before := time.Now(), p.received.Load()
+	start, before := time.Now(), p.receivedBytes.Load()
 	open := func(address string, own, peer uint8) {
 		c, err := p.dial(ctx, address, header{Role: peer})
 		if err == nil {
@@ -79,8 +79,8 @@ func (p *Probe) transfer(ctx context.Context, q *Transfer) (r Reply, err error) 
 	var last int64
 	for due := SampleInterval; due <= q.Duration && ctx.Err() == nil; {
 		time.Sleep(due - time.Since(start))
-		// A late reading is interpolated, because it would otherwise look like a burst.
-		bytes, at := p.received.Load()-before, time.Since(start)
+		// If the sleep overshoots, interpolate the samples. The extra bytes would otherwise look like a burst.
+		bytes, at := p.receivedBytes.Load()-before, time.Since(start)
 		for ; due <= min(at, q.Duration); due += SampleInterval {
 			r.Samples = append(r.Samples, last+int64(float64(bytes-last)*float64(due-lastAt)/float64(at-lastAt)))
 		}

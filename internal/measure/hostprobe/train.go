@@ -14,13 +14,14 @@ import (
 
 // A datagram of a train holds the token, its sequence number and its send time.
 const (
-	sequenceOffset = len(Token{})
-	timeOffset     = sequenceOffset + 4
-	minDatagram    = timeOffset + 8
+	sequenceOffset   = len(Token{})
+	timeOffset       = sequenceOffset + 4
+	minDatagramBytes = timeOffset + 8
 )
 
-// Train sends UDP datagrams at a fixed rate. If To is empty, it receives those of the same size instead, and sets
-// Reply.Arrivals. Unlike TCP, a train keeps its packet size and fills a queue at once.
+// Train requests a packet train: UDP datagrams that are sent at a fixed rate. If To is empty, the probe instead
+// receives datagrams of the given size, and sets Reply.Arrivals. Unlike TCP, a train has a constant packet size and
+// fills a queue at once.
 type Train struct {
 	To               string
 	Bytes, PerSecond int
@@ -36,13 +37,13 @@ type Arrivals struct {
 }
 
 type arrival struct {
-	sender   string
-	sequence uint32
-	at, sent time.Duration // by the clocks of the receiver and of the sender
+	sender             string
+	sequence           uint32
+	receivedAt, sentAt time.Duration // by the clocks of the receiver and of the sender
 }
 
-func (p *Probe) train(ctx context.Context, q *Train) (Reply, error) {
-	if q.Bytes < minDatagram || q.PerSecond < 1 {
+func (p *Probe) runPacketTrain(ctx context.Context, q *Train) (Reply, error) {
+	if q.Bytes < minDatagramBytes || q.PerSecond < 1 {
 		return Reply{}, fmt.Errorf("invalid train of %d datagrams/s with %d bytes", q.PerSecond, q.Bytes)
 	}
 	if q.To == "" {
@@ -57,7 +58,7 @@ func (p *Probe) train(ctx context.Context, q *Train) (Reply, error) {
 	copy(datagram, p.Token[:])
 	time.Sleep(StartDelay)
 	for i, start := uint32(0), time.Now(); time.Since(start) < q.Duration && ctx.Err() == nil; i++ {
-		// With exact intervals, one sender would win every free place in the queue and see no loss.
+		// Add jitter. With exact intervals, one sender would win every free place in the queue and see no loss.
 		due := (time.Duration(i)*time.Second + rand.N(time.Second)) / time.Duration(q.PerSecond)
 		time.Sleep(due - time.Since(start))
 		binary.BigEndian.PutUint32(datagram[sequenceOffset:], i)
@@ -69,18 +70,18 @@ func (p *Probe) train(ctx context.Context, q *Train) (Reply, error) {
 
 func (p *Probe) receiveTrain(q *Train) (list []arrival) {
 	start, buffer := time.Now(), make([]byte, q.Bytes+1)
-	if p.packets == nil || p.packets.SetReadDeadline(start.Add(StartDelay+q.Duration)) != nil {
+	if p.udpConn == nil || p.udpConn.SetReadDeadline(start.Add(StartDelay+q.Duration)) != nil {
 		return nil
 	}
 	for {
-		n, from, err := p.packets.ReadFrom(buffer)
+		n, from, err := p.udpConn.ReadFrom(buffer)
 		if err != nil {
 			return list
 		}
-		if n == q.Bytes && p.admits(buffer[:sequenceOffset]) {
+		if n == q.Bytes && p.isValidToken(buffer[:sequenceOffset]) {
 			list = append(list, arrival{
 				sender: from.String(), sequence: binary.BigEndian.Uint32(buffer[sequenceOffset:]),
-				at: time.Since(start), sent: time.Duration(binary.BigEndian.Uint64(buffer[timeOffset:])),
+				receivedAt: time.Since(start), sentAt: time.Duration(binary.BigEndian.Uint64(buffer[timeOffset:])),
 			})
 		}
 	}
@@ -94,18 +95,19 @@ func summarise(list []arrival) (a Arrivals) {
 	var spans, waits []time.Duration
 	window := len(list) / windows
 	for i := window; i < len(list); i++ {
-		spans = append(spans, list[i].at-list[i-window].at)
+		spans = append(spans, list[i].receivedAt-list[i-window].receivedAt)
 	}
 	a.PerSecond = float64(window) / max(median(spans), 1).Seconds()
 
-	// The smallest difference between the two clocks belongs to an empty queue.
+	// The clocks of sender and receiver differ. Take the smallest receive time minus send time as the baseline of an
+	// empty queue, and any excess as queueing delay.
 	offset, next := map[string]time.Duration{}, map[string]uint32{}
 	for _, x := range list {
-		if least, ok := offset[x.sender]; !ok || x.at-x.sent < least {
-			offset[x.sender] = x.at - x.sent
+		if least, ok := offset[x.sender]; !ok || x.receivedAt-x.sentAt < least {
+			offset[x.sender] = x.receivedAt - x.sentAt
 		}
 		if x.sequence > next[x.sender] {
-			waits = append(waits, x.at-x.sent-offset[x.sender])
+			waits = append(waits, x.receivedAt-x.sentAt-offset[x.sender])
 		}
 		next[x.sender] = x.sequence + 1
 	}

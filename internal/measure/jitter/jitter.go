@@ -36,12 +36,12 @@ func Delay(d Distribution, path uint64, at int64) int64 {
 	return d.Sample(p.Quantile(path, at))
 }
 
-// bandEnds holds the upper end of each band, followed by the lower end of the last: 1, 511/512, 63/64, 7/8 and 0.
+// bandEnds holds the boundaries of the quantile bands, as fractions of 2^64: 1, 511/512, 63/64, 7/8 and 0.
 var bandEnds = [...]uint64{math.MaxUint64, 511 << 55, 63 << 58, 7 << 61, 0}
 
-// intervalFactor is the ratio of a band's interval to the largest drop in delay that can follow it. It is an
-// assumption. A larger factor reduces the bias from in-order delivery, but runs then take longer to see the whole
-// distribution.
+// intervalFactor determines how long a band keeps a random delay: this factor times the largest possible drop in delay
+// afterwards. The value is an assumption. A larger factor reduces the bias from in-order delivery, but runs then take
+// longer to see the whole distribution.
 const intervalFactor = 3
 
 // Process selects a quantile of a distribution as a pure function of path and time.

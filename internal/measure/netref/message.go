@@ -8,16 +8,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// kind determines the reaction to a message.
+// kind is the type of a message, which determines how the receiver reacts.
 type kind uint8
 
 const (
-	part    kind = iota // precedes the last message of a request, and is ignored
-	request             // is answered with a reply
-	batch               // is passed along a chain, whose last host replies to the first
-	reply               // completes an operation, once all targets have replied
-	vote                // completes a round, once all other hosts have voted
-	sample              // completes an operation on arrival
+	kindPart    kind = iota // precedes the last message of a request, and is ignored
+	kindRequest             // is answered with a reply
+	kindBatch               // is passed along a chain, whose last host replies to the first
+	kindReply               // completes an operation, once all targets have replied
+	kindVote                // completes a round, once all other hosts have voted
+	kindSample              // completes an operation on arrival
 )
 
 const (
@@ -28,17 +28,19 @@ const (
 	minMessageSize = 40
 )
 
-// message is passed by reference. Its encoding only determines its size.
+// message is one unit of simulated traffic. The simulator passes it by reference, so its encoding matters only for its
+// size.
 type message struct {
-	kind  kind
-	size  int // bytes written to TCP
-	seq   int // number of the operation at its source
-	began protocols.Time
+	kind      kind
+	size      int // bytes written to TCP
+	seq       int // number of the operation at its source
+	startedAt protocols.Time
 }
 
 func (*message) Tag() protocols.Tag { return messageTag }
 
-// Msgsize subtracts the framing that the simulator adds, because the references have none.
+// Msgsize returns m.size minus the frame header and TLS overhead that the simulator will add. The reference
+// measurements have no such overhead.
 func (m *message) Msgsize() int {
 	records := 1 + (m.size-1)/(tlsRecord+tlsOverhead)
 	return m.size - records*tlsOverhead - protocols.FrameSize("", 0, protocols.SealNone)

@@ -23,7 +23,8 @@ func parseLine(line string) ([]Row, error) {
 func TestSampleMeetsTargets(t *testing.T) {
 	rows, err := Builtin()
 	require.NoError(t, err)
-	// Every pattern, the rows that depend most on the rules of channel access, slow start, loss recovery and uplinks.
+	// These rows cover every pattern. They also include the rows that depend most on channel access, slow start, loss
+	// recovery and uplinks.
 	ids := []string{"d01", "d03", "d06", "d11", "d14", "d18", "e02", "e07", "d33", "d38", "d47", "d48", "u09", "v01"}
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return !slices.Contains(ids, r.ID) })
 	report, err := Compare(t.Context(), rows, 1)

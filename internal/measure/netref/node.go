@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// startGap separates the first operations of successive hosts.
+// startGap staggers the start: each host begins its first operation this long after the previous host.
 const startGap = 100 * time.Microsecond
 
 // Kinds of timer.
@@ -25,10 +25,10 @@ type node struct {
 	kind    kind
 	targets []int
 
-	env     protocols.Env
-	seq     int         // of the latest operation
-	answers map[int]int // replies or votes per open operation
-	outbox  []outgoing
+	env          protocols.Env
+	seq          int         // of the latest operation
+	answerCounts map[int]int // replies or votes per open operation
+	outbox       []outgoing
 }
 
 type outgoing struct {
@@ -37,7 +37,7 @@ type outgoing struct {
 }
 
 func (n *node) Start(env protocols.Env, _ protocols.Boot) {
-	n.env, n.answers = env, map[int]int{}
+	n.env, n.answerCounts = env, map[int]int{}
 	if len(n.targets) == 0 {
 		return
 	}
@@ -48,7 +48,7 @@ func (n *node) Start(env protocols.Env, _ protocols.Boot) {
 
 func (n *node) Timeout(t protocols.Timer) {
 	if t.Kind == timerBegin {
-		n.begin()
+		n.beginOperation()
 		n.completeRounds()
 	}
 	n.write()
@@ -61,75 +61,75 @@ func (n *node) Receive(e *protocols.Envelope, received protocols.Message, _ prot
 		return
 	}
 	switch m.kind {
-	case request:
-		n.send(int(e.From), reply, *m)
-	case batch:
+	case kindRequest:
+		n.send(int(e.From), kindReply, *m)
+	case kindBatch:
 		if n.self < n.row.N-1 {
-			n.send(n.self+1, batch, *m)
+			n.send(n.self+1, kindBatch, *m)
 		} else {
-			n.send(0, reply, *m)
+			n.send(0, kindReply, *m)
 		}
-	case reply:
+	case kindReply:
 		n.onReply(m)
-	case vote:
-		n.answers[m.seq]++
+	case kindVote:
+		n.answerCounts[m.seq]++
 		n.completeRounds()
-	case sample:
-		n.meter.record(m.began, n.env.Now())
+	case kindSample:
+		n.meter.record(m.startedAt, n.env.Now())
 	}
 	n.write()
 }
 
-// begin starts an operation.
-func (n *node) begin() {
+// beginOperation starts an operation.
+func (n *node) beginOperation() {
 	n.seq++
-	m := message{seq: n.seq, began: n.env.Now()}
+	m := message{seq: n.seq, startedAt: n.env.Now()}
 	for _, to := range n.targets {
 		for range n.row.Count - 1 {
-			n.send(to, part, m)
+			n.send(to, kindPart, m)
 		}
 		n.send(to, n.kind, m)
 	}
-	if n.kind == sample {
+	if n.kind == kindSample {
 		n.env.SetTimer(n.row.Pause, timerBegin, 0)
 	}
 }
 
 func (n *node) onReply(m *message) {
-	if n.answers[m.seq]++; n.answers[m.seq] < len(n.targets) {
+	if n.answerCounts[m.seq]++; n.answerCounts[m.seq] < len(n.targets) {
 		return
 	}
-	delete(n.answers, m.seq)
-	n.meter.record(m.began, n.env.Now())
+	delete(n.answerCounts, m.seq)
+	n.meter.record(m.startedAt, n.env.Now())
 	if n.row.Pause > 0 {
 		n.env.SetTimer(n.row.Pause, timerBegin, 0)
 	} else {
-		n.begin()
+		n.beginOperation()
 	}
 }
 
 // completeRounds advances while the current round has all votes. Votes can arrive before their round begins here.
 func (n *node) completeRounds() {
-	for n.answers[n.seq] == len(n.targets) {
-		delete(n.answers, n.seq)
+	for n.answerCounts[n.seq] == len(n.targets) {
+		delete(n.answerCounts, n.seq)
 		if n.self == 0 {
-			n.meter.record(n.env.Now(), n.env.Now()) // rounds are only counted
+			n.meter.record(n.env.Now(), n.env.Now()) // count the round, without a latency
 		}
-		n.begin()
+		n.beginOperation()
 	}
 }
 
 // send queues a message of the same operation as m.
 func (n *node) send(to int, k kind, m message) {
 	m.kind, m.size = k, n.row.Size
-	if k == reply {
+	if k == kindReply {
 		m.size = n.row.Reply
 	}
 	n.outbox = append(n.outbox, outgoing{to, &m})
 }
 
-// write sends one queued message, and leaves the rest to further handlers at the same time. The simulator would combine
-// the messages of one handler into one write, whereas the references write each message separately.
+// write sends one queued message, and sets a zero-delay timer to send the next. The simulator would combine the
+// messages of one handler into one write, whereas the reference measurements write each message separately.
 func (n *node) write() {
 	if len(n.outbox) == 0 {
 		return

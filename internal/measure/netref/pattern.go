@@ -6,22 +6,22 @@ package netref
 type pattern struct {
 	kind       kind // of the message that begins an operation
 	minN, maxN int
-	// targets returns the receivers of that message, or nil if the host begins no operations.
+	// targets returns the receivers of an operation's first message, or nil if the host begins no operations.
 	targets func(r *Row, host int) []int
 }
 
 var patterns = map[string]pattern{
-	"pair":       {request, 2, 2, fromFirst(successor)},
-	"upload":     {request, 1, maxHosts, wiredHost},
-	"ring":       {request, 2, maxHosts, successor},
-	"broadcast":  {request, 2, maxHosts, fromFirst(others)},
-	"clients":    {request, 1, maxHosts, servers},
-	"chain":      {batch, 2, maxHosts, fromFirst(successor)},
-	"all-to-all": {vote, 2, maxHosts, others},
-	"stream":     {sample, 2, 2, fromFirst(successor)},
+	"pair":       {kindRequest, 2, 2, onlyFromFirstHost(successor)},
+	"upload":     {kindRequest, 1, maxHosts, wiredHost},
+	"ring":       {kindRequest, 2, maxHosts, successor},
+	"broadcast":  {kindRequest, 2, maxHosts, onlyFromFirstHost(otherHosts)},
+	"clients":    {kindRequest, 1, maxHosts, servers},
+	"chain":      {kindBatch, 2, maxHosts, onlyFromFirstHost(successor)},
+	"all-to-all": {kindVote, 2, maxHosts, otherHosts},
+	"stream":     {kindSample, 2, 2, onlyFromFirstHost(successor)},
 }
 
-func fromFirst(targets func(*Row, int) []int) func(*Row, int) []int {
+func onlyFromFirstHost(targets func(*Row, int) []int) func(*Row, int) []int {
 	return func(r *Row, host int) []int {
 		if host > 0 {
 			return nil
@@ -34,7 +34,7 @@ func successor(r *Row, host int) []int { return []int{(host + 1) % r.N} }
 
 func wiredHost(r *Row, _ int) []int { return []int{r.N + r.Clients} }
 
-func others(r *Row, host int) (hosts []int) {
+func otherHosts(r *Row, host int) (hosts []int) {
 	for i := 1; i < r.N; i++ {
 		hosts = append(hosts, (host+i)%r.N)
 	}
@@ -45,5 +45,5 @@ func servers(r *Row, host int) []int {
 	if host < r.N {
 		return nil
 	}
-	return append([]int{0}, others(r, 0)...)
+	return append([]int{0}, otherHosts(r, 0)...)
 }

@@ -15,14 +15,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// Seeds is the number of runs per row for which the targets are stated.
+// Seeds is the number of runs per row that the accuracy targets assume.
 const Seeds = 5
 
-// The targets, in percent: closeShare of the rows are within closeError, and all are within maxError.
+// These are the accuracy targets. At least minCloseRowsPercent of the rows must be within closeErrorPercent of their
+// reference, and all rows must be within maxErrorPercent.
 const (
-	closeShare = 95
-	closeError = 20
-	maxError   = 30
+	minCloseRowsPercent = 95
+	closeErrorPercent   = 20
+	maxErrorPercent     = 30
 )
 
 // BuiltinNote states the limits of the embedded rows.
@@ -89,13 +90,13 @@ func (r *Report) add(row *Row, simulated float64) {
 		c.Metric = "mean_ms"
 	}
 	r.Rows = append(r.Rows, c)
-	if math.Abs(permille) <= 10*closeError {
+	if math.Abs(permille) <= 10*closeErrorPercent {
 		r.WithinClose++
 	}
-	if math.Abs(permille) <= 10*maxError {
+	if math.Abs(permille) <= 10*maxErrorPercent {
 		r.WithinMax++
 	}
-	r.WithinTargets = 100*r.WithinClose >= closeShare*len(r.Rows) && r.WithinMax == len(r.Rows)
+	r.WithinTargets = 100*r.WithinClose >= minCloseRowsPercent*len(r.Rows) && r.WithinMax == len(r.Rows)
 }
 
 func (r *Row) parameters() string {
@@ -113,7 +114,7 @@ func (r *Row) parameters() string {
 	if r.trace != nil {
 		text += " trace"
 	}
-	if r.statesLink() {
+	if r.hasLinkParameters() {
 		text += fmt.Sprintf(" %v %gMbit/s loss=%g%%", r.RTT, float64(r.Rate)/1e6, float64(r.LossPPM)/1e4)
 	}
 	return text
@@ -129,7 +130,7 @@ func (r *Report) Err() error {
 
 func (r *Report) summary() string {
 	return fmt.Sprintf("%d of %d rows are within %d %% (target: %d %% of the rows), and %d within %d %% (target: all)",
-		r.WithinClose, len(r.Rows), closeError, closeShare, r.WithinMax, maxError)
+		r.WithinClose, len(r.Rows), closeErrorPercent, minCloseRowsPercent, r.WithinMax, maxErrorPercent)
 }
 
 // String returns the table of rows and the summary.

@@ -15,7 +15,7 @@ import (
 )
 
 //go:embed reference.csv
-var builtin []byte
+var builtinCSV []byte
 
 // Row is a traffic pattern with its reference value. docs/results/network.md defines the patterns and the columns.
 type Row struct {
@@ -41,7 +41,7 @@ const (
 	sharedUplink = "uplink"
 )
 
-func (r *Row) statesLink() bool { return r.Link == privateLink || r.Link == sharedUplink }
+func (r *Row) hasLinkParameters() bool { return r.Link == privateLink || r.Link == sharedUplink }
 
 var links = []string{"site-2.4ghz", "site-5ghz", privateLink, sharedUplink}
 
@@ -62,7 +62,7 @@ var (
 )
 
 // Builtin returns the embedded rows.
-func Builtin() ([]Row, error) { return Parse("reference.csv", builtin) }
+func Builtin() ([]Row, error) { return Parse("reference.csv", builtinCSV) }
 
 // Parse reads a CSV table of rows. Errors name the file and the line.
 func Parse(file string, data []byte) ([]Row, error) {
@@ -76,7 +76,7 @@ func Parse(file string, data []byte) ([]Row, error) {
 	}
 	var rows []Row
 	for reader.Next() {
-		rows = append(rows, table{reader}.row(file))
+		rows = append(rows, table{reader}.parseRow(file))
 	}
 	if err := reader.Err(); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func Parse(file string, data []byte) ([]Row, error) {
 // table reads the cells of the current line by column name.
 type table struct{ *csvtable.Reader }
 
-func (t table) row(file string) Row {
+func (t table) parseRow(file string) Row {
 	r := Row{
 		ID:      t.text("id"),
 		Origin:  fmt.Sprintf("%s:%d", file, t.Line()),
@@ -110,7 +110,7 @@ func (t table) row(file string) Row {
 		Measure: t.duration("measure_ms"),
 	}
 	if r.Link == sharedUplink {
-		r.uplinks = t.uplinks(r.Rate)
+		r.uplinks = t.parseUplinks(r.Rate)
 	}
 	if t.text("profile") != "" {
 		r.Profile = t.oneOf("profile", profile.Names())
@@ -131,11 +131,11 @@ func (t table) row(file string) Row {
 
 func (t table) checkLink(r *Row) {
 	switch {
-	case !r.statesLink() && (r.RTT > 0 || r.LossPPM > 0 || r.Rate > 0):
+	case !r.hasLinkParameters() && (r.RTT > 0 || r.LossPPM > 0 || r.Rate > 0):
 		t.fail("link", "is %s, which takes no rtt_ms, loss_ppm or rate_kbit; clear them, or use %s", r.Link, privateLink)
-	case r.statesLink() && r.RTT == 0:
+	case r.hasLinkParameters() && r.RTT == 0:
 		t.fail("rtt_ms", "is missing or 0; give the round-trip time of the link, for example 45")
-	case r.statesLink() && r.Rate == 0:
+	case r.hasLinkParameters() && r.Rate == 0:
 		t.fail("rate_kbit", "is missing or 0; give the rate of the link in kbit/s, for example 12000")
 	}
 }
@@ -151,13 +151,13 @@ func (t table) checkPattern(r *Row) {
 		t.fail("n", "is %d; give at least %d and at most %d for the pattern %s", r.N, p.minN, p.maxN, r.Pattern)
 	case (r.Clients > 0) != (r.Pattern == "clients"):
 		t.fail("clients", "is %d; give at least 1 for the pattern clients, and 0 for other patterns", r.Clients)
-	case r.Count > 1 && p.kind != request:
+	case r.Count > 1 && p.kind != kindRequest:
 		t.fail("count", "is %d; the pattern %s sends single messages, so give 1", r.Count, r.Pattern)
-	case r.Window > 1 && (p.kind == vote || p.kind == sample):
+	case r.Window > 1 && (p.kind == kindVote || p.kind == kindSample):
 		t.fail("window", "is %d; the pattern %s has no window, so give 1", r.Window, r.Pattern)
-	case r.Pause > 0 && p.kind == vote:
+	case r.Pause > 0 && p.kind == kindVote:
 		t.fail("pause_ms", "is set; the pattern %s does not pause, so give 0", r.Pattern)
-	case r.Pause == 0 && p.kind == sample:
+	case r.Pause == 0 && p.kind == kindSample:
 		t.fail("pause_ms", "is missing or 0; give the time between the messages of the stream")
 	case inFlight > maxInFlight:
 		t.fail("window", "allows %d messages in flight, but the limit is %d; lower window, count or n", inFlight, maxInFlight)
@@ -178,7 +178,8 @@ func (t table) oneOf(column string, allowed []string) string {
 	return v
 }
 
-// integer returns fallback for an empty cell. A fallback below low makes the cell mandatory.
+// integer parses a cell as an integer in the range [low, high]. An empty cell yields the fallback. If the fallback is
+// below that range, the cell is mandatory.
 func (t table) integer(column string, fallback, low, high int) int {
 	v := fallback
 	if n, ok := t.Number(slices.Index(columns, column), 0, int64(high)); ok {

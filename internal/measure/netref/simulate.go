@@ -15,41 +15,42 @@ import (
 )
 
 const (
-	// minMeasure extends the short windows of the ns-3 rows, so that the simulated side adds little noise.
-	minMeasure = 10 * time.Second
+	// minMeasureTime is the shortest simulated measurement. The ns-3 rows have shorter windows, which would make the
+	// simulated results noisy.
+	minMeasureTime = 10 * time.Second
 	// pollInterval is the virtual time between checks for cancellation.
 	pollInterval = 50 * time.Millisecond
-	// privateQueue bounds the queues of a private link, in bytes.
-	privateQueue = 64 << 20
+	// privateQueueBytes bounds the queues of a private link, in bytes.
+	privateQueueBytes = 64 << 20
 )
 
 // meter accumulates the operations that complete after the warm-up.
 type meter struct {
-	warmup     protocols.Time
-	from, to   protocols.Time // the last completions of the warm-up and of the run
-	operations int
-	latency    time.Duration // sum
-	overflow   bool
+	warmupEnd    protocols.Time
+	from, to     protocols.Time // the last completions of the warm-up and of the run
+	operations   int
+	totalLatency time.Duration // sum
+	overflow     bool
 }
 
 func (m *meter) record(began, now protocols.Time) {
-	if now < m.warmup {
+	if now < m.warmupEnd {
 		m.from = now
 		return
 	}
 	m.to = now
 	m.operations++
-	m.latency += now.Sub(began)
+	m.totalLatency += now.Sub(began)
 }
 
 // simulate returns the simulator's counterpart of r.Reference.
 func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
-	m := &meter{warmup: protocols.Time(r.Warmup)}
+	m := &meter{warmupEnd: protocols.Time(r.Warmup)}
 	sim, err := r.assemble(seed, m)
 	if err != nil {
 		return 0, err
 	}
-	end := r.Warmup + max(r.Measure, minMeasure)
+	end := r.Warmup + max(r.Measure, minMeasureTime)
 	for now := time.Duration(0); now < end && !m.overflow; now += pollInterval {
 		if err := ctx.Err(); err != nil {
 			return 0, err
@@ -64,12 +65,13 @@ func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
 	case m.operations == 0:
 		return 0, exit.Errorf(exit.Usage, "%s: no operation completed in the measured %v; raise measure_ms", r.Origin, end-r.Warmup)
 	case r.Pause > 0:
-		return 1000 * m.latency.Seconds() / float64(m.operations), nil
+		return 1000 * m.totalLatency.Seconds() / float64(m.operations), nil
 	}
 	return float64(m.operations) / m.to.Sub(m.from).Seconds(), nil
 }
 
-// assemble builds the hosts of a row, followed by the wired host that receives uploads, which has no costs.
+// assemble builds the simulation of a row. After the row's hosts, it adds a wired host that receives uploads and has no
+// processing costs.
 func (r *Row) assemble(seed uint64, m *meter) (*netsim.Sim, error) {
 	top, err := r.topology()
 	if err != nil {
@@ -106,7 +108,7 @@ func (r *Row) assemble(seed uint64, m *meter) (*netsim.Sim, error) {
 
 func (r *Row) topology() (*topology.Topology, error) {
 	if r.Link == sharedUplink {
-		return r.sites()
+		return r.sitesTopology()
 	}
 	if r.Link != privateLink {
 		return topology.Load(r.Link)
@@ -114,7 +116,7 @@ func (r *Row) topology() (*topology.Topology, error) {
 	// The reference link serialises each packet once, so only the uplink has a rate.
 	return &topology.Topology{
 		Name:   privateLink,
-		Places: []topology.Place{{Name: "hosts", Link: topology.Link{Up: r.Rate, Queue: privateQueue}}},
+		Places: []topology.Place{{Name: "hosts", Link: topology.Link{Up: r.Rate, Queue: privateQueueBytes}}},
 		Paths:  [][]topology.Path{{{Floor: int64(r.RTT / 2), LossPPM: r.LossPPM}}},
 	}, nil
 }

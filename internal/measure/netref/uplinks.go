@@ -14,16 +14,16 @@ import (
 
 // uplinks describes the sites of a row with shared uplinks.
 type uplinks struct {
-	Sites int
-	down  int64            // bit/s
-	queue int              // bytes
-	trace []ratetrace.Step // replaces Row.Rate, if set
+	Sites        int
+	downlinkRate int64            // bit/s
+	queueBytes   int              // bytes
+	trace        []ratetrace.Step // replaces Row.Rate, if set
 }
 
-func (t table) uplinks(rate int64) uplinks {
+func (t table) parseUplinks(rate int64) uplinks {
 	u := uplinks{
-		Sites: t.integer("uplinks", 1, 1, 63), queue: t.integer("queue_bytes", 0, 1500, 1<<30),
-		down: cmp.Or(int64(t.integer("down_kbit", 0, 0, ratetrace.MaxRate/1000))*1000, rate),
+		Sites: t.integer("uplinks", 1, 1, 63), queueBytes: t.integer("queue_bytes", 0, 1500, 1<<30),
+		downlinkRate: cmp.Or(int64(t.integer("down_kbit", 0, 0, ratetrace.MaxRate/1000))*1000, rate),
 	}
 	for _, word := range strings.Fields(t.text("trace")) {
 		kbit, err := strconv.ParseUint(word, 10, 32)
@@ -38,8 +38,8 @@ func (t table) uplinks(rate int64) uplinks {
 	return u
 }
 
-// sites returns the places behind uplinks, followed by the place of the wired host.
-func (r *Row) sites() (*topology.Topology, error) {
+// sitesTopology returns a topology with one place per site, each behind an uplink, and a last place for the wired host.
+func (r *Row) sitesTopology() (*topology.Topology, error) {
 	up := fmt.Sprintf("%dbit/s", r.Rate)
 	if r.trace != nil {
 		up = "trace, up_steps: " + ratetrace.Encode(r.trace)
@@ -52,5 +52,5 @@ func (r *Row) sites() (*topology.Topology, error) {
 		links: {lan: {up: unlimited, down: unlimited}}, places: [%s {name: wired, link: lan}],
 		uplinks: {shared: {up: %s, down: %dbit/s, rtt: {median: %v}, loss_ppm: %d, queue: %d}},
 		within: {delay: {median: 50us}}, default: {delay: {median: 50us}}, replicas: [wired], clients: [wired]}`,
-		places, up, r.down, r.RTT, r.LossPPM, r.queue))
+		places, up, r.downlinkRate, r.RTT, r.LossPPM, r.queueBytes))
 }

@@ -33,13 +33,13 @@ type Config struct {
 // Client sends HTTP requests to one portal, each on a connection of its own, and keeps the connections open. It is safe
 // for concurrent use.
 type Client struct {
-	// Requests, Responses and their bytes are counted without TLS.
+	// These counters hold the numbers of requests and responses, and their sizes without TLS overhead.
 	Requests, Responses, RequestBytes, ResponseBytes atomic.Uint64
 
-	config Config
-	ctx    context.Context
-	mu     sync.Mutex
-	idle   []*conn
+	config    Config
+	ctx       context.Context
+	mu        sync.Mutex
+	idleConns []*conn
 }
 
 // NewClient returns a client whose connections are closed when ctx is done.
@@ -96,8 +96,8 @@ func (c *Client) dial() (*conn, error) {
 func (c *Client) takeIdle() (x *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if last := len(c.idle) - 1; last >= 0 {
-		x, c.idle = c.idle[last], c.idle[:last]
+	if last := len(c.idleConns) - 1; last >= 0 {
+		x, c.idleConns = c.idleConns[last], c.idleConns[:last]
 	}
 	return x
 }
@@ -105,10 +105,11 @@ func (c *Client) takeIdle() (x *conn) {
 func (c *Client) release(x *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.idle = append(c.idle, x)
+	c.idleConns = append(c.idleConns, x)
 }
 
-// Do sends a request, which must be idempotent: the portal may have closed an idle connection.
+// Do sends a request. It retries if an idle connection fails, because the portal may have closed that connection. The
+// request must therefore be idempotent.
 func (c *Client) Do(method, path string, body []byte) (status int, response []byte, err error) {
 	for x := c.takeIdle(); x != nil; x = c.takeIdle() {
 		if status, response, err = x.do(method, path, body); err == nil {

@@ -87,7 +87,7 @@ func TestClientPinsTheKeyShapesAndReconnects(t *testing.T) {
 	}
 	require.EqualValues(t, 6, client.Responses.Load())
 	config.Key = new([32]byte)
-	require.ErrorIs(t, NewClient(t.Context(), config).Connect(), errKey)
+	require.ErrorIs(t, NewClient(t.Context(), config).Connect(), errWrongKey)
 }
 
 func TestConnectLeavesAnIdleConnection(t *testing.T) {
@@ -96,5 +96,5 @@ func TestConnectLeavesAnIdleConnection(t *testing.T) {
 	client := NewClient(t.Context(), Config{Address: server.Listener.Addr().String()})
 	require.NoError(t, client.Connect())
 	require.EqualValues(t, 1, client.Responses.Load(), "otherwise the server's timeout for the first header applies")
-	require.Len(t, client.idle, 1)
+	require.Len(t, client.idleConns, 1)
 }

@@ -27,8 +27,8 @@ type entry struct {
 	}
 }
 
-// Post sends a batch, or else one transaction, and returns the results in the ledger's encoding. A transaction whose
-// result is nil must be sent again later.
+// Post sends the transactions as one batch or, if the parameter batch is false, sends a single transaction. It returns
+// the results in the ledger's encoding. A transaction whose result is nil must be sent again later.
 func (c *Client) Post(batch bool, transactions [][]byte) ([][]byte, error) {
 	path, body := "/v1/transactions", transactions[0]
 	if batch {

@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Shaper is nettcp.Host.ShapeConn.
+// Shaper applies traffic shaping to a connection to the given node. It has the signature of nettcp.Host.ShapeConn.
 type Shaper func(c net.Conn, to protocols.NodeID) net.Conn
 
-const serverName = "from-%d.invalid"
+const serverNameFormat = "from-%d.invalid"
 
 // Listener returns a TLS listener with shaped connections.
 func Listener(inner net.Listener, certificate tls.Certificate, shape Shaper) net.Listener {
@@ -24,9 +24,9 @@ func Listener(inner net.Listener, certificate tls.Certificate, shape Shaper) net
 		Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			var from protocols.NodeID
-			if _, err := fmt.Sscanf(hello.ServerName, serverName, &from); err == nil {
+			if _, err := fmt.Sscanf(hello.ServerName, serverNameFormat, &from); err == nil {
 				c := hello.Conn.(*serverConn)
-				c.current.Store(new(shape(c.Conn, from)))
+				c.activeConn.Store(new(shape(c.Conn, from)))
 			}
 			return nil, nil
 		},
@@ -41,30 +41,31 @@ func (l listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	c := &serverConn{Conn: inner}
-	c.current.Store(&inner)
+	c.activeConn.Store(&inner)
 	return c, nil
 }
 
-// serverConn is shaped once the client host is known.
+// serverConn is an accepted connection. Its traffic shaping starts when the TLS handshake identifies the client host.
 type serverConn struct {
 	net.Conn
-	current atomic.Pointer[net.Conn]
+	activeConn atomic.Pointer[net.Conn]
 }
 
-func (c *serverConn) Read(b []byte) (int, error)  { return (*c.current.Load()).Read(b) }
-func (c *serverConn) Write(b []byte) (int, error) { return (*c.current.Load()).Write(b) }
-func (c *serverConn) Close() error                { return (*c.current.Load()).Close() }
+func (c *serverConn) Read(b []byte) (int, error)  { return (*c.activeConn.Load()).Read(b) }
+func (c *serverConn) Write(b []byte) (int, error) { return (*c.activeConn.Load()).Write(b) }
+func (c *serverConn) Close() error                { return (*c.activeConn.Load()).Close() }
 
-var errKey = errors.New("the server does not have the portal's key; another process may use its address")
+var errWrongKey = errors.New("the server does not have the portal's key; another process may use its address")
 
-// clientConfig accepts only the portal's public key. Its certificate names a node, not a host.
+// clientConfig returns a TLS configuration that accepts only the portal's public key. It skips the standard
+// verification, because the portal's certificate names a node, not a host.
 func clientConfig(from protocols.NodeID, key [32]byte) *tls.Config {
 	return &tls.Config{
-		ServerName: fmt.Sprintf(serverName, from), MinVersion: tls.VersionTLS13, InsecureSkipVerify: true,
+		ServerName: fmt.Sprintf(serverNameFormat, from), MinVersion: tls.VersionTLS13, InsecureSkipVerify: true,
 		CurvePreferences: []tls.CurveID{tls.X25519}, // the smallest handshake
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if !ed25519.PublicKey(key[:]).Equal(s.PeerCertificates[0].PublicKey) {
-				return errKey
+				return errWrongKey
 			}
 			return nil
 		},

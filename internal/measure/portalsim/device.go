@@ -14,7 +14,7 @@ import (
 const (
 	// resendAfter is the time after which a real portal returns 202, and the client sends the same bytes again.
 	resendAfter = 10 * time.Second
-	// retryAfter is the header Retry-After of a portal with too many pending transactions.
+	// retryAfter is the delay that a portal requests in its Retry-After header when it has too many pending transactions.
 	retryAfter = time.Second
 )
 
@@ -29,21 +29,21 @@ const (
 // once, and a partial batch when it has no open request. A device thus waits for one round of earlier requests at most.
 func NewDevice(c *gateway.Config) protocols.Client { return NewDeviceAt(c, 0) }
 
-// NewDeviceAt is NewDevice with the index of the portal to try first.
+// NewDeviceAt is like [NewDevice], but tries the portal with the given index first.
 func NewDeviceAt(c *gateway.Config, portal int) protocols.Client {
-	return &device{config: c, first: portal}
+	return &device{config: c, firstPortal: portal}
 }
 
 type device struct {
-	config *gateway.Config
-	env    protocols.Env
-	host   *host
-	first  int // index of the portal to try first
+	config      *gateway.Config
+	env         protocols.Env
+	host        *host
+	firstPortal int // index of the portal to try first
 
-	id     uint64
-	op     []byte
-	queued protocols.Time
-	posts  int // number of times that op has been posted
+	id        uint64
+	op        []byte
+	queuedAt  protocols.Time
+	postCount int // number of times that op has been posted
 }
 
 type hostKey struct{}
@@ -53,32 +53,34 @@ type host struct {
 	config *gateway.Config
 	env    protocols.Env
 
-	portal   int
-	queue    []*device
-	open     []*post // by ascending number
-	last     uint64  // number of the latest request
-	heard    protocols.Time
-	probing  bool // a status request is unanswered
-	posting  protocols.TimerID
-	watching bool
+	portal         int
+	queue          []*device
+	openPosts      []*post // by ascending number
+	lastPostNumber uint64  // number of the latest request
+	silentSince    protocols.Time
+	awaitingStatus bool // a status request is unanswered
+	postTimer      protocols.TimerID
+	watchTimerSet  bool
 }
 
 // post is an open HTTP request.
 type post struct {
 	number  uint64
 	devices []*device
-	sent    protocols.Time
+	sentAt  protocols.Time
 }
 
 func (d *device) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Shared[hostKey{}] == nil {
-		boot.Shared[hostKey{}] = &host{config: d.config, portal: d.first, env: env.Sub(gateway.Path), last: boot.Timestamp()}
+		boot.Shared[hostKey{}] = &host{
+			config: d.config, portal: d.firstPortal, env: env.Sub(gateway.Path), lastPostNumber: boot.Timestamp(),
+		}
 	}
 	d.env, d.host = env, boot.Shared[hostKey{}].(*host)
 }
 
 func (d *device) Invoke(id uint64, op []byte) {
-	d.id, d.op, d.posts = id, op, 0
+	d.id, d.op, d.postCount = id, op, 0
 	d.host.enqueue(d)
 }
 
@@ -87,11 +89,11 @@ func (d *device) Timeout(t protocols.Timer) {
 	case timerRetry:
 		h.enqueue(d)
 	case timerPost:
-		h.posting = 0
+		h.postTimer = 0
 		h.post()
 		h.schedulePost()
 	case timerWatch:
-		h.watch()
+		h.watchPortal()
 	}
 }
 
@@ -101,16 +103,16 @@ func (d *device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 	if !ok || e.From != h.config.Gateways()[h.portal] {
 		return
 	}
-	h.heard, h.probing = h.env.Now(), false
+	h.silentSince, h.awaitingStatus = h.env.Now(), false
 	if answer.Number != statusNumber {
 		h.onResponse(answer)
-	} else if answer.Status != holdsRequests {
+	} else if answer.Status != statusHasOpenRequests {
 		h.resend(0)
 	}
 }
 
 func (h *host) enqueue(d *device) {
-	h.queue, d.queued = append(h.queue, d), h.env.Now()
+	h.queue, d.queuedAt = append(h.queue, d), h.env.Now()
 	if h.config.Batch == 1 {
 		h.post()
 	} else {
@@ -118,18 +120,19 @@ func (h *host) enqueue(d *device) {
 	}
 }
 
-// schedulePost uses a timer even without a delay, so that the transactions of one instant share a batch.
+// schedulePost sets the timer that posts the next batch. It uses a timer even if the batch is due now, so that
+// transactions from the same instant share a batch.
 func (h *host) schedulePost() {
 	full := len(h.queue) >= h.config.Batch
-	if len(h.queue) == 0 || !full && (len(h.open) > 0 || h.posting != 0) {
+	if len(h.queue) == 0 || !full && (len(h.openPosts) > 0 || h.postTimer != 0) {
 		return
 	}
-	wait := h.queue[0].queued.Add(h.config.Delay).Sub(h.env.Now())
+	wait := h.queue[0].queuedAt.Add(h.config.Delay).Sub(h.env.Now())
 	if full {
 		wait = 0
 	}
-	h.env.CancelTimer(h.posting)
-	h.posting = h.env.SetTimer(max(wait, 1), timerPost, 0)
+	h.env.CancelTimer(h.postTimer)
+	h.postTimer = h.env.SetTimer(max(wait, 1), timerPost, 0)
 }
 
 func (h *host) post() {
@@ -139,15 +142,15 @@ func (h *host) post() {
 			break
 		}
 	}
-	if len(h.open) == 0 {
-		h.heard = h.env.Now()
+	if len(h.openPosts) == 0 {
+		h.silentSince = h.env.Now()
 	}
-	h.last++
-	p := &post{number: h.last, devices: slices.Clone(h.queue[:count])}
-	h.queue, h.open = slices.Delete(h.queue, 0, count), append(h.open, p)
+	h.lastPostNumber++
+	p := &post{number: h.lastPostNumber, devices: slices.Clone(h.queue[:count])}
+	h.queue, h.openPosts = slices.Delete(h.queue, 0, count), append(h.openPosts, p)
 	h.send(p)
-	if !h.watching {
-		h.watch()
+	if !h.watchTimerSet {
+		h.watchPortal()
 	}
 }
 
@@ -155,57 +158,57 @@ func (h *host) send(p *post) {
 	ops := make([][]byte, len(p.devices))
 	for i, d := range p.devices {
 		ops[i] = d.op
-		d.posts++
+		d.postCount++
 	}
-	p.sent = h.env.Now()
-	h.request(p.number, encode(ops, RequestSize(h.config.Batch > 1, ops)))
+	p.sentAt = h.env.Now()
+	h.sendRequest(p.number, encode(ops, RequestSize(h.config.Batch > 1, ops)))
 }
 
-func (h *host) request(number uint64, body []byte) {
+func (h *host) sendRequest(number uint64, body []byte) {
 	h.env.Send(h.config.Gateways()[h.portal], &gateway.Submit{Number: number, Op: body})
 }
 
 func (h *host) resend(minAge time.Duration) {
-	for _, p := range h.open {
-		if h.env.Now().Sub(p.sent) >= minAge {
+	for _, p := range h.openPosts {
+		if h.env.Now().Sub(p.sentAt) >= minAge {
 			h.send(p)
 		}
 	}
 }
 
 func (h *host) onResponse(m *gateway.Answer) {
-	at := slices.IndexFunc(h.open, func(p *post) bool { return p.number == m.Number })
+	at := slices.IndexFunc(h.openPosts, func(p *post) bool { return p.number == m.Number })
 	results := decode(m.Result)
-	if at < 0 || len(results) != len(h.open[at].devices) {
+	if at < 0 || len(results) != len(h.openPosts[at].devices) {
 		return
 	}
-	devices := h.open[at].devices
-	h.open = slices.Delete(h.open, at, at+1)
+	devices := h.openPosts[at].devices
+	h.openPosts = slices.Delete(h.openPosts, at, at+1)
 	for i, d := range devices {
 		if len(results[i]) == 0 {
 			d.env.SetTimer(retryAfter, timerRetry, 0)
 		} else {
-			d.env.Complete(protocols.Completion{ID: d.id, Result: results[i], Retransmissions: d.posts - 1})
+			d.env.Complete(protocols.Completion{ID: d.id, Result: results[i], Retransmissions: d.postCount - 1})
 		}
 	}
 	h.schedulePost()
 }
 
-// watch asks a silent portal for its status, and fails over if that gets no reply either. Like a real client, it stays
-// with a portal that is only waiting for the replicas.
-func (h *host) watch() {
-	if h.watching = len(h.open) > 0; !h.watching {
+// watchPortal sends a status request to a silent portal, and fails over if that request gets no reply either. Like a
+// real client, the host keeps using a portal that is merely waiting for the replicas.
+func (h *host) watchPortal() {
+	if h.watchTimerSet = len(h.openPosts) > 0; !h.watchTimerSet {
 		return
 	}
 	wait := h.config.Patience
-	switch silence := h.env.Now().Sub(h.heard); {
+	switch silence := h.env.Now().Sub(h.silentSince); {
 	case silence < wait:
 		wait -= silence
-	case !h.probing || h.config.Count == 1:
-		h.probing = true
-		h.request(statusNumber, encode(nil, statusRequest))
+	case !h.awaitingStatus || h.config.Count == 1:
+		h.awaitingStatus = true
+		h.sendRequest(statusNumber, encode(nil, statusRequestBytes))
 	default:
-		h.portal, h.heard, h.probing = (h.portal+1)%h.config.Count, h.env.Now(), false
+		h.portal, h.silentSince, h.awaitingStatus = (h.portal+1)%h.config.Count, h.env.Now(), false
 		h.config.AddStats(gateway.Stats{Silent: 1})
 		h.resend(0)
 	}

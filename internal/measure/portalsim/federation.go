@@ -22,11 +22,12 @@ type Federation struct {
 	Uplink *Uplink
 	// Portals has one entry for each portal.
 	Portals []Handle
-	// OnExecuted is called after each transaction that any portal executes, with that portal's copy.
+	// OnExecuted is called after each transaction that any portal executes. app is that portal's copy of the ledger.
 	OnExecuted func(now protocols.Time, app protocols.Application, tx, result []byte)
 }
 
-// Handle gives access to a portal between two steps, across its restarts.
+// Handle gives access to a portal while the simulation is paused between two steps. It stays valid when the portal
+// restarts.
 type Handle struct {
 	ledger *ledger
 	source func() *relay.Source
@@ -36,8 +37,8 @@ type Handle struct {
 // Source returns the portal's certified state. A crashed portal's state stays unchanged until its restart.
 func (h *Handle) Source() *relay.Source { return h.source() }
 
-// Applied returns the number of operations in that state.
-func (h *Handle) Applied() uint64 { return h.ledger.at.Applied }
+// Applied returns the number of operations in the portal's certified state.
+func (h *Handle) Applied() uint64 { return h.ledger.certificate.Applied }
 
 // Submit makes the portal send operations to its validators in the next step, without checking them.
 func (h *Handle) Submit(ops ...[]byte) { h.queue = append(h.queue, ops...) }
@@ -48,17 +49,17 @@ type federatedApp interface {
 	ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte
 }
 
-// relaying is the part of a portal that serves or runs relays.
-type relaying struct {
+// relayService is the part of a portal that serves or runs relays.
+type relayService struct {
 	*Federation
-	portal *portal
-	index  int
-	timers protocols.Env
-	links  []*link             // at a site, by the hub's portal
-	waits  map[string][]func() // by relayed operation
+	portal          *portal
+	index           int
+	timers          protocols.Env
+	links           []*link             // only at a site: one link per portal of the hub
+	resultCallbacks map[string][]func() // by relayed operation
 }
 
-// Timers of relaying.
+// Timer kinds of relayService.
 const (
 	timerStep uint32 = iota + 1
 	timerPoll
@@ -66,8 +67,10 @@ const (
 
 const relayPath = "relay"
 
-func newRelaying(p *portal, index int) *relaying {
-	r := &relaying{Federation: p.config.Federation, portal: p, index: index, waits: make(map[string][]func())}
+func newRelayService(p *portal, index int) *relayService {
+	r := &relayService{
+		Federation: p.config.Federation, portal: p, index: index, resultCallbacks: make(map[string][]func()),
+	}
 	r.Portals[index].ledger, r.Portals[index].source = p.ledger, r.source
 	p.ledger.execute = func(app protocols.Application, op []byte, verify protocols.Verify) []byte {
 		return app.(federatedApp).ApplyEach(op, verify, func(tx, result []byte) {
@@ -77,15 +80,15 @@ func newRelaying(p *portal, index int) *relaying {
 	return r
 }
 
-func (r *relaying) source() *relay.Source {
+func (r *relayService) source() *relay.Source {
 	l := r.portal.ledger
 	return &relay.Source{
-		View: l.app.(federatedApp).Federation(), Certificate: &l.at,
+		View: l.app.(federatedApp).Federation(), Certificate: &l.certificate,
 		Cluster: r.Founding.Cluster, Founding: r.Founding.Record, Links: r.portal.Links(),
 	}
 }
 
-func (r *relaying) start(env protocols.Env) {
+func (r *relayService) start(env protocols.Env) {
 	r.timers = env.Sub(relayPath)
 	r.timers.SetTimer(1, timerStep, 0)
 	if r.Uplink != nil {
@@ -93,18 +96,18 @@ func (r *relaying) start(env protocols.Env) {
 	}
 }
 
-// untilStep returns the time from t to the start of the next step.
-func untilStep(t protocols.Time) time.Duration { return Step - time.Duration(t)%Step }
+// timeToNextStep returns the time from t to the start of the next step.
+func timeToNextStep(t protocols.Time) time.Duration { return Step - time.Duration(t)%Step }
 
-func (r *relaying) timeout(t protocols.Timer) {
+func (r *relayService) onTimeout(t protocols.Timer) {
 	if t.Kind == timerPoll {
 		r.poll()
 		return
 	}
-	r.timers.SetTimer(untilStep(r.timers.Now()), timerStep, 0)
+	r.timers.SetTimer(timeToNextStep(r.timers.Now()), timerStep, 0)
 	if h := &r.Portals[r.index]; len(h.queue) > 0 {
 		for _, op := range h.queue {
-			_ = r.portal.batcher.Add(batcher.Submission{Op: op}) // Submit guarantees nothing
+			_ = r.portal.batcher.Add(batcher.Submission{Op: op}) // Handle.Submit is best-effort
 		}
 		h.queue = nil
 		r.portal.batcher.Flush(r.timers.Now())
@@ -114,33 +117,33 @@ func (r *relaying) timeout(t protocols.Timer) {
 	}
 }
 
-// submit calls done when the portal's copy has executed op, or at once if op is nil. If the queue is full, the exchange
-// times out.
-func (r *relaying) submit(op []byte, done func()) {
+// submit sends op to the validators, and calls done when the portal's copy of the ledger has executed it. If op is nil,
+// it calls done at once. If the batcher's queue is full, done is never called, so the exchange times out.
+func (r *relayService) submit(op []byte, done func()) {
 	if op == nil {
 		done()
 	} else if r.portal.batcher.Add(batcher.Submission{Op: op}) == nil {
-		r.waits[string(op)] = append(r.waits[string(op)], done)
+		r.resultCallbacks[string(op)] = append(r.resultCallbacks[string(op)], done)
 		r.portal.batcher.Flush(r.timers.Now())
 	}
 }
 
-func (r *relaying) onResult(op []byte) {
-	waits := r.waits[string(op)]
-	delete(r.waits, string(op))
+func (r *relayService) onResult(op []byte) {
+	waits := r.resultCallbacks[string(op)]
+	delete(r.resultCallbacks, string(op))
 	for _, done := range waits {
 		done()
 	}
 }
 
-// charge accounts for the CPU time of building or checking a relayed operation, apart from its signatures.
-func (r *relaying) charge(op []byte) {
+// chargeCPU accounts for the CPU time of building or checking a relayed operation, apart from its signatures.
+func (r *relayService) chargeCPU(op []byte) {
 	if len(op) > 0 {
 		r.timers.Auth().Charge(protocols.OpApply, len(op)/proofCostDivisor)
 	}
 }
 
-// proofCostDivisor is the cost of executing transactions divided by the cost of a relayed operation of the same size.
-// BenchmarkHub in package federation measures more than 20. The lower value allows for full deliveries, which execute
-// more slowly.
+// proofCostDivisor is how many times cheaper a relayed operation is to build or check than transactions of the same
+// size are to execute. BenchmarkHub in package federation measures more than 20. This constant is lower to allow for
+// full deliveries, which execute more slowly.
 const proofCostDivisor = 8

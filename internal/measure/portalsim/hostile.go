@@ -15,8 +15,8 @@ import (
 // Hostile is the name of HostileAttack.
 const Hostile = "hostile-portal"
 
-// HostileAttack returns the attack of a portal on its devices' transactions. The portal remains a correct client of
-// the protocol, so a checker can replay its requests.
+// HostileAttack returns an attack in which a portal drops, delays, replays and forges its devices' transactions. The
+// portal remains a correct client of the protocol, so a checker can replay its requests.
 func HostileAttack() protocols.Attack {
 	return protocols.Attack{
 		Name: Hostile, Doc: "a portal drops, delays, reorders, replays and forges transactions, and sends invalid bundles",
@@ -28,24 +28,25 @@ func HostileAttack() protocols.Attack {
 			{Name: "large", Kind: protocols.OptionInt, Max: 1000, Doc: "number of bundles at or just above a size limit"},
 		},
 		New: func(_ *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
-			return &hostile{until: protocols.Time(o.Duration("until")), large: o.Int("large")}
+			return &hostilePortal{attackEnd: protocols.Time(o.Duration("until")), largeBundlesLeft: o.Int("large")}
 		},
 	}
 }
 
-// hostile is both the adversary and the decorated portal. It keeps its records across the portal's restarts.
-type hostile struct {
+// hostilePortal implements protocols.Adversary, and is also the node that wraps the portal. Its state survives the
+// portal's restarts.
+type hostilePortal struct {
 	*portal
-	until protocols.Time
-	large int // remaining bundles
+	attackEnd        protocols.Time
+	largeBundlesLeft int // bundles at or just above a size limit
 
-	seen    [][]byte // transactions
-	delayed []func() // by the argument of their timer
+	seenTransactions  [][]byte // candidates for replay and forgery
+	delayedDeliveries []func() // indexed by the timer's argument
 }
 
-func (*hostile) Env(_ int, inner protocols.Env) protocols.Env { return inner }
+func (*hostilePortal) Env(_ int, inner protocols.Env) protocols.Env { return inner }
 
-func (h *hostile) Node(_ int, inner protocols.Node) protocols.Node {
+func (h *hostilePortal) Node(_ int, inner protocols.Node) protocols.Node {
 	if p, ok := inner.(*portal); ok {
 		h.portal = p
 		return h
@@ -53,41 +54,41 @@ func (h *hostile) Node(_ int, inner protocols.Node) protocols.Node {
 	return inner
 }
 
-func (h *hostile) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (h *hostilePortal) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	post, ok := m.(*gateway.Submit)
-	if !ok || h.env.Now() >= h.until || len(decode(post.Op)) == 0 {
+	if !ok || h.env.Now() >= h.attackEnd || len(decode(post.Op)) == 0 {
 		h.portal.Receive(e, m, v)
 		return
 	}
-	h.seen = append(h.seen, decode(post.Op)...)
+	h.seenTransactions = append(h.seenTransactions, decode(post.Op)...)
 	r := h.env.Rand()
 	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.drawBundle()}) == nil {
 		h.batcher.Flush(h.env.Now())
 	}
 	switch envelope := *e; r.IntN(8) {
-	case 0: // dropped
+	case 0: // drop the request
 	case 1, 2:
-		h.env.SetTimer(time.Millisecond<<r.IntN(11), 0, uint64(len(h.delayed)))
-		h.delayed = append(h.delayed, func() { h.portal.Receive(&envelope, m, v) })
+		h.env.SetTimer(time.Millisecond<<r.IntN(11), 0, uint64(len(h.delayedDeliveries)))
+		h.delayedDeliveries = append(h.delayedDeliveries, func() { h.portal.Receive(&envelope, m, v) })
 	default:
 		h.portal.Receive(e, m, v)
 	}
 }
 
-func (h *hostile) Timeout(t protocols.Timer) {
+func (h *hostilePortal) Timeout(t protocols.Timer) {
 	if t.Path == h.env.Path() {
-		h.delayed[t.Arg]()
+		h.delayedDeliveries[t.Arg]()
 	} else {
 		h.portal.Timeout(t)
 	}
 }
 
 // drawBundle returns a bundle of replayed and forged transactions, which may itself be invalid.
-func (h *hostile) drawBundle() []byte {
+func (h *hostilePortal) drawBundle() []byte {
 	r := h.env.Rand()
 	count, paddedSize := 2+r.IntN(6), 0
-	if h.large > 0 {
-		h.large--
+	if h.largeBundlesLeft > 0 {
+		h.largeBundlesLeft--
 		if excess := r.IntN(4) / 3; r.IntN(2) == 0 {
 			count = bundle.MaxTransactions + excess
 		} else {
@@ -96,8 +97,9 @@ func (h *hostile) drawBundle() []byte {
 	}
 	ops := make([][]byte, count)
 	for i := range ops {
-		age := r.IntN(min(len(h.seen), 1<<r.IntN(8))) // the latest transactions still have unused nonces
-		if ops[i] = h.seen[len(h.seen)-1-age]; r.IntN(3) == 0 {
+		// favour recent transactions, whose nonces are still unused
+		age := r.IntN(min(len(h.seenTransactions), 1<<r.IntN(8)))
+		if ops[i] = h.seenTransactions[len(h.seenTransactions)-1-age]; r.IntN(3) == 0 {
 			ops[i] = h.flipBit(ops[i])
 		}
 		paddedSize -= len(ops[i])
@@ -117,7 +119,7 @@ func (h *hostile) drawBundle() []byte {
 	return op
 }
 
-func (h *hostile) flipBit(b []byte) []byte {
+func (h *hostilePortal) flipBit(b []byte) []byte {
 	b = bytes.Clone(b)
 	b[h.env.Rand().IntN(len(b))] ^= 1 << h.env.Rand().IntN(8)
 	return b

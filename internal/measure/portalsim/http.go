@@ -13,19 +13,20 @@ import (
 
 // Sizes in bytes. A test in package portal compares them with the traffic of a real portal.
 const (
-	requestHeader, responseHeader = 170, 310
-	// singleBody is the response body for one transaction. The response body for a batch has batchBody bytes, plus
-	// batchEntry per transaction.
-	singleBody, batchBody, batchEntry = 170, 30, 15
-	// resultFields surround the hexadecimal result of a transaction, and a problem describes a rejection.
-	resultFields, problem = 24, 330
-	// statusRequest and statusResponse are the exchange with which a client checks that its portal is up.
-	statusRequest, statusResponse = 105, 630
+	requestHeaderBytes, responseHeaderBytes = 170, 310
+	// singleBodyBytes is the size of the response body for one transaction. The response body for a batch has
+	// batchBodyBytes, plus batchEntryBytes per transaction.
+	singleBodyBytes, batchBodyBytes, batchEntryBytes = 170, 30, 15
+	// resultFieldsBytes is the size of the JSON around a transaction's hexadecimal result. problemBytes is the size of
+	// the description of a rejection.
+	resultFieldsBytes, problemBytes = 24, 330
+	// These are the sizes of the request and response with which a client checks that its portal is up.
+	statusRequestBytes, statusResponseBytes = 105, 630
 )
 
 // RequestSize returns the size of the HTTP request that posts transactions, as a batch or singly.
 func RequestSize(batch bool, transactions [][]byte) int {
-	size := requestHeader
+	size := requestHeaderBytes
 	for _, tx := range transactions {
 		if size += len(tx); batch {
 			size += 2
@@ -36,33 +37,35 @@ func RequestSize(batch bool, transactions [][]byte) int {
 
 // ResponseSize returns the size of the HTTP response with these results of the ledger. An empty result is status 503.
 func ResponseSize(batch bool, results [][]byte) int {
-	size := responseHeader
+	size := responseHeaderBytes
 	if batch {
-		size += batchBody + batchEntry*len(results)
+		size += batchBodyBytes + batchEntryBytes*len(results)
 	}
 	for _, r := range results {
 		if len(r) < 2 || market.CodeOf(r) != market.OK {
-			size += problem
+			size += problemBytes
 			continue
 		}
 		if !batch {
-			size += singleBody
+			size += singleBodyBytes
 		}
 		if len(r) > 2 {
-			size += resultFields + 2*(len(r)-2)
+			size += resultFieldsBytes + 2*(len(r)-2)
 		}
 	}
 	return size
 }
 
-// The messages of package gateway carry the exchanges. Number identifies a request of a host, or is statusNumber.
+// statusNumber marks a status request and its reply. HTTP exchanges are simulated with the messages of package gateway,
+// whose field Number otherwise identifies one of a host's requests.
 const statusNumber = 0
 
-// holdsRequests is the Status of the reply to a status request if the portal has an open request of the host. A real
-// client learns of a lost request from its broken connection.
-const holdsRequests = 1
+// statusHasOpenRequests in a status reply means that the portal still has an open request from the host. After any
+// other status, the host resends its requests. This models the broken connection by which a real client detects a lost
+// request.
+const statusHasOpenRequests = 1
 
-// messageOverhead is the part of such a message that is not its body.
+// messageOverhead is the size of a message of package gateway without its body, in bytes.
 var messageOverhead = protocols.FrameSize(gateway.Path, 8, protocols.SealMAC)
 
 // encode returns a message body with these entries, padded so that the message has the given size.

@@ -18,20 +18,20 @@ import (
 
 // ledger is a portal's copy of the marketplace, as a follow.Machine.
 type ledger struct {
-	app      protocols.Application
-	at       smr.Certificate
-	clock    market.Clock
-	valid    map[string]*protocols.SigCheck // of the pending transactions, by signature
-	onResult func(op, result []byte)
-	onAdopt  func()
-	execute  func(app protocols.Application, op []byte, verify protocols.Verify) []byte
+	app             protocols.Application
+	certificate     smr.Certificate
+	clock           market.Clock
+	validSignatures map[string]*protocols.SigCheck // of the pending transactions, by signature
+	onResult        func(op, result []byte)
+	onAdopt         func()
+	execute         func(app protocols.Application, op []byte, verify protocols.Verify) []byte
 }
 
-func (l *ledger) Certificate() smr.Certificate     { return l.at }
+func (l *ledger) Certificate() smr.Certificate     { return l.certificate }
 func (*ledger) Application() protocols.Application { return nil }
 
 func (l *ledger) Adopt(c *smr.Certificate, app protocols.Application) error {
-	l.app, l.at = app, *c
+	l.app, l.certificate = app, *c
 	l.read(&l.clock, market.QueryClock)
 	l.onAdopt()
 	return nil
@@ -56,7 +56,7 @@ func (l *ledger) Apply(
 		return fmt.Errorf("the portal has root %x after %d operations, but %x is certified", root, c.Applied, c.Root)
 	}
 	l.app.Release(l.app.Version())
-	l.at = *c
+	l.certificate = *c
 	if slices.ContainsFunc(ops, isTick) {
 		l.read(&l.clock, market.QueryClock)
 	}
@@ -72,24 +72,26 @@ func isTick(op []byte) bool {
 }
 
 func (l *ledger) isValid(c protocols.SigCheck) bool {
-	known := l.valid[string(c.Signature)]
+	known := l.validSignatures[string(c.Signature)]
 	return known != nil && known.Key == c.Key && known.Cofactored == c.Cofactored && bytes.Equal(known.Message, c.Message)
 }
 
-// unverified is follow.Config.Checks.
-func (l *ledger) unverified(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
+// appendUnverified appends the signature checks of op that the portal has not already passed. It implements
+// follow.Config.Checks.
+func (l *ledger) appendUnverified(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
 	return append(dst, slices.DeleteFunc(l.app.Checks(nil, op), l.isValid)...)
 }
 
-// read decodes a record. It leaves into unchanged if there is none.
+// read queries the ledger and decodes the record. If the record does not exist, the destination is unchanged.
 func (l *ledger) read(into market.Record, kind market.QueryKind, key ...any) {
 	if a, err := market.DecodeAnswer(l.app.Query(market.NewQuery(kind, key...))); err == nil && a.Found {
 		_ = market.DecodeRecord(a.Body, into) // the ledger has just encoded it
 	}
 }
 
-// firstResult returns the result in the sender's receipt if a transaction was refused because it is a repeat.
-func (l *ledger) firstResult(op, refusal []byte) []byte {
+// originalResult handles a transaction that the ledger refused. If op repeats the sender's last transaction, it returns
+// that transaction's stored result. Otherwise it returns the refusal.
+func (l *ledger) originalResult(op, refusal []byte) []byte {
 	x, _, err := market.DecodeTx(op)
 	if err != nil {
 		return refusal

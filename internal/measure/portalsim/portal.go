@@ -24,15 +24,16 @@ type Config struct {
 	Instances []string
 	// Collector is workloads.Workload.Collector.
 	Collector func(inner protocols.Client) protocols.Client
-	// OnCommit is batcher.Config.OnCommit, with the portal's first id.
+	// OnCommit is like batcher.Config.OnCommit, but also receives the portal's first node id.
 	OnCommit func(portal protocols.NodeID, view uint64, transactions int)
 	// Federation is nil for a ledger without peers.
 	Federation *Federation
 }
 
-// NewNodes returns a constructor for the nodes of portals, each from a client of the protocol. A host must call it for
-// all ids of a portal in order, again after each restart, and run these nodes on one event loop. As in a deployed
-// portal, the first id reads blocks, the second collects clock readings, and the others send requests.
+// NewNodes returns a function that wraps a protocol client in a portal node. A portal consists of several nodes. The
+// host must call the function for all of a portal's ids in order, and again after each restart. It must run these nodes
+// on one event loop. As in a deployed portal, the first id reads blocks, the second collects clock readings, and the
+// others send requests.
 func NewNodes(c *Config) func(inner protocols.Client, id protocols.NodeID) protocols.Client {
 	var p *portal
 	return func(inner protocols.Client, id protocols.NodeID) protocols.Client {
@@ -49,37 +50,38 @@ func NewNodes(c *Config) func(inner protocols.Client, id protocols.NodeID) proto
 	}
 }
 
-// portal is the node that devices address. Its follower feeds the ledger.
+// portal is the node to which devices send their requests. The embedded follower keeps its copy of the ledger up to
+// date.
 type portal struct {
 	*follow.Follower
-	config   *Config
-	env      protocols.Env // of gateway.Path
-	batcher  *batcher.Batcher
-	ledger   *ledger
-	relaying *relaying // nil without Config.Federation
+	config  *Config
+	env     protocols.Env // of gateway.Path
+	batcher *batcher.Batcher
+	ledger  *ledger
+	relays  *relayService // nil without Config.Federation
 
-	requests  map[protocols.NodeID]map[uint64]bool // the open ones, by host and number
-	pending   map[string]*transaction              // by its bytes
-	verifying map[uint64][]*transaction            // by the id of the check
-	lastCheck uint64
+	openRequests map[protocols.NodeID]map[uint64]bool // by host and request number
+	pendingTxs   map[string]*transaction              // by encoded transaction
+	txsByCheckID map[uint64][]*transaction            // transactions whose signatures are being verified
+	lastCheckID  uint64
 }
 
 // request is an open HTTP request.
 type request struct {
-	host    protocols.NodeID
-	number  uint64
-	results [][]byte
-	missing int
+	host           protocols.NodeID
+	number         uint64
+	results        [][]byte
+	missingResults int
 }
 
-// transaction waits for its block.
+// transaction is a received transaction that has not yet appeared in a block.
 type transaction struct {
 	op      []byte
 	checks  []protocols.SigCheck
 	waiters []waiter
 }
 
-// waiter is the entry of a transaction in a request.
+// waiter identifies a request that waits for a transaction's result, and the transaction's index in that request.
 type waiter struct {
 	request *request
 	index   int
@@ -90,7 +92,7 @@ func newPortal(c *Config, id protocols.NodeID, index int) *portal {
 	p.ledger = &ledger{app: c.Ledger.Config(founding).NewApplication(), onResult: p.onResult, onAdopt: p.dropRequests}
 	p.ledger.execute = protocols.Application.Apply
 	if c.Federation != nil {
-		p.relaying = newRelaying(p, index)
+		p.relays = newRelayService(p, index)
 	}
 	p.dropRequests()
 	p.batcher = batcher.New(batcher.Config{
@@ -101,20 +103,21 @@ func newPortal(c *Config, id protocols.NodeID, index int) *portal {
 		},
 	})
 	p.Follower = follow.New(follow.Config{
-		Ledger: c.Ledger, Machine: p.ledger, Checks: p.ledger.unverified, Reader: true, ProveAge: true,
+		Ledger: c.Ledger, Machine: p.ledger, Checks: p.ledger.appendUnverified, Reader: true, ProveAge: true,
 		Beside:  founding.Members[index%len(founding.Members)].ID,
 		OnError: func(err error) { p.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: err.Error()}) },
 	})
 	return p
 }
 
-// dropRequests makes the hosts resend. A state transfer may have skipped the blocks with their transactions.
+// dropRequests discards all open requests, so that the hosts resend them. This is needed after a state transfer, which
+// may have skipped the blocks with their transactions.
 func (p *portal) dropRequests() {
-	if p.relaying != nil {
-		clear(p.relaying.waits)
+	if p.relays != nil {
+		clear(p.relays.resultCallbacks)
 	}
-	p.requests, p.pending = make(map[protocols.NodeID]map[uint64]bool), make(map[string]*transaction)
-	p.verifying, p.ledger.valid = make(map[uint64][]*transaction), make(map[string]*protocols.SigCheck)
+	p.openRequests, p.pendingTxs = make(map[protocols.NodeID]map[uint64]bool), make(map[string]*transaction)
+	p.txsByCheckID, p.ledger.validSignatures = make(map[uint64][]*transaction), make(map[string]*protocols.SigCheck)
 }
 
 // Clock returns the clock of the portal's ledger.
@@ -123,7 +126,7 @@ func (p *portal) Clock() market.Clock { return p.ledger.clock }
 // Bounds implements protocols.Bounded.
 func (p *portal) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(p.Follower.Bounds(dst),
-		protocols.Bound{Quantity: "pending transactions", Value: uint64(len(p.pending)), Max: batcher.MaxQueued})
+		protocols.Bound{Quantity: "pending transactions", Value: uint64(len(p.pendingTxs)), Max: batcher.MaxQueued})
 }
 
 func (p *portal) observe() clockview.Observation {
@@ -135,15 +138,15 @@ func (p *portal) observe() clockview.Observation {
 func (p *portal) Start(env protocols.Env, boot protocols.Boot) {
 	p.env = env.Sub(gateway.Path)
 	p.Follower.Start(env, boot)
-	if p.relaying != nil {
-		p.relaying.start(env)
+	if p.relays != nil {
+		p.relays.start(env)
 	}
 }
 
 // Timeout implements protocols.Node.
 func (p *portal) Timeout(t protocols.Timer) {
-	if p.relaying != nil && t.Path == p.relaying.timers.Path() {
-		p.relaying.timeout(t)
+	if p.relays != nil && t.Path == p.relays.timers.Path() {
+		p.relays.onTimeout(t)
 	} else {
 		p.Follower.Timeout(t)
 	}
@@ -159,88 +162,90 @@ func (p *portal) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	case *protocols.Checked:
 		p.onChecked(m)
 	case *gateway.Submit:
-		if p.relaying != nil && e.From >= FirstDialer {
-			p.relaying.serve(e.From, m.Number, slices.Concat(decode(m.Op)...))
+		if p.relays != nil && e.From >= FirstDialer {
+			p.relays.serve(e.From, m.Number, slices.Concat(decode(m.Op)...))
 		} else if m.Number == statusNumber {
 			p.sendStatus(e.From)
-		} else if ops := decode(m.Op); len(ops) > 0 && !p.requests[e.From][m.Number] {
-			p.onPost(&request{host: e.From, number: m.Number, results: make([][]byte, len(ops)), missing: len(ops)}, ops)
+		} else if ops := decode(m.Op); len(ops) > 0 && !p.openRequests[e.From][m.Number] {
+			p.onPost(&request{host: e.From, number: m.Number, results: make([][]byte, len(ops)), missingResults: len(ops)}, ops)
 		}
 	}
 }
 
 func (p *portal) sendStatus(to protocols.NodeID) {
-	m := &gateway.Answer{Number: statusNumber, Result: encode(nil, statusResponse)}
-	if len(p.requests[to]) > 0 {
-		m.Status = holdsRequests
+	m := &gateway.Answer{Number: statusNumber, Result: encode(nil, statusResponseBytes)}
+	if len(p.openRequests[to]) > 0 {
+		m.Status = statusHasOpenRequests
 	}
 	p.env.Send(to, m)
 }
 
 // onPost starts the verification of a request's new transactions.
 func (p *portal) onPost(r *request, ops [][]byte) {
-	if p.requests[r.host] == nil {
-		p.requests[r.host] = make(map[uint64]bool)
+	if p.openRequests[r.host] == nil {
+		p.openRequests[r.host] = make(map[uint64]bool)
 	}
-	p.requests[r.host][r.number] = true
+	p.openRequests[r.host][r.number] = true
 	var added []*transaction
 	var checks []protocols.SigCheck
 	for i, op := range ops {
-		switch w, tx := (waiter{r, i}), p.pending[string(op)]; {
+		switch w, tx := (waiter{r, i}), p.pendingTxs[string(op)]; {
 		case tx != nil:
 			tx.waiters = append(tx.waiters, w)
 		case !bundle.CanContain(op):
 			p.answer(w, binary.BigEndian.AppendUint16(nil, uint16(market.ErrEncoding)))
-		case len(p.pending) >= batcher.MaxQueued:
+		case len(p.pendingTxs) >= batcher.MaxQueued:
 			p.answer(w, nil)
 		default:
 			tx = &transaction{op: op, checks: p.ledger.app.Checks(nil, op), waiters: []waiter{w}}
-			p.pending[string(op)], added, checks = tx, append(added, tx), append(checks, tx.checks...)
+			p.pendingTxs[string(op)], added, checks = tx, append(added, tx), append(checks, tx.checks...)
 		}
 	}
 	if len(added) > 0 {
-		p.lastCheck++
-		p.verifying[p.lastCheck] = added
-		p.env.Check(p.lastCheck, checks)
+		p.lastCheckID++
+		p.txsByCheckID[p.lastCheckID] = added
+		p.env.Check(p.lastCheckID, checks)
 	}
 }
 
-// onChecked submits the transactions of a request. Their valid signatures are not verified again in the block.
+// onChecked submits a request's transactions once their signatures have been checked. It caches the valid signatures,
+// so that they are not verified again when the block arrives.
 func (p *portal) onChecked(m *protocols.Checked) {
 	end := 0
-	for _, tx := range p.verifying[m.ID] {
+	for _, tx := range p.txsByCheckID[m.ID] {
 		first := end
-		if end += len(tx.checks); p.pending[string(tx.op)] != tx { // another portal was faster
+		if end += len(tx.checks); p.pendingTxs[string(tx.op)] != tx { // already executed via another portal
 			continue
 		}
 		for i := range tx.checks {
 			if c := &tx.checks[i]; !slices.Contains(m.Bad, first+i) {
-				p.ledger.valid[string(c.Signature)] = c
+				p.ledger.validSignatures[string(c.Signature)] = c
 			}
 		}
 		if p.batcher.Add(batcher.Submission{Op: tx.op}) != nil {
 			p.onResult(tx.op, nil)
 		}
 	}
-	delete(p.verifying, m.ID)
+	delete(p.txsByCheckID, m.ID)
 	p.batcher.Flush(p.env.Now())
 }
 
-// onResult answers the requests that wait for a transaction. A nil result means that it was not sent.
+// onResult answers the requests that wait for a transaction. A nil result means that the transaction could not be sent
+// to the replicas.
 func (p *portal) onResult(op, result []byte) {
-	if p.relaying != nil {
-		p.relaying.onResult(op)
+	if p.relays != nil {
+		p.relays.onResult(op)
 	}
-	tx := p.pending[string(op)]
+	tx := p.pendingTxs[string(op)]
 	if tx == nil {
 		return
 	}
-	delete(p.pending, string(op))
+	delete(p.pendingTxs, string(op))
 	for i := range tx.checks {
-		delete(p.ledger.valid, string(tx.checks[i].Signature))
+		delete(p.ledger.validSignatures, string(tx.checks[i].Signature))
 	}
 	if result != nil && market.CodeOf(result).Refused() {
-		result = p.ledger.firstResult(op, result)
+		result = p.ledger.originalResult(op, result)
 	}
 	for _, w := range tx.waiters {
 		p.answer(w, result)
@@ -250,8 +255,8 @@ func (p *portal) onResult(op, result []byte) {
 func (p *portal) answer(w waiter, result []byte) {
 	r := w.request
 	r.results[w.index] = result
-	if r.missing--; r.missing == 0 {
-		delete(p.requests[r.host], r.number)
+	if r.missingResults--; r.missingResults == 0 {
+		delete(p.openRequests[r.host], r.number)
 		size := ResponseSize(p.config.Gateways.Batch > 1, r.results)
 		p.env.Send(r.host, &gateway.Answer{Number: r.number, Result: encode(r.results, size)})
 	}

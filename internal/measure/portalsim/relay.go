@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// pollLead places the polls just before the end of a step, so that a request hardly waits for Uplink.Swap.
+// pollLead is how long before the end of a step the relays are polled. It is short, so that a request hardly waits for
+// Uplink.Swap.
 const pollLead = 5 * time.Millisecond
 
 var errTimeout = errors.New("the exchange timed out")
@@ -19,78 +20,79 @@ var errTimeout = errors.New("the exchange timed out")
 // link is a site portal's relay to one portal of the hub.
 type link struct {
 	*relay.Relay
-	number   uint64 // of the exchange in progress, or 0
-	answered bool
-	deadline protocols.Time
+	exchangeNumber uint64 // of the exchange in progress, or 0
+	answered       bool
+	deadline       protocols.Time
 }
 
-// startLinks spreads the first polls over a second, because real sites do not start at the same instant.
-func (r *relaying) startLinks() {
+// startLinks creates a link to each portal of the hub, and schedules the first poll. The time of that poll varies
+// randomly by up to a second, because real sites do not start at the same instant.
+func (r *relayService) startLinks() {
 	hubs := len(r.Uplink.hub)
 	for hub := range hubs {
 		r.links = append(r.links, &link{Relay: relay.New(relay.Rank(r.index, len(r.Portals), hub, hubs))})
 	}
 	steps := time.Duration(5 + r.timers.Rand().IntN(10))
-	r.timers.SetTimer(untilStep(r.timers.Now())+steps*Step-pollLead, timerPoll, 0)
+	r.timers.SetTimer(timeToNextStep(r.timers.Now())+steps*Step-pollLead, timerPoll, 0)
 }
 
-func (r *relaying) poll() {
+func (r *relayService) poll() {
 	now, source := r.timers.Now(), r.source()
-	r.timers.SetTimer(untilStep(now.Add(pollLead)), timerPoll, 0)
+	r.timers.SetTimer(timeToNextStep(now.Add(pollLead)), timerPoll, 0)
 	for hub, l := range r.links {
 		if now >= l.deadline {
-			r.finish(l, l.number, errTimeout)
+			r.finish(l, l.exchangeNumber, errTimeout)
 		}
 		if q := l.Poll(now, source); q != nil {
-			r.charge(q.Op)
-			l.number, l.answered, l.deadline = r.Uplink.post(r.index, hub, q.Encode()), false, now.Add(relay.Timeout)
+			r.chargeCPU(q.Op)
+			l.exchangeNumber, l.answered, l.deadline = r.Uplink.post(r.index, hub, q.Encode()), false, now.Add(relay.Timeout)
 		}
 	}
 }
 
-func (r *relaying) readResponses() {
-	for _, m := range r.Uplink.take(r.index) {
+func (r *relayService) readResponses() {
+	for _, m := range r.Uplink.takeResponses(r.index) {
 		l := r.links[m.HubPortal]
-		if l.number != m.number || l.answered {
+		if l.exchangeNumber != m.number || l.answered {
 			continue
 		}
 		l.answered, l.deadline = true, r.timers.Now().Add(relay.Timeout)
 		var op []byte
 		response, err := relay.DecodeResponse(m.Body)
 		if err == nil {
-			r.charge(response.Op)
+			r.chargeCPU(response.Op)
 			op, err = l.OnResponse(r.source(), response, r.timers.Auth().VerifyApp)
 		}
 		r.submit(op, func() { r.finish(l, m.number, err) })
 	}
 }
 
-// finish ends an exchange, unless it has ended.
-func (r *relaying) finish(l *link, number uint64, err error) {
-	if number != 0 && number == l.number {
-		l.number = 0
+// finish ends the link's exchange with the given number. It does nothing if that exchange is no longer in progress.
+func (r *relayService) finish(l *link, number uint64, err error) {
+	if number != 0 && number == l.exchangeNumber {
+		l.exchangeNumber = 0
 		l.Finish(r.timers.Now(), r.source(), err)
 	}
 }
 
 // serve answers a relay's request at the hub. An empty body stands for an HTTP error.
-func (r *relaying) serve(from protocols.NodeID, number uint64, body []byte) {
+func (r *relayService) serve(from protocols.NodeID, number uint64, body []byte) {
 	respond := func(body []byte, size int) {
 		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encode([][]byte{body}, relayResponseHeader+size)})
 	}
 	var admitted *relay.Admitted
 	request, err := relay.DecodeRequest(body)
 	if err == nil {
-		r.charge(request.Op)
+		r.chargeCPU(request.Op)
 		admitted, err = r.source().Admit(request, r.timers.Auth().VerifyApp)
 	}
 	if err != nil {
-		respond(nil, problem)
+		respond(nil, problemBytes)
 		return
 	}
 	r.submit(admitted.Op, func() {
 		response := r.source().Answer(admitted)
-		r.charge(response.Op)
+		r.chargeCPU(response.Op)
 		body := response.Encode()
 		respond(body, len(body))
 	})

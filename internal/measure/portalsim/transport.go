@@ -9,20 +9,22 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// Transport sends an HTTP request to a real portal: transactions, or a status request if there are none. It later calls
-// done on the devices' event loop, with false if there was no response. A nil result asks for a retry.
+// Transport posts transactions to a real portal over HTTP. If the list is empty, it sends a status request. It later
+// calls done on the devices' event loop; ok is false if there was no response. A nil result means that the transaction
+// must be retried.
 type Transport func(portal int, transactions [][]byte, done func(results [][]byte, ok bool))
 
-// NewRealDevice is NewDevice for real portals. It batches, retries and fails over like a simulated device.
+// NewRealDevice is like [NewDevice], but sends to real portals. It batches, retries and fails over like a simulated
+// device.
 func NewRealDevice(c *gateway.Config, t Transport) protocols.Client {
 	return &realDevice{Client: NewDevice(c), transport: t}
 }
 
 type realDevice struct {
 	protocols.Client
-	transport Transport
-	open      map[exchange]bool
-	posts     map[protocols.NodeID]int // the open exchanges with transactions, by portal
+	transport      Transport
+	openExchanges  map[exchange]bool
+	openPostCounts map[protocols.NodeID]int // the open exchanges with transactions, by portal
 }
 
 type exchange struct {
@@ -31,7 +33,7 @@ type exchange struct {
 }
 
 func (d *realDevice) Start(env protocols.Env, boot protocols.Boot) {
-	d.open, d.posts = make(map[exchange]bool), make(map[protocols.NodeID]int)
+	d.openExchanges, d.openPostCounts = make(map[exchange]bool), make(map[protocols.NodeID]int)
 	d.Client.Start(transportEnv{env, d}, boot)
 }
 
@@ -54,17 +56,17 @@ func (e transportEnv) NewState() protocols.State { return protocols.NewState(e.E
 func (e transportEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	d, request := e.device, m.(*gateway.Submit)
 	x, transactions := exchange{to, request.Number}, decode(request.Op)
-	if d.open[x] {
+	if d.openExchanges[x] {
 		return
 	}
-	d.open[x] = true
-	d.posts[to] += min(len(transactions), 1)
+	d.openExchanges[x] = true
+	d.openPostCounts[to] += min(len(transactions), 1)
 	index, _ := gateway.Locate(to)
 	d.transport(index, transactions, func(results [][]byte, ok bool) {
-		delete(d.open, x)
+		delete(d.openExchanges, x)
 		answer := &gateway.Answer{Number: x.number, Result: encode(results, 0)}
-		if d.posts[to] -= min(len(transactions), 1); d.posts[to] > 0 {
-			answer.Status = holdsRequests
+		if d.openPostCounts[to] -= min(len(transactions), 1); d.openPostCounts[to] > 0 {
+			answer.Status = statusHasOpenRequests
 		}
 		if ok {
 			d.Receive(&protocols.Envelope{From: to, To: e.Self(), Path: e.Path()}, answer, protocols.Verdicts{})

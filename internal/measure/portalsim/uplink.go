@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// FirstDialer, plus the number of a site, is the id of that site's Dialer in the hub's simulation.
+// FirstDialer is the base of the Dialers' node ids in the hub's simulation: site i has the id FirstDialer + i.
 const FirstDialer = protocols.FirstClient + 3<<20
 
 // The sizes of the HTTP headers of a real relay's exchange, in bytes.
@@ -30,12 +30,12 @@ type Uplink struct {
 	hub protocols.Group
 
 	// Used by the site's simulation.
-	exchanges uint64
-	posted    []Message
-	responses [][]Message // by portal
+	exchanges      uint64
+	postedRequests []Message
+	responses      [][]Message // by portal
 
 	// Used by the hub's simulation.
-	requests, received []Message
+	requests, receivedResponses []Message
 }
 
 // NewUplink connects a site's portals to those of the hub.
@@ -46,18 +46,20 @@ func NewUplink(sitePortals int, hub protocols.Group) *Uplink {
 func (u *Uplink) post(sitePortal, hubPortal int, body []byte) (number uint64) {
 	u.exchanges++
 	number = u.exchanges*uint64(len(u.responses)) + uint64(sitePortal)
-	u.posted = append(u.posted, Message{SitePortal: sitePortal, HubPortal: hubPortal, Body: body, number: number})
+	u.postedRequests = append(u.postedRequests,
+		Message{SitePortal: sitePortal, HubPortal: hubPortal, Body: body, number: number})
 	return number
 }
 
-func (u *Uplink) take(sitePortal int) (responses []Message) {
+func (u *Uplink) takeResponses(sitePortal int) (responses []Message) {
 	responses, u.responses[sitePortal] = u.responses[sitePortal], nil
 	return responses
 }
 
-// Swap hands over the messages of a step while both simulations are paused. keep may replace a message's body.
+// Swap moves the last step's messages between the two simulations, which must both be paused. The function keep returns
+// false to drop a message, and may replace the message's body.
 func (u *Uplink) Swap(keep func(*Message) bool) {
-	for _, m := range slices.Concat(u.posted, u.received) {
+	for _, m := range slices.Concat(u.postedRequests, u.receivedResponses) {
 		switch {
 		case !keep(&m):
 		case m.IsResponse:
@@ -66,7 +68,7 @@ func (u *Uplink) Swap(keep func(*Message) bool) {
 			u.requests = append(u.requests, m)
 		}
 	}
-	u.posted, u.received = nil, nil
+	u.postedRequests, u.receivedResponses = nil, nil
 }
 
 // Dialer returns the HTTP client of the site's portals.
@@ -85,7 +87,7 @@ func (d *dialer) Start(env protocols.Env, _ protocols.Boot) {
 }
 
 func (d *dialer) Timeout(protocols.Timer) {
-	d.env.SetTimer(untilStep(d.env.Now()), timerStep, 0)
+	d.env.SetTimer(timeToNextStep(d.env.Now()), timerStep, 0)
 	for _, m := range d.requests {
 		body := [][]byte{m.Body}
 		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encode(body, relayRequestHeader+len(m.Body))})
@@ -96,7 +98,7 @@ func (d *dialer) Timeout(protocols.Timer) {
 func (d *dialer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	answer, ok := m.(*gateway.Answer)
 	if hub := slices.Index(d.hub, e.From); ok && hub >= 0 {
-		d.received = append(d.received, Message{
+		d.receivedResponses = append(d.receivedResponses, Message{
 			IsResponse: true, SitePortal: int(answer.Number % uint64(len(d.responses))), HubPortal: hub,
 			Body: slices.Concat(decode(answer.Result)...), number: answer.Number,
 		})

@@ -8,10 +8,11 @@ import (
 	"slices"
 )
 
-// tolerance is the relative difference from which two figures are reported as different.
+// tolerance is the largest relative difference between a simulated and a measured value that is not reported.
 const tolerance = 0.2
 
-// delayToleranceMS allows for TLS and for the hand-offs between goroutines, which only simulated pings pay for.
+// delayToleranceMS is the difference in round-trip time below which no mismatch is reported. It allows for the costs of
+// TLS and of hand-offs between goroutines, which only simulated pings include.
 const delayToleranceMS = 0.25
 
 // Comparison is the result of one probe on the real network and in the simulator.
@@ -24,13 +25,13 @@ type Comparison struct {
 
 // Compare repeats the main probes in the simulator, on the encoded topology.
 func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
-	n, err := x.simulated()
+	n, err := x.simulatedNetwork()
 	if err != nil {
 		return nil, err
 	}
 	m := x.measured
 	paths := []flow{m.medianPath(false), m.medianPath(true)}
-	times, err := n.ping(ctx, paths, shortPing, pingPause)
+	times, err := n.ping(ctx, paths, shortPingBytes, pingPause)
 	if err != nil {
 		return nil, err
 	}
@@ -39,17 +40,17 @@ func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 		measured := m.rtt[paths[i]].median
 		list = append(list, Comparison{name, "ms", 1e3 * measured.Seconds(), 1e3 * times[i].median.Seconds()})
 	}
-	out, in := m.fan(m.controller())
+	out, in := m.peerFlows(m.controller())
 	for _, t := range []struct {
 		name     string
 		flows    []flow
 		measured float64
 	}{
-		{"one pair alone", m.ringFlows()[:1], m.pairs[0]},
-		{"all pairs at once", m.ringFlows(), m.ring},
-		{"all pairs and this machine", m.everyoneFlows(), m.everyone},
-		{"from this machine", out, m.up[m.controller()]},
-		{"to this machine", in, m.down[m.controller()]},
+		{"one pair alone", m.ringFlows()[:1], m.pairRates[0]},
+		{"all pairs at once", m.ringFlows(), m.ringRate},
+		{"all pairs and this machine", m.allHostsFlows(), m.allHostsRate},
+		{"from this machine", out, m.upRates[m.controller()]},
+		{"to this machine", in, m.downRates[m.controller()]},
 	} {
 		goodput, err := n.transfer(ctx, t.flows)
 		if err != nil {
@@ -63,25 +64,27 @@ func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 // Warnings lists the reasons to distrust the model, given the result of Compare.
 func (x *Model) Warnings(compared []Comparison) (list []string) {
 	m := x.measured
-	for _, c := range missedProbes(compared) {
+	for _, c := range mismatchedProbes(compared) {
 		list = append(list, c.describeError()+"; if the network or the machines were busy, calibrate again")
 	}
-	if n := m.wirelessBoards(); n > 0 && (n < m.boards() || x.Sharing != WiFi) {
-		list = append(list, fmt.Sprintf("%d of %d boards use Wi-Fi, but all are simulated with %s", n, m.boards(), x))
+	if n := m.wirelessBoards(); n > 0 && (n < m.boardCount() || x.Sharing != WiFi) {
+		list = append(list, fmt.Sprintf("%d of %d boards use Wi-Fi, but all are simulated with %s", n, m.boardCount(), x))
 	}
-	if m.longRTT > 0 && m.large.PerSecond == 0 {
+	if m.longRTT > 0 && m.largeArrivals.PerSecond == 0 {
 		list = append(list, "too little UDP traffic arrived, so Ethernet framing and a large queue are assumed")
 	}
 	return append(list, m.idleWarnings()...)
 }
 
 // Goodput returns the measured rates from and to a board, in bit/s.
-func (m *Measurements) Goodput(board int) (up, down float64) { return m.up[board], m.down[board] }
+func (m *Measurements) Goodput(board int) (up, down float64) {
+	return m.upRates[board], m.downRates[board]
+}
 
 // String describes the network in a few words.
 func (x *Model) String() string {
 	if x.Sharing == Separate {
-		rates := slices.Concat(x.up[:x.measured.boards()], x.down[:x.measured.boards()])
+		rates := slices.Concat(x.upRates[:x.measured.boardCount()], x.downRates[:x.measured.boardCount()])
 		return fmt.Sprintf("separate links of %.1f to %.1f Mbit/s", slices.Min(rates)/1e6, slices.Max(rates)/1e6)
 	}
 	medium, controller := "link", "without"
@@ -91,5 +94,5 @@ func (x *Model) String() string {
 	if x.ControllerShares {
 		controller = "including"
 	}
-	return fmt.Sprintf("one shared %s of %.1f Mbit/s, %s the controlling machine", medium, x.rate/1e6, controller)
+	return fmt.Sprintf("one shared %s of %.1f Mbit/s, %s the controlling machine", medium, x.channelRate/1e6, controller)
 }

@@ -21,13 +21,13 @@ const roundTimeout = 20 * time.Second
 
 // Board holds the costs of one machine.
 type Board struct {
-	Name    string
-	Profile *profile.Profile
-	noisy   bool
-	copied  bool // from another machine with the same kernel
+	Name          string
+	Profile       *profile.Profile
+	noisy         bool
+	profileCopied bool // Profile was measured on another machine with the same kernel
 }
 
-// Verify returns the time to verify a signature, by which CPUs are compared.
+// Verify returns the time to verify a signature. This time is used to compare the boards' CPUs.
 func (b Board) Verify() time.Duration {
 	return time.Duration(b.Profile.Ops[protocols.OpVerify].At(0) / 1000)
 }
@@ -61,7 +61,7 @@ func MeasureCosts(ctx context.Context, machines []Machine, rounds int) ([]Board,
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for i, m := range machines {
-		if boards[i] = (Board{Name: m.Name, copied: first(i) != i}); boards[i].copied {
+		if boards[i] = (Board{Name: m.Name, profileCopied: first(i) != i}); boards[i].profileCopied {
 			continue
 		}
 		group.Go(func() error {
@@ -84,7 +84,8 @@ func MeasureCosts(ctx context.Context, machines []Machine, rounds int) ([]Board,
 }
 
 // Slowest returns a profile with the slowest CPU, the fewest cores and the slowest disk of the boards. A scenario has
-// one profile for all replicas, and Chain and Quorum wait for every replica.
+// only one profile for all replicas. The slowest values apply because the protocols Chain and Quorum wait for every
+// replica.
 func Slowest(boards []Board, name string) (_ *profile.Profile, warnings []string) {
 	slowest := func(part string, cost func(Board) time.Duration) *profile.Profile {
 		order := func(a, b Board) int { return cmp.Compare(cost(a), cost(b)) }
@@ -108,7 +109,7 @@ func Slowest(boards []Board, name string) (_ *profile.Profile, warnings []string
 	if slices.ContainsFunc(boards, func(b Board) bool { return b.Profile.Cores > p.Cores }) {
 		warnings = append(warnings, fmt.Sprintf("the numbers of cores differ; all simulated replicas get %d", p.Cores))
 	}
-	if slices.ContainsFunc(boards, func(b Board) bool { return b.copied }) {
+	if slices.ContainsFunc(boards, func(b Board) bool { return b.profileCopied }) {
 		warnings = append(warnings, "machines that share a kernel were measured once; "+
 			"the simulator gives each its own CPU and disk")
 	}

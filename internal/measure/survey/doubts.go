@@ -11,9 +11,10 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// Doubts returns the reasons to distrust a calibration: its worst missed probe, and noisy CPU times.
+// Doubts returns the reasons to distrust a calibration. It reports the largest mismatch between simulation and
+// measurement that exceeds the tolerance, and noisy CPU times.
 func Doubts(boards []Board, compared []Comparison) (reasons []string) {
-	if missed := missedProbes(compared); len(missed) > 0 {
+	if missed := mismatchedProbes(compared); len(missed) > 0 {
 		worst := slices.MaxFunc(missed, func(a, b Comparison) int {
 			return cmp.Compare(math.Abs(a.relativeError()), math.Abs(b.relativeError()))
 		})
@@ -25,7 +26,7 @@ func Doubts(boards []Board, compared []Comparison) (reasons []string) {
 	return reasons
 }
 
-func missedProbes(compared []Comparison) (missed []Comparison) {
+func mismatchedProbes(compared []Comparison) (missed []Comparison) {
 	for _, c := range compared {
 		negligible := c.Unit == "ms" && math.Abs(c.Simulated-c.Measured) < delayToleranceMS
 		if !negligible && math.Abs(c.relativeError()) > tolerance {

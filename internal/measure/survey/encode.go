@@ -20,29 +20,29 @@ func (x *Model) Encode(name string) []byte {
 	var out bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) }
 	var places []string
-	for i := range m.boards() {
+	for i := range m.boardCount() {
 		places = append(places, fmt.Sprintf("board-%d", i))
 	}
 	places = append(places, "controller")
 
 	line("# Measured by edgebft calibrate --machines. Each p99 is extrapolated from the 90th percentile.")
-	line("schema: 1\nname: %q\ndoc: %q\nlinks:", name, fmt.Sprintf("%d measured boards; %s", m.boards(), x))
+	line("schema: 1\nname: %q\ndoc: %q\nlinks:", name, fmt.Sprintf("%d measured boards; %s", m.boardCount(), x))
 	for host, place := range places {
 		details := ""
 		if x.Sharing == Separate {
 			details = x.packetKeys("buffer")
 		}
 		line("  %s: {up: %s, down: %s%s} # %s",
-			place, bitRate(x.up[host]), bitRate(x.down[host]), details, m.name(host))
+			place, bitRate(x.upRates[host]), bitRate(x.downRates[host]), details, m.name(host))
 	}
 	if x.Sharing != Separate {
-		rate := min(max(x.rate, minChannelRate), maxChannelRate)
+		rate := min(max(x.channelRate, minChannelRate), maxChannelRate)
 		line("channels:\n  shared: {kind: %s, rate: %s%s}", x.Sharing, bitRate(rate), x.packetKeys("queue"))
 	}
 	line("places:")
 	for host, place := range places {
 		channel := ""
-		if x.onChannel(host) {
+		if x.isOnChannel(host) {
 			channel = ", channel: shared"
 		}
 		line("  - {name: %[1]s, link: %[1]s%s}", place, channel)
@@ -52,7 +52,7 @@ func (x *Model) Encode(name string) []byte {
 	for _, f := range slices.Concat(m.pingRounds()...) {
 		line("  - {between: [%s, %s], %s}", places[f.from], places[f.to], x.paths[f].encode())
 	}
-	line("replicas: [%s]\nclients: [controller]", strings.Join(places[:m.boards()], ", "))
+	line("replicas: [%s]\nclients: [controller]", strings.Join(places[:m.boardCount()], ", "))
 	return out.Bytes()
 }
 
@@ -63,10 +63,11 @@ func (x *Model) packetKeys(queueKey string) string {
 		}
 		return fmt.Sprintf(", %s: %d", name, value)
 	}
-	return key("framing", x.framing) + key("burst", x.burst) + key(queueKey, x.queue)
+	return key("framing", x.framingBytes) + key("burst", x.burstBytes) + key(queueKey, x.queueBytes)
 }
 
-// medianPath returns the path with the median delay, among those of the controller or among the others.
+// medianPath returns the path with the median delay. If ofController is set, it considers the paths from the
+// controller, and otherwise the paths between boards.
 func (m *Measurements) medianPath(ofController bool) flow {
 	flows := slices.Concat(m.pingRounds()...)
 	flows = slices.DeleteFunc(flows, func(f flow) bool { return (f.from == m.controller()) != ofController })
@@ -81,8 +82,9 @@ func bitRate(rate float64) string {
 	return fmt.Sprintf("%.0fkbit/s", math.Ceil(rate/1000))
 }
 
-// encode extrapolates the 99th percentile along the simulator's distribution, in which half of the median is constant
-// and the rest is log-normal. With the few samples of a survey, a single outlier would set that percentile.
+// encode formats the median and the 99th percentile for a topology file. It extrapolates the 99th percentile from the
+// 90th, because a survey has so few samples that a single outlier would determine it. The extrapolation uses the
+// simulator's distribution, in which half of the median is constant and the rest is log-normal.
 func (t roundTrip) encode() string {
 	const z90, z99 = 1.2816, 2.3263 // quantiles of the standard normal distribution
 	median := max(t.median, minRTT).Round(time.Microsecond)

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// minIdle exceeds the 2 s after which the Raspberry Pi's driver lets the radio sleep, plus a delayed TCP ACK.
+	// minIdle is the shortest silence before a ping. It exceeds the time for a delayed TCP ACK plus the 2 s after which
+	// the Raspberry Pi's driver lets the radio sleep.
 	minIdle = 2400 * time.Millisecond
 	// A sleeping radio wakes for beacons, usually every 102.4 ms. idleStep spreads the pings evenly over that interval.
 	idlePings, idleStep = 5, 41 * time.Millisecond
@@ -42,7 +43,7 @@ func (n *realNetwork) measureIdle(ctx context.Context) ([][]time.Duration, error
 	times := make([][]time.Duration, len(n.hosts)-1)
 	for i, board := range n.hosts[:len(times)] {
 		group.Go(func() error {
-			ping, err := hostprobe.DialEcho(ctx, n.own, board.Address)
+			ping, err := hostprobe.DialEcho(ctx, n.controllerProbe, board.Address)
 			if err == nil {
 				times[i], err = board.pingAfterSilence(ctx, ping)
 			}
@@ -77,13 +78,13 @@ func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Durati
 // RoundTrips returns the median round trip from the controller to a board whose link is active, and the median and
 // the maximum after silence.
 func (m *Measurements) RoundTrips(board int) (active, idle, maxIdle time.Duration) {
-	return m.rtt[flow{m.controller(), board}].median, m.idle[board][idlePings/2], m.idle[board][idlePings-1]
+	return m.rtt[flow{m.controller(), board}].median, m.idleRTTs[board][idlePings/2], m.idleRTTs[board][idlePings-1]
 }
 
 // idleWarnings names the boards that answer late after silence.
 func (m *Measurements) idleWarnings() []string {
 	var late []string
-	for board := range m.idle {
+	for board := range m.idleRTTs {
 		if active, idle, _ := m.RoundTrips(board); idle > m.rtt[flow{m.controller(), board}].p90+wakeDelay {
 			late = append(late, fmt.Sprintf("%s (%.0f ms instead of %.1f)",
 				m.name(board), 1e3*idle.Seconds(), 1e3*active.Seconds()))

@@ -32,7 +32,7 @@ func TestIdlePingsDetectASleepingRadio(t *testing.T) {
 					return delay, nil
 				})
 				require.NoError(t, err)
-				m.idle, m.rtt[flow{m.controller(), i}] = append(m.idle, times), roundTrip{rtt, rtt}
+				m.idleRTTs, m.rtt[flow{m.controller(), i}] = append(m.idleRTTs, times), roundTrip{rtt, rtt}
 			}
 			warnings := m.idleWarnings()
 			require.Len(t, warnings, 1, handshake)

@@ -28,9 +28,10 @@ const (
 	// once, divided by the sum of their individual goodputs. That ratio is near 1 on separate links, and at most 1/2 on
 	// one channel.
 	sharedRatio = 0.65
-	// slowHostRatio is the share of a channel's goodput below which a host has a bottleneck of its own.
+	// A host whose goodput is at most slowHostRatio times the channel's goodput is taken to have a bottleneck of its own.
 	slowHostRatio = 0.75
-	// oneHopRatio is the goodput, relative to two stations, from which a host is taken to be wired to the access point.
+	// A host is taken to be wired to the access point if its goodput is at least oneHopRatio times the goodput between
+	// two wireless stations.
 	oneHopRatio = 1.4
 
 	// Bounds of the topology format.
@@ -38,10 +39,10 @@ const (
 	minChannelRate, maxChannelRate = 100e3, 100e9
 )
 
-// Sharing is the kind of a network.
+// Sharing describes whether the hosts have separate links or share a channel.
 type Sharing string
 
-// Kinds of network. The shared ones are named like the kinds of channel in a topology.
+// Values of Sharing. The values for shared channels have the same names as the kinds of channel in a topology.
 const (
 	Separate Sharing = "separate"
 	Plain    Sharing = "plain"
@@ -54,21 +55,23 @@ type Model struct {
 	// ControllerShares reports whether the controlling machine is on the boards' channel.
 	ControllerShares bool
 
-	measured              *Measurements
-	costs                 *profile.Profile
-	rate                  float64   // of the channel
-	up, down              []float64 // by host; 0 is unlimited
-	framing, burst, queue int64     // in bytes; 0 if unknown
-	paths                 map[flow]roundTrip
+	measured                             *Measurements
+	costs                                *profile.Profile
+	channelRate                          float64
+	upRates, downRates                   []float64 // by host; 0 is unlimited
+	framingBytes, burstBytes, queueBytes int64     // in bytes; 0 if unknown
+	paths                                map[flow]roundTrip
 }
 
 // Infer derives a model from measurements. costs, which may be nil, is the profile that will be simulated with it.
 func Infer(ctx context.Context, m *Measurements, costs *profile.Profile) (*Model, error) {
-	x := &Model{Sharing: m.sharing(), measured: m, costs: costs, framing: m.framing(), paths: maps.Clone(m.rtt)}
+	x := &Model{
+		Sharing: m.inferSharing(), measured: m, costs: costs, framingBytes: m.inferFraming(), paths: maps.Clone(m.rtt),
+	}
 	x.inferRates()
-	x.burst = x.inferBurst()
-	if wait := m.large.FullQueue; wait > 0 {
-		x.queue = max(int64(wait.Seconds()*x.lineRate(m.down[0])/8), 2*packetBytes)
+	x.burstBytes = x.inferBurst()
+	if wait := m.largeArrivals.FullQueue; wait > 0 {
+		x.queueBytes = max(int64(wait.Seconds()*x.lineRate(m.downRates[0])/8), 2*packetBytes)
 	}
 	if x.Sharing == WiFi {
 		if err := x.fitRadioRate(ctx); err != nil {
@@ -79,7 +82,7 @@ func Infer(ctx context.Context, m *Measurements, costs *profile.Profile) (*Model
 }
 
 func (m *Measurements) wirelessBoards() (n int) {
-	for _, wireless := range m.wireless[:m.boards()] {
+	for _, wireless := range m.wireless[:m.boardCount()] {
 		if wireless {
 			n++
 		}
@@ -87,23 +90,24 @@ func (m *Measurements) wirelessBoards() (n int) {
 	return n
 }
 
-func (m *Measurements) sharing() Sharing {
+func (m *Measurements) inferSharing() Sharing {
 	var alone float64
-	for _, rate := range m.pairs {
+	for _, rate := range m.pairRates {
 		alone += rate
 	}
 	switch {
-	case m.ring > sharedRatio*alone:
+	case m.ringRate > sharedRatio*alone:
 		return Separate
-	case 2*m.wirelessBoards() >= m.boards():
+	case 2*m.wirelessBoards() >= m.boardCount():
 		return WiFi
 	}
 	return Plain
 }
 
-// framing solves for the overhead per packet at which both trains had the same bit rate.
-func (m *Measurements) framing() int64 {
-	large, small := m.large.PerSecond, m.small.PerSecond
+// inferFraming returns the link's overhead per packet in bytes, or 0 if it is unknown. It assumes that the trains of
+// large and small packets arrived at the same bit rate, and solves for the overhead.
+func (m *Measurements) inferFraming() int64 {
+	large, small := m.largeArrivals.PerSecond, m.smallArrivals.PerSecond
 	if large == 0 || small <= large {
 		return 0
 	}
@@ -116,7 +120,7 @@ func (m *Measurements) framing() int64 {
 
 // wireBytes returns the size on a link of a TCP packet with the given payload.
 func (x *Model) wireBytes(payload float64) float64 {
-	return payload + tcpHeaderBytes + float64(cmp.Or(x.framing, ethernetFraming))
+	return payload + tcpHeaderBytes + float64(cmp.Or(x.framingBytes, ethernetFraming))
 }
 
 // lineRate returns the rate of a link that carries the given goodput.
@@ -129,24 +133,24 @@ func (x *Model) inferRates() {
 	controller := m.controller()
 	switch x.Sharing {
 	case Plain: // a controller that bypasses the channel adds its own goodput to the total
-		x.ControllerShares = m.everyone < m.ring+m.up[controller]/2
+		x.ControllerShares = m.allHostsRate < m.ringRate+m.upRates[controller]/2
 	case WiFi:
-		x.ControllerShares = max(m.up[controller], m.down[controller]) < oneHopRatio*m.ring
+		x.ControllerShares = max(m.upRates[controller], m.downRates[controller]) < oneHopRatio*m.ringRate
 	}
-	// One acknowledgement for two segments crosses the channel too.
-	x.rate = x.lineRate(m.ring) + m.ring*x.wireBytes(0)/(2*segmentBytes)
+	// The channel also carries one TCP acknowledgement for every two segments.
+	x.channelRate = x.lineRate(m.ringRate) + m.ringRate*x.wireBytes(0)/(2*segmentBytes)
 	for host := range controller + 1 {
 		limit := func(goodput float64) float64 {
-			if (x.onChannel(host) || x.Sharing == WiFi) && goodput > slowHostRatio*m.ring {
+			if (x.isOnChannel(host) || x.Sharing == WiFi) && goodput > slowHostRatio*m.ringRate {
 				return 0
 			}
 			return x.lineRate(goodput)
 		}
-		x.up, x.down = append(x.up, limit(m.up[host])), append(x.down, limit(m.down[host]))
+		x.upRates, x.downRates = append(x.upRates, limit(m.upRates[host])), append(x.downRates, limit(m.downRates[host]))
 	}
 }
 
-func (x *Model) onChannel(host int) bool {
+func (x *Model) isOnChannel(host int) bool {
 	return x.Sharing != Separate && (host != x.measured.controller() || x.ControllerShares)
 }
 
@@ -155,22 +159,22 @@ func (x *Model) onChannel(host int) bool {
 func (x *Model) inferBurst() int64 {
 	m := x.measured
 	delayedBytes := func(rtt time.Duration) float64 {
-		return max(rtt-m.shortRTT, 0).Seconds() * x.lineRate(m.pairs[m.boards()-1]) / 8
+		return max(rtt-m.shortRTT, 0).Seconds() * x.lineRate(m.pairRates[m.boardCount()-1]) / 8
 	}
-	if m.longRTT == 0 || delayedBytes(m.packetRTT) > packetPing/2 {
+	if m.longRTT == 0 || delayedBytes(m.packetRTT) > packetPingBytes/2 {
 		return 0
 	}
 	packet := x.wireBytes(segmentBytes)
-	return int64(max(longPing/segmentBytes*packet-delayedBytes(m.longRTT), packet))
+	return int64(max(longPingBytes/segmentBytes*packet-delayedBytes(m.longRTT), packet))
 }
 
 // fitRadioRate finds the physical rate at which simulated pairs reach the measured total. Contention and aggregation
 // leave no closed form, but goodput is nearly proportional to the rate.
 func (x *Model) fitRadioRate(ctx context.Context) error {
 	const steps, hops = 4, 2
-	x.rate *= hops
+	x.channelRate *= hops
 	for range steps {
-		n, err := x.simulated()
+		n, err := x.simulatedNetwork()
 		if err != nil {
 			return err
 		}
@@ -178,7 +182,7 @@ func (x *Model) fitRadioRate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		x.rate *= x.measured.ring / goodput
+		x.channelRate *= x.measured.ringRate / goodput
 	}
 	return nil
 }
@@ -189,12 +193,12 @@ func (x *Model) inferPaths(ctx context.Context) error {
 		t.median = max(t.median, minRTT)
 		x.paths[f] = roundTrip{t.median, t.median}
 	}
-	n, err := x.simulated()
+	n, err := x.simulatedNetwork()
 	if err != nil {
 		return err
 	}
 	flows := slices.Concat(x.measured.pingRounds()...)
-	simulated, err := n.ping(ctx, flows, shortPing, pingPause)
+	simulated, err := n.ping(ctx, flows, shortPingBytes, pingPause)
 	if err != nil {
 		return err
 	}
@@ -205,7 +209,7 @@ func (x *Model) inferPaths(ctx context.Context) error {
 	return nil
 }
 
-func (x *Model) simulated() (simulatedNetwork, error) {
+func (x *Model) simulatedNetwork() (simulatedNetwork, error) {
 	t, err := topology.Parse("measured topology", x.Encode("measured"))
 	return simulatedNetwork{t, x.costs}, err
 }

@@ -36,7 +36,7 @@ clients: [e]`, channel, board, thirdBoard, controller))
 	require.NoError(t, m.measureRates(t.Context(), n, func(string) {}))
 	if !wireless {
 		require.NoError(t, m.measureSizes(t.Context(), n))
-		m.large.FullQueue = 80 * time.Millisecond
+		m.largeArrivals.FullQueue = 80 * time.Millisecond
 	}
 	return m
 }
@@ -76,7 +76,7 @@ func TestInferRecoversSimulatedNetworks(t *testing.T) {
 			}
 			near(c.thirdUp, top.Places[2].Link.Up)
 			near(c.controllerUp, top.Places[top.Clients[0]].Link.Up)
-			near(c.burst, x.burst)
+			near(c.burst, x.burstBytes)
 			near(5e6, top.Paths[0][1].Quantile(500_000))
 			near(5e6, top.Paths[0][0].Quantile(500_000))
 			if c.rate > 0 {
@@ -103,18 +103,18 @@ func TestFramingFollowsFromPacketRates(t *testing.T) {
 		"UDP blocked":    {0, 0, 0},
 	} {
 		m := Measurements{
-			large: hostprobe.Arrivals{PerSecond: c.large}, small: hostprobe.Arrivals{PerSecond: c.small},
+			largeArrivals: hostprobe.Arrivals{PerSecond: c.large}, smallArrivals: hostprobe.Arrivals{PerSecond: c.small},
 			smallBytes: 100,
 		}
-		require.Equal(t, c.want, m.framing(), name)
+		require.Equal(t, c.want, m.inferFraming(), name)
 	}
 }
 
 func TestControllerOnABoardTransfersNothingOverLoopback(t *testing.T) {
-	m := Measurements{names: make([]string, 3), local: []int{1}}
-	out, in := m.fan(m.controller())
+	m := Measurements{names: make([]string, 3), localBoards: []int{1}}
+	out, in := m.peerFlows(m.controller())
 	require.ElementsMatch(t, []flow{{3, 0}, {3, 2}, {0, 3}, {2, 3}}, append(out, in...))
-	require.Equal(t, m.ringFlows(), m.everyoneFlows())
+	require.Equal(t, m.ringFlows(), m.allHostsFlows())
 }
 
 func TestPingRoundsCoverEveryPairOnce(t *testing.T) {

@@ -36,7 +36,7 @@ type Machine struct {
 	Quietly func(f func() error) error
 }
 
-// ask executes a request that should take the given time.
+// ask sends a request to the machine's probe. It times out after the request's expected duration plus replyTimeout.
 func (m *Machine) ask(ctx context.Context, q hostprobe.Request, takes time.Duration) (hostprobe.Reply, error) {
 	limit := takes + replyTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, limit,
@@ -51,10 +51,10 @@ func (m *Machine) ask(ctx context.Context, q hostprobe.Request, takes time.Durat
 
 // realNetwork measures through probes.
 type realNetwork struct {
-	hosts    []Machine
-	own      *hostprobe.Probe // of the controller
-	wireless []bool
-	maxRTT   time.Duration
+	hosts           []Machine
+	controllerProbe *hostprobe.Probe
+	wireless        []bool
+	maxRTT          time.Duration
 }
 
 // MeasureNetwork measures the network between the boards, and between them and this machine. It calls progress with
@@ -68,7 +68,7 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	for i, b := range boards {
 		m.names = append(m.names, b.Name)
 		if b.Local {
-			m.local = append(m.local, i)
+			m.localBoards = append(m.localBoards, i)
 		}
 	}
 	progress("delays")
@@ -76,42 +76,42 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 		return nil, err
 	}
 	if len(boards) == 2 { // only sending a ping reveals whether a board is wireless, and the second has sent none
-		if _, err := n.ping(ctx, []flow{{1, 0}}, shortPing, pingPause); err != nil {
+		if _, err := n.ping(ctx, []flow{{1, 0}}, shortPingBytes, pingPause); err != nil {
 			return nil, err
 		}
 	}
 	progress("delays after silence")
-	if m.idle, err = n.measureIdle(ctx); err != nil {
+	if m.idleRTTs, err = n.measureIdle(ctx); err != nil {
 		return nil, err
 	}
 	if err := m.measureRates(ctx, n, progress); err != nil {
 		return nil, err
 	}
-	if m.wirelessBoards() > 0 || m.down[0] > maxDetailedGoodput {
+	if m.wirelessBoards() > 0 || m.downRates[0] > maxDetailedGoodput {
 		return m, nil
 	}
 	progress("queue size and cost of small packets")
 	if err := m.measureSizes(ctx, n); err != nil {
 		return nil, err
 	}
-	_, senders := m.fan(0)
-	if m.large, err = n.train(ctx, senders, largeDatagram, m.down[0]); err != nil {
+	_, senders := m.peerFlows(0)
+	if m.largeArrivals, err = n.runPacketTrain(ctx, senders, largeDatagram, m.downRates[0]); err != nil {
 		return nil, err
 	}
-	if m.smallBytes = max(minSmallDatagram, int(m.down[0]/8/maxPacketRate)); m.smallBytes <= largeDatagram/2 {
-		m.small, err = n.train(ctx, senders, m.smallBytes, m.down[0])
+	if m.smallBytes = max(minSmallDatagram, int(m.downRates[0]/8/maxPacketRate)); m.smallBytes <= largeDatagram/2 {
+		m.smallArrivals, err = n.runPacketTrain(ctx, senders, m.smallBytes, m.downRates[0])
 	}
 	return m, err
 }
 
-// connect makes the boards listen, and adds this machine.
+// connect makes the boards' probes listen, and returns a network of the boards and this machine.
 func connect(ctx context.Context, boards []Machine) (*realNetwork, error) {
 	own := new(hostprobe.Probe)
 	_, _ = rand.Read(own.Token[:]) // it never fails
 	n := &realNetwork{
-		hosts:    append(slices.Clone(boards), Machine{Name: controllerName, Do: own.Do}),
-		own:      own,
-		wireless: make([]bool, len(boards)+1),
+		hosts:           append(slices.Clone(boards), Machine{Name: controllerName, Do: own.Do}),
+		controllerProbe: own,
+		wireless:        make([]bool, len(boards)+1),
 	}
 	requests := make(map[int]hostprobe.Request)
 	for i, b := range boards {
@@ -209,8 +209,11 @@ func steadySlope(samples []int64) float64 {
 	return result
 }
 
-// train offers twice the given goodput to the common receiver of the flows.
-func (n *realNetwork) train(ctx context.Context, flows []flow, bytes int, goodput float64) (hostprobe.Arrivals, error) {
+// runPacketTrain sends UDP datagrams along the flows, which must all have the same receiver. Their total rate is twice
+// the given goodput. It returns the receiver's statistics.
+func (n *realNetwork) runPacketTrain(
+	ctx context.Context, flows []flow, bytes int, goodput float64,
+) (hostprobe.Arrivals, error) {
 	perSecond := 2 * goodput / 8 / float64(bytes+udpHeaderBytes) / float64(len(flows))
 	receive := hostprobe.Train{Bytes: bytes, PerSecond: int(perSecond) + 1, Duration: trainDuration}
 	send, receiver := receive, flows[0].to

@@ -20,7 +20,7 @@ const (
 	// carries in windowTime. Like the send buffer of a real socket, this keeps a large queue from growing throughout the
 	// measurement.
 	chunkBytes, minChunks, maxChunks, windowTime = 8 << 10, 8, 512, 500 * time.Millisecond
-	// Its warm-up and its measurement each end after phaseDuration or phaseBytes.
+	// The warm-up and the measurement of a transfer each end after phaseDuration or phaseBytes.
 	phaseDuration, phaseBytes = 5 * time.Second, 32 << 20
 	simulationStep            = time.Millisecond
 	// maxSimulatedTime ends a simulation whose traffic does not arrive.
@@ -31,7 +31,8 @@ const (
 // simulatedNetwork has one host at each place of a topology.
 type simulatedNetwork struct {
 	topology *topology.Topology
-	// costs, which may be nil, applies only to pings: its costs per byte include TLS, which real transfers lack.
+	// costs is the hosts' profile, or nil. It applies only to pings, because its costs per byte include TLS, which the
+	// real transfers do not use.
 	costs *profile.Profile
 }
 

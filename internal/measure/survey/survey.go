@@ -21,16 +21,17 @@ import (
 const (
 	// MinBoards and MaxBoards bound a survey. A topology has at most 64 places, and the controller needs one.
 	MinBoards, MaxBoards = 2, 63
-	// maxPeers bounds the hosts that load one host's link together.
+	// maxPeers is the maximum number of peers that exchange data with a host while its link is measured.
 	maxPeers = 4
 
 	// Sizes of pings. The long one fits into the initial congestion window.
-	shortPing, packetPing, longPing = hostprobe.PongBytes, 1400, 9 * segmentBytes
-	pingPause                       = 2 * time.Millisecond
+	shortPingBytes, packetPingBytes, longPingBytes = hostprobe.PongBytes, 1400, 9 * segmentBytes
+	pingPause                                      = 2 * time.Millisecond
 
 	// maxDetailedGoodput is the rate in bit/s above which single packets are too short to time from user space.
 	maxDetailedGoodput = 120e6
-	// Sizes of the datagrams in trains. maxPacketRate keeps the network, rather than a CPU, the limit for small ones.
+	// These are the datagram sizes of packet trains, in bytes. maxPacketRate bounds the small datagrams per second, so
+	// that the network is the bottleneck rather than a CPU.
 	largeDatagram, minSmallDatagram, maxPacketRate = 1400, 100, 8000
 )
 
@@ -49,30 +50,30 @@ type network interface {
 
 // Measurements describes a network. Rates are TCP goodput in bit/s.
 type Measurements struct {
-	names    []string           // of the boards
-	local    []int              // the board on which the controller runs, if any
-	wireless []bool             // by host
-	rtt      map[flow]roundTrip // for the flows of pingRounds
-	idle     [][]time.Duration  // by board; see measureIdle
-	pairs    []float64          // from each board to the next, alone
-	ring     float64            // total of the same pairs at once
-	everyone float64            // total of the ring and the controller's sending
-	up, down []float64          // by host, with several peers
+	names              []string           // of the boards
+	localBoards        []int              // the board on which the controller runs, if any
+	wireless           []bool             // by host
+	rtt                map[flow]roundTrip // for the flows of pingRounds
+	idleRTTs           [][]time.Duration  // by board; see measureIdle
+	pairRates          []float64          // from each board to the next, one pair at a time
+	ringRate           float64            // total when all those pairs send at once
+	allHostsRate       float64            // total when the controller sends as well
+	upRates, downRates []float64          // by host, with several peers
 
 	// The remaining fields describe the bottleneck in front of the first board. They are zero if it was not examined.
 
 	shortRTT, packetRTT, longRTT time.Duration // medians for the three sizes of pings
-	large, small                 hostprobe.Arrivals
+	largeArrivals, smallArrivals hostprobe.Arrivals
 	smallBytes                   int
 }
 
-func (m *Measurements) boards() int     { return len(m.names) }
+func (m *Measurements) boardCount() int { return len(m.names) }
 func (m *Measurements) controller() int { return len(m.names) }
 
 // pingRounds returns every pair of hosts once. Each host sends at most once per round, and the controller, which
 // accepts no connections, only sends.
 func (m *Measurements) pingRounds() [][]flow {
-	n := m.boards()
+	n := m.boardCount()
 	rounds := make([][]flow, n)
 	for r := range rounds {
 		rounds[r] = []flow{{m.controller(), r}}
@@ -86,36 +87,36 @@ func (m *Measurements) pingRounds() [][]flow {
 }
 
 func (m *Measurements) ringFlows() (flows []flow) {
-	for i := range m.boards() {
-		flows = append(flows, flow{i, (i + 1) % m.boards()})
+	for i := range m.boardCount() {
+		flows = append(flows, flow{i, (i + 1) % m.boardCount()})
 	}
 	return flows
 }
 
-// fan returns the flows from a host to several boards, and the reverse flows. Several are needed, because a single peer
-// could itself be the bottleneck.
-func (m *Measurements) fan(host int) (out, in []flow) {
-	for i := range min(m.boards(), maxPeers) {
-		peer := (host + 1 + i) % m.boards()
-		if loopback := peer == host || host == m.controller() && slices.Contains(m.local, peer); !loopback {
+// peerFlows returns the flows from a host to several boards, and the reverse flows. Several are needed, because a
+// single peer could itself be the bottleneck.
+func (m *Measurements) peerFlows(host int) (out, in []flow) {
+	for i := range min(m.boardCount(), maxPeers) {
+		peer := (host + 1 + i) % m.boardCount()
+		if loopback := peer == host || host == m.controller() && slices.Contains(m.localBoards, peer); !loopback {
 			out, in = append(out, flow{host, peer}), append(in, flow{peer, host})
 		}
 	}
 	return out, in
 }
 
-func (m *Measurements) everyoneFlows() []flow {
-	if m.local != nil { // the ring already fills the controller's link
+func (m *Measurements) allHostsFlows() []flow {
+	if m.localBoards != nil { // the ring already fills the controller's link
 		return m.ringFlows()
 	}
-	out, _ := m.fan(m.controller())
+	out, _ := m.peerFlows(m.controller())
 	return slices.Concat(m.ringFlows(), out)
 }
 
 func (m *Measurements) measureDelays(ctx context.Context, n network) error {
 	m.rtt = make(map[flow]roundTrip)
 	for _, flows := range m.pingRounds() {
-		times, err := n.ping(ctx, flows, shortPing, pingPause)
+		times, err := n.ping(ctx, flows, shortPingBytes, pingPause)
 		if err != nil {
 			return err
 		}
@@ -138,23 +139,24 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 	}
 	progress("bandwidth of pairs, alone and then all at once")
 	for _, f := range m.ringFlows() {
-		m.pairs = append(m.pairs, goodput(f))
+		m.pairRates = append(m.pairRates, goodput(f))
 	}
-	// The rate of a shared channel follows from the ring alone, so it is the median of three transfers.
+	// A shared channel's rate is inferred only from the ring measurement, so take the median of three transfers.
 	rings := []float64{goodput(m.ringFlows()...), goodput(m.ringFlows()...), goodput(m.ringFlows()...)}
 	slices.Sort(rings)
-	m.ring, m.everyone = rings[1], goodput(m.everyoneFlows()...)
+	m.ringRate, m.allHostsRate = rings[1], goodput(m.allHostsFlows()...)
 	for host := 0; host <= m.controller() && err == nil; host++ {
-		progress(fmt.Sprintf("bandwidth of %s (%d of %d)", m.name(host), host+1, m.boards()+1))
-		out, in := m.fan(host)
-		m.up, m.down = append(m.up, goodput(out...)), append(m.down, goodput(in...))
+		progress(fmt.Sprintf("bandwidth of %s (%d of %d)", m.name(host), host+1, m.boardCount()+1))
+		out, in := m.peerFlows(host)
+		m.upRates, m.downRates = append(m.upRates, goodput(out...)), append(m.downRates, goodput(in...))
 	}
 	if err != nil {
 		return err
 	}
-	// Disturbances only lower a rate, and a link is at least as fast as a pair that used it.
+	// Raise each host's rates to the rates of its pairs. Disturbances only lower a measured rate, and a link is at least
+	// as fast as any transfer that used it.
 	for i, f := range m.ringFlows() {
-		m.up[f.from], m.down[f.to] = max(m.up[f.from], m.pairs[i]), max(m.down[f.to], m.pairs[i])
+		m.upRates[f.from], m.downRates[f.to] = max(m.upRates[f.from], m.pairRates[i]), max(m.downRates[f.to], m.pairRates[i])
 	}
 	return nil
 }
@@ -162,9 +164,9 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 // measureSizes times pings of three sizes, with pauses in which a token bucket can refill.
 func (m *Measurements) measureSizes(ctx context.Context, n network) error {
 	results := []*time.Duration{&m.shortRTT, &m.packetRTT, &m.longRTT}
-	for i, bytes := range []int{shortPing, packetPing, longPing} {
-		refill := time.Duration(1.5 * 8 * float64(bytes) / m.pairs[m.boards()-1] * float64(time.Second))
-		times, err := n.ping(ctx, []flow{{m.boards() - 1, 0}}, bytes, max(refill, pingPause))
+	for i, bytes := range []int{shortPingBytes, packetPingBytes, longPingBytes} {
+		refill := time.Duration(1.5 * 8 * float64(bytes) / m.pairRates[m.boardCount()-1] * float64(time.Second))
+		times, err := n.ping(ctx, []flow{{m.boardCount() - 1, 0}}, bytes, max(refill, pingPause))
 		if err != nil {
 			return err
 		}

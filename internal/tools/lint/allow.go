@@ -16,8 +16,8 @@ const allowPrefix = "//lint:allow "
 // minReasonWords is the minimum number of words in the reason of an allow comment.
 const minReasonWords = 3
 
-// allowance is one allow comment and the source range that it covers.
-type allowance struct {
+// allowComment is one allow comment and the source range that it covers.
+type allowComment struct {
 	at         token.Pos
 	start, end token.Pos // covered range; unused if line is set
 	line       int       // covered lines are line and line+1
@@ -28,18 +28,18 @@ type allowance struct {
 type reporter struct {
 	pass  *analysis.Pass
 	rule  string
-	files map[string][]*allowance
+	files map[string][]*allowComment
 }
 
 func newReporter(pass *analysis.Pass, files []*ast.File) *reporter {
-	r := &reporter{pass: pass, rule: pass.Analyzer.Name, files: make(map[string][]*allowance)}
+	r := &reporter{pass: pass, rule: pass.Analyzer.Name, files: make(map[string][]*allowComment)}
 	for _, f := range files {
-		r.collectAllowances(f)
+		r.collectAllowComments(f)
 	}
 	return r
 }
 
-func (r *reporter) collectAllowances(f *ast.File) {
+func (r *reporter) collectAllowComments(f *ast.File) {
 	docs := make(map[*ast.CommentGroup]*ast.FuncDecl)
 	for _, d := range f.Decls {
 		if fn, ok := d.(*ast.FuncDecl); ok && fn.Doc != nil {
@@ -61,7 +61,7 @@ func (r *reporter) collectAllowances(f *ast.File) {
 				r.pass.Reportf(c.Pos(), "%s%s needs a reason of at least %d words after it", allowPrefix, r.rule, minReasonWords)
 				continue
 			}
-			a := &allowance{at: c.Pos()}
+			a := &allowComment{at: c.Pos()}
 			switch fn := docs[group]; {
 			case fn != nil:
 				a.start, a.end = fn.Pos(), fn.End()

@@ -77,9 +77,9 @@ var bannedVars = map[string]string{
 	"time.Local": "the time zone depends on the host",
 }
 
-// osReads are the banned functions of package os. The rest of the package is allowed, so that data files can be read
-// during setup.
-var osReads = []string{"Getenv", "LookupEnv", "Environ", "ExpandEnv", "Hostname", "Getpid", "Getppid", "Getuid", "Geteuid", "Getgid", "Getegid", "Getgroups", "Getwd", "TempDir", "Executable", "UserHomeDir", "UserCacheDir", "UserConfigDir", "Getpagesize"}
+// bannedOSFuncs are the banned functions of package os. The rest of the package is allowed, so that data files can be
+// read during setup.
+var bannedOSFuncs = []string{"Getenv", "LookupEnv", "Environ", "ExpandEnv", "Hostname", "Getpid", "Getppid", "Getuid", "Geteuid", "Getgid", "Getegid", "Getgroups", "Getwd", "TempDir", "Executable", "UserHomeDir", "UserCacheDir", "UserConfigDir", "Getpagesize"}
 
 // exactMath lists the functions of package math whose results are specified exactly, down to the last bit.
 var exactMath = map[string]bool{
@@ -94,13 +94,13 @@ var exactMath = map[string]bool{
 var seededRandFuncs = map[string]bool{"New": true, "NewPCG": true, "NewChaCha8": true, "NewZipf": true}
 
 func init() {
-	for _, f := range osReads {
+	for _, f := range bannedOSFuncs {
 		bannedFuncs["os."+f] = "deterministic code reads nothing from the process or host; take it as an argument"
 	}
 }
 
-// bannedImport returns why a path may not be imported, or "".
-func bannedImport(path string) string {
+// importBanReason returns why a path may not be imported, or "".
+func importBanReason(path string) string {
 	if why, ok := bannedImports[path]; ok {
 		return why
 	}
@@ -108,7 +108,7 @@ func bannedImport(path string) string {
 		return ""
 	}
 	for p := path; p != ""; {
-		if why, ok := bannedImports[p+"/..."]; ok && path != "os" { // in os itself, only osReads are banned
+		if why, ok := bannedImports[p+"/..."]; ok && path != "os" { // in os itself, only bannedOSFuncs are banned
 			return why
 		}
 		i := strings.LastIndexByte(p, '/')
@@ -120,8 +120,8 @@ func bannedImport(path string) string {
 	return ""
 }
 
-// bannedUse returns why an object may not be used, or "".
-func bannedUse(obj types.Object) string {
+// useBanReason returns why an object may not be used, or "".
+func useBanReason(obj types.Object) string {
 	switch obj := obj.(type) {
 	case *types.Var:
 		if obj.Pkg() != nil && obj.Parent() == obj.Pkg().Scope() {

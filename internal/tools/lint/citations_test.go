@@ -18,17 +18,18 @@ import (
 )
 
 var (
-	// notes matches references to private working notes. Readers lack those, so a text must state the rule itself.
-	notes = regexp.MustCompile(`(?i)\b(fact|edge|design|requirements?) sheets?\b|\bthe sheets?\b|\b(facts|shared)/[a-z]+\.md\b|\bself-check \d|\bscenarios? \d|\brules? \d+ of\b`)
-	// labels matches labels like (W7) or "S12: ", which are meaningless without the list that defines them.
-	labels = regexp.MustCompile(`\(([A-Z]{1,2}\d{1,2}(?:\.\d+)?)(?:, [A-Z]{1,2}\d{1,2})*\)|(?:^|\. )([A-Z]{1,2}\d{1,2}): `)
-	// sections matches section numbers, which are allowed only in a text that also names a publication.
-	sections     = regexp.MustCompile(`(?i)\bsections? \d|§`)
-	publications = regexp.MustCompile(`\b(paper|thesis|RFC|TOCS|OSDI|EuroSys|ICDCS|arXiv)\b`)
+	// notePattern matches references to private working notes. Readers lack those notes, so a text must state the rule
+	// itself.
+	notePattern = regexp.MustCompile(`(?i)\b(fact|edge|design|requirements?) sheets?\b|\bthe sheets?\b|\b(facts|shared)/[a-z]+\.md\b|\bself-check \d|\bscenarios? \d|\brules? \d+ of\b`)
+	// labelPattern matches labels like (W7) or "S12: ", which are meaningless without the list that defines them.
+	labelPattern = regexp.MustCompile(`\(([A-Z]{1,2}\d{1,2}(?:\.\d+)?)(?:, [A-Z]{1,2}\d{1,2})*\)|(?:^|\. )([A-Z]{1,2}\d{1,2}): `)
+	// sectionPattern matches section numbers, which are allowed only in a text that also names a publication.
+	sectionPattern     = regexp.MustCompile(`(?i)\bsections? \d|§`)
+	publicationPattern = regexp.MustCompile(`\b(paper|thesis|RFC|TOCS|OSDI|EuroSys|ICDCS|arXiv)\b`)
 )
 
-// danglingReferences returns the references in a text that its readers cannot look up. known is the package comment,
-// which may define labels, each at the beginning of a line.
+// danglingReferences returns the references in a text that its readers cannot look up. The parameter known is the
+// package comment, which may define labels, each at the beginning of a line.
 func danglingReferences(text, known string) []string {
 	text = strings.Join(strings.Fields(text), " ")
 	lower := strings.ToLower(text)
@@ -38,13 +39,13 @@ func danglingReferences(text, known string) []string {
 		}
 		return ""
 	}
-	found := notes.FindAllString(ifContains("sheet", "facts/", "shared/", "self-check", "scenario", "rule"), -1)
-	for _, m := range labels.FindAllStringSubmatch(ifContains("(", ": "), -1) {
+	found := notePattern.FindAllString(ifContains("sheet", "facts/", "shared/", "self-check", "scenario", "rule"), -1)
+	for _, m := range labelPattern.FindAllStringSubmatch(ifContains("(", ": "), -1) {
 		if defined := regexp.MustCompile(`(?m)^[\s*-]*` + regexp.QuoteMeta(m[1]+m[2]) + `\b`); !defined.MatchString(known) {
 			found = append(found, m[0])
 		}
 	}
-	if s := sections.FindString(ifContains("section", "§")); s != "" && !publications.MatchString(text) {
+	if s := sectionPattern.FindString(ifContains("section", "§")); s != "" && !publicationPattern.MatchString(text) {
 		found = append(found, s+" without the name of a publication")
 	}
 	return found

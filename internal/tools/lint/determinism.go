@@ -21,12 +21,12 @@ func runDeterminism(pass *analysis.Pass) (any, error) {
 	if !Deterministic(pass.Pkg.Path()) {
 		return nil, nil
 	}
-	files := sources(pass)
+	files := nonTestFiles(pass)
 	c := &checker{pass: pass, info: pass.TypesInfo, report: newReporter(pass, files)}
 	c.purity = newPurity(pass, files)
 	c.floats = newFloatChecker(pass)
 	for _, f := range files {
-		c.file(f)
+		c.checkFile(f)
 	}
 	c.report.reportUnused(files)
 	return nil, nil
@@ -43,25 +43,25 @@ type checker struct {
 	stack []ast.Node
 }
 
-func (c *checker) file(f *ast.File) {
+func (c *checker) checkFile(f *ast.File) {
 	for _, spec := range f.Imports {
-		if why := bannedImport(importPath(spec)); why != "" {
+		if why := importBanReason(importPath(spec)); why != "" {
 			c.report.reportf(spec.Pos(), "import of %s: %s", importPath(spec), why)
 		}
 	}
-	c.floats.declarations(c, f)
+	c.floats.checkDeclarations(c, f)
 	ast.Inspect(f, func(n ast.Node) bool {
 		if n == nil {
 			c.stack = c.stack[:len(c.stack)-1]
 			return true
 		}
-		c.node(n)
+		c.checkNode(n)
 		c.stack = append(c.stack, n)
 		return true
 	})
 }
 
-func (c *checker) node(n ast.Node) {
+func (c *checker) checkNode(n ast.Node) {
 	switch n := n.(type) {
 	case *ast.GoStmt:
 		c.report.reportf(n.Pos(), "go statement: the scheduler's order is not reproducible")
@@ -77,12 +77,12 @@ func (c *checker) node(n ast.Node) {
 		c.checkRange(n)
 	case *ast.Ident:
 		if obj := c.info.Uses[n]; obj != nil {
-			if why := bannedUse(obj); why != "" {
-				c.report.reportf(n.Pos(), "use of %s: %s", qualified(obj), why)
+			if why := useBanReason(obj); why != "" {
+				c.report.reportf(n.Pos(), "use of %s: %s", qualifiedName(obj), why)
 			}
 		}
 	case *ast.CallExpr:
-		c.call(n)
+		c.checkCall(n)
 	}
 }
 
@@ -100,18 +100,18 @@ func (c *checker) checkRange(n *ast.RangeStmt) {
 	if isMap(t) {
 		what = "a map"
 	} else if fn := c.mapIterator(n.X); fn != nil {
-		what = qualified(fn)
+		what = qualifiedName(fn)
 	}
 	if what == "" {
 		return
 	}
-	if why := c.orderMatters(n); why != "" {
+	if why := c.orderDependence(n); why != "" {
 		c.report.reportf(n.Pos(), "range over %s: %s; iterate over sorted keys, or say why the order does not matter: %s%s <reason>", what, why, allowPrefix, c.report.rule)
 	}
 }
 
-// call checks calls that are nondeterministic only with certain arguments or in certain contexts.
-func (c *checker) call(n *ast.CallExpr) {
+// checkCall checks calls that are nondeterministic only with certain arguments or in certain contexts.
+func (c *checker) checkCall(n *ast.CallExpr) {
 	if formatsPointer(c.info, n) {
 		c.report.reportf(n.Pos(), "verb %%p: addresses differ from run to run")
 	}
@@ -121,9 +121,9 @@ func (c *checker) call(n *ast.CallExpr) {
 		}
 	}
 	if fn := c.mapIterator(n); fn != nil && !c.iteratorIsOrdered(n) {
-		c.report.reportf(n.Pos(), "%s has the order of a map: hand it to slices.Sorted, or sort what is collected from it before anything reads it", qualified(fn))
+		c.report.reportf(n.Pos(), "%s has the order of a map: hand it to slices.Sorted, or sort what is collected from it before anything reads it", qualifiedName(fn))
 	}
-	c.floats.conversion(c, n)
+	c.floats.checkConversion(c, n)
 }
 
 // mapIterator returns the function if e calls maps.Keys, maps.Values or maps.All.
@@ -163,7 +163,7 @@ func (c *checker) iteratorIsOrdered(n *ast.CallExpr) bool {
 		return true
 	case "slices.Collect", "slices.AppendSeq":
 		assign, ok := c.ancestor(1).(*ast.AssignStmt)
-		return ok && len(assign.Lhs) == 1 && c.sortedAfter(assign.Lhs[0], assign.End()) == ""
+		return ok && len(assign.Lhs) == 1 && c.checkSortedAfter(assign.Lhs[0], assign.End()) == ""
 	}
 	return false
 }
@@ -195,7 +195,7 @@ func (c *checker) enclosingBody() *ast.BlockStmt {
 	return nil
 }
 
-func qualified(obj types.Object) string {
+func qualifiedName(obj types.Object) string {
 	if fn, ok := obj.(*types.Func); ok && fn.Signature().Recv() != nil {
 		return fn.FullName()
 	}

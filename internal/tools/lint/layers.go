@@ -14,7 +14,7 @@ var Layering = &analysis.Analyzer{
 	Name: "layering",
 	Doc:  "rejects imports that violate the layers of the architecture",
 	Run: func(pass *analysis.Pass) (any, error) {
-		for _, f := range sources(pass) {
+		for _, f := range nonTestFiles(pass) {
 			for _, spec := range f.Imports {
 				if why := CheckImport(pass.Pkg.Path(), importPath(spec)); why != "" {
 					pass.Reportf(spec.Pos(), "%s", why)
@@ -28,8 +28,8 @@ var Layering = &analysis.Analyzer{
 // layer lists the imports that the packages under root may have, besides the standard library and each other.
 type layer struct {
 	root string
-	// allowed lists packages of this module: "x" means only package x, and "x/..." also its subpackages.
-	allowed []string
+	// allowedImports lists packages of this module: "x" means only package x, and "x/..." also its subpackages.
+	allowedImports []string
 	// thirdParty lists the permitted third-party modules or packages. nil permits all, and an empty list permits none.
 	thirdParty []string
 }
@@ -168,7 +168,7 @@ func layerOf(rel string) *layer {
 	for i := range layers {
 		l := &layers[i]
 		below, onlyBelow := strings.CutSuffix(l.root, "/...")
-		if !within(rel, below) || onlyBelow && rel == below {
+		if !isWithin(rel, below) || onlyBelow && rel == below {
 			continue
 		}
 		if best == nil || len(below) > len(strings.TrimSuffix(best.root, "/...")) || below == best.root && onlyBelow {
@@ -178,11 +178,11 @@ func layerOf(rel string) *layer {
 	return best
 }
 
-// CheckImport returns the reason why the package from may not import the package to, or "". Packages outside
-// the module may import anything.
+// CheckImport returns the reason why the first package may not import the second, or "" if the import is allowed.
+// Packages outside the module may import anything.
 func CheckImport(from, to string) string {
 	from = strings.TrimSuffix(from, "_test")
-	rel, ok := relative(from)
+	rel, ok := relativePath(from)
 	if !ok || rel == "" || strings.HasSuffix(rel, ".test") { // .test is a generated test main
 		return ""
 	}
@@ -190,23 +190,23 @@ func CheckImport(from, to string) string {
 	if l == nil {
 		return fmt.Sprintf("%s belongs to no layer of the architecture: move it into a layer, or add a layer to layers.go", rel)
 	}
-	target, inside := relative(to)
+	target, inside := relativePath(to)
 	if !inside {
 		return l.checkThirdParty(rel, to)
 	}
 	if own := layerOf(target); own == l {
 		return ""
 	}
-	for _, pattern := range l.allowed {
+	for _, pattern := range l.allowedImports {
 		if base, below := strings.CutSuffix(pattern, "..."); below {
-			if base == "" || within(target, strings.TrimSuffix(base, "/")) {
+			if base == "" || isWithin(target, strings.TrimSuffix(base, "/")) {
 				return ""
 			}
 		} else if target == pattern {
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s may not import %s: room %s may import %s", rel, target, l.root, list(l.allowed))
+	return fmt.Sprintf("%s may not import %s: room %s may import %s", rel, target, l.root, joinOrNone(l.allowedImports))
 }
 
 func (l *layer) checkThirdParty(rel, to string) string {
@@ -215,14 +215,14 @@ func (l *layer) checkThirdParty(rel, to string) string {
 		return ""
 	}
 	for _, m := range l.thirdParty {
-		if within(to, m) {
+		if isWithin(to, m) {
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s may not import %s: the third-party modules allowed in layer %s are: %s", rel, to, l.root, list(l.thirdParty))
+	return fmt.Sprintf("%s may not import %s: the third-party modules allowed in layer %s are: %s", rel, to, l.root, joinOrNone(l.thirdParty))
 }
 
-func list(names []string) string {
+func joinOrNone(names []string) string {
 	if len(names) == 0 {
 		return "none"
 	}

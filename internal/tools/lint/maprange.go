@@ -21,40 +21,40 @@ type effect struct {
 
 // loop holds the analysis of one range statement over a map.
 type loop struct {
-	c     *checker
-	stmt  *ast.RangeStmt
-	key   types.Object
-	local map[types.Object]bool // declared inside the loop
+	c         *checker
+	stmt      *ast.RangeStmt
+	key       types.Object
+	localVars map[types.Object]bool // declared inside the loop
 	// depth counts the breakable statements between the loop and the current statement.
-	depth   int
-	block   ast.Node
-	effects []effect
-	reads   []ast.Expr // pure expressions the body evaluates
-	exits   []ast.Node // blocks that hold a break or return
-	calls   bool       // a condition reads state through a function
-	why     string
+	depth          int
+	block          ast.Node
+	effects        []effect
+	reads          []ast.Expr // pure expressions the body evaluates
+	exits          []ast.Node // blocks that hold a break or return
+	callsReadState bool       // a condition reads state through a function
+	failureReason  string
 }
 
-// orderMatters returns the reason why the order of iteration may be visible from outside, or "".
-func (c *checker) orderMatters(n *ast.RangeStmt) string {
-	if blank(n.Key) && blank(n.Value) {
+// orderDependence returns the reason why the order of iteration may be visible from outside, or "".
+func (c *checker) orderDependence(n *ast.RangeStmt) string {
+	if isBlank(n.Key) && isBlank(n.Value) {
 		return "" // every iteration is the same
 	}
 	if n.Tok != token.DEFINE {
 		return "its variables outlive it"
 	}
-	l := &loop{c: c, stmt: n, local: make(map[types.Object]bool)}
+	l := &loop{c: c, stmt: n, localVars: make(map[types.Object]bool)}
 	l.declare(n.Key, n.Value)
 	if id, ok := n.Key.(*ast.Ident); ok {
 		l.key = c.info.Defs[id]
 	}
-	if !l.stmts(n.Body, n.Body.List) {
-		return l.why
+	if !l.checkStmts(n.Body, n.Body.List) {
+		return l.failureReason
 	}
 	return l.verdict()
 }
 
-func blank(e ast.Expr) bool {
+func isBlank(e ast.Expr) bool {
 	id, ok := e.(*ast.Ident)
 	return e == nil || ok && id.Name == "_"
 }
@@ -63,20 +63,20 @@ func (l *loop) declare(vars ...ast.Expr) {
 	for _, v := range vars {
 		if id, ok := v.(*ast.Ident); ok {
 			if obj := l.c.info.Defs[id]; obj != nil {
-				l.local[obj] = true
+				l.localVars[obj] = true
 			}
 		}
 	}
 }
 
 func (l *loop) fail(n ast.Node, format string, args ...any) bool {
-	if l.why == "" {
-		l.why = fmt.Sprintf("line %d %s", l.c.pass.Fset.Position(n.Pos()).Line, fmt.Sprintf(format, args...))
+	if l.failureReason == "" {
+		l.failureReason = fmt.Sprintf("line %d %s", l.c.pass.Fset.Position(n.Pos()).Line, fmt.Sprintf(format, args...))
 	}
 	return false
 }
 
-func (l *loop) stmts(block ast.Node, list []ast.Stmt) bool {
+func (l *loop) checkStmts(block ast.Node, list []ast.Stmt) bool {
 	outer := l.block
 	l.block = block
 	defer func() { l.block = outer }()
@@ -94,84 +94,84 @@ func (l *loop) checkStmt(s ast.Stmt) bool {
 	case nil, *ast.EmptyStmt:
 		return true
 	case *ast.BlockStmt:
-		return l.stmts(s, s.List)
+		return l.checkStmts(s, s.List)
 	case *ast.IfStmt:
-		return l.ifStmt(s)
+		return l.checkIf(s)
 	case *ast.SwitchStmt:
-		return l.checkStmt(s.Init) && l.pure(s.Tag) && l.clauses(s.Body)
+		return l.checkStmt(s.Init) && l.checkPure(s.Tag) && l.checkClauses(s.Body)
 	case *ast.TypeSwitchStmt:
-		return l.checkStmt(s.Init) && l.typeGuard(s.Assign) && l.clauses(s.Body)
+		return l.checkStmt(s.Init) && l.checkTypeGuard(s.Assign) && l.checkClauses(s.Body)
 	case *ast.ForStmt:
-		return l.checkStmt(s.Init) && l.pure(s.Cond) && l.checkStmt(s.Post) && l.nested(s.Body)
+		return l.checkStmt(s.Init) && l.checkPure(s.Cond) && l.checkStmt(s.Post) && l.checkNestedBody(s.Body)
 	case *ast.RangeStmt:
 		if s.Tok == token.ASSIGN {
 			return l.fail(s, "assigns to variables that outlive the loop")
 		}
 		l.declare(s.Key, s.Value)
-		return l.pure(s.X) && l.nested(s.Body)
+		return l.checkPure(s.X) && l.checkNestedBody(s.Body)
 	case *ast.BranchStmt:
-		return l.branch(s)
+		return l.checkBranch(s)
 	case *ast.ReturnStmt:
 		for _, r := range s.Results {
-			if !l.constant(r) {
+			if !l.isLoopInvariant(r) {
 				return l.fail(s, "returns a value that depends on the iteration")
 			}
 		}
 		l.exits = append(l.exits, l.block)
 		return true
 	case *ast.DeclStmt:
-		return l.declaration(s)
+		return l.checkDecl(s)
 	case *ast.AssignStmt:
-		return l.assign(s)
+		return l.checkAssign(s)
 	case *ast.IncDecStmt:
-		return l.accumulate(s, s.X, "+")
+		return l.checkAccumulation(s, s.X, "+")
 	case *ast.ExprStmt:
-		return l.deletion(s)
+		return l.checkDelete(s)
 	}
 	return l.fail(s, "has an effect that depends on the order")
 }
 
-func (l *loop) nested(body *ast.BlockStmt) bool {
+func (l *loop) checkNestedBody(body *ast.BlockStmt) bool {
 	l.depth++
 	defer func() { l.depth-- }()
-	return l.stmts(body, body.List)
+	return l.checkStmts(body, body.List)
 }
 
-func (l *loop) clauses(body *ast.BlockStmt) bool {
+func (l *loop) checkClauses(body *ast.BlockStmt) bool {
 	l.depth++
 	defer func() { l.depth-- }()
 	for _, s := range body.List {
 		clause := s.(*ast.CaseClause)
 		if obj := l.c.info.Implicits[clause]; obj != nil {
-			l.local[obj] = true
+			l.localVars[obj] = true
 		}
 		for _, e := range clause.List {
-			if tv := l.c.info.Types[e]; !tv.IsType() && !l.pure(e) {
+			if tv := l.c.info.Types[e]; !tv.IsType() && !l.checkPure(e) {
 				return false
 			}
 		}
-		if !l.stmts(clause, clause.Body) {
+		if !l.checkStmts(clause, clause.Body) {
 			return false
 		}
 	}
 	return true
 }
 
-func (l *loop) typeGuard(s ast.Stmt) bool {
+func (l *loop) checkTypeGuard(s ast.Stmt) bool {
 	switch s := s.(type) {
 	case *ast.AssignStmt:
-		return l.pure(s.Rhs[0].(*ast.TypeAssertExpr).X)
+		return l.checkPure(s.Rhs[0].(*ast.TypeAssertExpr).X)
 	case *ast.ExprStmt:
-		return l.pure(s.X.(*ast.TypeAssertExpr).X)
+		return l.checkPure(s.X.(*ast.TypeAssertExpr).X)
 	}
 	return false
 }
 
-func (l *loop) ifStmt(s *ast.IfStmt) bool {
+func (l *loop) checkIf(s *ast.IfStmt) bool {
 	if l.isMinMaxUpdate(s) {
 		return true
 	}
-	return l.checkStmt(s.Init) && l.pure(s.Cond) && l.stmts(s.Body, s.Body.List) && l.checkStmt(s.Else)
+	return l.checkStmt(s.Init) && l.checkPure(s.Cond) && l.checkStmts(s.Body, s.Body.List) && l.checkStmt(s.Else)
 }
 
 // isMinMaxUpdate recognises "if e > x { x = e }" over integers or strings.
@@ -181,7 +181,7 @@ func (l *loop) isMinMaxUpdate(s *ast.IfStmt) bool {
 		return false
 	}
 	set, ok := s.Body.List[0].(*ast.AssignStmt)
-	if !ok || set.Tok != token.ASSIGN || len(set.Lhs) != 1 || !l.ordered(set.Lhs[0]) {
+	if !ok || set.Tok != token.ASSIGN || len(set.Lhs) != 1 || !l.isIntegerOrString(set.Lhs[0]) {
 		return false
 	}
 	x, e := types.ExprString(set.Lhs[0]), types.ExprString(set.Rhs[0])
@@ -207,14 +207,14 @@ func (l *loop) isMinMaxUpdate(s *ast.IfStmt) bool {
 	default:
 		return false
 	}
-	if !l.pure(set.Rhs[0]) {
+	if !l.checkPure(set.Rhs[0]) {
 		return false
 	}
-	l.effect(set.Lhs[0], class)
+	l.addEffect(set.Lhs[0], class)
 	return true
 }
 
-func (l *loop) branch(s *ast.BranchStmt) bool {
+func (l *loop) checkBranch(s *ast.BranchStmt) bool {
 	switch {
 	case s.Tok == token.CONTINUE && s.Label == nil:
 		return true
@@ -227,7 +227,7 @@ func (l *loop) branch(s *ast.BranchStmt) bool {
 	return l.fail(s, "jumps")
 }
 
-func (l *loop) declaration(s *ast.DeclStmt) bool {
+func (l *loop) checkDecl(s *ast.DeclStmt) bool {
 	gen, ok := s.Decl.(*ast.GenDecl)
 	if !ok {
 		return l.fail(s, "declares")
@@ -238,7 +238,7 @@ func (l *loop) declaration(s *ast.DeclStmt) bool {
 				l.declare(name)
 			}
 			for _, e := range v.Values {
-				if !l.pure(e) {
+				if !l.checkPure(e) {
 					return false
 				}
 			}
@@ -247,89 +247,89 @@ func (l *loop) declaration(s *ast.DeclStmt) bool {
 	return true
 }
 
-func (l *loop) assign(s *ast.AssignStmt) bool {
+func (l *loop) checkAssign(s *ast.AssignStmt) bool {
 	switch s.Tok {
 	case token.DEFINE:
 		l.declare(s.Lhs...)
 	case token.ASSIGN:
 	case token.ADD_ASSIGN, token.SUB_ASSIGN:
-		return l.pure(s.Rhs[0]) && l.accumulate(s, s.Lhs[0], "+")
+		return l.checkPure(s.Rhs[0]) && l.checkAccumulation(s, s.Lhs[0], "+")
 	case token.MUL_ASSIGN, token.OR_ASSIGN, token.AND_ASSIGN, token.XOR_ASSIGN:
-		return l.pure(s.Rhs[0]) && l.accumulate(s, s.Lhs[0], s.Tok.String())
+		return l.checkPure(s.Rhs[0]) && l.checkAccumulation(s, s.Lhs[0], s.Tok.String())
 	case token.AND_NOT_ASSIGN:
-		return l.pure(s.Rhs[0]) && l.accumulate(s, s.Lhs[0], "&=")
+		return l.checkPure(s.Rhs[0]) && l.checkAccumulation(s, s.Lhs[0], "&=")
 	default:
 		return l.fail(s, "uses an operator that does not commute")
 	}
 	if len(s.Lhs) != len(s.Rhs) { // v, ok := m[k] and the like
 		for _, x := range s.Lhs {
-			if !blank(x) && !l.isLocal(x) {
+			if !isBlank(x) && !l.isLocal(x) {
 				return l.fail(s, "assigns a value that depends on the iteration to %s", types.ExprString(x))
 			}
 		}
-		return l.pure(s.Rhs[0])
+		return l.checkPure(s.Rhs[0])
 	}
 	for i := range s.Lhs {
-		if !l.assignOne(s, s.Lhs[i], s.Rhs[i]) {
+		if !l.checkSingleAssign(s, s.Lhs[i], s.Rhs[i]) {
 			return false
 		}
 	}
 	return true
 }
 
-func (l *loop) assignOne(s ast.Stmt, x, e ast.Expr) bool {
-	if blank(x) || l.isLocal(x) {
-		return l.pure(e)
+func (l *loop) checkSingleAssign(s ast.Stmt, x, e ast.Expr) bool {
+	if isBlank(x) || l.isLocal(x) {
+		return l.checkPure(e)
 	}
 	name := types.ExprString(x)
-	if args := l.builtin(e, "append"); len(args) > 0 && types.ExprString(args[0]) == name {
+	if args := l.builtinArgs(e, "append"); len(args) > 0 && types.ExprString(args[0]) == name {
 		for _, a := range args[1:] {
-			if !l.pure(a) {
+			if !l.checkPure(a) {
 				return false
 			}
 		}
-		l.effect(x, "append")
+		l.addEffect(x, "append")
 		return true
 	}
 	for _, extreme := range []string{"max", "min"} {
-		args := l.builtin(e, extreme)
-		if len(args) != 2 || !l.ordered(x) {
+		args := l.builtinArgs(e, extreme)
+		if len(args) != 2 || !l.isIntegerOrString(x) {
 			continue
 		}
 		if types.ExprString(args[1]) == name {
 			args[0], args[1] = args[1], args[0]
 		}
 		if types.ExprString(args[0]) == name {
-			l.effect(x, extreme)
-			return l.pure(args[1])
+			l.addEffect(x, extreme)
+			return l.checkPure(args[1])
 		}
 	}
 	if ix, ok := ast.Unparen(x).(*ast.IndexExpr); ok && isMap(l.c.info.TypeOf(ix.X)) {
-		if !l.pure(ix.Index) || !l.pure(e) {
+		if !l.checkPure(ix.Index) || !l.checkPure(e) {
 			return false
 		}
 		if l.isKey(ix.Index) { // one assignment per key
-			l.effectOn(ix.X, "entry", true)
+			l.addEntryEffect(ix.X, "entry", true)
 			return true
 		}
-		if l.constant(e) {
-			l.effectOn(ix.X, "entry="+types.ExprString(e), false)
+		if l.isLoopInvariant(e) {
+			l.addEntryEffect(ix.X, "entry="+types.ExprString(e), false)
 			return true
 		}
 		return l.fail(s, "assigns to an entry that several iterations may share")
 	}
-	if l.constant(e) {
-		if _, ok := ast.Unparen(x).(*ast.IndexExpr); ok && !l.pure(x) {
+	if l.isLoopInvariant(e) {
+		if _, ok := ast.Unparen(x).(*ast.IndexExpr); ok && !l.checkPure(x) {
 			return false
 		}
-		l.effect(x, "="+types.ExprString(e))
+		l.addEffect(x, "="+types.ExprString(e))
 		return true
 	}
 	return l.fail(s, "assigns a value that depends on the iteration to %s", name)
 }
 
-// accumulate examines x op= e.
-func (l *loop) accumulate(s ast.Stmt, x ast.Expr, class string) bool {
+// checkAccumulation examines x op= e.
+func (l *loop) checkAccumulation(s ast.Stmt, x ast.Expr, class string) bool {
 	if l.isLocal(x) {
 		return true
 	}
@@ -338,31 +338,31 @@ func (l *loop) accumulate(s ast.Stmt, x ast.Expr, class string) bool {
 		return l.fail(s, "accumulates a non-integer value")
 	}
 	if ix, ok := ast.Unparen(x).(*ast.IndexExpr); ok {
-		if !l.pure(ix.Index) {
+		if !l.checkPure(ix.Index) {
 			return false
 		}
-		l.effectOn(ix.X, class, false)
+		l.addEntryEffect(ix.X, class, false)
 		return true
 	}
-	l.effect(x, class)
+	l.addEffect(x, class)
 	return true
 }
 
-// deletion examines a call statement. Only a call of delete counts as independent of the order.
-func (l *loop) deletion(s *ast.ExprStmt) bool {
-	args := l.builtin(s.X, "delete")
+// checkDelete examines a call statement. Only a call of delete counts as independent of the order.
+func (l *loop) checkDelete(s *ast.ExprStmt) bool {
+	args := l.builtinArgs(s.X, "delete")
 	if len(args) != 2 {
 		return l.fail(s, "calls %s", types.ExprString(s.X))
 	}
-	if !l.pure(args[1]) {
+	if !l.checkPure(args[1]) {
 		return false
 	}
-	l.effectOn(args[0], "delete", l.isKey(args[1]))
+	l.addEntryEffect(args[0], "delete", l.isKey(args[1]))
 	return true
 }
 
-func (l *loop) effect(x ast.Expr, op string) { l.effectOn(x, op, false) }
-func (l *loop) effectOn(x ast.Expr, op string, own bool) {
+func (l *loop) addEffect(x ast.Expr, op string) { l.addEntryEffect(x, op, false) }
+func (l *loop) addEntryEffect(x ast.Expr, op string, own bool) {
 	l.effects = append(l.effects, effect{target: x, op: op, block: l.block, ownEntry: own})
 }
 
@@ -380,11 +380,11 @@ func (l *loop) verdict() string {
 				return fmt.Sprintf("line %d reads %s, which the loop changes", l.c.pass.Fset.Position(r.Pos()).Line, name)
 			}
 		}
-		if l.calls && !l.isVariable(e.target) {
+		if l.callsReadState && !l.isVariable(e.target) {
 			return fmt.Sprintf("a condition calls a function that may read %s, which the loop changes", name)
 		}
 		if e.op == "append" {
-			if why := l.c.sortedAfter(e.target, l.stmt.End()); why != "" {
+			if why := l.c.checkSortedAfter(e.target, l.stmt.End()); why != "" {
 				return why
 			}
 		}
@@ -403,8 +403,8 @@ func (l *loop) verdict() string {
 	return ""
 }
 
-// mentions reports whether e contains an expression spelled name. With own set,
-// reading the entry of the iteration's own key does not count.
+// mentions reports whether e contains an expression whose source text equals name. If the parameter own is true, it
+// ignores reads of the map entry for the current iteration's key.
 func (l *loop) mentions(e ast.Expr, name string, own bool) bool {
 	found := false
 	ast.Inspect(e, func(n ast.Node) bool {
@@ -423,25 +423,25 @@ func (l *loop) mentions(e ast.Expr, name string, own bool) bool {
 	return found
 }
 
-// pure reports whether an expression has no side effects, and records it as a read; see purity.
-func (l *loop) pure(e ast.Expr) bool {
+// checkPure reports whether an expression has no side effects, and records it as a read; see purity.
+func (l *loop) checkPure(e ast.Expr) bool {
 	if e == nil {
 		return true
 	}
-	level := l.c.purity.expr(e)
+	level := l.c.purity.classifyExpr(e)
 	if level == impure {
 		return l.fail(e, "evaluates %s, which may have effects", types.ExprString(e))
 	}
 	if level == readsState {
-		l.calls = true
+		l.callsReadState = true
 	}
 	l.reads = append(l.reads, e)
 	return true
 }
 
-// constant reports whether e has the same value in all iterations: a constant, nil, an empty composite, or a variable
-// from outside the loop. For a variable, verdict later checks that the loop does not change it.
-func (l *loop) constant(e ast.Expr) bool {
+// isLoopInvariant reports whether e has the same value in all iterations: a constant, nil, an empty composite, or a
+// variable from outside the loop. For a variable, verdict later checks that the loop does not change it.
+func (l *loop) isLoopInvariant(e ast.Expr) bool {
 	e = ast.Unparen(e)
 	tv := l.c.info.Types[e]
 	if tv.Value != nil || tv.IsNil() {
@@ -459,7 +459,7 @@ func (l *loop) constant(e ast.Expr) bool {
 		return false
 	}
 	v, ok := l.c.info.Uses[id].(*types.Var)
-	if !ok || v.IsField() || l.local[v] {
+	if !ok || v.IsField() || l.localVars[v] {
 		return false
 	}
 	l.reads = append(l.reads, e)
@@ -468,7 +468,7 @@ func (l *loop) constant(e ast.Expr) bool {
 
 func (l *loop) isLocal(x ast.Expr) bool {
 	id, ok := ast.Unparen(x).(*ast.Ident)
-	return ok && l.local[l.c.info.ObjectOf(id)]
+	return ok && l.localVars[l.c.info.ObjectOf(id)]
 }
 
 func (l *loop) isKey(x ast.Expr) bool {
@@ -487,13 +487,13 @@ func (l *loop) isVariable(x ast.Expr) bool {
 	return ok && v.Parent() != v.Pkg().Scope()
 }
 
-func (l *loop) ordered(x ast.Expr) bool {
+func (l *loop) isIntegerOrString(x ast.Expr) bool {
 	b, ok := l.c.info.TypeOf(x).Underlying().(*types.Basic)
 	return ok && b.Info()&(types.IsInteger|types.IsString) != 0
 }
 
-// builtin returns the arguments of a call of the builtin function, or nil.
-func (l *loop) builtin(e ast.Expr, name string) []ast.Expr {
+// builtinArgs returns the arguments of a call of the builtin function, or nil.
+func (l *loop) builtinArgs(e ast.Expr, name string) []ast.Expr {
 	call, ok := ast.Unparen(e).(*ast.CallExpr)
 	if !ok {
 		return nil

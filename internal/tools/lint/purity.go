@@ -10,12 +10,12 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// level classifies the effects of evaluating an expression. Higher is worse.
-type level int
+// effectLevel classifies the effects of evaluating an expression. Higher is worse.
+type effectLevel int
 
 const (
 	// valueOnly means that the expression depends only on its operands.
-	valueOnly level = iota
+	valueOnly effectLevel = iota
 	// readsState means that the expression calls a function that may read shared variables.
 	readsState
 	// impure means that the expression may change variables.
@@ -51,13 +51,15 @@ var pureFuncs = map[string]bool{
 
 // purity classifies the side effects of the expressions and functions of one package.
 type purity struct {
-	info  *types.Info
-	decls map[*types.Func]*ast.FuncDecl
-	known map[*types.Func]level
+	info         *types.Info
+	decls        map[*types.Func]*ast.FuncDecl
+	cachedLevels map[*types.Func]effectLevel
 }
 
 func newPurity(pass *analysis.Pass, files []*ast.File) *purity {
-	p := &purity{info: pass.TypesInfo, decls: make(map[*types.Func]*ast.FuncDecl), known: make(map[*types.Func]level)}
+	p := &purity{
+		info: pass.TypesInfo, decls: make(map[*types.Func]*ast.FuncDecl), cachedLevels: make(map[*types.Func]effectLevel),
+	}
 	for _, f := range files {
 		for _, d := range f.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok {
@@ -70,8 +72,8 @@ func newPurity(pass *analysis.Pass, files []*ast.File) *purity {
 	return p
 }
 
-// expr classifies an expression.
-func (p *purity) expr(e ast.Expr) level {
+// classifyExpr classifies an expression.
+func (p *purity) classifyExpr(e ast.Expr) effectLevel {
 	worst := valueOnly
 	ast.Inspect(e, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -92,7 +94,7 @@ func (p *purity) expr(e ast.Expr) level {
 	return worst
 }
 
-func (p *purity) call(call *ast.CallExpr) level {
+func (p *purity) call(call *ast.CallExpr) effectLevel {
 	if tv := p.info.Types[call.Fun]; tv.IsType() {
 		return valueOnly // a conversion
 	}
@@ -113,33 +115,33 @@ func (p *purity) call(call *ast.CallExpr) level {
 	if fn.Signature().Recv() == nil && purePackages[fn.Pkg().Path()] || pureFuncs[fn.FullName()] {
 		return valueOnly
 	}
-	return p.function(fn)
+	return p.classifyFunc(fn)
 }
 
-// function classifies a function declared in this package; all other functions count as impure.
-func (p *purity) function(fn *types.Func) level {
-	if l, ok := p.known[fn]; ok {
+// classifyFunc classifies a function declared in this package; all other functions count as impure.
+func (p *purity) classifyFunc(fn *types.Func) effectLevel {
+	if l, ok := p.cachedLevels[fn]; ok {
 		return l
 	}
 	decl := p.decls[fn]
 	if decl == nil || decl.Body == nil {
 		return impure
 	}
-	p.known[fn] = impure // provisional, so that a recursive call counts as impure
+	p.cachedLevels[fn] = impure // provisional, so that a recursive call counts as impure
 	worst := valueOnly
-	if !valueParameters(fn.Signature()) {
+	if !hasOnlyValueParams(fn.Signature()) {
 		worst = readsState
 	}
 	ast.Inspect(decl.Body, func(n ast.Node) bool {
-		worst = max(worst, p.effect(n, decl))
+		worst = max(worst, p.classifyNode(n, decl))
 		return worst != impure
 	})
-	p.known[fn] = worst
+	p.cachedLevels[fn] = worst
 	return worst
 }
 
-// effect classifies one node of a function's body, ignoring its children.
-func (p *purity) effect(n ast.Node, decl *ast.FuncDecl) level {
+// classifyNode classifies one node of a function's body, ignoring its children.
+func (p *purity) classifyNode(n ast.Node, decl *ast.FuncDecl) effectLevel {
 	switch n := n.(type) {
 	case *ast.GoStmt, *ast.DeferStmt, *ast.SendStmt, *ast.SelectStmt, *ast.FuncLit:
 		return impure
@@ -176,7 +178,7 @@ func (p *purity) effect(n ast.Node, decl *ast.FuncDecl) level {
 
 // isLocalVar reports whether x is a variable declared inside the function.
 func (p *purity) isLocalVar(x ast.Expr, decl *ast.FuncDecl) bool {
-	if blank(x) {
+	if isBlank(x) {
 		return true
 	}
 	id, ok := ast.Unparen(x).(*ast.Ident)
@@ -187,9 +189,9 @@ func (p *purity) isLocalVar(x ast.Expr, decl *ast.FuncDecl) bool {
 	return obj != nil && decl.Pos() <= obj.Pos() && obj.Pos() < decl.End()
 }
 
-// valueParameters reports whether the receiver and all parameters are plain values, which refer to no memory that other
-// code can change.
-func valueParameters(sig *types.Signature) bool {
+// hasOnlyValueParams reports whether the receiver and all parameters are plain values, which refer to no memory that
+// other code can change.
+func hasOnlyValueParams(sig *types.Signature) bool {
 	if r := sig.Recv(); r != nil && !isValue(r.Type()) {
 		return false
 	}

@@ -17,16 +17,16 @@ var sorters = map[string]bool{
 	"slices.Sort": true, "slices.SortFunc": true, "slices.SortStableFunc": true,
 }
 
-// sortedAfter returns the reason why the slice x is not sorted between pos and its next use in the function,
-// or "".
-func (c *checker) sortedAfter(x ast.Expr, pos token.Pos) string {
+// checkSortedAfter returns "" if the function sorts the slice x between pos and the slice's next use. Otherwise it
+// returns a description of the problem.
+func (c *checker) checkSortedAfter(x ast.Expr, pos token.Pos) string {
 	name := types.ExprString(x)
 	body := c.enclosingBody()
 	if body == nil {
 		return fmt.Sprintf("%s is collected outside a function", name)
 	}
 	s := &sortSearch{
-		c: c, name: name, pos: pos, local: !strings.ContainsAny(name, ".["),
+		c: c, name: name, pos: pos, isLocalVar: !strings.ContainsAny(name, ".["),
 		verdict: fmt.Sprintf("%s is not sorted afterwards in this function", name),
 	}
 	ast.Inspect(body, s.visit)
@@ -35,14 +35,14 @@ func (c *checker) sortedAfter(x ast.Expr, pos token.Pos) string {
 
 // sortSearch walks a function in source order, looking for the call that sorts a slice.
 type sortSearch struct {
-	c       *checker
-	name    string // the slice
-	pos     token.Pos
-	local   bool
-	path    []ast.Node // from the body to the node visited
-	until   token.Pos  // end of a branch in which the slice is sorted
-	verdict string     // the result if the rest of the walk finds nothing
-	done    bool
+	c           *checker
+	name        string // source text of the slice expression
+	pos         token.Pos
+	isLocalVar  bool
+	path        []ast.Node // from the body to the node visited
+	sortedUntil token.Pos  // end of a branch in which the slice is sorted
+	verdict     string     // the result if the rest of the walk finds nothing
+	done        bool
 }
 
 func (s *sortSearch) visit(n ast.Node) bool {
@@ -50,7 +50,7 @@ func (s *sortSearch) visit(n ast.Node) bool {
 		s.path = s.path[:len(s.path)-1]
 		return true
 	}
-	if s.done || n.End() <= s.pos || n.Pos() < s.until && n.Pos() >= s.pos || !s.descend(n) {
+	if s.done || n.End() <= s.pos || n.Pos() < s.sortedUntil && n.Pos() >= s.pos || !s.descend(n) {
 		return false
 	}
 	s.path = append(s.path, n)
@@ -76,13 +76,13 @@ func (s *sortSearch) descend(n ast.Node) bool {
 		}
 		if fn := callee(s.c.info, n); fn != nil && sorters[fn.FullName()] && refersTo(n.Args[0], s.name) {
 			const partly = "%s is sorted on line %d on some paths only"
-			switch always, until := s.reached(); {
+			switch always, until := s.isAlwaysReached(); {
 			case always:
 				s.end("", n)
-			case until == 0 || !s.local:
+			case until == 0 || !s.isLocalVar:
 				s.end(partly, n)
 			default: // acceptable if the slice is used only in that branch
-				s.until, s.verdict = until, ""
+				s.sortedUntil, s.verdict = until, ""
 			}
 			return false
 		}
@@ -99,7 +99,7 @@ func (s *sortSearch) descend(n ast.Node) bool {
 			}
 		}
 	case *ast.ReturnStmt:
-		if n.Pos() >= s.pos && !s.local { // a field outlives the call
+		if n.Pos() >= s.pos && !s.isLocalVar { // a field outlives the call
 			s.end("%s is not sorted when line %d returns", n)
 			return false
 		}
@@ -112,10 +112,11 @@ func (s *sortSearch) descend(n ast.Node) bool {
 	return true
 }
 
-// reached reports whether the node at the end of path always executes after pos. It does if it is in the same statement
-// list as pos or in an enclosing list, and is guarded at most by a check that the slice has several elements.
-// Otherwise, until is the end of the branch that contains the node, or 0 if that is unknown.
-func (s *sortSearch) reached() (always bool, until token.Pos) {
+// isAlwaysReached reports whether the last node of s.path always executes after s.pos. For that, the node must be in
+// the same statement list as s.pos or in an enclosing list. Its only permitted guard is a check that the slice has
+// several elements. If the first result is false, the second is the end of the branch that contains the node, or 0 if
+// that is unknown.
+func (s *sortSearch) isAlwaysReached() (always bool, until token.Pos) {
 	for i, n := range s.path {
 		var next ast.Node
 		if i+1 < len(s.path) {
@@ -171,8 +172,7 @@ func isLengthGuard(cond ast.Expr, name string) bool {
 	return false
 }
 
-// refersTo reports whether e is the expression name, or a conversion or slice of
-// it.
+// refersTo reports whether e is the expression with the given source text, or a conversion or slice of that expression.
 func refersTo(e ast.Expr, name string) bool {
 	e = ast.Unparen(e)
 	if types.ExprString(e) == name {

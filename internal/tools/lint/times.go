@@ -57,25 +57,25 @@ func interfaceNamed(scope *types.Scope, name string) *types.Interface {
 	return i
 }
 
-// declarations checks signatures and struct fields.
-func (t *floatChecker) declarations(c *checker, f *ast.File) {
+// checkDeclarations checks signatures and struct fields.
+func (t *floatChecker) checkDeclarations(c *checker, f *ast.File) {
 	for _, d := range f.Decls {
 		switch d := d.(type) {
 		case *ast.FuncDecl:
 			if fn, ok := c.info.Defs[d.Name].(*types.Func); ok {
-				t.signature(c, d, fn.Signature())
+				t.checkSignature(c, d, fn.Signature())
 			}
 		case *ast.GenDecl:
 			for _, spec := range d.Specs {
 				if ts, ok := spec.(*ast.TypeSpec); ok {
-					t.fields(c, ts)
+					t.checkFields(c, ts)
 				}
 			}
 		}
 	}
 }
 
-func (t *floatChecker) signature(c *checker, d *ast.FuncDecl, sig *types.Signature) {
+func (t *floatChecker) checkSignature(c *checker, d *ast.FuncDecl, sig *types.Signature) {
 	hasFloat, hasTime := false, false
 	for _, tuple := range []*types.Tuple{sig.Params(), sig.Results()} {
 		for v := range tuple.Variables() {
@@ -91,7 +91,7 @@ func (t *floatChecker) signature(c *checker, d *ast.FuncDecl, sig *types.Signatu
 	}
 }
 
-func (t *floatChecker) fields(c *checker, spec *ast.TypeSpec) {
+func (t *floatChecker) checkFields(c *checker, spec *ast.TypeSpec) {
 	obj := c.info.Defs[spec.Name]
 	s, ok := spec.Type.(*ast.StructType)
 	if !ok || obj == nil {
@@ -113,9 +113,9 @@ func (t *floatChecker) fields(c *checker, spec *ast.TypeSpec) {
 	}
 }
 
-// conversion checks conversions between floats and times, also through integers,
+// checkConversion checks conversions between floats and times, also through integers,
 // and the methods of time.Duration that return floats.
-func (t *floatChecker) conversion(c *checker, call *ast.CallExpr) {
+func (t *floatChecker) checkConversion(c *checker, call *ast.CallExpr) {
 	if fn := callee(c.info, call); fn != nil {
 		switch fn.FullName() {
 		case "(time.Duration).Seconds", "(time.Duration).Minutes", "(time.Duration).Hours":

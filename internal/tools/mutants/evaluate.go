@@ -31,19 +31,19 @@ type job struct {
 	name, dir string
 	command   []string
 
-	once    sync.Once // guards the results of the run without a mutant
-	reached []string
-	cpu     time.Duration
-	err     error
+	once           sync.Once // guards the results of the run without a mutant
+	reachedMutants []string
+	cpuTime        time.Duration
+	err            error
 }
 
 // evaluator runs mutants. It builds binaries when the first mutant needs them.
 type evaluator struct {
 	options
-	ctx           context.Context
-	work, overlay string
-	testJobs      map[string]func() ([]*job, error) // by package
-	checkJobs     func() ([]*job, error)
+	ctx              context.Context
+	workDir, overlay string
+	testJobs         map[string]func() ([]*job, error) // by package
+	checkJobs        func() ([]*job, error)
 }
 
 // evaluate runs the mutants and prints a line for each.
@@ -55,7 +55,7 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 	defer os.RemoveAll(work)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(o.jobs)
-	e := &evaluator{options: o, ctx: ctx, work: work, testJobs: map[string]func() ([]*job, error){}}
+	e := &evaluator{options: o, ctx: ctx, workDir: work, testJobs: map[string]func() ([]*job, error){}}
 	if e.overlay, err = writeOverlay(o.root, work, mutants); err != nil {
 		return nil, err
 	}
@@ -79,7 +79,8 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 	return results, group.Wait()
 }
 
-// try runs the tests that reach a mutant, and then schedules that reach it.
+// try runs the tests that reach a mutant. If the mutant survives them, try runs the fault schedules of "edgebft check"
+// that reach it.
 func (e *evaluator) try(id string, m *mutant) (result, error) {
 	r := result{mutant: m, foreignTests: cmp.Or(e.testPackage, m.dir) != m.dir}
 	jobs, err := e.testJobs[cmp.Or(e.testPackage, m.dir)]()
@@ -92,21 +93,22 @@ func (e *evaluator) try(id string, m *mutant) (result, error) {
 	if jobs, err = e.checkJobs(); err == nil {
 		err = e.tryJobs(&r, id, jobs, (e.schedules+seedsPerJob-1)/seedsPerJob)
 	}
-	r.byCheck = r.killer != ""
+	r.killedByCheck = r.killer != ""
 	return r, err
 }
 
 func (e *evaluator) tryJobs(r *result, id string, jobs []*job, limit int) error {
 	for _, j := range jobs {
-		if err := e.baseline(j); err != nil {
+		if err := e.runBaseline(j); err != nil {
 			return err
 		}
-		if !slices.Contains(j.reached, id) {
+		if !slices.Contains(j.reachedMutants, id) {
 			continue
 		}
 		r.reached = true
-		// A mutant may loop forever. CPU time, unlike wall time, does not depend on the load of the machine.
-		err := e.limited(j, 5*time.Second+10*j.cpu, toggle.Active+"="+id).Run()
+		// A mutant may loop forever, so limit its CPU time. Unlike wall time, CPU time does not depend on the machine's
+		// load.
+		err := e.limitedCommand(j, 5*time.Second+10*j.cpuTime, toggle.Active+"="+id).Run()
 		if failure := new(exec.ExitError); errors.As(err, &failure) {
 			r.killer = j.name
 			return e.ctx.Err()
@@ -118,32 +120,33 @@ func (e *evaluator) tryJobs(r *result, id string, jobs []*job, limit int) error 
 	return nil
 }
 
-// baseline runs a job once without a mutant.
-func (e *evaluator) baseline(j *job) error {
+// runBaseline runs a job once without a mutant, and records its CPU time and the mutants that it reaches.
+func (e *evaluator) runBaseline(j *job) error {
 	j.once.Do(func() {
-		file, err := os.CreateTemp(e.work, "reached")
+		file, err := os.CreateTemp(e.workDir, "reached")
 		if j.err = err; err != nil {
 			return
 		}
 		defer file.Close()
-		cmd := e.limited(j, 10*time.Minute, toggle.Reached+"="+file.Name())
+		cmd := e.limitedCommand(j, 10*time.Minute, toggle.Reached+"="+file.Name())
 		if out, err := cmd.CombinedOutput(); err != nil {
 			j.err = fmt.Errorf("%s fails in %s without a mutant: %w\n%s", j.name, j.dir, err, out)
 			return
 		}
 		text, err := io.ReadAll(file)
-		j.reached, j.cpu, j.err = strings.Fields(string(text)), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), err
+		j.reachedMutants, j.cpuTime, j.err = strings.Fields(string(text)),
+			cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), err
 	})
 	return j.err
 }
 
-// limited returns the command of a job, limited to one core, some CPU time and 4 GiB of memory.
-func (e *evaluator) limited(j *job, cpu time.Duration, variable string) *exec.Cmd {
+// limitedCommand returns the command of a job, limited to one core, some CPU time and 4 GiB of memory.
+func (e *evaluator) limitedCommand(j *job, cpu time.Duration, variable string) *exec.Cmd {
 	script := fmt.Sprintf(`ulimit -t %d; ulimit -d %d; exec "$@"`, int(cpu.Seconds()), 4<<20)
 	cmd := exec.CommandContext(e.ctx, "sh", append([]string{"-c", script, "sh"}, j.command...)...)
 	cmd.Dir = filepath.Join(e.root, j.dir)
 	cmd.Env = append(os.Environ(), variable, "GOMAXPROCS=1", "GOGC=400", "RAPID_SEED=1", "RAPID_NOFAILFILE=true",
-		"EDGEBFT_TEST_ALL=", "EDGEBFT_TEST_LONG=", "TMPDIR="+e.work)
+		"EDGEBFT_TEST_ALL=", "EDGEBFT_TEST_LONG=", "TMPDIR="+e.workDir)
 	return cmd
 }
 
@@ -159,7 +162,7 @@ func (e *evaluator) output(name string, args ...string) ([]byte, error) {
 
 // buildTests returns the quick tests of a package, the fastest first.
 func (e *evaluator) buildTests(dir string) ([]*job, error) {
-	binary := filepath.Join(e.work, strings.ReplaceAll(dir, "/", "_")+".test")
+	binary := filepath.Join(e.workDir, strings.ReplaceAll(dir, "/", "_")+".test")
 	if _, err := e.output("go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay", e.overlay, "-o", binary, "./"+dir); err != nil {
 		return nil, err
 	}
@@ -176,18 +179,19 @@ func (e *evaluator) buildTests(dir string) ([]*job, error) {
 			continue
 		}
 		j := &job{name: name, dir: dir, command: []string{binary, "-test.failfast", "-test.timeout=10m", "-test.run=^" + name + "$"}}
-		if err := e.baseline(j); err != nil {
+		if err := e.runBaseline(j); err != nil {
 			return nil, err
 		}
 		jobs = append(jobs, j)
 	}
-	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Compare(a.cpu, b.cpu) })
+	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Compare(a.cpuTime, b.cpuTime) })
 	return jobs, nil
 }
 
-// buildCheck returns the first seeds of every protocol that runs in the simulator.
+// buildCheck builds edgebft, and returns jobs that run "edgebft check" on the first seeds of every protocol that the
+// simulator supports.
 func (e *evaluator) buildCheck() ([]*job, error) {
-	binary := filepath.Join(e.work, "edgebft")
+	binary := filepath.Join(e.workDir, "edgebft")
 	if _, err := e.output("go", "build", "-ldflags=-s", "-overlay", e.overlay, "-o", binary, "./cmd/edgebft"); err != nil {
 		return nil, err
 	}

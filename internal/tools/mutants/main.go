@@ -95,7 +95,7 @@ func run(ctx context.Context, w io.Writer, o options) error {
 		selected = slices.DeleteFunc(selected, func(m *mutant) bool { return !slices.Contains(wanted, m.kind) })
 	}
 	if o.only != "" {
-		if selected, err = listedIn(o.only, selected); err != nil {
+		if selected, err = mutantsListedIn(o.only, selected); err != nil {
 			return err
 		}
 	}
@@ -124,8 +124,9 @@ func run(ctx context.Context, w io.Writer, o options) error {
 	return report(w, results)
 }
 
-// listedIn returns the mutants that a file names. Edits of the sources may have removed up to half of them.
-func listedIn(path string, all []*mutant) ([]*mutant, error) {
+// mutantsListedIn returns the mutants that a file names. Edits of the sources can remove mutants, so it fails only if
+// more than half of the listed mutants no longer exist.
+func mutantsListedIn(path string, all []*mutant) ([]*mutant, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

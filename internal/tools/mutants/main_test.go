@@ -62,8 +62,8 @@ func TestReportFailsOnlyForNewOrGoneSurvivors(t *testing.T) {
 		"untested":         {result{mutant: untested}, "0 | 0 | 0 | 1 | 0 | 0.0", ""},
 		"now tested":       {result{mutant: untested, killer: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", gone},
 		"tested elsewhere": {result{mutant: untested, killer: "TestA", foreignTests: true}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
-		"only checked":     {result{mutant: untested, killer: "check", byCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", ""},
-		"not harmless":     {result{mutant: harmless, killer: "check", byCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", gone},
+		"only checked":     {result{mutant: untested, killer: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", ""},
+		"not harmless":     {result{mutant: harmless, killer: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", gone},
 	} {
 		var out strings.Builder
 		if err := report(&out, []result{c.result}); c.failure == "" {
@@ -79,10 +79,10 @@ func TestListedInToleratesRemovedMutants(t *testing.T) {
 	path := t.TempDir() + "/list"
 	require.NoError(t, os.WriteFile(path, []byte("p\tkept\np\tremoved\n"), 0o600))
 	kept, added := &mutant{dir: "p", key: "kept"}, &mutant{dir: "p", key: "added"}
-	got, err := listedIn(path, []*mutant{added, kept})
+	got, err := mutantsListedIn(path, []*mutant{added, kept})
 	require.NoError(t, err)
 	require.Equal(t, []*mutant{kept}, got)
-	_, err = listedIn(path, []*mutant{added})
+	_, err = mutantsListedIn(path, []*mutant{added})
 	require.ErrorContains(t, err, "only 0 of 2")
 }
 

@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// writer matches the functions that write their other arguments into their first one.
-var writer = regexp.MustCompile(`^(append|copy|(Append|Put)Uint\d+)$`)
+// writerFuncName matches the functions that write their other arguments into their first one.
+var writerFuncName = regexp.MustCompile(`^(append|copy|(Append|Put)Uint\d+)$`)
 
-// omissions adds a mutant for each input of a digest function, which is any function that returns a digest. Signers and
-// verifiers share such functions, so correct nodes still agree under the mutant.
-func (f *finder) omissions(fn *ast.FuncDecl) {
+// addOmissions adds a mutant for each input of a digest function, which is any function that returns a digest. Signers
+// and verifiers share such functions, so correct nodes still agree under the mutant.
+func (f *finder) addOmissions(fn *ast.FuncDecl) {
 	returnsDigest := func(r *ast.Field) bool { return isDigest(f.pkg.TypesInfo.TypeOf(r.Type)) }
 	if fn.Type.Results == nil || !slices.ContainsFunc(fn.Type.Results.List, returnsDigest) {
 		return
@@ -23,7 +23,7 @@ func (f *finder) omissions(fn *ast.FuncDecl) {
 	for n := range ast.Preorder(fn.Body) {
 		if call, ok := n.(*ast.CallExpr); ok {
 			for _, input := range f.inputs(call) {
-				f.omit(fn, input)
+				f.addOmission(fn, input)
 			}
 			f.omitFields(fn, call)
 		}
@@ -34,7 +34,7 @@ func (f *finder) omissions(fn *ast.FuncDecl) {
 func (f *finder) inputs(call *ast.CallExpr) []ast.Expr {
 	info, name := f.pkg.TypesInfo, lastName(call.Fun)
 	switch {
-	case writer.MatchString(name) && isBytes(info.TypeOf(call.Args[0])):
+	case writerFuncName.MatchString(name) && isBytes(info.TypeOf(call.Args[0])):
 		return call.Args[1:]
 	case info.Types[call.Fun].IsType() || info.Types[call.Fun].IsBuiltin():
 	case isBytes(info.TypeOf(call)) || isDigest(info.TypeOf(call)):
@@ -43,8 +43,9 @@ func (f *finder) inputs(call *ast.CallExpr) []ast.Expr {
 	return nil
 }
 
-// omit adds the mutant for one input. Constants, lengths and local buffers are not fields.
-func (f *finder) omit(fn *ast.FuncDecl, input ast.Expr) {
+// addOmission adds a mutant that zeroes one input of a digest. It skips constants, lengths and local buffers, because
+// they are not message fields.
+func (f *finder) addOmission(fn *ast.FuncDecl, input ast.Expr) {
 	info := f.pkg.TypesInfo
 	if info.Types[input].Value != nil || strings.Contains(types.ExprString(input), "len(") {
 		return
@@ -53,11 +54,11 @@ func (f *finder) omit(fn *ast.FuncDecl, input ast.Expr) {
 	case *ast.CompositeLit:
 		for _, element := range e.Elts {
 			if _, keyed := element.(*ast.KeyValueExpr); !keyed {
-				f.omit(fn, element)
+				f.addOmission(fn, element)
 			}
 		}
 		return
-	case *ast.UnaryExpr: // the zero value of a pointer is not an omission
+	case *ast.UnaryExpr: // zeroing an address would give a nil pointer, not omit a field
 		return
 	case *ast.CallExpr:
 		if isBytes(info.TypeOf(e)) {
@@ -73,7 +74,7 @@ func (f *finder) omit(fn *ast.FuncDecl, input ast.Expr) {
 		}
 	}
 	t := info.TypeOf(input)
-	if isBytes(t) || isDigest(t) || isDigests(t) || f.is(input, types.IsInteger|types.IsBoolean) {
+	if isBytes(t) || isDigest(t) || isDigests(t) || f.hasBasicType(input, types.IsInteger|types.IsBoolean) {
 		f.add(omission, input)
 	}
 }
@@ -96,7 +97,7 @@ func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
 		if ok && isMessage(t) && (indirect || lastName(call.Fun) == "MarshalMsg") {
 			for field := range s.Fields() {
 				text := strings.TrimPrefix(types.ExprString(e), "&") + "." + field.Name()
-				if field.Exported() && !clears(fn, text) && !leavesOut(e, field.Name()) {
+				if field.Exported() && !clearsField(fn, text) && !leavesOut(e, field.Name()) {
 					m := f.addAs(omission, e, text)
 					if m.field = field.Name(); !indirect {
 						m.op = "&"
@@ -119,8 +120,8 @@ func leavesOut(e ast.Expr, field string) bool {
 	})
 }
 
-// clears reports whether a function assigns nil or a literal to a field, as it does to exclude a signature.
-func clears(fn *ast.FuncDecl, field string) bool {
+// clearsField reports whether a function assigns nil or a literal to a field, as it does to exclude a signature.
+func clearsField(fn *ast.FuncDecl, field string) bool {
 	for n := range ast.Preorder(fn.Body) {
 		if a, ok := n.(*ast.AssignStmt); ok && len(a.Lhs) == len(a.Rhs) {
 			for i, right := range a.Rhs {

@@ -46,7 +46,7 @@ func writeOverlay(root, dir string, mutants []*mutant) (string, error) {
 			before, after = fmt.Sprintf(`toggle.Swap(%d, "`, id), ""
 			p[m.opAt] = `", `
 		case quorumComparison, bound:
-			if before = fmt.Sprintf("toggle.Compare(%d, %t, ", id, m.left); m.kind == bound {
+			if before = fmt.Sprintf("toggle.Compare(%d, %t, ", id, m.quorumIsLeft); m.kind == bound {
 				before = fmt.Sprintf("toggle.Bound(%d, ", id)
 			}
 			p[m.opAt] = `, "` + p[m.opAt]

@@ -52,18 +52,18 @@ func readReasons(root string, all []*mutant) error {
 
 type result struct {
 	*mutant
-	killer           string // the job that failed; empty for a survivor
-	reached, byCheck bool
-	foreignTests     bool // the tests were those of another package
+	killer                 string // the job that failed; empty for a survivor
+	reached, killedByCheck bool
+	foreignTests           bool // the tests were those of another package
 }
 
-func (r result) untested() bool { return strings.HasPrefix(r.reason, untestedPrefix) }
+func (r result) isUntested() bool { return strings.HasPrefix(r.reason, untestedPrefix) }
 
-// gone reports whether a known survivor was killed, which makes its entry obsolete. An "Untested" entry stays valid if
-// the killer is another package's test or a check schedule, because every change of the generator draws different
-// schedules.
-func (r result) gone() bool {
-	if r.untested() && (r.byCheck || r.foreignTests) {
+// hasObsoleteEntry reports whether a known survivor was killed, which makes its entry obsolete. An "Untested" entry
+// stays valid if the killer is another package's test or a check schedule, because every change of the generator draws
+// different schedules.
+func (r result) hasObsoleteEntry() bool {
+	if r.isUntested() && (r.killedByCheck || r.foreignTests) {
 		return false
 	}
 	return r.reason != "" && r.killer != ""
@@ -72,11 +72,11 @@ func (r result) gone() bool {
 func (r result) String() string {
 	verdict := unexplained
 	switch {
-	case r.gone():
+	case r.hasObsoleteEntry():
 		verdict = "GONE: known survivor killed by " + r.killer
 	case r.killer != "":
 		verdict = "killed by " + r.killer
-	case r.untested():
+	case r.isUntested():
 		verdict = "untested: " + strings.TrimPrefix(r.reason, untestedPrefix)
 	case r.reason != "":
 		verdict = "harmless: " + r.reason
@@ -86,20 +86,20 @@ func (r result) String() string {
 	return r.mutant.String() + "\t" + verdict
 }
 
-// score counts results. Known survivors lower the score like all others.
-type score struct{ mutants, byTests, byCheck, harmless, untested, unexplained, gone int }
+// score counts mutants by outcome. Known survivors lower the mutation score just as new survivors do.
+type score struct{ mutants, byTests, byCheck, harmless, untested, unexplained, obsolete int }
 
 func (s *score) add(r result) {
 	s.mutants++
-	if r.gone() {
-		s.gone++
+	if r.hasObsoleteEntry() {
+		s.obsolete++
 	}
 	switch {
-	case r.byCheck:
+	case r.killedByCheck:
 		s.byCheck++
 	case r.killer != "":
 		s.byTests++
-	case r.untested():
+	case r.isUntested():
 		s.untested++
 	case r.reason != "":
 		s.harmless++
@@ -132,8 +132,8 @@ func report(w io.Writer, results []result) error {
 		failures = append(failures, fmt.Errorf("%d mutants survived; add a test for each, or give the reason in %s of its package",
 			total.unexplained, reasonsFile))
 	}
-	if total.gone > 0 {
-		failures = append(failures, fmt.Errorf("%d known survivors were killed; remove them from %s", total.gone, reasonsFile))
+	if total.obsolete > 0 {
+		failures = append(failures, fmt.Errorf("%d known survivors were killed; remove them from %s", total.obsolete, reasonsFile))
 	}
 	return errors.Join(failures...)
 }

@@ -43,11 +43,11 @@ var kinds = []string{rejection, verification, quorumComparison, durableWrite, om
 
 var (
 	// excludedFiles matches the files with attacks, injected bugs and observers, which are not part of a running replica.
-	excludedFiles = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
-	threshold     = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
-	verifier      = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
-	timeType      = regexp.MustCompile(`\.(Time|Duration)$`)
-	logger        = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
+	excludedFiles    = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
+	thresholdName    = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
+	verifierFuncName = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
+	timeType         = regexp.MustCompile(`\.(Time|Duration)$`)
+	logFuncName      = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
 )
 
 // mutant is one changed rule.
@@ -60,7 +60,7 @@ type mutant struct {
 	// start and end are byte offsets in the file; op and opAt are the operator of a comparison and its offset.
 	start, end, opAt int
 	op               string
-	left             bool   // the quorum size is the left operand
+	quorumIsLeft     bool   // the quorum size is the left operand
 	field            string // the omitted field, if the expression is a struct (op is "&") or a pointer to one
 	reason           string // why the mutant survives, if it is a known survivor
 }
@@ -89,7 +89,7 @@ func generate(root string, patterns []string) ([]*mutant, error) {
 			}
 			for _, d := range file.Decls {
 				if fn, ok := d.(*ast.FuncDecl); ok && fn.Body != nil {
-					f.function(fn)
+					f.scanFunction(fn)
 				}
 			}
 		}
@@ -104,7 +104,8 @@ func bySource(a, b *mutant) int {
 		cmp.Compare(a.op, b.op), cmp.Compare(a.field, b.field))
 }
 
-// sample returns the n mutants with the lowest seeded hashes, so that an edit changes little of a sample.
+// sample returns the n mutants with the lowest seeded hashes, so that the sample stays mostly the same when the sources
+// are edited.
 func sample(all []*mutant, n int, seed uint64) []*mutant {
 	if n == 0 || n >= len(all) {
 		return all
@@ -124,17 +125,17 @@ type finder struct {
 	found []*mutant
 	keys  map[string]int
 
-	name    string                // of the current function
-	tainted map[types.Object]bool // its variables that depend on a message
-	negated map[ast.Expr]bool     // calls whose negation is a rejection already
-	loop    ast.Expr              // the condition of the latest for statement
+	funcName      string                // the function being scanned
+	tainted       map[types.Object]bool // that function's variables that depend on a message
+	negatedCalls  map[ast.Expr]bool     // calls whose negation is a rejection already
+	loopCondition ast.Expr              // the condition of the latest for statement
 }
 
-func (f *finder) function(fn *ast.FuncDecl) {
-	f.name, f.tainted, f.negated = fn.Name.Name, map[types.Object]bool{}, map[ast.Expr]bool{}
+func (f *finder) scanFunction(fn *ast.FuncDecl) {
+	f.funcName, f.tainted, f.negatedCalls = fn.Name.Name, map[types.Object]bool{}, map[ast.Expr]bool{}
 	inputs := fn.Type.Params.List
 	if fn.Recv != nil {
-		f.name = strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") + "." + f.name
+		f.funcName = strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") + "." + f.funcName
 		inputs = slices.Concat(inputs, fn.Recv.List)
 	}
 	handler := slices.ContainsFunc(inputs, func(p *ast.Field) bool { return isMessage(f.pkg.TypesInfo.TypeOf(p.Type)) })
@@ -145,9 +146,9 @@ func (f *finder) function(fn *ast.FuncDecl) {
 			}
 		}
 	}
-	ast.Inspect(fn.Body, f.propagate)
+	ast.Inspect(fn.Body, f.propagateTaint)
 	ast.Inspect(fn.Body, f.visit)
-	f.omissions(fn)
+	f.addOmissions(fn)
 }
 
 // isMessage reports whether values of a type come from another node: messages, their parts, envelopes and verdicts.
@@ -179,8 +180,8 @@ func (f *finder) dependsOnMessage(e ast.Node) bool {
 	return false
 }
 
-// propagate marks the local variables that are computed from a message.
-func (f *finder) propagate(n ast.Node) bool {
+// propagateTaint marks the local variables that are computed from a message.
+func (f *finder) propagateTaint(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.AssignStmt:
 		for i, left := range n.Lhs {
@@ -207,38 +208,38 @@ func (f *finder) visit(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.IfStmt:
 		if exitsEarly(n.Body.List) {
-			f.rejections(n.Cond)
+			f.addRejections(n.Cond)
 		}
 	case *ast.SwitchStmt:
 		for _, s := range n.Body.List {
 			if c := s.(*ast.CaseClause); n.Tag == nil && (len(c.Body) == 0 || exitsEarly(c.Body)) {
 				for _, cond := range c.List {
-					f.rejections(cond)
+					f.addRejections(cond)
 				}
 			}
 		}
 	case *ast.ForStmt:
-		f.loop = n.Cond
+		f.loopCondition = n.Cond
 	case *ast.CallExpr:
 		if name := lastName(n.Fun); (name == "min" || name == "max") && f.pkg.TypesInfo.Types[n.Fun].IsBuiltin() &&
 			f.pkg.TypesInfo.Types[n].Value == nil {
 			m := f.add(extremum, n)
 			m.op, m.opAt = name, f.pkg.Fset.Position(n.Lparen).Offset
 		}
-		if verifier.MatchString(lastName(n.Fun)) && f.is(n, types.IsBoolean) && !f.negated[n] {
+		if verifierFuncName.MatchString(lastName(n.Fun)) && f.hasBasicType(n, types.IsBoolean) && !f.negatedCalls[n] {
 			f.add(verification, n)
 		}
 	case *ast.BinaryExpr:
-		if n.Op.Precedence() == token.EQL.Precedence() && f.is(n.X, types.IsInteger) && isThreshold(n.X) != isThreshold(n.Y) &&
+		if n.Op.Precedence() == token.EQL.Precedence() && f.hasBasicType(n.X, types.IsInteger) && isThreshold(n.X) != isThreshold(n.Y) &&
 			f.pkg.TypesInfo.Types[n.X].Value == nil && f.pkg.TypesInfo.Types[n.Y].Value == nil {
 			m := f.add(quorumComparison, n)
-			m.op, m.opAt, m.left = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset, isThreshold(n.X)
+			m.op, m.opAt, m.quorumIsLeft = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset, isThreshold(n.X)
 		} else if f.isBound(n) {
 			m := f.add(bound, n)
 			m.op, m.opAt = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset
 		}
 	case *ast.ExprStmt:
-		if call, ok := n.X.(*ast.CallExpr); ok && logger.MatchString(lastName(call.Fun)) {
+		if call, ok := n.X.(*ast.CallExpr); ok && logFuncName.MatchString(lastName(call.Fun)) {
 			f.add(durableWrite, call)
 		}
 	}
@@ -246,12 +247,12 @@ func (f *finder) visit(n ast.Node) bool {
 }
 
 func (f *finder) isBound(e *ast.BinaryExpr) bool {
-	return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op) && e != f.loop &&
-		f.is(e.X, types.IsInteger) && !timeType.MatchString(f.pkg.TypesInfo.TypeOf(e.X).String()) &&
+	return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op) && e != f.loopCondition &&
+		f.hasBasicType(e.X, types.IsInteger) && !timeType.MatchString(f.pkg.TypesInfo.TypeOf(e.X).String()) &&
 		f.pkg.TypesInfo.Types[e].Value == nil && types.ExprString(e.X) != "0" && types.ExprString(e.Y) != "0"
 }
 
-func (f *finder) is(e ast.Expr, class types.BasicInfo) bool {
+func (f *finder) hasBasicType(e ast.Expr, class types.BasicInfo) bool {
 	t, ok := f.pkg.TypesInfo.TypeOf(e).Underlying().(*types.Basic)
 	return ok && t.Info()&class != 0
 }
@@ -277,14 +278,14 @@ func exitsEarly(body []ast.Stmt) bool {
 	return false
 }
 
-func (f *finder) rejections(cond ast.Expr) {
+func (f *finder) addRejections(cond ast.Expr) {
 	if or, ok := ast.Unparen(cond).(*ast.BinaryExpr); ok && or.Op == token.LOR {
-		f.rejections(or.X)
-		f.rejections(or.Y)
+		f.addRejections(or.X)
+		f.addRejections(or.Y)
 	} else if f.dependsOnMessage(cond) {
 		f.add(rejection, cond)
 		if not, ok := cond.(*ast.UnaryExpr); ok {
-			f.negated[not.X] = true
+			f.negatedCalls[not.X] = true
 		}
 	}
 }
@@ -295,9 +296,9 @@ func isThreshold(e ast.Expr) bool {
 	case *ast.BinaryExpr:
 		return isThreshold(e.X) || isThreshold(e.Y)
 	case *ast.CallExpr:
-		return threshold.MatchString(lastName(e.Fun))
+		return thresholdName.MatchString(lastName(e.Fun))
 	}
-	return threshold.MatchString(lastName(e))
+	return thresholdName.MatchString(lastName(e))
 }
 
 // lastName returns c for the expression a.b.c.
@@ -316,7 +317,7 @@ func (f *finder) add(kind string, e ast.Expr) *mutant { return f.addAs(kind, e, 
 func (f *finder) addAs(kind string, e ast.Expr, text string) *mutant {
 	start := f.pkg.Fset.Position(e.Pos())
 	file := strings.TrimPrefix(start.Filename, f.pkg.Module.Dir+"/")
-	key := fmt.Sprintf("%s: %s %s", f.name, kind, text)
+	key := fmt.Sprintf("%s: %s %s", f.funcName, kind, text)
 	if f.keys[key]++; f.keys[key] > 1 {
 		key += fmt.Sprintf(" #%d", f.keys[key])
 	}

@@ -33,8 +33,8 @@ var unusualNotices = map[string][]string{
 	"golang.org/x/image":                  {"font/gofont/ttfs/README"}, // the Go fonts
 }
 
-// withoutNotice lists module versions that were published without a licence file.
-var withoutNotice = []string{"github.com/anacrolix/sync@v0.3.0"}
+// modulesWithoutNotice lists module versions that were published without a licence file.
+var modulesWithoutNotice = []string{"github.com/anacrolix/sync@v0.3.0"}
 
 var (
 	noticeName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)(-[^.]*)?(\.(md|txt))?$|\.licen[cs]e$`)
@@ -109,7 +109,7 @@ func (n notices) addPackage(p *linkedPackage) error {
 	}
 	for _, name := range p.EmbedFiles {
 		if name = path.Join(dir, name); !n.addDir(m, path.Dir(name)) && m.Main {
-			if err := checkOwn(m, name); err != nil {
+			if err := checkOwnFile(m, name); err != nil {
 				return err
 			}
 		}
@@ -120,7 +120,7 @@ func (n notices) addPackage(p *linkedPackage) error {
 	for _, name := range unusualNotices[m.Path] {
 		n[path.Join(m.Path, name)] = filepath.Join(m.Dir, name)
 	}
-	if !m.Main && !n.addDir(m, ".") && !slices.Contains(withoutNotice, m.Path+"@"+m.Version) {
+	if !m.Main && !n.addDir(m, ".") && !slices.Contains(modulesWithoutNotice, m.Path+"@"+m.Version) {
 		return fmt.Errorf("%s has no licence file in %s", m.Path, m.Dir)
 	}
 	return nil
@@ -137,8 +137,8 @@ func (n notices) addDir(m *module, dir string) (found bool) {
 	return found
 }
 
-// checkOwn returns an error unless an embedded file is this project's work.
-func checkOwn(m *module, name string) error {
+// checkOwnFile returns an error unless an embedded file is this project's work.
+func checkOwnFile(m *module, name string) error {
 	text, err := os.ReadFile(filepath.Join(m.Dir, name))
 	if err == nil && (!ownFiles.MatchString(name) || strings.Contains(name, ".min.") || copyright.Match(text)) {
 		return fmt.Errorf("%s is embedded without a licence file; give third-party material its own directory with a "+

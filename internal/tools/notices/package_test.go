@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The documents link to ../../python, so it must be installed next to docs.
+// The documents link to ../../python, so packages must install the Python client next to the docs directory.
 func TestPackagesShipThePythonClient(t *testing.T) {
 	for file, want := range map[string]string{
 		"build.sh":  `git ls-files .* docs .*\bpython `,

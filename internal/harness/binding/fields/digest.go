@@ -16,11 +16,12 @@ type hasher struct{}
 
 func (hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
-// Unbound calls a digest function with examples of its parameters, makes every change to every field, and returns the
-// changes that leave the first result equal. A protocols.Hasher parameter receives SHA-256.
+// Unbound finds the inputs that a digest function ignores. It calls the function with example arguments, applies every
+// [Change] to every field, and returns the changes that do not affect the first result. A protocols.Hasher parameter
+// receives SHA-256.
 //
-// Fields are named by the position of the parameter and their path, such as "0.Signature". The fields in except are
-// skipped; an exception that is not needed is returned too.
+// A field's name is the position of its parameter followed by its path, such as "0.Signature". The parameter except
+// names fields to skip. Unnecessary exceptions are also returned.
 func Unbound(function any, except ...string) (unbound []string) {
 	fn := reflect.ValueOf(function)
 	call := func(parameter int, change func([]Field)) any {

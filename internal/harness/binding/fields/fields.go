@@ -29,7 +29,7 @@ func walk(all []Field, v reflect.Value, path string, parent int) []Field {
 	switch kind := v.Kind(); {
 	case IsBytes(v.Type()):
 	case kind == reflect.Struct:
-		for _, f := range encoded(v.Type()) {
+		for _, f := range encodedFields(v.Type()) {
 			all = walk(all, v.FieldByIndex(f.Index), path+"."+f.Name, self)
 		}
 	case kind == reflect.Slice || kind == reflect.Array:
@@ -43,8 +43,8 @@ func walk(all []Field, v reflect.Value, path string, parent int) []Field {
 	return all
 }
 
-// encoded returns the fields of a struct that its codec writes.
-func encoded(t reflect.Type) (list []reflect.StructField) {
+// encodedFields returns the fields of a struct that its codec writes.
+func encodedFields(t reflect.Type) (list []reflect.StructField) {
 	for f := range t.Fields() {
 		if f.IsExported() && f.Tag.Get("msg") != "-" {
 			list = append(list, f)
@@ -69,7 +69,7 @@ func Within(name, prefix string) bool { return strings.HasPrefix(name+".", prefi
 // Change is a way to falsify a field.
 type Change string
 
-// Changes. The low bit of a byte string is in its first byte, and the high bit in its last.
+// These are the kinds of Change. The low bit of a byte string is in its first byte, and the high bit in its last.
 const (
 	LowBit  Change = "low bit"
 	HighBit Change = "high bit"
@@ -150,7 +150,7 @@ func fill(v reflect.Value, counter *uint8, outer []reflect.Type) {
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem(), counter, outer)
 	case kind == reflect.Struct:
-		for _, f := range encoded(v.Type()) {
+		for _, f := range encodedFields(v.Type()) {
 			fill(v.FieldByIndex(f.Index), counter, outer)
 		}
 	case kind == reflect.Slice:

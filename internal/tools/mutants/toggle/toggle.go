@@ -22,18 +22,18 @@ const (
 )
 
 var (
-	active, _ = strconv.Atoi(os.Getenv(Active))
-	path      = os.Getenv(Reached)
-	recorded  [1 << 16]atomic.Bool
+	activeMutant, _ = strconv.Atoi(os.Getenv(Active))
+	reachedFile     = os.Getenv(Reached)
+	recorded        [1 << 16]atomic.Bool
 )
 
-// Choose returns mutated if mutant id is active, and original otherwise.
+// Choose returns the mutated value if the mutant with this id is active, and the original value otherwise.
 func Choose(id int, mutated, original bool) bool {
-	if id == active {
+	if id == activeMutant {
 		return mutated
 	}
-	if mutated != original && path != "" && !recorded[id].Swap(true) {
-		f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if mutated != original && reachedFile != "" && !recorded[id].Swap(true) {
+		f, err := os.OpenFile(reachedFile, os.O_WRONLY|os.O_APPEND, 0)
 		if err != nil {
 			panic(err)
 		}
@@ -57,14 +57,14 @@ type integer interface {
 // Compare returns a op b. If mutant id is active, it first lowers the left or the right operand by one.
 func Compare[T integer](id int, left bool, a T, op string, b T) bool {
 	if left {
-		return Choose(id, holds(a, op, b+1), holds(a, op, b))
+		return Choose(id, evalComparison(a, op, b+1), evalComparison(a, op, b))
 	}
-	return Choose(id, holds(a+1, op, b), holds(a, op, b))
+	return Choose(id, evalComparison(a+1, op, b), evalComparison(a, op, b))
 }
 
 // Bound returns a op b for an inequality. If mutant id is active, the result for equal operands is inverted.
 func Bound[T integer](id int, a T, op string, b T) bool {
-	original := holds(a, op, b)
+	original := evalComparison(a, op, b)
 	return Choose(id, original != (a == b), original)
 }
 
@@ -98,7 +98,7 @@ func OmitField[T any](id int, name string, p *T) *T {
 	return &c
 }
 
-func holds[T integer](a T, op string, b T) bool {
+func evalComparison[T integer](a T, op string, b T) bool {
 	switch op {
 	case "<":
 		return a < b

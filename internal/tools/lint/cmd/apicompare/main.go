@@ -102,7 +102,8 @@ func dropInternal(m *apidiff.Module) {
 	m.Packages = slices.DeleteFunc(m.Packages, isInternal)
 }
 
-// setPackage overwrites the declaration in place, so that every use of the type sees the new package.
+// setPackage moves type t to package p. It overwrites the declaration in place, so that every use of the type sees the
+// new package.
 func setPackage(t *types.TypeName, p *types.Package) {
 	*t = *types.NewTypeName(t.Pos(), p, t.Name(), t.Type())
 }

@@ -16,7 +16,7 @@ import (
 )
 
 func main() {
-	list, err := exported(".")
+	list, err := exportedNames(".")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "apilist:", err)
 		os.Exit(1)
@@ -24,8 +24,8 @@ func main() {
 	fmt.Println(strings.Join(list, "\n"))
 }
 
-// exported returns the sorted names of the module in a directory.
-func exported(dir string) ([]string, error) {
+// exportedNames returns the sorted names of the module in a directory.
+func exportedNames(dir string) ([]string, error) {
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, "./...")
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func members(t types.Type) []string {
 	return names
 }
 
-// fields returns the exported fields of a type, with those that unexported embedded types promote.
+// fields returns the exported fields of a type, including fields that are promoted from unexported embedded types.
 func fields(t types.Type, seen map[*types.Struct]bool) (names []string) {
 	if p, ok := t.Underlying().(*types.Pointer); ok {
 		t = p.Elem()

@@ -19,7 +19,7 @@ func TestExportedListsWhatOtherModulesCanUse(t *testing.T) {
 		"p/internal/q/q.go": {Data: []byte("package q; func Hidden() {}")},
 		"cmd/main.go":       {Data: []byte("package main; func main() {}; func Hidden() {}")},
 	}))
-	list, err := exported(dir)
+	list, err := exportedNames(dir)
 	require.NoError(t, err)
 	require.Equal(t, []string{"m.C", "m.I", "m.I.M", "p.T", "p.T.F", "p.T.G", "p.T.M"}, list)
 }
