@@ -44,8 +44,8 @@ var ErrLimit = spending.ErrLimit
 const (
 	// PriceHeader is the amount that the call costs if its body is complete.
 	PriceHeader = direct.PriceHeader
-	// RefusalHeader is set if the device refused the call itself, so that the response is not from the HTTP service
-	// behind the device. The body then contains the reason.
+	// RefusalHeader is set if the device itself responded, and not the HTTP service behind it. The body then contains
+	// the reason: a rejected call, an unreachable service or a lost response.
 	RefusalHeader = direct.RefusalHeader
 	// MakerHeader and OwnerHeader contain the account numbers of the device's maker and owner, according to the ledger.
 	MakerHeader = direct.HeaderPrefix + "Maker"

@@ -121,7 +121,7 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	if a.stream == nil || s.Active == 0 || s.Epoch == s.Epochs || ledgerTime >= s.epochStart(s.Epoch+1) {
 		return
 	}
-	now := w.elapsedMS() // read before x.take, so that a pause between the two calls cannot make the frame look older
+	now := w.elapsedMS() // read before takeState, so that a pause between the calls cannot make the frame look older
 	x := a.stream.takeState()
 	if x.messageCount > floodMessagesPerMS*(now-a.lastProbeAt+probeIntervalMS) {
 		a.floodedUntil = now + floodPenaltyMS

@@ -15,7 +15,7 @@ func saturatingMul(amount, factor uint64) uint64 { return costAtHourlyPrice(amou
 // Queues reports whether the service was posted under holdCostRulesVersion or a later rules version.
 func (c serviceCard) Queues() bool { return c.Posted != 0 || c.HoldRate != 0 }
 
-// Fine returns the amount of a provider's fine: the service's hourly HoldRate for one epoch, rounded up to whole hours.
+// Fine returns a provider's fine per epoch: the service's HoldRate for each started hour of the epoch.
 func (c serviceCard) Fine() uint64 {
 	return saturatingMul(c.HoldRate, costAtHourlyPrice(1, uint64(c.EpochMS)))
 }
