@@ -8,7 +8,7 @@
 //		return err
 //	}
 //	defer c.Close()
-//	result, err := c.Invoke(ctx, []byte("set colour blue"))
+//	result, err := c.Invoke(ctx, []byte("put colour blue"))
 //
 // Operations and results are bytes, so the program need not link the application. The client authenticates and
 // compares replies as the cluster's protocol requires.

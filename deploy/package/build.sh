@@ -12,7 +12,9 @@ root=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 release=$(sed -n 's/^const release = "\(.*\)"$/\1/p' experiments/version/version.go)
-untagged=${release:?}+git$SOURCE_DATE_EPOCH.$(git rev-parse --short HEAD)
+order='~' # dpkg sorts a version with ~ before the tagged release, and one with + after it
+! git merge-base --is-ancestor "v${release:?}" HEAD 2>/dev/null || order=+
+untagged=$release${order}git$SOURCE_DATE_EPOCH.$(git rev-parse --short HEAD)
 VERSION=${VERSION:-$(git describe --tags --exact-match 2>/dev/null || echo "$untagged")}
 TARGETS=${TARGETS:-linux/amd64 linux/arm64 linux/arm darwin/arm64 darwin/amd64 windows/amd64}
 BOARDS=${BOARDS-amd64 arm64 arm}

@@ -313,7 +313,8 @@ func (c *Cluster) awaitAlive(ctx context.Context, name string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s did not come up: %w; see %s", name, ctx.Err(), filepath.Join(dir, logFile))
+			return fmt.Errorf("%s is still starting: %w; wait longer (--wait), or see %s",
+				name, ctx.Err(), filepath.Join(dir, logFile))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

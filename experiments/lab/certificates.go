@@ -150,7 +150,7 @@ func (w IO) distributeCertificates(
 		return s, err
 	}
 	if err := w.deployStep(ctx, o.Dir, *o.SSH); err != nil {
-		return nil, fmt.Errorf("the certificates have changed in %s, but edgebft cluster deploy must still copy them: %w", o.Dir, err)
+		return nil, fmt.Errorf("edgebft cluster deploy must still copy any changed certificates from %s: %w", o.Dir, err)
 	}
 	return openCertificates(ctx, w, o.Dir)
 }

@@ -152,9 +152,9 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 
 // traceTwoRuns writes a page with two runs.
 func traceTwoRuns(ctx context.Context, w IO, runs []tracedRun, o TraceOptions, page export.Options) (err error) {
-	f, err := os.OpenFile(o.Files[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := createNew(o.Files[0])
 	if err != nil {
-		return exit.Wrap(exit.Usage, fmt.Errorf("trace: %w", err))
+		return err
 	}
 	defer func() {
 		if e := f.Close(); err == nil {

@@ -72,6 +72,9 @@ func traceDiagram(ctx context.Context, w IO, t *tracedRun, o TraceOptions, focus
 
 // wrapCreateError adds the exit code to the error of an output file that could not be created.
 func wrapCreateError(err error) error {
+	if errors.Is(err, fs.ErrExist) {
+		err = fmt.Errorf("%w; remove it or choose another name", err)
+	}
 	if errors.Is(err, fs.ErrPermission) {
 		return exit.Wrap(exit.Infrastructure, err)
 	}

@@ -28,7 +28,7 @@ func gatewayCommand(c *common) *cobra.Command {
 		Long: `Executes the body of each POST /v1/invoke as one operation, and responds with the result. Requests with the same
 Idempotency-Key header execute once, even if the gateway crashes in between:
 
-  curl -H 'Idempotency-Key: order-17' --data-binary 'set colour blue' http://127.0.0.1:8470/v1/invoke
+  curl -H 'Idempotency-Key: order-17' --data-binary 'put colour blue' http://127.0.0.1:8470/v1/invoke
 
 Enrolled devices sign their requests instead, and send them to POST /v1/device of any gateway; see
 "edgebft cluster device".

@@ -39,7 +39,7 @@ func writeShortHelp(w io.Writer, group *cobra.Command, main []string) {
 		fmt.Fprintf(w, "  %-9s %s\n", name, subcommand(group, name).Short)
 	}
 	fmt.Fprintf(w, "\nUse \"%s COMMAND --help\" for a command's flags and examples.\n", path)
-	fmt.Fprintf(w, "Use \"%s --help --all\" for all commands.\n", path)
+	fmt.Fprintf(w, "Use \"%s --help --all\" for the full help, with all commands.\n", path)
 }
 
 // subcommand returns a direct subcommand, which must exist.
