@@ -75,18 +75,18 @@ type bidder struct {
 	// handledStages holds the last completed stage of each auction, so that a repeated event does not cost another fee.
 	handledStages map[id]auctionStage
 	// freeFunds is the part of the balance that is not reserved for any bid.
-	freeFunds             uint64
-	startedAt, reviewedAt time.Time
+	freeFunds               uint64
+	startedAt, bidsPolledAt time.Time
 }
 
 type auctionStage struct {
-	phase    string
-	position uint8
+	phase          string
+	winnerPosition uint8
 }
 
-// reviewInterval is how often all pending bids are polled. Events alone are not enough: placing other bids may take a
+// bidPollInterval is how often all pending bids are polled. Events alone are not enough: placing other bids may take a
 // long time, and a portal limits the number of event streams per address.
-const reviewInterval = 15 * time.Second
+const bidPollInterval = 15 * time.Second
 
 func (b *bidder) report(device id, u BidUpdate) {
 	if u.Device = fmt.Sprintf("%x", device); b.config.OnBid != nil {
@@ -161,7 +161,7 @@ func (b *bidder) selectDevices(ctx context.Context) ([]market.ID, error) {
 	if b.config.Where != "" {
 		if b.hasPendingBids() {
 			var cancel func()
-			ctx, cancel = context.WithTimeoutCause(ctx, reviewInterval, errors.New("the portal did not list the devices"))
+			ctx, cancel = context.WithTimeoutCause(ctx, bidPollInterval, errors.New("the portal did not list the devices"))
 			defer cancel()
 		}
 		_, err := forEachItem(ctx, b.client, "/v1/devices?checkedIn=true&"+b.config.Where, func(d device) { list = append(list, market.ID(d.Device)) })
@@ -180,26 +180,26 @@ func (b *bidder) selectDevices(ctx context.Context) ([]market.ID, error) {
 func (b *bidder) placeBids(ctx context.Context, devices []market.ID) error {
 	byWindow := make(map[uint64][]bidPlan) // one owner's long window must not delay the other auctions
 	for _, d := range devices {
-		b.reviewIfDue(ctx)
+		b.pollBidsIfDue(ctx)
 		switch p, err := b.plan(ctx, d); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err != nil:
 			b.skip(d, err)
-		case !p.resumed:
-			byWindow[p.window] = append(byWindow[p.window], p)
+		case !p.bidExists:
+			byWindow[p.biddingWindowMS] = append(byWindow[p.biddingWindowMS], p)
 		}
 	}
 	for _, window := range slices.Sorted(maps.Keys(byWindow)) {
 		for _, plans := range b.groupByRequest(byWindow[window]) {
-			if b.reviewIfDue(ctx); window != 0 {
+			if b.pollBidsIfDue(ctx); window != 0 {
 				b.openAuctions(ctx, window, plans)
 			}
 			for _, p := range plans {
 				if err := b.placeBid(ctx, p); err != nil {
 					b.fail(id(p.device), err)
 				}
-				b.reviewIfDue(ctx)
+				b.pollBidsIfDue(ctx)
 			}
 		}
 	}
@@ -210,7 +210,7 @@ func (b *bidder) placeBids(ctx context.Context, devices []market.ID) error {
 func (b *bidder) groupByRequest(plans []bidPlan) (groups [][]bidPlan) {
 	for _, p := range plans {
 		i := slices.IndexFunc(groups, func(g []bidPlan) bool {
-			return g[0].term == p.term && (!b.config.Bond || g[0].reservePrice == p.reservePrice)
+			return g[0].accessDurationMS == p.accessDurationMS && (!b.config.Bond || g[0].reservePrice == p.reservePrice)
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -230,7 +230,7 @@ func (b *bidder) openAuctions(ctx context.Context, window uint64, plans []bidPla
 	}
 	// The request specifies the duration of access (Term). Otherwise an owner could shorten that duration just before the
 	// request executes. The auction would then not be worth a bid, and the owner would keep the deposit.
-	request := &market.AuctionBatchOpen{Kind: market.FirstPrice, Mode: market.Full, Term: plans[0].term}
+	request := &market.AuctionBatchOpen{Kind: market.FirstPrice, Mode: market.Full, Term: plans[0].accessDurationMS}
 	if b.config.Bond {
 		request.Mode, request.Bond, request.PayMS = market.Bond, plans[0].reservePrice, b.paymentWindowMS()
 	}
@@ -285,7 +285,7 @@ func (b *bidder) placeBid(ctx context.Context, p bidPlan) error {
 		return err
 	}
 	b.freeFunds += p.budget
-	if err = cmp.Or(b.checkAuction(&a, p.term), b.checkLength(&a)); err == nil {
+	if err = cmp.Or(b.checkAuction(&a, p.accessDurationMS), b.checkAuctionDuration(&a)); err == nil {
 		_, err = b.reserveFunds(&a, 0)
 	}
 	if err != nil {
@@ -322,7 +322,7 @@ func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
 	}
 	sealed := market.BidCommitment(b.chain, market.ID(x.Auction), b.account.Number, x.Amount, market.Hash(x.Salt))
 	_, err := b.account.Send(ctx, &market.BidCommit{Auction: market.ID(x.Auction), Lock: lock, Commitment: sealed})
-	if err != nil { // an interrupted run may have sent the same commitment, which executed first
+	if err != nil { // Check whether the ledger already has this commitment. An interrupted run may have sent it first.
 		var mine struct{ Commitment hash }
 		path := fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number)
 		if err := getWithRetry(ctx, b.client, path, &mine); err != nil && !isNotFound(err) {
@@ -364,16 +364,16 @@ func (b *bidder) advance(ctx context.Context, x bid) {
 	}
 }
 
-func (b *bidder) review(ctx context.Context) {
+func (b *bidder) pollBids(ctx context.Context) {
 	for _, x := range slices.Clone(b.bids.list) {
 		b.advance(ctx, x)
 	}
-	b.reviewedAt = time.Now()
+	b.bidsPolledAt = time.Now()
 }
 
-func (b *bidder) reviewIfDue(ctx context.Context) {
-	if time.Since(b.reviewedAt) >= reviewInterval {
-		b.review(ctx)
+func (b *bidder) pollBidsIfDue(ctx context.Context) {
+	if time.Since(b.bidsPolledAt) >= bidPollInterval {
+		b.pollBids(ctx)
 	}
 }
 
@@ -387,11 +387,11 @@ func (b *bidder) follow(ctx context.Context) error {
 	if err := getWithRetry(ctx, b.client, "/v1/status", &now); err != nil {
 		return err
 	}
-	if b.review(ctx); !b.hasPendingBids() {
+	if b.pollBids(ctx); !b.hasPendingBids() {
 		return nil
 	}
 	const eventFilter = "type=auctionRevealing,paymentDue,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
-	streamCtx, cancel := context.WithTimeout(ctx, reviewInterval)
+	streamCtx, cancel := context.WithTimeout(ctx, bidPollInterval)
 	defer cancel()
 	for e, err := range b.client.Events(streamCtx, eventFilter, fmt.Sprint(now.Applied)) {
 		if streamCtx.Err() != nil || e.Type == client.Resync {
@@ -434,7 +434,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 	}
 	switch a.Phase {
 	case "pay":
-		return b.payAward(ctx, x, &a)
+		return b.payWinningBid(ctx, x, &a)
 	case "commit":
 		err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), new(struct{}))
 		if isNotFound(err) { // this program was stopped before it could send the bid
@@ -442,7 +442,8 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 		}
 		return err
 	case "reveal":
-		if x.Fine == 0 { // an earlier run may have revealed the bid, and revealing it again costs a fee
+		// An earlier run may have revealed the bid. Check that first, because a second reveal would cost a fee.
+		if x.Fine == 0 {
 			var mine struct{ State string }
 			err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
 			if isNotFound(err) || mine.State == "revealed" {

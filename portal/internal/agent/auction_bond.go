@@ -23,8 +23,8 @@ func (b *bidder) paymentWindowMS() uint32 {
 	return uint32(min(2*b.revealWindowMS(), math.MaxUint32))
 }
 
-// payAward pays the bid if it is this account's turn.
-func (b *bidder) payAward(ctx context.Context, x bid, a *auction) error {
+// payWinningBid pays the bid if it is this account's turn.
+func (b *bidder) payWinningBid(ctx context.Context, x bid, a *auction) error {
 	if a.Candidate != b.account.Number {
 		b.Logger.Info("waiting: the win passes on if a higher bidder does not pay", "device", fmt.Sprintf("%x", x.Device))
 		return nil
@@ -51,7 +51,8 @@ func (b *bidder) settleBond(ctx context.Context, x bid, a *auction) (forfeited b
 	// If the ledger has pruned the bid, infer the outcome: the bond was forfeited if a lower bid won, or if every bidder
 	// had its turn to pay.
 	if forfeited = mine.State == "defaulted"; isNotFound(err) {
-		forfeited = a.Winner != 0 && a.Price < x.Amount || a.Phase == "failed" && uint64(a.Position) < b.rules.cascade
+		forfeited = a.Winner != 0 && a.Price < x.Amount ||
+			a.Phase == "failed" && uint64(a.Position) < b.rules.maxWinnerAttempts
 	} else if err != nil {
 		return false, err
 	}

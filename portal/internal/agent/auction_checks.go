@@ -13,18 +13,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// windowMarginMS is added to an owner's minimum bidding time. The margin is needed because the ledger measures that
-// time from when it executes the request, which is later than when the request is built.
-const windowMarginMS = 10_000
+// biddingWindowMarginMS is added to the minimum bidding time that a device's owner requires. The ledger counts the
+// bidding time from the execution of the request that opens the auction. The margin covers the delay between building
+// and executing that request.
+const biddingWindowMarginMS = 10_000
 
 // auctionRules are the ledger's parameters that concern a bidder.
-type auctionRules struct{ version, minWindow, defaultTerm, holdPrice, fineBps, cascade uint64 }
+type auctionRules struct{ version, minWindow, defaultTerm, holdPrice, fineBps, maxWinnerAttempts uint64 }
 
 func (b *bidder) loadRules(ctx context.Context) (err error) {
 	r := &b.rules
 	for p, into := range map[market.Param]*uint64{
 		market.RulesVersion: &r.version, market.WMin: &r.minWindow, market.GrantTerm: &r.defaultTerm,
-		market.HoldPrice: &r.holdPrice, market.NoRevealBps: &r.fineBps, market.Cascade: &r.cascade,
+		market.HoldPrice: &r.holdPrice, market.NoRevealBps: &r.fineBps, market.Cascade: &r.maxWinnerAttempts,
 	} {
 		if *into, err = fetchParam(ctx, b.client, p); err != nil {
 			return err
@@ -41,16 +42,17 @@ func (r *auctionRules) fine(lock uint64) uint64 {
 // bidPlan is a bid that has passed the checks.
 type bidPlan struct {
 	device market.ID
-	// term is the duration of access in ms. window is the bidding time of a new auction, or 0 if one is running.
-	term, window uint64
-	reservePrice uint64
+	// accessDurationMS is the duration of access in ms. biddingWindowMS is the bidding time of a new auction, or 0 if one
+	// is running.
+	accessDurationMS, biddingWindowMS uint64
+	reservePrice                      uint64
 	// budget is the part of the balance that is set aside for the bid.
 	budget uint64
-	// openErr is the portal's reason for not opening the auction. It has no proof, so the bidder still checks the
-	// device's record.
+	// openErr is the error that the portal returned for the request to open the auction. The error cannot be verified, so
+	// the bidder still checks the device's record for an auction.
 	openErr error
-	// resumed is set if the bid exists already.
-	resumed bool
+	// bidExists is set if the bid exists already.
+	bidExists bool
 }
 
 // plan checks a bid against the device's running auction or, if none is running, against the owner's terms. It
@@ -65,12 +67,12 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 		return p, err
 	}
 	p.device = device
-	if _, p.resumed = b.bids.find(market.ID(d.LiveAuction)); p.resumed {
+	if _, p.bidExists = b.bids.find(market.ID(d.LiveAuction)); p.bidExists {
 		return p, nil
 	}
 	asked := uint64(b.config.Term.Milliseconds())
 	a := auction{Phase: "commit", Mode: "full", Term: cmp.Or(d.Term, b.rules.defaultTerm), Reserve: d.MinPrice}
-	p.term = cmp.Or(asked, a.Term)
+	p.accessDurationMS = cmp.Or(asked, a.Term)
 	costs := uint64(b.account.Fee()) // the cost of opening the auction
 	switch {
 	case d.Owner == b.account.Number:
@@ -82,32 +84,32 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 	case !d.CheckedIn:
 		return p, errors.New("the owner does not offer the device at auction")
 	default:
-		p.window = uint64(max(1, b.config.Commit.Milliseconds()))
+		p.biddingWindowMS = uint64(max(1, b.config.Commit.Milliseconds()))
 		if b.rules.version < 2 { // in these rules, the price does not depend on the duration of access
-			a.Term = p.term
+			a.Term = p.accessDurationMS
 			break
 		}
 		if b.rules.version < ownerTermsRulesVersion {
-			a.Term = min(a.Term, p.term)
+			a.Term = min(a.Term, p.accessDurationMS)
 		} else {
-			p.window = max(p.window, min(cmp.Or(d.WindowMS, b.rules.minWindow), 1<<60)+windowMarginMS)
-			if err := b.checkWindow(p.window); err != nil {
+			p.biddingWindowMS = max(p.biddingWindowMS, min(cmp.Or(d.WindowMS, b.rules.minWindow), 1<<60)+biddingWindowMarginMS)
+			if err := b.checkBiddingWindow(p.biddingWindowMS); err != nil {
 				return p, err
 			}
-			costs += b.deposit(p.window)
+			costs += b.deposit(p.biddingWindowMS)
 		}
 		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, hour))
 		if b.config.Bond {
 			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.paymentWindowMS()
 		}
 	}
-	if err := cmp.Or(b.checkAuction(&a, p.term), b.checkLength(&a)); err != nil {
+	if err := cmp.Or(b.checkAuction(&a, p.accessDurationMS), b.checkAuctionDuration(&a)); err != nil {
 		return p, err
 	}
 	if err := b.checkActivity(ctx, device); err != nil {
 		return p, err
 	}
-	if err := b.checkOverlap(ctx, device, feed.ID(b.chain, device, feed.Live), a.Term); err != nil {
+	if err := b.checkPurchaseAddsAccess(ctx, device, feed.ID(b.chain, device, feed.Live), a.Term); err != nil {
 		return p, err
 	}
 	p.reservePrice = a.Reserve
@@ -142,7 +144,7 @@ func (b *bidder) loadFunds(ctx context.Context) error {
 func (b *bidder) reserveFunds(a *auction, opening uint64) (budget uint64, err error) {
 	fee := uint64(b.account.Fee())
 	lock, costs := max(b.config.Most, b.config.Bid), opening+2*fee
-	if a.Mode == bondMode { // the bond is still locked when the winner pays
+	if a.Mode == bondMode { // the winner pays while its bond is still locked, so reserve both amounts
 		lock, costs = b.config.Bid, costs+min(a.Bond, 1<<63)+fee
 	}
 	if b.freeFunds < lock || b.freeFunds-lock < costs {
@@ -155,18 +157,19 @@ func (b *bidder) reserveFunds(a *auction, opening uint64) (budget uint64, err er
 
 // auctionLengthMS returns the total duration of an auction that this bidder opens with the given bidding time.
 func (b *bidder) auctionLengthMS(window uint64) uint64 {
-	return window + b.revealWindowMS() + b.rules.cascade*uint64(b.paymentWindowMS())
+	return window + b.revealWindowMS() + b.rules.maxWinnerAttempts*uint64(b.paymentWindowMS())
 }
 
 func (b *bidder) deposit(window uint64) uint64 {
-	return prorate(1, b.auctionLengthMS(window)+windowMarginMS, hour) * b.rules.holdPrice
+	return prorate(1, b.auctionLengthMS(window)+biddingWindowMarginMS, hour) * b.rules.holdPrice
 }
 
-// checkWindow rejects an owner's minimum bidding time that costs much more time or money than the user asked for.
-func (b *bidder) checkWindow(window uint64) error {
+// checkBiddingWindow rejects an owner's minimum bidding time that costs much more time or money than the user asked
+// for.
+func (b *bidder) checkBiddingWindow(window uint64) error {
 	asked := uint64(b.config.Commit.Milliseconds())
 	switch deposit := b.deposit(window); {
-	case window > asked+maxImposedMS:
+	case window > asked+maxImposedExtensionMS:
 		return fmt.Errorf("the owner requires %s of bidding, which locks the bid: raise --commit to accept that",
 			periodText(window))
 	case deposit > max(b.config.Bid, b.deposit(asked)):
@@ -180,13 +183,14 @@ func (b *bidder) revealWindowMS() uint64 {
 	return max(uint64(b.config.Reveal.Milliseconds()), b.rules.minWindow)
 }
 
-// checkLength rejects another account's auction that locks the bid for much longer than the user asked for.
-func (b *bidder) checkLength(a *auction) error {
+// checkAuctionDuration rejects another account's auction that locks the bid for much longer than the user asked for.
+func (b *bidder) checkAuctionDuration(a *auction) error {
 	left := a.RevealUntil - min(a.RevealUntil, b.portalStatus.currentTime()+uint64(time.Since(b.startedAt).Milliseconds()))
 	if a.Mode == bondMode {
-		left += b.rules.cascade * uint64(a.PayMS)
+		left += b.rules.maxWinnerAttempts * uint64(a.PayMS)
 	}
-	if a.Requester != b.account.Number && left > b.auctionLengthMS(uint64(b.config.Commit.Milliseconds()))+maxImposedMS {
+	if a.Requester != b.account.Number &&
+		left > b.auctionLengthMS(uint64(b.config.Commit.Milliseconds()))+maxImposedExtensionMS {
 		return fmt.Errorf("the auction may lock the bid for %s: bid later, or raise --commit to accept that",
 			periodText(left))
 	}

@@ -56,9 +56,9 @@ type auditor struct {
 	brokerHeartbeat, processHeartbeat *heartbeat
 	stallsCopiedAt                    uint64
 	broker                            brokerInfo
-	// countedAt is the ledger time of the last call of updateTally. graceUntil is the end of the grace period after the
-	// device's last move to another broker or owner.
-	countedAt, graceUntil uint64
+	// tallyUpdatedAt is the ledger time of the last call of updateTally. graceUntil is the end of the grace period after
+	// the device's last move to another broker or owner.
+	tallyUpdatedAt, graceUntil uint64
 	// skippedEpochs maps a service to the epoch on which this auditor will not report. Other auditors may report on it.
 	skippedEpochs map[market.ID]uint32
 }
@@ -104,7 +104,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		return err
 	}
 	w.tally.track(list, w.Clock())
-	w.countedAt = w.Clock()
+	w.tallyUpdatedAt = w.Clock()
 	var listening sync.WaitGroup
 	stop := runInBackground(ctx, &listening, func(ctx context.Context) {
 		if w.processHeartbeat != nil {
@@ -136,22 +136,22 @@ func (w *auditor) checkIndependent(ctx context.Context, party uint64, what strin
 	return err
 }
 
-// noteDevice records the device's latest state. The current gap in the readings does not count as downtime if the
-// device has a new description or owner, or if its broker is unknown.
+// noteDevice stores the device's latest ledger record. If the description or the owner has changed, or the broker
+// lookup failed, noteDevice also excludes the current gap in the readings from the downtime.
 func (w *auditor) noteDevice(d device, lookupErr error) {
 	w.mu.Lock()
 	changed := w.lastDevice.Owner != 0 && (d.TDHash != w.lastDevice.TDHash || d.Owner != w.lastDevice.Owner)
 	w.lastDevice = d
 	w.mu.Unlock()
 	if changed || lookupErr != nil {
-		w.excuseMove()
+		w.excuseDeviceMove()
 	}
 }
 
-// excuseMove handles a device's move to another broker or owner. The provider may have switched before the auditor did,
-// so the preceding time without readings is discarded. excuseMove also starts a grace period in which the provider can
-// reconnect.
-func (w *auditor) excuseMove() {
+// excuseDeviceMove handles a device's move to another broker or owner. The provider may have switched before the
+// auditor did, so the preceding time without readings is discarded. excuseDeviceMove also starts a grace period in
+// which the provider can reconnect.
+func (w *auditor) excuseDeviceMove() {
 	w.mu.Lock()
 	if w.brokerHeartbeat != nil {
 		w.brokerHeartbeat.beat(true)
@@ -165,7 +165,7 @@ func (w *auditor) excuseMove() {
 // listen counts the readings at a broker, and watches that broker for stalls, until ctx ends.
 func (w *auditor) listen(ctx context.Context, at brokerInfo) {
 	if w.hasListened {
-		w.excuseMove()
+		w.excuseDeviceMove()
 	}
 	w.mu.Lock()
 	w.hasListened, w.broker = true, at
@@ -256,7 +256,7 @@ func (w *auditor) updateTally() {
 	for _, s := range ofBroker {
 		w.tally.Stalls = addSpan(w.tally.Stalls, s)
 	}
-	w.countExcused(at, ofProcess, ofBroker)
+	w.recordExcusedStalls(at, ofProcess, ofBroker)
 	if w.listening {
 		w.tally.addWatched(w.listeningSince, at)
 		w.listeningSince = at
@@ -288,7 +288,7 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (e
 	defer adjust.Stop()
 	events := w.serviceEvents(ctx, applied)
 	for {
-		next, at := w.nextDue(list)
+		next, at := w.nextServiceToReport(list)
 		var alarm <-chan time.Time
 		if next != nil {
 			alarm = afterLedgerTime(w.Clock(), at)
@@ -324,8 +324,8 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (e
 	}
 }
 
-// nextDue returns the service whose next unreported epoch ends first, and the end of that epoch.
-func (w *auditor) nextDue(list []service) (next *service, at uint64) {
+// nextServiceToReport returns the service whose next unreported epoch ends first, and the end of that epoch.
+func (w *auditor) nextServiceToReport(list []service) (next *service, at uint64) {
 	for i := range list {
 		s := &list[i]
 		left, skipped := w.skippedEpochs[market.ID(s.Service)]
@@ -342,7 +342,7 @@ func (w *auditor) nextDue(list []service) (next *service, at uint64) {
 // epochStart returns the ledger time at which an epoch starts.
 func (s *service) epochStart(epoch uint32) uint64 { return s.Start + uint64(epoch)*uint64(s.EpochMS) }
 
-// pruneTally prunes the counts that no epoch needs, and tracks the current services.
+// pruneTally deletes the measurements that no unreported epoch needs, and updates the tally's list of services.
 func (w *auditor) pruneTally(list []service) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -10,14 +10,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A hired sensor is a device whose owner is paid for its uptime. The owner chooses the sensor's broker, and so can fake
-// stalls, disconnect the auditor, or move and hide the broker. An epoch is therefore paid only if it passes when these
-// interruptions count as downtime. It is slashed only if it fails even when they are excluded.
+// This file audits hired sensors, which are devices whose owner is paid for their uptime. The owner chooses the
+// sensor's broker. The owner can therefore fake stalls, disconnect the auditor, or move and hide the broker.
+//
+// The auditor evaluates an epoch twice: once with these interruptions counted as downtime, and once without them. The
+// owner is paid only if the first evaluation passes, and is slashed only if the second fails too.
 
-// countExcused extends tally.Running and tally.Excused to the present. The stalls are in ledger time.
-func (w *auditor) countExcused(now uint64, ofProcess, ofBroker []span) {
-	t, step := w.tally, span{min(w.countedAt, now), now}
-	t.Running, w.countedAt = addSpan(t.Running, step), now
+// recordExcusedStalls extends tally.Running to the present, and adds to tally.Excused the stalls that the sensor's
+// owner cannot have caused. The last two parameters are the stalls of this process and of the broker, in ledger time.
+func (w *auditor) recordExcusedStalls(now uint64, ofProcess, ofBroker []span) {
+	t, step := w.tally, span{min(w.tallyUpdatedAt, now), now}
+	t.Running, w.tallyUpdatedAt = addSpan(t.Running, step), now
 	for _, s := range ofProcess {
 		t.Excused = addSpan(t.Excused, s)
 	}
@@ -43,17 +46,18 @@ func (t *tally) measureHiredSensor(s *service, provider uint64) (upMS uint64, ok
 		return 0, false, false
 	}
 	passes := func(up uint64) bool { return up*fullQuality >= uint64(s.EpochMS)*uint64(s.UptimeBps) }
-	// The broker admits the auditor only after the provider has become active.
+	// Start measuring a little later, because the broker admits the auditor only once the provider is active.
 	admitted := s.epochStart(x.Handovers[0].Epoch) + min(reconnectGraceMS, uint64(s.EpochMS/4))
 	strict := tally{Up: t.Up, Watched: t.Running, Stalls: t.Excused}
-	if upMS, ok = strict.measureFrom(s, x, admitted); !ok || passes(upMS) {
+	if upMS, ok = strict.measureUptimeSince(s, x, admitted); !ok || passes(upMS) {
 		return upMS, ok, false
 	}
 	upMS, ok = t.measure(s, provider)
 	return upMS, ok, !ok || passes(upMS)
 }
 
-// abstain settles an epoch as unpaid, which costs the provider only the service's fine.
+// abstain reports that the auditor cannot judge the epoch. The provider is then not paid for the epoch, and loses only
+// the service's fine.
 func (w *auditor) abstain(ctx context.Context, log *slog.Logger, s *service, reason string) error {
 	log.Warn("reporting the provider as unreachable: " + reason)
 	w.skippedEpochs[market.ID(s.Service)] = s.Judged

@@ -27,8 +27,8 @@ const (
 	tokenLookupTimeout = 5 * time.Second
 	// chargeRetryInterval is how often unfinished charges are rechecked while the station sends no events.
 	chargeRetryInterval = 10 * time.Second
-	// expiryMarginMS is a safety margin before a reservation expires. Within this margin, the session is started even if
-	// the charge's first event has not arrived.
+	// expiryMarginMS is how long before a reservation expires the bridge stops waiting for the station's first event. The
+	// bridge then starts the session in the ledger without that event.
 	expiryMarginMS = 60_000
 )
 
@@ -40,8 +40,9 @@ type bridge struct {
 	log      *slog.Logger
 	sender   *client.Account
 	endpoint *ocpp.Endpoint
-	// wakeReport and wakeEnforce signal a new event to the loops in bridge.report and bridge.stopUnpaidCharges.
-	wakeReport, wakeEnforce chan struct{}
+	// wakeReportLoop and wakeStopUnpaidLoop signal a new event to the loops in bridge.report and
+	// bridge.stopUnpaidCharges.
+	wakeReportLoop, wakeStopUnpaidLoop chan struct{}
 	// lookupSemaphore is a semaphore for the token lookups of remote starts.
 	lookupSemaphore chan struct{}
 
@@ -71,7 +72,7 @@ func (b *bridge) token(ctx context.Context, s *session) (string, error) {
 	return text, nil
 }
 
-// findReservation returns the session of a token.
+// findReservation returns the reserved session that a driver's token belongs to, and the token's OCPP status.
 func (b *bridge) findReservation(ctx context.Context, shown string) (session, ocpp.Status) {
 	ctx, cancel := context.WithTimeout(ctx, tokenLookupTimeout)
 	defer cancel()
@@ -127,7 +128,7 @@ func (b *bridge) Transaction(ctx context.Context, e *ocpp.TransactionEvent) (ocp
 		return "", err
 	}
 	err = b.bindToSession(ctx, c)
-	for _, wake := range []chan struct{}{b.wakeReport, b.wakeEnforce} {
+	for _, wake := range []chan struct{}{b.wakeReportLoop, b.wakeStopUnpaidLoop} {
 		select {
 		case wake <- struct{}{}:
 		default:
@@ -250,7 +251,7 @@ func (b *bridge) report(ctx context.Context) error {
 			}
 		}
 		select {
-		case <-b.wakeReport:
+		case <-b.wakeReportLoop:
 		case <-time.After(chargeRetryInterval):
 		case <-ctx.Done():
 			return nil
@@ -299,7 +300,7 @@ func (b *bridge) nextTransaction(ctx context.Context, c *charge, s *session) (ma
 	}
 	left := s.Due - min(s.Due, now.Time)
 	if s.State == sessionReserved {
-		return b.nextStart(c, left)
+		return b.buildStartIfDue(c, left)
 	}
 	longest, err := fetchParam(ctx, b.client, market.SessionMS)
 	if err != nil {
@@ -326,10 +327,12 @@ func (b *bridge) nextTransaction(ctx context.Context, c *charge, s *session) (ma
 	return p, b.charges.write()
 }
 
-// nextStart returns the start transaction for a charge, or nil if it is not due. left is the remaining time of the
-// reservation in ms. A meter reading is not required, because some stations send both readings in the last event, long
-// after the reservation has expired.
-func (b *bridge) nextStart(c *charge, left uint64) (market.Payload, error) {
+// buildStartIfDue returns the transaction that starts the charging session, or nil if it is too early to send it. The
+// parameter left is the time until the reservation expires, in ms.
+//
+// The start may be sent without a meter reading. Some stations report the initial reading only in their last event,
+// long after the reservation has expired.
+func (b *bridge) buildStartIfDue(c *charge, left uint64) (market.Payload, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	ready := c.Whole && (c.First != nil || c.Flowing)
@@ -343,7 +346,8 @@ func (b *bridge) nextStart(c *charge, left uint64) (market.Payload, error) {
 	return c.buildStart(), nil
 }
 
-// finish marks a charge as needing no further ledger transaction. If the charge is unpaid, it logs the reason.
+// finish marks a charging session as done, so that no further ledger transaction is sent for it. If the session is
+// unpaid, finish logs the reason.
 func (b *bridge) finish(c *charge, paid bool, why string) error {
 	if x := b.copyOf(c); !paid {
 		b.log.Warn("a charging session is unpaid", "transaction", x.Transaction, "reason", why)

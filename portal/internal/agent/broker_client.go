@@ -43,8 +43,8 @@ type brokerClient struct {
 // currentTime estimates the current ledger time. It excludes an ongoing outage, during which ledger time stands still.
 func (s *status) currentTime() uint64 { return s.Time + s.Behind - s.Stalled }
 
-// resyncTime is how long all programs take to set their clocks back after an outage.
-const resyncTime = 5 * time.Second
+// clockResyncDuration is how long all programs take to set their clocks back after an outage.
+const clockResyncDuration = 5 * time.Second
 
 // isClockSteady reports whether this program's estimate of ledger time is comparable with the estimates of other
 // programs. That is not the case around an outage: all estimates run ahead during it, and are corrected at different
@@ -52,7 +52,7 @@ const resyncTime = 5 * time.Second
 func (s *brokerClient) isClockSteady() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.lastOutageAt) > resyncTime
+	return time.Since(s.lastOutageAt) > clockResyncDuration
 }
 
 func (s *brokerClient) noteOutage(x *status) {
@@ -169,9 +169,9 @@ func (s *brokerClient) connect(ctx context.Context, edit ...func(*paho.ClientOpt
 // readingsPerMinute is the number of simulated readings in each published mean.
 const readingsPerMinute = 120
 
-// During its first minute, a simulated device also publishes its mean so far: at reading firstPreview, and then every
-// previewStep readings.
-const firstPreview, previewStep = 2, 20
+// During its first minute, a simulated device also publishes its mean so far: at reading firstPreviewReading, and then
+// every readingsPerPreview readings.
+const firstPreviewReading, readingsPerPreview = 2, 20
 
 // publish publishes each reading and the mean of each minute, until ctx ends. paced means that the readings are equally
 // spaced. If accept is set, only the readings for which it returns true are published.
@@ -199,7 +199,7 @@ func (s *brokerClient) publish(ctx context.Context, c paho.Client, readings <-ch
 			} else if last = append(last, v); len(last) == readingsPerMinute {
 				c.Publish(free, 0, true, formatReading(mean(last)))
 				last, starting = last[:0], false
-			} else if starting && len(last)%previewStep == firstPreview {
+			} else if starting && len(last)%readingsPerPreview == firstPreviewReading {
 				c.Publish(free, 0, true, formatReading(mean(last)))
 			}
 		case <-tick:

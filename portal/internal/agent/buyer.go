@@ -15,9 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxImposedMS bounds how far another account's terms may extend a purchase or an auction beyond the requested
+// maxImposedExtensionMS bounds how far another account's terms may extend a purchase or an auction beyond the requested
 // duration.
-const maxImposedMS = 24 * hour
+const maxImposedExtensionMS = 24 * hour
 
 // Buyer holds the settings that all ways of buying readings share.
 type Buyer struct {
@@ -140,11 +140,11 @@ func (a *Access) pay(ctx context.Context, s *buyerSession, id market.ID, owner u
 		return fmt.Errorf("%v exceeds the maximum duration of one purchase", a.For)
 	}
 	price, ms := prorate(t.UnitPrice, units, 1), prorate(t.UnitMS, units, 1)
-	if a.Most == 0 && price > 0 && ms > uint64(a.For.Milliseconds())+maxImposedMS {
+	if a.Most == 0 && price > 0 && ms > uint64(a.For.Milliseconds())+maxImposedExtensionMS {
 		return fmt.Errorf("the device's terms round %v up to %s, for %d tokens: set --max to accept that",
 			a.For, periodText(ms), price)
 	}
-	if err := s.checkOverlap(ctx, id, a.Device, ms); err != nil {
+	if err := s.checkPurchaseAddsAccess(ctx, id, a.Device, ms); err != nil {
 		return err
 	}
 	sealed, err := s.credential(ctx, id, at)

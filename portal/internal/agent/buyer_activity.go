@@ -25,7 +25,7 @@ func (s *buyerSession) checkActivity(ctx context.Context, device market.ID) erro
 	}
 	// Only the portal in use can report the device's activity. Limit the wait, so that this portal cannot delay pending
 	// bids.
-	ctx, cancel := context.WithTimeoutCause(ctx, reviewInterval,
+	ctx, cancel := context.WithTimeoutCause(ctx, bidPollInterval,
 		errors.New("the portal did not report whether the device is publishing: retry later"))
 	defer cancel()
 	err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/devices/%x/activity", device), &a)
@@ -44,10 +44,10 @@ func (s *buyerSession) checkActivity(ctx context.Context, device market.ID) erro
 	return nil
 }
 
-// checkOverlap rejects a purchase of ms milliseconds that would add no access time. An account can hold two concurrent
-// grants for one device: a purchase on its topic, and an auction win on the device itself. The parameter object
-// identifies the grant to extend, and the parameter other identifies the second grant.
-func (s *buyerSession) checkOverlap(ctx context.Context, object, other market.ID, ms uint64) error {
+// checkPurchaseAddsAccess rejects a purchase of ms milliseconds that would add no access time. An account can hold two
+// concurrent grants for one device: a purchase on its topic, and an auction win on the device itself. The parameter
+// object identifies the grant to extend, and the parameter other identifies the second grant.
+func (s *buyerSession) checkPurchaseAddsAccess(ctx context.Context, object, other market.ID, ms uint64) error {
 	covered, err := s.accessEnd(ctx, other)
 	if isNotFound(err) {
 		return nil

@@ -43,9 +43,9 @@ func TestPurchaseThatAddsNoTimeIsRefused(t *testing.T) {
 	s := buyerSession{
 		Buyer: &Buyer{Logger: loggerOrDiscard(nil)}, client: client.New(portal.URL), account: new(client.Account),
 	}
-	require.ErrorContains(t, s.checkOverlap(t.Context(), market.ID{}, won, 2*hour), "already covers")
-	require.NoError(t, s.checkOverlap(t.Context(), market.ID{}, won, 3*hour))
-	require.NoError(t, s.checkOverlap(t.Context(), won, market.ID{}, hour))
+	require.ErrorContains(t, s.checkPurchaseAddsAccess(t.Context(), market.ID{}, won, 2*hour), "already covers")
+	require.NoError(t, s.checkPurchaseAddsAccess(t.Context(), market.ID{}, won, 3*hour))
+	require.NoError(t, s.checkPurchaseAddsAccess(t.Context(), won, market.ID{}, hour))
 }
 
 func TestAuctionWarnsWhenNoBidsArePending(t *testing.T) {

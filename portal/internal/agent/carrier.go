@@ -164,7 +164,7 @@ func (w *carrierSession) execute(ctx context.Context, steps []parcelStep) error 
 
 func (w *carrierSession) send(ctx context.Context, s *parcelStep) error {
 	_, err := w.ownAccount.Send(ctx, &s.anchor)
-	if rejectedWith(err, market.ErrDuplicateEvent) { // an interrupted run's transaction was still pending
+	if rejectedWith(err, market.ErrDuplicateEvent) { // an interrupted run had already submitted this event
 		s.Status, s.Cost, err = eventDuplicate, 0, nil
 	}
 	if err != nil || s.Shipper == 0 {

@@ -10,20 +10,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// heldCall represents a paid HTTP call that has exclusive use of a payment channel.
-type heldCall struct {
+// activePaidCall represents a paid HTTP call that has exclusive use of a payment channel.
+type activePaidCall struct {
 	interrupt func()
 	done      chan struct{}
 }
 
 // Hold implements paywall.Promises.
 func (s *seller) Hold(ctx context.Context, id market.ID, interrupt func()) (paywall.Held, func(), error) {
-	own := &heldCall{interrupt, make(chan struct{})}
+	own := &activePaidCall{interrupt, make(chan struct{})}
 	for {
 		s.mu.Lock()
 		c := s.channelWithID(id)
 		other, held := c.call, paywall.Held{Largest: c.Promise, Closing: c.closing}
-		if other == nil && c.closing { // holding a closing channel would let the payer postpone the claim
+		// Do not lock a channel that is closing. The payer could otherwise delay the device's claim by making more calls.
+		if other == nil && c.closing {
 			s.mu.Unlock()
 			return held, func() {}, nil
 		}
@@ -53,7 +54,8 @@ func (s *seller) Charge(p market.Promise) error {
 	defer s.mu.Unlock()
 	c := s.channels[p.Channel]
 	sale := c.soldReading
-	if sale.Promise, c.lastCallAt = p, time.Now(); sale.Count == 0 { // if a reading was sold, keep its timestamp
+	// Once a reading has been sold, sale.Time is that reading's timestamp and must not be overwritten.
+	if sale.Promise, c.lastCallAt = p, time.Now(); sale.Count == 0 {
 		sale.Time = uint64(c.lastCallAt.UnixMilli())
 	}
 	err := s.file.put(&sale)

@@ -79,7 +79,7 @@ func (s *callFixture) runSeller() (stopListening func()) {
 	var relayed, served sync.WaitGroup
 	relayed.Go(func() { _ = seller.serveRelay(ctx) })
 	served.Go(func() { _ = seller.serveDirect(listening, p.endpoint) })
-	<-seller.relayLogin.Done()
+	<-seller.loggedInAtRelay.Done()
 	s.seller, s.stop = seller, sync.OnceFunc(func() {
 		cancel()
 		relayed.Wait()
@@ -173,13 +173,13 @@ func TestClaimIncludesTheCallInProgress(t *testing.T) {
 			s.seller.offerReading(1)
 			require.NotNil(t, s.seller.sell(t.Context(), market.Promise{Channel: c.ID, Cum: 3}).Refusal)
 			end(s, c)
-			require.NoError(t, s.seller.claimDue(t.Context(), time.Now()))
+			require.NoError(t, s.seller.claimDueChannels(t.Context(), time.Now()))
 			_, err := io.ReadAll(response.Body)
 			require.Error(t, err, "an endless response cannot postpone the claim")
 			_, release, err := s.seller.Hold(t.Context(), c.ID, func() {})
 			require.NoError(t, err)
-			defer release() // the next request cannot postpone the claim either
-			require.NoError(t, s.seller.claimDue(t.Context(), time.Now()))
+			defer release() // keep this second call open: it must not delay the claim either
+			require.NoError(t, s.seller.claimDueChannels(t.Context(), time.Now()))
 			require.Equal(t, "closed 3", s.outcome(c))
 		})
 	}
@@ -198,7 +198,7 @@ func TestClaimedChannelPaysNoMore(t *testing.T) {
 	require.NoError(t, claims.Run(t.Context()))
 	s.requireCallStatus(http.StatusConflict, c, 6)
 	require.NoError(t, os.RemoveAll(callsDir(s.device.Promises)), "as if the mark could not be written")
-	require.NoError(t, s.seller.claimDue(t.Context(), time.Now()))
+	require.NoError(t, s.seller.claimDueChannels(t.Context(), time.Now()))
 	s.requireCallStatus(http.StatusConflict, c, 3)
 	require.Equal(t, "closed 3", s.outcome(c))
 }

@@ -45,8 +45,9 @@ func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *
 	return x, err
 }
 
-// senderFor returns the account that sends a claim, preferring the owner where the rules allow that. final reports
-// whether that account's claim always closes the channel.
+// senderFor returns the account that should claim a channel's payments. That is the device's owner if the ledger's
+// rules allow it, and otherwise the device's own account. The result final is true if a claim by that account always
+// closes the channel.
 func (x claimants) senderFor(ctx context.Context, c *client.Client, r client.ChannelRecord,
 ) (sender *client.Account, final bool, err error) {
 	rules, err := fetchParam(ctx, c, market.RulesVersion)
@@ -81,8 +82,8 @@ func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promis
 	return err == nil, err
 }
 
-// claimDue claims the channels that are settling, spent or abandoned, and prunes closed channels.
-func (s *seller) claimDue(ctx context.Context, now time.Time) (failures error) {
+// claimDueChannels claims the channels that are settling, spent or abandoned, and prunes closed channels.
+func (s *seller) claimDueChannels(ctx context.Context, now time.Time) (failures error) {
 	s.mu.Lock()
 	channels := maps.Clone(s.channels)
 	s.mu.Unlock()

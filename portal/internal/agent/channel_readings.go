@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	readingWait        = 5 * time.Second // how long a paid request waits for a new reading
+	readingWaitTimeout = 5 * time.Second // how long a paid request waits for a new reading
 	maxReadingAge      = time.Minute
 	maxWaitingPromises = 8 // per channel
 )
@@ -49,7 +49,8 @@ func (s *seller) handle(ctx context.Context, q *relay.Request) relay.Reply {
 	return s.accept(ctx, p, q.Close)
 }
 
-// accept serves a promise whose signature and channel were checked.
+// accept handles a payer's request to buy a reading or to close the channel. The caller must have verified the
+// promise's signature and channel.
 func (s *seller) accept(ctx context.Context, p market.Promise, closing bool) relay.Reply {
 	defer s.evictUnused(p.Channel)
 	switch {
@@ -103,7 +104,7 @@ func (s *seller) awaitReading(ctx context.Context, c *sellerChannel) (arrived bo
 	select {
 	case <-changed:
 		arrived = true
-	case <-time.After(readingWait):
+	case <-time.After(readingWaitTimeout):
 	case <-ctx.Done():
 	}
 	s.mu.Lock()

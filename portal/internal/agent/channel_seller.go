@@ -46,8 +46,8 @@ type seller struct {
 	tunnels    *paywall.Tunnels
 	tunnelRate *rate.Limiter
 	// connected is set once claimants, id and chain are valid.
-	connected  atomic.Bool
-	relayLogin chansync.SetOnce // set by the first login at the relay
+	connected       atomic.Bool
+	loggedInAtRelay chansync.SetOnce // set by the first login at the relay
 	// closeSemaphore serialises the claims that payers trigger by closing their channels. The device's own periodic
 	// claims then queue behind at most one such request.
 	closeSemaphore chan struct{}
@@ -66,7 +66,7 @@ type sellerChannel struct {
 	lastSoldSeq     uint64 // sequence number of the last reading sold by this process
 	waitingPromises int
 	closing         bool
-	call            *heldCall
+	call            *activePaidCall
 	lastCallAt      time.Time // time of the last paid call served by this process
 }
 
@@ -89,7 +89,7 @@ func openSeller(d *Device) (s *seller, err error) {
 		tunnels:        paywall.NewTunnels(), tunnelRate: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
 	}
 	s.ledgerView = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
-	// In these cases, seller.connect opens the promise file later.
+	// If the device does not trade directly or has no promise file yet, leave it to seller.connect to open the file.
 	if _, err := os.Stat(d.Promises); !d.tradesDirectly() || errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	}
@@ -105,7 +105,7 @@ func (s *seller) openFile() (err error) {
 	return err
 }
 
-// connect reads the records of a registered device.
+// connect loads the chain ID, the device's ID and its accounts from the portal. The device must be registered.
 func (s *seller) connect(ctx context.Context) error {
 	now, err := s.client.Status(ctx)
 	if err != nil {
@@ -180,7 +180,7 @@ func (s *seller) run(ctx context.Context) {
 			s.repeat(ctx, time.Second, "cannot sell through the portal", func() error { return s.serveRelay(ctx) })
 		})
 	}
-	s.repeat(ctx, claimInterval, "cannot claim a channel", func() error { return s.claimDue(ctx, time.Now()) })
+	s.repeat(ctx, claimInterval, "cannot claim a channel", func() error { return s.claimDueChannels(ctx, time.Now()) })
 }
 
 func (s *seller) serveRelay(ctx context.Context) error {
@@ -191,7 +191,7 @@ func (s *seller) serveRelay(ctx context.Context) error {
 	ctx, stop := s.client.Watch(ctx, url)
 	defer stop()
 	o := relay.Offer{Device: s.id, Price: s.ReadingPrice, Calls: s.Upstream != ""}
-	onLogin := func() { s.relayLogin.Set() }
+	onLogin := func() { s.loggedInAtRelay.Set() }
 	return relay.Sell(ctx, url, s.Key, o, onLogin, func(ctx context.Context, q *relay.Request) relay.Reply {
 		if q.Tunnel == "" {
 			return s.handle(ctx, q)

@@ -260,7 +260,7 @@ func TestSellerClaimsWhenDue(t *testing.T) {
 				f.send(&market.ChannelStartSettle{Channel: channel.ID})
 			}
 			for range 2 { // the second pass prunes the closed channels
-				require.NoError(t, f.seller.claimDue(t.Context(), time.Now().Add(c.idle)))
+				require.NoError(t, f.seller.claimDueChannels(t.Context(), time.Now().Add(c.idle)))
 				require.Equal(t, c.want, f.outcome(channel))
 			}
 			_, stored, err := readPromises(f.device.Promises, f.seller.log)

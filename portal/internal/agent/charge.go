@@ -23,7 +23,7 @@ type charge struct {
 	Token    string      `json:",omitempty"`
 	TokenSeq int32       `json:",omitempty"`
 	Status   ocpp.Status `json:",omitempty"`
-	// Session is the reservation of the token, with its terms.
+	// Session is the ledger session that was reserved for Token. Tariff and Locked are that session's terms.
 	Session id     `json:",omitzero"`
 	Tariff  tariff `json:",omitzero"`
 	Locked  uint64 `json:",omitempty"`
@@ -31,8 +31,8 @@ type charge struct {
 	// Began, Shown and Ended are the times of the earliest event, of the event that presented the token, and of the end.
 	// They are in ms since 1970 on the station's clock.
 	Began, Shown, Ended uint64
-	// First and Last are the earliest and the latest meter reading. Whole is set once First is known to be the start of
-	// the charge, so that no earlier reading can arrive.
+	// First and Last are the earliest and the latest meter reading received. Whole is set once First is known to be the
+	// session's initial reading.
 	First, Last *meterReading `json:",omitempty"`
 	Whole, Over bool
 	Offline     bool
@@ -43,8 +43,8 @@ type charge struct {
 	Latest, Received uint64 `json:",omitempty"`
 	// Flowing is set once the station reports the state Charging.
 	Flowing bool `json:",omitempty"`
-	// Unmetered is set if the start was submitted before any reading, and Incomplete if the stop was submitted before the
-	// last event.
+	// Unmetered is set if the session's start went to the ledger before any meter reading had arrived. Incomplete is set
+	// if the session's stop went to the ledger before the station's last event had arrived.
 	Unmetered, Incomplete bool `json:",omitempty"`
 
 	// Record is set once the stop transaction has been built, and Done once the ledger needs no further transaction.
@@ -160,12 +160,14 @@ func (c *charge) isUnfunded(at time.Time) bool {
 	return c.hasSession() && !c.Over && (c.Done || c.Record != "" || c.exceedsDeposit(at))
 }
 
-// buildStop sets Record and builds the transaction that stops the session. The parameter longest is the maximum
+// buildStop sets c.Record and builds the transaction that stops the session. The parameter longest is the maximum
 // duration of a session.
 //
-// The ledger would reject a longer session, or a meter or clock that has run backwards, and then nothing would be paid.
-// The transaction therefore has clamped values, while the record keeps the station's values. If the first reading
-// arrived after the start was submitted, the stop is offset so that the ledger bills the true difference.
+// The ledger rejects a session that is too long, or whose meter or clock ran backwards. The station would then be paid
+// nothing, so the transaction has clamped values. c.Record keeps the station's original values.
+//
+// The initial meter reading may have arrived only after the start was submitted. The final reading is then shifted, so
+// that the ledger still bills the energy that was really delivered.
 func (c *charge) buildStop(s *session, longest uint64) (*market.SessionStop, error) {
 	from, to := s.StartWh, s.StartWh
 	if c.First != nil && (c.Unmetered || c.First.Wh < from) {

@@ -18,7 +18,7 @@ func (c *charge) mustStop(now time.Time) bool {
 		return !c.Over && rejected && (c.Status != ocpp.Invalid || c.energyWh() > 0)
 	}
 	at := time.UnixMilli(int64(c.Latest))
-	if c.Received != 0 { // time is also billed between events
+	if c.Received != 0 { // add the time since the latest event, which is billed too
 		at = at.Add(max(now.Sub(time.UnixMilli(int64(c.Received))), 0))
 	}
 	return c.isUnfunded(at)
@@ -45,7 +45,7 @@ func (b *bridge) stopUnpaidCharges(ctx context.Context) error {
 		}
 		answered = unpaid
 		select {
-		case <-b.wakeEnforce:
+		case <-b.wakeStopUnpaidLoop:
 		case <-time.After(chargeRetryInterval):
 		case <-ctx.Done():
 			return nil

@@ -63,7 +63,7 @@ func TestUnmeteredChargeWarnsAndStartsInTime(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, log.String(), "TxStartedMeasurands")
 	for _, left := range []uint64{expiryMarginMS + 1, expiryMarginMS} {
-		p, err := b.nextStart(c, left)
+		p, err := b.buildStartIfDue(c, left)
 		require.NoError(t, err)
 		require.Equal(t, left == expiryMarginMS, p != nil)
 		require.Equal(t, left == expiryMarginMS, c.Unmetered)

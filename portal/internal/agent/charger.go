@@ -51,8 +51,8 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 	if c.Car != nil && c.Certificate != "" {
 		return fmt.Errorf("%w: the simulated station does not support TLS", ocpp.ErrSettings)
 	}
-	b := &bridge{Charger: c, log: loggerOrDiscard(c.Logger), wakeReport: make(chan struct{}, 1)}
-	b.wakeEnforce, b.lookupSemaphore = make(chan struct{}, 1), make(chan struct{}, 1)
+	b := &bridge{Charger: c, log: loggerOrDiscard(c.Logger), wakeReportLoop: make(chan struct{}, 1)}
+	b.wakeStopUnpaidLoop, b.lookupSemaphore = make(chan struct{}, 1), make(chan struct{}, 1)
 	if b.charges, err = openPersistentList[*charge](c.Charges, "the station's charging sessions", "--charges"); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 	if c.Car != nil {
 		w := &wallbox{Car: *c.Car, bridge: b, conn: &ocpp.Station{URL: url, Password: c.Password}}
 		group.Go(func() error { return ignoreCancellation(ctx, w.run(ctx)) })
-	} else { // not needed for the simulated station, which stops on NoCredit
+	} else { // the simulated station needs no stop request: it stops on the status NoCredit
 		group.Go(func() error { return b.stopUnpaidCharges(ctx) })
 	}
 	if c.Ready != nil {

@@ -39,7 +39,7 @@ func (p *deviceRunner) deliverKeys(ctx context.Context) error {
 		}
 	}
 	for ctx.Err() == nil {
-		err := p.followAwards(ctx, sender)
+		err := p.deliverKeysOnAwards(ctx, sender)
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
@@ -52,11 +52,11 @@ func (p *deviceRunner) deliverKeys(ctx context.Context) error {
 	return nil
 }
 
-// followAwards delivers the keys that are due, and then a key for each award event. It returns when events may have
-// been missed, and at the latest after awardPollInterval: a portal allows few event streams per address, and a
+// deliverKeysOnAwards delivers the keys that are due, and then a key for each award event. It returns when events may
+// have been missed, and at the latest after awardPollInterval: a portal allows few event streams per address, and a
 // household may have more devices than that.
-func (p *deviceRunner) followAwards(ctx context.Context, sender *client.Account) error {
-	applied, err := p.deliverDue(ctx, sender)
+func (p *deviceRunner) deliverKeysOnAwards(ctx context.Context, sender *client.Account) error {
+	applied, err := p.deliverKeyIfAwarded(ctx, sender)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (p *deviceRunner) followAwards(ctx context.Context, sender *client.Account)
 			return nil
 		}
 		if err == nil {
-			_, err = p.deliverDue(ctx, sender)
+			_, err = p.deliverKeyIfAwarded(ctx, sender)
 		}
 		if err != nil {
 			return err
@@ -76,9 +76,9 @@ func (p *deviceRunner) followAwards(ctx context.Context, sender *client.Account)
 	return nil
 }
 
-// deliverDue delivers the key if the device's auction has been awarded. It takes the winner from the auction's record,
-// because an event may be forged.
-func (p *deviceRunner) deliverDue(ctx context.Context, sender *client.Account) (applied uint64, err error) {
+// deliverKeyIfAwarded delivers the key if the device's auction has been awarded. It takes the winner from the auction's
+// record, because an event may be forged.
+func (p *deviceRunner) deliverKeyIfAwarded(ctx context.Context, sender *client.Account) (applied uint64, err error) {
 	a, applied, err := liveAuction(ctx, p.client, p.device)
 	if err == nil && a.Phase == "awarded" {
 		err = p.deliver(ctx, sender, market.ID(a.Auction), a.Winner)
@@ -97,7 +97,8 @@ func (p *deviceRunner) deliver(ctx context.Context, sender *client.Account, auct
 	var secret seal.Secret
 	_, _ = rand.Read(secret[:]) // never fails
 	sealed, err := sealTo(market.Key(account.Key), auction, secret)
-	if err != nil { // without a delivery, the winner would get a refund and the owner would lose reputation
+	// Deliver even if encryption fails. Otherwise the winner would get a refund and the owner would lose reputation.
+	if err != nil {
 		log.Warn("cannot encrypt to the winner's invalid key; delivering a blank one", "error", err)
 		sealed = make([]byte, market.SealedSize)
 	}

@@ -50,8 +50,8 @@ type Device struct {
 	Gateway *uint64
 	// Quantity and Unit describe the readings. Empty values keep the current ones, initially "Power" and "W".
 	Quantity, Unit string
-	// ReadingPrice, if set, sells single readings through payment channels. It needs an account with the device's key.
-	// Promises is the file that stores the payments until the device claims them.
+	// ReadingPrice, if set, is the price at which the device sells single readings through payment channels. The device's
+	// key must then have an account. Promises is the file that stores the payments until the device claims them.
 	ReadingPrice uint64
 	Promises     string
 	// Upstream, if set, is the URL of an HTTP service that the device sells per call. Like ReadingPrice, it needs an
@@ -149,7 +149,7 @@ func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 	if !p.publishesReadings() {
 		if p.Listen == "" {
 			select {
-			case <-s.relayLogin.Done():
+			case <-s.loggedInAtRelay.Done():
 			case <-ctx.Done():
 				return nil
 			}
@@ -159,7 +159,7 @@ func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 		}
 		return nil
 	}
-	readings, err := (&source{topicURL: p.From, pause: p.Pause, seed: p.Key, signal: p.Signal, log: p.Logger}).open(ctx)
+	readings, err := (&source{topicURL: p.From, readingInterval: p.Pause, seed: p.Key, signal: p.Signal, log: p.Logger}).open(ctx)
 	if err != nil {
 		return err
 	}

@@ -98,7 +98,8 @@ func (p *deviceRunner) updateDescription(ctx context.Context, record *device) er
 		p.Logger.Warn("replacing a description that this portal lacks; set --title, --quantity and --unit again")
 	}
 	h, err := p.client.PutThing(ctx, td, p.Model)
-	if err != nil || h == market.Hash(record.TDHash) { // with an unchanged hash, only the portal's copy was missing
+	// If the ledger already has this hash, only the portal lacked the description, and no transaction is needed.
+	if err != nil || h == market.Hash(record.TDHash) {
 		return err
 	}
 	_, err = p.owner.Send(ctx, &market.DeviceDescribe{Device: p.device, TDHash: h, Lat: record.Lat, Lon: record.Lon, Caps: record.Caps, Attrs: record.Attrs})

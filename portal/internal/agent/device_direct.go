@@ -166,10 +166,10 @@ func (s *seller) directPromiseHandler(device direct.ID, closing bool) paywall.Ch
 // acceptTunnel accepts a payer's connection that the portal relays. Tunnels are rate-limited here, because strangers
 // could otherwise use up the device's request quota at the portal. The device needs that quota to claim its payments.
 func (s *seller) acceptTunnel(ctx context.Context, portal, token string) {
-	ctx, cancel := context.WithTimeout(ctx, readingWait)
+	ctx, cancel := context.WithTimeout(ctx, readingWaitTimeout)
 	defer cancel()
 	if s.Upstream != "" && s.tunnelRate.Wait(ctx) == nil {
-		if c, err := relay.AcceptTunnel(ctx, portal, token); err == nil { // otherwise the portal refuses the payer
+		if c, err := relay.AcceptTunnel(ctx, portal, token); err == nil { // on failure, the portal rejects the payer
 			s.tunnels.Add(ctx, c)
 		}
 	}

@@ -63,7 +63,7 @@ func TestChannelEndsWithTheSaleOfItsDevice(t *testing.T) {
 	require.NoError(t, c.Close(t.Context()))
 	require.Equal(t, []any{"settling", uint64(3)}, []any{c.State, c.Claimed})
 
-	require.NoError(t, f.seller.claimDue(t.Context(), time.Now()))
+	require.NoError(t, f.seller.claimDueChannels(t.Context(), time.Now()))
 	var device struct{ Nonce string }
 	require.NoError(t, getWithRetry(t.Context(), f.seller.client, "/v1/accounts/2", &device))
 	require.Equal(t, "1", device.Nonce, "the device claims once")

@@ -153,7 +153,7 @@ func (p *deviceRunner) logTerms(ctx context.Context, d ownerTerms, t liveTerms) 
 	if t.Kind != "live" || t.UnitMS == 0 || t.UnitPrice == market.NotForSale {
 		return nil
 	}
-	// the owner did not choose this term
+	// Warn if an auction sells access far below the hourly price, unless the owner set the duration of access explicitly.
 	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 {
 		p.Logger.Warn(fmt.Sprintf("a bid of %d tokens can win %s of access, worth %d tokens at the hourly price: "+
 			"raise --min-price or shorten --term", reserve, periodText(d.Term), cost))

@@ -31,7 +31,7 @@ type streamState struct {
 	lastFrameAt, subscribedAt uint64 // the arrival of the latest frame, and the start of the subscription
 	broker                    brokerInfo
 	listening, revoked        bool
-	moved                     bool   // the camera's description or owner has changed while this provider was active
+	cameraRecordChanged       bool   // the camera's description or owner has changed while this provider was active
 	graceUntil                uint64 // the provider has until this time to adapt to a new description or owner
 	descriptionHash           hash
 	owner                     uint64 // 0 until the camera's record is read
@@ -82,7 +82,7 @@ func (x *frameStream) follow(ctx context.Context, p *party) {
 func (x *frameStream) noteDevice(d *device) {
 	x.update(func() {
 		if x.owner != 0 && (d.TDHash != x.descriptionHash || d.Owner != x.owner) {
-			x.moved, x.graceUntil = true, x.elapsedMS()+reconnectGraceMS
+			x.cameraRecordChanged, x.graceUntil = true, x.elapsedMS()+reconnectGraceMS
 		}
 		x.descriptionHash, x.owner, x.revoked = d.TDHash, d.Owner, d.Revoked
 	})

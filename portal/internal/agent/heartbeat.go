@@ -16,10 +16,10 @@ import (
 
 const (
 	heartbeatPeriod = 100 * time.Millisecond
-	// stallMS is the threshold for stalls: a longer gap between two heartbeats counts as a stall.
-	stallMS = 250
-	// maxRecoveryMS caps the recovery time that is added to each stall so that queues can drain. Below the cap, the
-	// recovery time equals the length of the stall.
+	// stallThresholdMS is the threshold for stalls: a longer gap between two heartbeats counts as a stall.
+	stallThresholdMS = 250
+	// maxRecoveryMS caps the time that is allowed for queues to drain after a stall. Each recorded stall is extended by
+	// its own length, up to this cap.
 	maxRecoveryMS = 1000
 	// reconnectGraceMS is the time that a provider may need to reconnect to a broker that has restarted.
 	reconnectGraceMS = 10_000
@@ -53,7 +53,7 @@ func (h *heartbeat) beat(reconnected bool) {
 	now := h.elapsedMS()
 	if reconnected {
 		h.stalls = addSpan(h.stalls, span{h.lastBeatAt, now + reconnectGraceMS})
-	} else if gap := now - h.lastBeatAt; gap > stallMS {
+	} else if gap := now - h.lastBeatAt; gap > stallThresholdMS {
 		h.stalls = addSpan(h.stalls, span{h.lastBeatAt, now + min(gap, maxRecoveryMS)})
 	}
 	h.lastBeatAt = now
@@ -64,7 +64,7 @@ func (h *heartbeat) stallsSince(from uint64) []span {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	stalls := slices.Clone(h.stalls[firstSpanEndingFrom(h.stalls, from):])
-	if now := h.elapsedMS(); now-h.lastBeatAt > stallMS {
+	if now := h.elapsedMS(); now-h.lastBeatAt > stallThresholdMS {
 		stalls = addSpan(stalls, span{h.lastBeatAt, now})
 	}
 	return stalls

@@ -71,11 +71,11 @@ func TestRegistrarPaysItsDebtOnceFunded(t *testing.T) {
 	d := &registrarRunner{
 		Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, ownAccount: registrar, invitees: list,
 	}
-	require.NoError(t, d.payPending(t.Context()), "a debt must not block other newcomers")
+	require.NoError(t, d.payPendingInvitees(t.Context()), "a debt must not block other newcomers")
 	require.True(t, list.list[0].Owed)
 	_, err = friend.Send(t.Context(), &market.Transfer{To: 1, Amount: 2000})
 	require.NoError(t, err)
-	require.NoError(t, d.payPending(t.Context()))
+	require.NoError(t, d.payPendingInvitees(t.Context()))
 	o.Ledger.View(func(v *ledger.View) {
 		n, _ := v.Index.AccountOf(auth.RealApp().Public(ann))
 		a, _ := v.Account(n)

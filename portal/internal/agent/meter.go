@@ -85,7 +85,8 @@ type household struct {
 	reportDeadlines map[uint64]uint64
 	// slotsWithCollateral holds the slots whose collateral stays locked until the meter reports.
 	slotsWithCollateral map[uint64]bool
-	// firstSlot is the first open slot of this run. Its price band sets the default limits.
+	// firstSlot is the first open trading slot that this run saw. If Meter.Price is nil, that slot's price range
+	// determines the order price and the highest acceptable price cap.
 	firstSlot *tradingSlot
 }
 
@@ -196,7 +197,7 @@ func (h *household) placeOrder(ctx context.Context, s *tradingSlot) error {
 	price := h.firstSlot.Floor + (h.firstSlot.Cap-h.firstSlot.Floor)/2
 	if h.Price != nil {
 		price = *h.Price
-	} else if s.Cap > h.firstSlot.Cap { // collateral and shortfall charges grow with the cap
+	} else if s.Cap > h.firstSlot.Cap { // a higher price cap raises the collateral and shortfall charges
 		h.log.Warn("order skipped: the price cap has risen; restart or set --price to accept it",
 			"cap", s.Cap, "before", h.firstSlot.Cap)
 		return nil

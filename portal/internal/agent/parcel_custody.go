@@ -22,9 +22,9 @@ type custody struct {
 	// history lists the input events that concern this parcel. eventIndex is the index of the event being processed.
 	history    []*epcis.Event
 	eventIndex int
-	// indexAfterShipping is the index in history after the last shipping that the ledger already has. custodyStartIndex
-	// is the index at which the events of the current custodian begin. Both keep a rerun from sending earlier events that
-	// the first run skipped.
+	// These two indexes into history keep a rerun from sending old events that the first run skipped. indexAfterShipping
+	// points just past the last shipping event that the ledger already has. custodyStartIndex points to the first event
+	// of the current custodian.
 	indexAfterShipping, custodyStartIndex int
 	anchoredHashes                        map[market.Hash]bool
 	// skipAllReason, if set, is the reason why all events of the parcel are skipped.
@@ -146,7 +146,8 @@ func (c *custody) recordTemperature(e *epcis.Event, s *parcelStep) error {
 	case sender != c.Custodian && sender != c.parcel.Sensor:
 		return &eventSkip{fmt.Sprintf("account %d has the parcel, not %d", c.Custodian, sender), true}
 	}
-	c.matchContents(e, &s.anchor) // ignore a mismatch: the temperature counts for the whole parcel
+	// A mismatch of the listed items is ignored, because the temperature applies to the whole parcel.
+	c.matchContents(e, &s.anchor)
 	return nil
 }
 
@@ -200,7 +201,7 @@ func (c *custody) checkShipper() error {
 // pending transaction.
 func (c *custody) holdsShippingDocument() bool {
 	shipper := epcis.AccountURI(c.Chain, c.escrow.Shipper)
-	files, _ := os.ReadDir(c.documentDir) // a missing directory or an unreadable file confirms nothing
+	files, _ := os.ReadDir(c.documentDir) // ignore errors: an unreadable document counts as absent
 	for _, f := range files {
 		if filepath.Ext(f.Name()) != ".json" {
 			continue
@@ -217,8 +218,8 @@ func (c *custody) holdsShippingDocument() bool {
 	return false
 }
 
-// matchContents reports whether an event is consistent with the recorded contents. It removes the list of contents from
-// the anchor unless the ledger would accept that list.
+// matchContents reports whether the items that an event lists are consistent with the parcel's recorded contents. It
+// clears the item list in the transaction a, unless the ledger would accept that list.
 func (c *custody) matchContents(e *epcis.Event, a *market.EpcisAnchor) bool {
 	listed := a.EpcCount != 0 && c.EpcCount != 0
 	if listed && e.Lists(market.Hash(c.EpcRoot)) {

@@ -84,8 +84,9 @@ func (v *portalSession) findParcel(ctx context.Context, party uint64, names ...s
 	return best, nil
 }
 
-// relevance ranks the records that one parcel has under different IDs; the highest rank is used. A stranger can create
-// a record under an unused ID, but that record cannot reach the two highest ranks.
+// relevance ranks this parcel record for the given account. A parcel may have records under several IDs, and the record
+// with the highest rank is used. A stranger can create a record under an unused ID, but such a record never gets one of
+// the two highest ranks.
 func (p *parcel) relevance(party uint64) int {
 	switch {
 	case p.Custodian == party, p.hasLiveEscrow && p.escrow.Buyer == party:

@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// parcelStep is a transaction and its expected result. It is sent if the status is eventAnchored.
+// parcelStep is a planned transaction for a parcel event, with its expected result. The transaction is sent only if
+// Status is eventAnchored.
 type parcelStep struct {
 	EventResult
 	anchor market.EpcisAnchor

@@ -59,9 +59,11 @@ func (s *buyerSession) password(at brokerInfo) (seal.Secret, error) {
 	return feed.AccountPassword(own, broker, s.chain, s.account.Number, at.address)
 }
 
-// credential returns the encrypted password to attach to a purchase, because an older broker cannot derive the
-// password. When a running grant is extended, it returns nil where possible: the grant then keeps its credential, which
-// an MQTT client may be using. An account that has replaced its key always gets a new credential.
+// credential returns the encrypted password to attach to a purchase. Older brokers need it, because they cannot derive
+// the password.
+//
+// It returns nil if the purchase extends a running grant and the broker can derive passwords. The grant then keeps its
+// old password, which an MQTT client may be using. An account that has replaced its key always gets a new credential.
 func (s *buyerSession) credential(ctx context.Context, topic market.ID, at brokerInfo) ([]byte, error) {
 	end, err := s.accessEnd(ctx, topic)
 	if err != nil && !isNotFound(err) {

@@ -17,12 +17,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Provider publishes a device's readings or frames for the services that the device's owner posts. If the device is a
-// camera that the account owns, Provider also offers it to all clients that request a camera in that district. Each
-// offer locks a stake, part of which is slashed for a failed epoch.
+// Provider makes offers for services, and delivers a device's readings or frames when it is selected. Each offer locks
+// a stake, part of which is slashed for a failed epoch.
 //
-// If the account owns the device, Provider also accepts the services that name the device. These services need no
-// provider role. If such a service requests readings, the device itself publishes them, and Provider publishes nothing.
+// Provider serves the services that the device's owner posts. If its account owns the device, it also serves:
+//   - Services that request any camera in the device's district, if the device is a camera.
+//   - Services that request this specific device. These need no provider role. If such a service requests readings, the
+//     device itself publishes them, and Provider publishes nothing.
 type Provider struct {
 	// Portal is the portal's URL, and Key is the private key of the provider's account.
 	Portal string
@@ -56,8 +57,8 @@ type Provider struct {
 	// The defaults are 500 ms, 500 ms and 99 %.
 	MinDelay, MinInterval time.Duration
 	MaxUptime             uint16
-	// PricePer, if set, is the length of service that Price pays for. By default, Price pays for one epoch. For a hired
-	// device, epochs of over an hour then cost Price per hour.
+	// PricePer, if set, is the duration of service that Price pays for. If it is 0, Price pays for one epoch, with one
+	// exception: in a service that uses the provider's own device, Price pays for at most an hour.
 	PricePer time.Duration
 }
 
@@ -74,9 +75,10 @@ type provider struct {
 	csv *readingsCSV // nil if nothing is saved
 
 	firstOffer chan struct{} // closed once there is an offer
-	// offerClosed is true for a service whose offer was sent or has ended. In this run, such a service gets another offer
-	// only if provider.retries schedules it. A false entry marks a declined service for which the reason has been logged.
-	offerClosed map[id]bool
+	// offerSentOrEnded is true for a service if the provider has sent an offer, or its offer has ended. During this run,
+	// the provider offers for that service again only through provider.retries. An entry with the value false means that
+	// the provider has declined the service and has already logged why.
+	offerSentOrEnded map[id]bool
 	// retries holds the services in which an offer ended because its epochs went unpaid.
 	retries map[id]offerRetry
 	// auditors caches the auditor of each service in which an offer has lost stake.
@@ -85,25 +87,26 @@ type provider struct {
 	awaitsStakeUnlock bool
 	// otherCameraServices holds the services in which the account offers another camera.
 	otherCameraServices map[market.ID]bool
-	// sensorArrivals records when the account's own sensor published, and credit records which epochs were paid. Both
-	// determine whether the account offers that sensor.
+	// sensorArrivals records when the account's own sensor published. payHistory records which epochs were paid. The
+	// provider uses both to decide whether to offer the sensor for a service.
 	sensorArrivals arrivalTimes
-	credit         creditHistory
+	payHistory     epochPayHistory
 
 	mu sync.Mutex
-	// turns holds the services in which this account is the active provider.
-	turns map[market.ID]*providerTurn
+	// providedServices holds the services in which this account is the active provider.
+	providedServices map[market.ID]*providedService
 }
 
 func newProvider(p *Provider, party *party) *provider {
 	return &provider{
-		Provider: p, party: party, firstOffer: make(chan struct{}), offerClosed: make(map[id]bool), retries: make(map[id]offerRetry),
+		Provider: p, party: party, firstOffer: make(chan struct{}), offerSentOrEnded: make(map[id]bool),
+		retries:  make(map[id]offerRetry),
 		auditors: make(map[id]uint64), sensorArrivals: arrivalTimes{elapsedMS: newStopwatch()},
 	}
 }
 
-// providerTurn is the state of a service while this account is its active provider.
-type providerTurn struct {
+// providedService is the state of a service while this account is its active provider.
+type providedService struct {
 	service
 	readingAccumulator
 	gapDetector
@@ -141,7 +144,7 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, w.csv.close()) }()
 	}
 	both, ctx := errgroup.WithContext(ctx)
-	readings, err := (&source{topicURL: p.From, pause: p.Pause, seed: p.Key, log: p.Logger}).open(ctx)
+	readings, err := (&source{topicURL: p.From, readingInterval: p.Pause, seed: p.Key, log: p.Logger}).open(ctx)
 	if err != nil {
 		return err
 	}
@@ -203,7 +206,7 @@ func (w *provider) withBroker(ctx context.Context, publish func(context.Context,
 func (w *provider) recordReading(v float64) (publish bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, t := range w.turns {
+	for _, t := range w.providedServices {
 		if !t.Hire { // a hired sensor publishes by itself
 			publish = true
 			t.add(v)
@@ -279,7 +282,8 @@ func (w *provider) follow(ctx context.Context) error {
 func (w *provider) isAffectedBy(e *client.Event) bool {
 	involved := func(a uint64) bool { return a == w.deviceOwner || a == w.account.Number }
 	service, _ := ParseID(e.Object)
-	return involved(e.Account) || involved(e.Counterparty) || w.offerClosed[id(service)] && e.Type == "providerSelected" ||
+	return involved(e.Account) || involved(e.Counterparty) ||
+		w.offerSentOrEnded[id(service)] && e.Type == "providerSelected" ||
 		w.deviceForHire && e.Type == "servicePosted"
 }
 
@@ -314,10 +318,10 @@ func logRejection(log *slog.Logger, what string, err error) error {
 func anchorLeadMS(epochMS uint32) uint64 { return uint64(min(epochMS/10, 1000)) }
 
 // nextAnchor returns the active service whose readings must be anchored next, and the time at which to do so.
-func (w *provider) nextAnchor() (next *providerTurn, at uint64) {
+func (w *provider) nextAnchor() (next *providedService, at uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, t := range w.turns {
+	for _, t := range w.providedServices {
 		if x := t.NextEdge - anchorLeadMS(t.EpochMS); t.Epoch < t.Epochs && (next == nil || x < at) {
 			next, at = t, x
 		}
@@ -325,7 +329,7 @@ func (w *provider) nextAnchor() (next *providerTurn, at uint64) {
 	return next, at
 }
 
-func (w *provider) anchor(ctx context.Context, t *providerTurn) {
+func (w *provider) anchor(ctx context.Context, t *providedService) {
 	w.mu.Lock()
 	p, epoch := t.anchor(market.ID(t.Service), t.Epoch, t.EpochMS), t.Epoch
 	t.readingAccumulator = readingAccumulator{}
@@ -371,7 +375,7 @@ func (w *provider) notifyVerdict(ctx context.Context, e *client.Event) {
 	}
 	var totals struct{ Pots map[string]string }
 	if err == nil {
-		hints, cancel := w.withUnprovedTimeout(ctx)
+		hints, cancel := w.withUnprovedReadTimeout(ctx)
 		defer cancel()
 		err = getWithRetry(hints, w.client, "/v1/totals", &totals)
 	}
@@ -380,9 +384,9 @@ func (w *provider) notifyVerdict(ctx context.Context, e *client.Event) {
 		return
 	}
 	if x.Verdict == market.Pass {
-		// A bonus takes only a part of the treasury, so an empty treasury means that no bonus was paid.
+		// A bonus never empties the treasury. If the treasury is empty, no bonus can therefore have been paid.
 		x.Bonus = totals.Pots["kitty"] != "0"
-		// since rules version 5, a bonus comes only from this service's pool
+		// Since rules version 5, a bonus is paid only from the service's own bonus pool.
 		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.servesCameras || s.BonusPool != 0)
 	}
 	w.Judged(x)

@@ -71,7 +71,7 @@ func (w *provider) publishFrames(ctx context.Context, c paho.Client) {
 func (w *provider) sendFrames(ctx context.Context, publish func(topic string, part []byte)) error {
 	sent, failing := make(map[market.ID]time.Time), false
 	return repeatEvery(ctx, 100*time.Millisecond, func() error {
-		if len(w.framesDue(sent, time.Now())) == 0 {
+		if len(w.servicesNeedingFrame(sent, time.Now())) == 0 {
 			return nil
 		}
 		// Warn if the capture takes a whole interval. Half an interval has already passed since the last frame, and
@@ -87,7 +87,7 @@ func (w *provider) sendFrames(ctx context.Context, publish func(topic string, pa
 		if failing = err != nil; failing {
 			return nil
 		}
-		for _, id := range w.framesDue(sent, time.Now()) { // more services may have become due during the capture
+		for _, id := range w.servicesNeedingFrame(sent, time.Now()) { // more services may have become due during the capture
 			sent[id] = time.Now()
 			for _, part := range feed.FrameParts(img, captured) {
 				if ctx.Err() != nil {
@@ -104,24 +104,24 @@ func (w *provider) shortestInterval() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	ms := uint64(math.MaxUint32)
-	for _, t := range w.turns {
+	for _, t := range w.providedServices {
 		ms = min(ms, t.frameInterval())
 	}
 	return time.Duration(ms) * time.Millisecond
 }
 
-// framesDue returns the services whose last frame was sent at least half an interval ago. The other half of the
-// interval is left for the capture. The parameter sent maps each service to the time of its last frame; framesDue
-// deletes the entries of services that this account no longer provides.
-func (w *provider) framesDue(sent map[market.ID]time.Time, now time.Time) (due []market.ID) {
+// servicesNeedingFrame returns the services whose last frame was sent at least half an interval ago. The other half of
+// the interval is left for the capture. The parameter sent maps each service to the time of its last frame;
+// servicesNeedingFrame deletes the entries of services that this account no longer provides.
+func (w *provider) servicesNeedingFrame(sent map[market.ID]time.Time, now time.Time) (due []market.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id := range sent {
-		if w.turns[id] == nil {
+		if w.providedServices[id] == nil {
 			delete(sent, id)
 		}
 	}
-	for id, t := range w.turns {
+	for id, t := range w.providedServices {
 		if uint64(now.Sub(sent[id]).Milliseconds()) >= t.frameInterval()/2 {
 			due = append(due, id)
 		}

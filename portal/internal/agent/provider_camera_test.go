@@ -44,7 +44,7 @@ func TestCheckCameraRejectsARepeatedImage(t *testing.T) {
 func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logged, frames, published := make(lineQueue, 10), make(chan []byte), make(chan string, 10)
-		w := &provider{Provider: new(Provider), party: new(party), turns: map[market.ID]*providerTurn{{1}: {}}}
+		w := &provider{Provider: new(Provider), party: new(party), providedServices: map[market.ID]*providedService{{1}: {}}}
 		w.log = slog.New(slog.NewTextHandler(logged, nil))
 		w.Camera = func(ctx context.Context) ([]byte, time.Time, error) {
 			select {
@@ -57,7 +57,7 @@ func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testi
 		go func() { _ = w.sendFrames(t.Context(), func(topic string, _ []byte) { published <- topic }) }()
 		require.NoError(t, sleep(t.Context(), time.Second))
 		w.mu.Lock()
-		w.turns[market.ID{2}] = new(providerTurn)
+		w.providedServices[market.ID{2}] = new(providedService)
 		w.mu.Unlock()
 		for i := range 3 {
 			frames <- []byte{byte(i)}

@@ -7,19 +7,21 @@ import (
 	"fmt"
 )
 
-// A client receives a hired sensor's readings before the epoch is paid, so an auditor that colludes with the client can
-// leave the owner unpaid. New services and accounts are cheap to create, but a new auditor needs a registrar's
-// approval. The owner therefore limits the unpaid time per auditor. The unpaid time is read from the ledger, so that
-// the limit survives a restart.
+// This file limits how long a sensor's owner works without pay. A client receives the readings before it pays for the
+// epoch, so a colluding auditor can leave the owner unpaid. The limit applies per auditor, because a new auditor needs
+// a registrar's approval, whereas new services and accounts are cheap. The unpaid time is read from the ledger, so the
+// limit survives a restart.
 
 const (
-	// maxCreditMS is the maximum epoch length that the owner accepts, unless Provider.Auditor names a trusted auditor.
-	maxCreditMS = hour
-	// creditPauseFactor determines how long an auditor's services get no new offers after unpaid epochs. The pause is the
+	// maxUntrustedEpochMS is the longest epoch that a sensor's owner accepts. The limit does not apply if
+	// Provider.Auditor names a trusted auditor.
+	maxUntrustedEpochMS = hour
+	// offerPauseFactor determines how long an auditor's services get no new offers after unpaid epochs. The pause is the
 	// unpaid time multiplied by this factor.
-	creditPauseFactor = 16
-	// minPaidToUnpaidRatio is the minimum ratio of paid to unpaid time at which offers continue without a pause. The
-	// ledger uses the same ratio to decide whether to keep an existing offer.
+	offerPauseFactor = 16
+	// minPaidToUnpaidRatio exempts an auditor whose services mostly pay. The provider does not pause its offers if the
+	// paid time is at least this multiple of the unpaid time. The ledger uses the same ratio to decide whether to keep an
+	// existing offer.
 	minPaidToUnpaidRatio = 3
 )
 
@@ -28,18 +30,19 @@ const (
 type servedTime struct {
 	auditor, paidMS uint64
 	unpaidSpans     []span
-	nextEpoch       uint32 // the first epoch that is not included
+	nextEpoch       uint32 // the first epoch that paidMS and unpaidSpans do not cover yet
 }
 
-// creditHistory records the paid and unpaid time in each service that hired the provider's sensor. It omits services
-// that the ledger has pruned.
-type creditHistory struct {
+// epochPayHistory records how much of the provider's time was paid and unpaid, for each service that used the
+// provider's sensor. It omits services that the ledger has pruned.
+type epochPayHistory struct {
 	services  map[id]servedTime
 	isCurrent bool // the history was read in the current pass of refreshOffers
 }
 
-// pausedUntil returns the ledger time from which an auditor's services get offers again.
-func (h *creditHistory) pausedUntil(auditor uint64) (until uint64) {
+// offersPausedUntil returns the ledger time until which the provider makes no offers for services with the given
+// auditor, because of unpaid epochs. It returns 0 if no pause applies.
+func (h *epochPayHistory) offersPausedUntil(auditor uint64) (until uint64) {
 	var paid, total uint64
 	var unpaid []span
 	for _, x := range h.services {
@@ -51,7 +54,7 @@ func (h *creditHistory) pausedUntil(auditor uint64) (until uint64) {
 		}
 	}
 	for _, s := range unpaid {
-		until, total = max(until, s[1])+creditPauseFactor*s.length(), total+s.length()
+		until, total = max(until, s[1])+offerPauseFactor*s.length(), total+s.length()
 	}
 	if paid >= minPaidToUnpaidRatio*total {
 		return 0
@@ -59,8 +62,8 @@ func (h *creditHistory) pausedUntil(auditor uint64) (until uint64) {
 	return until
 }
 
-// readCredit adds the new verdicts to the history.
-func (w *provider) readCredit(ctx context.Context) error {
+// refreshEpochPayHistory updates the history of paid and unpaid epochs with the ledger's new verdicts.
+func (w *provider) refreshEpochPayHistory(ctx context.Context) error {
 	list, _, err := fetchList(ctx, w.party, "/v1/services?limit=500", func(s *service) string {
 		if s.Device != id(w.device) || !s.hiresSensor() || s.Judged == 0 {
 			return ""
@@ -73,7 +76,7 @@ func (w *provider) readCredit(ctx context.Context) error {
 	services := make(map[id]servedTime)
 	for i := range list {
 		s := &list[i]
-		x := w.credit.services[s.Service]
+		x := w.payHistory.services[s.Service]
 		err := forEachVerdict(ctx, w.client, s, x.nextEpoch, func(epoch uint32, j *verdictRecord) {
 			switch {
 			case j.Provider != w.account.Number:
@@ -89,23 +92,23 @@ func (w *provider) readCredit(ctx context.Context) error {
 		x.auditor, x.nextEpoch = s.Auditor, max(x.nextEpoch, s.Judged)
 		services[s.Service] = x
 	}
-	w.credit = creditHistory{services, true}
+	w.payHistory = epochPayHistory{services, true}
 	return nil
 }
 
-// creditDeclineReason returns why the risk of unpaid epochs under a service's auditor is too high, or "" if the risk is
-// acceptable.
-func (w *provider) creditDeclineReason(ctx context.Context, s *service) (string, error) {
+// nonpaymentDeclineReason returns why the risk of unpaid epochs under a service's auditor is too high, or "" if the
+// risk is acceptable.
+func (w *provider) nonpaymentDeclineReason(ctx context.Context, s *service) (string, error) {
 	const remedy = "; name it with --auditor if you trust it"
-	if s.EpochMS > maxCreditMS {
+	if s.EpochMS > maxUntrustedEpochMS {
 		return "this auditor could leave epochs of over an hour unpaid" + remedy, nil
 	}
-	if !w.credit.isCurrent {
-		if err := w.readCredit(ctx); err != nil {
+	if !w.payHistory.isCurrent {
+		if err := w.refreshEpochPayHistory(ctx); err != nil {
 			return "", err
 		}
 	}
-	if wait := (span{w.clock(), w.credit.pausedUntil(s.Auditor)}).length(); wait > 0 {
+	if wait := (span{w.clock(), w.payHistory.offersPausedUntil(s.Auditor)}).length(); wait > 0 {
 		return "epochs went unpaid under this auditor, so offers pause for " + periodText(wait) + remedy, nil
 	}
 	return "", nil

@@ -32,9 +32,9 @@ func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error
 			w.otherCameraServices[market.ID(service)] = o.Device != id{} && o.Device != id(w.device)
 		}
 		list = slices.DeleteFunc(list, func(s service) bool { return w.otherCameraServices[market.ID(s.Service)] })
-		w.updateTurns(list, offers)
-		slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(a.needsOfferAt(), b.needsOfferAt()) })
-		sent, w.awaitsStakeUnlock, w.credit.isCurrent = false, false, false
+		w.updateProvidedServices(list, offers)
+		slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(a.offerNeededAt(), b.offerNeededAt()) })
+		sent, w.awaitsStakeUnlock, w.payHistory.isCurrent = false, false, false
 		for i := 0; i < len(list) && !sent && !w.awaitsStakeUnlock; i++ {
 			if sent, err = w.makeOffer(ctx, &list[i], list, offers); err != nil {
 				return 0, err
@@ -44,10 +44,10 @@ func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error
 	return applied, nil
 }
 
-func (w *provider) updateTurns(list []service, offers map[id]offer) {
+func (w *provider) updateProvidedServices(list []service, offers map[id]offer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	mine, current := make(map[market.ID]*providerTurn), make(map[id]bool)
+	mine, current := make(map[market.ID]*providedService), make(map[id]bool)
 	for i := range list {
 		s, key := &list[i], market.ID(list[i].Service)
 		if current[s.Service] = true; w.servesCameras {
@@ -59,8 +59,8 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 		if s.Active != w.account.Number {
 			continue
 		}
-		if mine[key] = w.turns[key]; mine[key] == nil {
-			mine[key] = &providerTurn{service: *s}
+		if mine[key] = w.providedServices[key]; mine[key] == nil {
+			mine[key] = &providedService{service: *s}
 			w.log.With(s.auditAttrs()...).Info("this account is now the active provider",
 				"service", fmt.Sprintf("%x", key), "epoch", s.Epoch)
 		}
@@ -70,13 +70,13 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 			t.Epoch, t.NextEdge = s.Epoch+1, s.NextEdge+uint64(s.EpochMS)
 		}
 	}
-	for key := range w.turns {
+	for key := range w.providedServices {
 		if mine[key] == nil {
 			w.log.Info("this account is no longer the active provider", "service", fmt.Sprintf("%x", key))
 		}
 	}
-	w.turns = mine
-	maps.DeleteFunc(w.offerClosed, func(key id, _ bool) bool { return !current[key] })
+	w.providedServices = mine
+	maps.DeleteFunc(w.offerSentOrEnded, func(key id, _ bool) bool { return !current[key] })
 	maps.DeleteFunc(w.auditors, func(key id, _ uint64) bool { return offers[key].Lost == 0 })
 	maps.DeleteFunc(w.retries, func(key id, _ offerRetry) bool { return !current[key] })
 }
@@ -85,11 +85,12 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 // gains little by not paying.
 type offerRetry struct {
 	dueEpoch, pauseEpochs uint64
-	announced             bool // the log has announced the retry, so it must also explain if no offer follows
+	// announced is true if the retry was logged. If no offer follows, the reason must then be logged too.
+	announced bool
 }
 
-// firstPauseEpochs is the initial delay of an offerRetry, in epochs.
-const firstPauseEpochs = 8
+// initialRetryDelayEpochs is the initial delay of an offerRetry, in epochs.
+const initialRetryDelayEpochs = 8
 
 // wantsOffer reports whether the account should make an offer for a service, or update its offer's price. o is the
 // existing offer, or the zero value.
@@ -101,24 +102,24 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 	r, standing := w.retries[s.Service], o.State != "" && o.State != "leaving"
 	// Check the last two verdicts, because a provider that was replaced for a failure may still pass its final epoch.
 	replaced := slices.Contains(o.Verdicts[:min(len(o.Verdicts), 2)], "fail") && s.Device == id{}
-	switch _, known := w.offerClosed[s.Service]; {
+	switch _, known := w.offerSentOrEnded[s.Service]; {
 	case standing:
 		r.dueEpoch = 0
 		if o.Notice || price == w.priceFor(s) {
-			w.offerClosed[s.Service] = true
+			w.offerSentOrEnded[s.Service] = true
 		}
 	case r.dueEpoch == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
-		r.pauseEpochs, r.announced = max(2*r.pauseEpochs, firstPauseEpochs), true
-		r.dueEpoch, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pauseEpochs, true
+		r.pauseEpochs, r.announced = max(2*r.pauseEpochs, initialRetryDelayEpochs), true
+		r.dueEpoch, w.offerSentOrEnded[s.Service] = uint64(s.Epoch)+r.pauseEpochs, true
 		w.log.Warn("the offer has ended because its epochs went unpaid", "service", fmt.Sprintf("%x", s.Service),
 			"next_offer_in_epoch", r.dueEpoch)
 	case r.dueEpoch != 0 && r.dueEpoch <= uint64(s.Epoch):
-		r.dueEpoch, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pauseEpochs, false
+		r.dueEpoch, w.offerSentOrEnded[s.Service] = uint64(s.Epoch)+r.pauseEpochs, false
 	case o.State == "leaving" && (!known || !s.sinceVersion7()):
-		w.offerClosed[s.Service] = true
+		w.offerSentOrEnded[s.Service] = true
 	}
 	w.retries[s.Service] = r
-	return !w.offerClosed[s.Service] && (!o.Notice || o.Penalised) && !s.Notice && s.Epoch != s.Epochs
+	return !w.offerSentOrEnded[s.Service] && (!o.Notice || o.Penalised) && !s.Notice && s.Epoch != s.Epochs
 }
 
 // termsLog returns a logger with the terms that an offer accepts.
@@ -150,7 +151,8 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 	}
 	var self account
 	more, reason := p.Stake-o.Stake, ""
-	if more > 0 || o.State == "" || o.State == "leaving" { // a new price alone adds no risk
+	// Check the risk only for a new offer or a higher stake. A change of price alone adds no risk.
+	if more > 0 || o.State == "" || o.State == "leaving" {
 		if reason = w.declineReason(s); reason == "" {
 			reason, err = w.auditorDeclineReason(ctx, s, offers)
 		}
@@ -159,7 +161,9 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 		}
 		if reason == "" && err == nil {
 			self, err = w.readAccount(ctx, w.account.Number)
-			risk := p.Stake + o.Lost - o.exposure() // exceeds the additional stake if retained stake is put at risk again
+			// risk is the stake that this offer newly puts at risk. It can exceed the newly locked stake, because stake that
+			// the earlier offer retained may be put at risk again.
+			risk := p.Stake + o.Lost - o.stakeLostOrAtRisk()
 			funds := self.FreeStake + self.Balance + risk - more
 			if reason = w.limitDeclineReason(offers, risk, funds); reason != "" && err == nil {
 				sent, err = w.withdrawWaitingOffer(ctx, s, list, offers, risk, funds)
@@ -169,12 +173,12 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 			return sent, err
 		}
 	}
-	_, logged := w.offerClosed[s.Service]
+	_, logged := w.offerSentOrEnded[s.Service]
 	if r := w.retries[s.Service]; r.announced {
 		logged, r.announced = false, false
 		w.retries[s.Service] = r
 	}
-	if w.offerClosed[s.Service] = reason == ""; reason != "" {
+	if w.offerSentOrEnded[s.Service] = reason == ""; reason != "" {
 		if !logged {
 			w.termsLog(s).Warn("no offer: " + reason)
 		}
@@ -183,7 +187,7 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 	return true, w.sendOffer(ctx, s, p, more-min(more, self.FreeStake))
 }
 
-// sendOffer deposits the missing stake, and offers.
+// sendOffer deposits any stake that the account lacks, and then submits the offer.
 func (w *provider) sendOffer(ctx context.Context, s *service, p *market.ProviderOffer, missing uint64) error {
 	log := w.termsLog(s)
 	if s.IntervalMS > uint64(s.EpochMS) {

@@ -12,9 +12,10 @@ const (
 	// minArrivals is the number of readings that a sensor's owner must observe before making offers. The observation must
 	// also last at least refreshPeriod.
 	minArrivals = 4
-	// Arrival times are kept for arrivalWindowMS. The latest keptArrivals entries are kept regardless of their age.
-	arrivalWindowMS = hour
-	keptArrivals    = 16
+	// Arrival times are kept for arrivalWindowMS. The latest minRetainedArrivals entries are kept regardless of their
+	// age.
+	arrivalWindowMS     = hour
+	minRetainedArrivals = 16
 )
 
 // arrivalTimes holds the times at which the readings of the provider's own sensor arrived.
@@ -30,7 +31,7 @@ func (a *arrivalTimes) add() {
 	defer a.mu.Unlock()
 	now := a.elapsedMS()
 	a.times = append(a.times, now)
-	for len(a.times) > maxSpans || len(a.times) > keptArrivals && a.times[0]+arrivalWindowMS < now {
+	for len(a.times) > maxSpans || len(a.times) > minRetainedArrivals && a.times[0]+arrivalWindowMS < now {
 		a.times = a.times[1:]
 	}
 }
@@ -41,9 +42,9 @@ func (a *arrivalTimes) hasEnoughSamples() bool {
 	return len(a.times) >= minArrivals && a.elapsedMS() >= uint64(refreshPeriod.Milliseconds())
 }
 
-// declineReason returns why the sensor might fail a service's requirements, or "". As a safety margin, it tolerates
-// only half as much lateness and downtime as the auditor. A client could otherwise choose terms that the sensor barely
-// meets.
+// declineReason returns why the sensor's readings are too irregular for a service, or "". It tolerates only half as
+// much lateness and downtime as the auditor does. Without this margin, a client could choose terms that the sensor
+// barely meets.
 func (a *arrivalTimes) declineReason(s *service) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -83,5 +84,5 @@ func (w *provider) sensorDeclineReason(ctx context.Context, s *service) (string,
 	if reason := w.sensorArrivals.declineReason(s); reason != "" || w.Auditor != 0 {
 		return reason, nil
 	}
-	return w.creditDeclineReason(ctx, s)
+	return w.nonpaymentDeclineReason(ctx, s)
 }

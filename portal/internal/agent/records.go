@@ -43,10 +43,11 @@ type (
 		// Time is ledger time, and Behind is its lag behind the portal's clock, both in ms.
 		Time   uint64 `json:",string"`
 		Behind uint64 `json:",string"`
-		// Stalled is the part of Behind that ledger time will omit because of an ongoing outage. Paused is the total for
-		// past outages.
+		// Ledger time does not count outages. Stalled is the part of Behind that is due to an ongoing outage. Paused is the
+		// total time that past outages have left out.
 		Stalled, Paused uint64 `json:",string"`
-		// Origin is the wall-clock time of ledger time 0. Each outage shifts it.
+		// Origin is the wall-clock time of ledger time 0. Ledger time stands still during an outage, so each outage moves
+		// Origin forward.
 		Origin time.Time
 		Broker struct {
 			Address          string

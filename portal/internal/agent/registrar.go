@@ -116,7 +116,7 @@ func (r *Registrar) Run(ctx context.Context) (err error) {
 
 // serve makes the outstanding payments, and then handles the waiting enrolment requests.
 func (d *registrarRunner) serve(ctx context.Context) error {
-	if err := d.payPending(ctx); err != nil {
+	if err := d.payPendingInvitees(ctx); err != nil {
 		return err
 	}
 	list, err := d.ownAccount.Newcomers(ctx)
@@ -141,9 +141,9 @@ func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, s
 	if err != nil {
 		return d.refuse(ctx, key, err.Error())
 	}
-	// The draft's nonce is chosen before the invitation's other keys are checked. If one of them opens its account after
-	// the check, that transaction uses the nonce and invalidates this draft. An invitation therefore never opens two
-	// accounts.
+	// Create the draft transaction, which fixes its nonce, before checking whether another key has used this invitation.
+	// If another key opens an account after the check, its transaction uses the same nonce and invalidates this draft. An
+	// invitation therefore never opens two accounts.
 	draft, err := d.ownAccount.Draft(ctx, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519})
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, s
 	if err := d.awaitAccount(ctx, hash(key)); err != nil {
 		return err
 	}
-	return d.payPending(ctx)
+	return d.payPendingInvitees(ctx)
 }
 
 // awaitAccount waits until a newcomer has an account, or until signingTimeout. It polls, because a portal allows few
@@ -238,8 +238,8 @@ func balanceOf(ctx context.Context, c *client.Client, account uint64) (uint64, e
 	return x.Balance, err
 }
 
-// payPending pays all invitees who have an account but have not received their tokens.
-func (d *registrarRunner) payPending(ctx context.Context) error {
+// payPendingInvitees pays all invitees who have an account but have not received their tokens.
+func (d *registrarRunner) payPendingInvitees(ctx context.Context) error {
 	for _, g := range d.invitees.unpaidInvitees() {
 		for _, key := range g.Keys {
 			a, err := d.accountOf(ctx, key)
@@ -291,7 +291,8 @@ func (d *registrarRunner) transfer(ctx context.Context, g *invitee, a *accountSt
 		if ok, err := d.canAfford(ctx, g.Tokens, 1); err != nil {
 			return false, err
 		} else if !ok {
-			return false, d.recordDebt(g, a) // a debt does not block other newcomers
+			// Record a debt instead of waiting for funds, so that other newcomers are still served.
+			return false, d.recordDebt(g, a)
 		}
 		payment, err := d.ownAccount.Sign(ctx, &market.Transfer{To: a.Account, Amount: g.Tokens, Memo: []byte("welcome")})
 		if err != nil {
@@ -316,7 +317,7 @@ func (d *registrarRunner) transfer(ctx context.Context, g *invitee, a *accountSt
 		if err := getWithRetry(ctx, d.client, fmt.Sprintf("/v1/accounts/%d", a.Account), now); err != nil {
 			return false, err
 		}
-		if missed, err := d.paymentMissed(ctx, g, now); err != nil {
+		if missed, err := d.isPaymentKnownUnexecuted(ctx, g, now); err != nil {
 			return false, err
 		} else if !missed {
 			d.Logger.Error("the portal no longer has the result of a new account's funding transfer: check the balance, and send the tokens if they are missing", "account", a.Account, "tokens", g.Tokens)
@@ -338,10 +339,10 @@ func (d *registrarRunner) recordDebt(g *invitee, a *accountState) error {
 	return d.invitees.markOwed(g)
 }
 
-// paymentMissed reports whether a payment certainly did not execute, given that its nonce is used and the portal has no
-// receipt for it. The ledger stores the last transaction of each account. If the registrar has sent later transactions,
-// the only remaining evidence is the newcomer's account; see isCertainlyUnpaid.
-func (d *registrarRunner) paymentMissed(ctx context.Context, g *invitee, a *accountState) (bool, error) {
+// isPaymentKnownUnexecuted reports whether a payment certainly did not execute, given that its nonce is used and the
+// portal has no receipt for it. The ledger stores the last transaction of each account. If the registrar has sent later
+// transactions, the only remaining evidence is the newcomer's account; see isCertainlyUnpaid.
+func (d *registrarRunner) isPaymentKnownUnexecuted(ctx context.Context, g *invitee, a *accountState) (bool, error) {
 	x, _, err := market.DecodeTx(g.Payment)
 	if err != nil {
 		return false, err

@@ -315,10 +315,10 @@ func TestMissedPaymentIsDetectedWithoutAReceipt(t *testing.T) {
 	for _, want := range []bool{true, false} { // the ledger stores only the account's last transaction
 		_, err = registrar.Send(t.Context(), &market.Transfer{To: 3, Amount: 1})
 		require.NoError(t, err)
-		missed, err := d.paymentMissed(t.Context(), g, spent)
+		missed, err := d.isPaymentKnownUnexecuted(t.Context(), g, spent)
 		require.NoError(t, err)
 		require.Equal(t, want, missed)
-		missed, err = d.paymentMissed(t.Context(), g, fresh)
+		missed, err = d.isPaymentKnownUnexecuted(t.Context(), g, fresh)
 		require.NoError(t, err)
 		require.True(t, missed)
 	}

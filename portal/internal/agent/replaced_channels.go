@@ -43,7 +43,8 @@ func (h *AccountHolder) SettleReplacedChannels(ctx context.Context) ([]ReplacedC
 			Channel: fmt.Sprintf("%x", c.ID), Payer: c.Payer, Recipient: cmp.Or(c.Owner, c.Payee), Deposit: c.Deposit,
 		}
 		if c.State == "settling" {
-			// Cap the time, because JSON cannot encode years after 9999 and the holder of the old key chose the period.
+			// The holder of the old key chose the settlement period, so it may be huge. Cap its end, because JSON cannot
+			// encode years after 9999.
 			r.Until = v.wallTime(min(c.Until, 1<<47))
 		}
 		if c.State != "closed" {

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func (f *channelFixture) holder(key byte) *AccountHolder {
+func (f *channelFixture) accountHolder(key byte) *AccountHolder {
 	return &AccountHolder{User{f.device.Portal, [32]byte{key}}}
 }
 
@@ -33,17 +33,17 @@ func TestReplacedDeviceKeySettlesItsChannels(t *testing.T) {
 	f.stop()
 	c, err := f.signIn(2).OpenChannel(ctx, client.ReadingOffer{Payee: 1, SettleMS: math.MaxUint64}, 600)
 	require.NoError(t, err)
-	list, err := f.holder(9).SettleReplacedChannels(ctx)
+	list, err := f.accountHolder(9).SettleReplacedChannels(ctx)
 	require.NoError(t, err, "a device needs no account")
 	require.Empty(t, list)
 
 	require.NoError(t, f.rekey(3, 9, f.id()))
-	list, err = f.holder(9).SettleReplacedChannels(ctx)
+	list, err = f.accountHolder(9).SettleReplacedChannels(ctx)
 	require.ErrorContains(t, err, "fee")
 	require.Zero(t, list[0].Until)
 	f.send(&market.Transfer{To: 2, Amount: 1})
 	for range 2 {
-		list, err = f.holder(9).SettleReplacedChannels(ctx)
+		list, err = f.accountHolder(9).SettleReplacedChannels(ctx)
 		require.NoError(t, err)
 		text, err := json.Marshal(list)
 		require.NoError(t, err)
@@ -60,7 +60,7 @@ func TestPayerContinuesAfterEachKeyReplacement(t *testing.T) {
 	f, ctx := newChannelFixture(t), t.Context()
 	old := f.open(100)
 	for _, keys := range [][2]byte{{1, 8}, {8, 9}} {
-		_, err := f.holder(keys[0]).Rekey(ctx, [32]byte{keys[1]})
+		_, err := f.accountHolder(keys[0]).Rekey(ctx, [32]byte{keys[1]})
 		require.NoError(t, err)
 		f.payer = f.signIn(keys[1])
 		next := f.open(100)

@@ -10,11 +10,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// hireOpponents simulates colluding clients, providers, auditors and voters. A move is one kind of action, such as
+// serviceOpponents simulates colluding clients, providers, auditors and voters. A move is one kind of action, such as
 // posting a service. Each trial gives every move a random frequency, so that a move dominates in some trials and is
 // absent in others.
-type hireOpponents struct {
-	*hireWorld
+type serviceOpponents struct {
+	*serviceWorld
 	accountCount uint64
 	moves        []func(market.ID, *market.Service)
 	// terms holds the service terms that most requests of a trial use. With probability 1/outlierOneIn, a value is drawn
@@ -31,21 +31,21 @@ type hireOpponents struct {
 	postsLeft  int // how many more services may be posted
 	nonces     map[uint64]uint64
 	pendingOps [][]byte
-	ballots    map[hireBallotKey]*market.VerdictReveal
+	ballots    map[ballotKey]*market.VerdictReveal
 }
 
-type hireBallotKey struct {
+type ballotKey struct {
 	service market.ID
 	epoch   uint32
 	voter   uint64
 }
 
-func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
-	g := &hireOpponents{
-		hireWorld: w, accountCount: accounts, outlierOneIn: drawOneOf(w.Rand, 4, 12, 40),
+func newServiceOpponents(w *serviceWorld, accounts uint64) *serviceOpponents {
+	g := &serviceOpponents{
+		serviceWorld: w, accountCount: accounts, outlierOneIn: drawOneOf(w.Rand, 4, 12, 40),
 		passRate: drawOneOf(w.Rand, 0, 0, 0.6, 1), responseRate: drawOneOf(w.Rand, 0, 0.3, 1, 1),
 		luresHonestProvider: w.IntN(2) == 0,
-		nonces:              make(map[uint64]uint64), ballots: make(map[hireBallotKey]*market.VerdictReveal),
+		nonces:              make(map[uint64]uint64), ballots: make(map[ballotKey]*market.VerdictReveal),
 	}
 	g.terms, g.moves = g.drawTerms(), append(g.moves, g.post)
 	for _, move := range []func(market.ID, *market.Service){
@@ -55,30 +55,31 @@ func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
 			g.moves = append(g.moves, move)
 		}
 	}
-	usual := hireDelivery(g.IntN(int(hireDeliveryCount)))
+	usual := cameraBehaviour(g.IntN(int(cameraBehaviourCount)))
 	for n := range accounts {
-		g.delivery[hireOpponent+n] = drawOneOf(w.Rand, usual, usual, hireDelivery(g.IntN(int(hireDeliveryCount))))
+		g.delivery[firstOpponentAccount+n] = drawOneOf(w.Rand, usual, usual,
+			cameraBehaviour(g.IntN(int(cameraBehaviourCount))))
 	}
 	return g
 }
 
-// drawAccount returns a random opponent of one of the given kinds; see hireGenesis.
-func (g *hireOpponents) drawAccount(kinds ...uint64) uint64 {
-	return hireOpponent + 4*g.Uint64N(g.accountCount/4) + drawOneOf(g.Rand, kinds...)
+// drawAccount returns a random opponent of one of the given kinds; see serviceSearchGenesis.
+func (g *serviceOpponents) drawAccount(kinds ...uint64) uint64 {
+	return firstOpponentAccount + 4*g.Uint64N(g.accountCount/4) + drawOneOf(g.Rand, kinds...)
 }
 
 // drawValue returns one of the usual values, or occasionally a number of any magnitude up to the given bit width.
-func (g *hireOpponents) drawValue(bits int, usual ...uint64) uint64 {
+func (g *serviceOpponents) drawValue(bits int, usual ...uint64) uint64 {
 	if g.IntN(g.outlierOneIn) != 0 {
 		return drawOneOf(g.Rand, usual...)
 	}
 	return g.Uint64() >> (64 - g.IntN(bits+1))
 }
 
-func (g *hireOpponents) drawTerms() market.ServicePost {
+func (g *serviceOpponents) drawTerms() market.ServicePost {
 	p := market.ServicePost{
 		QMin: uint16(g.drawValue(14, 0)), DelayMS: uint16(g.drawValue(16, 0, 1000)), UptimeBps: uint16(g.drawValue(14, 9900)),
-		PriceMax: g.drawValue(24, hirePrice, 50, 100_000), PanelFee: g.drawValue(20, 0, 3, 500),
+		PriceMax: g.drawValue(24, searchPrice, 50, 100_000), PanelFee: g.drawValue(20, 0, 3, 500),
 		MinStake: g.drawValue(20, 0, 100, 100),
 		EpochMS:  uint32(g.drawValue(32, g.epochMS, g.epochMS, g.epochMS, 2*g.epochMS, 24*hour, math.MaxUint32)),
 		Epochs:   uint32(g.drawValue(7, 1, 12, 40)), Trust: uint32(g.drawValue(32, 2)), SampleK: uint16(g.drawValue(16, 10)),
@@ -101,16 +102,17 @@ func (g *hireOpponents) drawTerms() market.ServicePost {
 	return p
 }
 
-func (g *hireOpponents) send(sender uint64, p market.Payload) {
+func (g *serviceOpponents) send(sender uint64, p market.Payload) {
 	w := market.Wallet{
-		Scheme: hireScheme{}, Chain: g.genesis.Chain, Account: sender, Nonce: g.nonces[sender], ValidUntil: market.Forever,
+		Scheme: noSignatureScheme{}, Chain: g.genesis.Chain, Account: sender, Nonce: g.nonces[sender],
+		ValidUntil: market.Forever,
 	}
 	op, err := w.Tx(p)
 	require.NoError(g, err)
 	g.pendingOps, g.nonces[sender] = append(g.pendingOps, op), w.Nonce
 }
 
-func (g *hireOpponents) flush() {
+func (g *serviceOpponents) flush() {
 	if len(g.pendingOps) > 0 {
 		g.order(g.pendingOps...)
 	}
@@ -118,7 +120,7 @@ func (g *hireOpponents) flush() {
 }
 
 // act performs the given number of random moves. It posts new services only while fewer than maxLive exist.
-func (g *hireOpponents) act(moves, maxLive int) {
+func (g *serviceOpponents) act(moves, maxLive int) {
 	live := g.liveServices()
 	g.postsLeft = maxLive - len(live)
 	for range moves {
@@ -137,24 +139,24 @@ func (g *hireOpponents) act(moves, maxLive int) {
 	g.flush()
 }
 
-func (g *hireOpponents) post(market.ID, *market.Service) {
+func (g *serviceOpponents) post(market.ID, *market.Service) {
 	if p := drawOneOf(g.Rand, g.terms, g.terms, g.drawTerms()); g.postsLeft > 0 {
-		if g.postsLeft--; p.Auditor >= hireOpponent {
+		if g.postsLeft--; p.Auditor >= firstOpponentAccount {
 			p.Auditor = g.drawAccount(1)
 		}
 		g.send(g.drawAccount(0), &p)
 	}
 }
 
-func (g *hireOpponents) end(id market.ID, s *market.Service) {
-	if s.Client >= hireOpponent &&
+func (g *serviceOpponents) end(id market.ID, s *market.Service) {
+	if s.Client >= firstOpponentAccount &&
 		(!g.luresHonestProvider || s.Active == 0 && s.Idle+s.Epoch > 0 || uint64(s.EpochMS) > 2*g.epochMS) {
 		g.send(s.Client, &market.ServiceNotice{Service: id})
 	}
 }
 
-func (g *hireOpponents) offer(id market.ID, s *market.Service) {
-	if g.luresHonestProvider && s.Client != hireClient {
+func (g *serviceOpponents) offer(id market.ID, s *market.Service) {
+	if g.luresHonestProvider && s.Client != honestClientAccount {
 		return
 	}
 	n := g.drawAccount(1, 2, 3)
@@ -166,53 +168,53 @@ func (g *hireOpponents) offer(id market.ID, s *market.Service) {
 	})
 }
 
-func (g *hireOpponents) withdraw(id market.ID, _ *market.Service) {
+func (g *serviceOpponents) withdraw(id market.ID, _ *market.Service) {
 	g.send(g.drawAccount(1, 2, 3), &market.ServiceNotice{Service: id})
 }
 
-func (g *hireOpponents) enrol(id market.ID, _ *market.Service) {
+func (g *serviceOpponents) enrol(id market.ID, _ *market.Service) {
 	g.send(g.drawAccount(2, 3), &market.VoterEnrol{Service: id})
 }
 
-func (g *hireOpponents) leave(id market.ID, s *market.Service) {
+func (g *serviceOpponents) leave(id market.ID, s *market.Service) {
 	for _, e := range s.Voters() {
-		if e.Voter >= hireOpponent && !g.luresHonestProvider && g.IntN(2) == 0 {
+		if e.Voter >= firstOpponentAccount && !g.luresHonestProvider && g.IntN(2) == 0 {
 			g.send(e.Voter, &market.VoterLeave{Service: id})
 		}
 	}
 }
 
-func (g *hireOpponents) changeCamera(_ market.ID, s *market.Service) {
+func (g *serviceOpponents) changeCamera(_ market.ID, s *market.Service) {
 	switch choice := g.IntN(200); {
-	case s.Active < hireOpponent:
+	case s.Active < firstOpponentAccount:
 	case choice == 0:
-		g.send(hireOpponent, &market.DeviceRevoke{Device: g.cameras[s.Active]})
+		g.send(firstOpponentAccount, &market.DeviceRevoke{Device: g.cameras[s.Active]})
 	case choice < 20:
-		g.delivery[s.Active] = hireDelivery(g.IntN(int(hireDeliveryCount)))
+		g.delivery[s.Active] = cameraBehaviour(g.IntN(int(cameraBehaviourCount)))
 	}
 }
 
-func (g *hireOpponents) finalize(id market.ID, s *market.Service) {
+func (g *serviceOpponents) finalize(id market.ID, s *market.Service) {
 	g.send(g.drawAccount(0, 1, 2, 3), drawOneOf[market.Payload](g.Rand,
 		&market.VerdictFinalize{Service: id, Epoch: s.Judged}, &market.VerdictAbstain{Service: id, Epoch: s.Judged}))
 }
 
 // sendVerdicts reports or votes on a service's open epoch, whatever was delivered.
-func (g *hireOpponents) sendVerdicts(id market.ID, s *market.Service) {
+func (g *serviceOpponents) sendVerdicts(id market.ID, s *market.Service) {
 	j, _ := g.state.Judgement(id, s.Judged)
 	verdict, good := market.Fail, uint16(0)
 	if g.Float64() < g.passRate {
 		verdict, good = market.Pass, 1
 	}
 	abstention, total := &market.VerdictAbstain{Service: id, Epoch: s.Judged}, uint64(s.EpochMS)
-	if s.Auditor >= hireOpponent {
+	if s.Auditor >= firstOpponentAccount {
 		uptime := &market.UptimeReport{Service: id, Epoch: s.Judged, UpMS: uint64(good) * total, TotalMS: total, DelayMS: 1}
 		sample := &market.SampleReport{Service: id, Epoch: s.Judged, K: s.SampleK, Fails: (1 - good) * s.SampleK, DelayMS: 1}
 		g.send(s.Auditor, drawOneOf[market.Payload](g.Rand, abstention, uptime, uptime, sample, sample))
 	}
 	for _, voter := range j.Panel {
-		switch seat := (hireBallotKey{id, s.Judged, voter}); {
-		case voter < hireOpponent:
+		switch seat := (ballotKey{id, s.Judged, voter}); {
+		case voter < firstOpponentAccount:
 		case g.ballots[seat] != nil:
 			g.send(voter, g.ballots[seat])
 		case g.IntN(g.outlierOneIn) == 0:

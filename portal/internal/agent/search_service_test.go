@@ -20,19 +20,20 @@ import (
 )
 
 var (
-	hireTransactions = flag.Int("hire", testenv.Size(500, 6000), "accepted transactions in the search on services")
-	hireFirstSeed    = flag.Uint64("hire.seed", 0, "first seed of the search on services")
+	serviceSearchTransactions = flag.Int("hire", testenv.Size(500, 6000),
+		"accepted transactions in the search on services")
+	serviceSearchFirstSeed = flag.Uint64("hire.seed", 0, "first seed of the search on services")
 )
 
-// hireTrial is one randomised run of the honest programs against colluding opponents.
-type hireTrial struct {
-	*hireChecker
-	opponents      *hireOpponents
+// serviceTrial is one randomised run of the honest programs against colluding opponents.
+type serviceTrial struct {
+	*serviceChecker
+	opponents      *serviceOpponents
 	agreedHoldCost uint64
 }
 
 // step advances time and runs each program once. The opponents act before a randomly chosen program.
-func (x *hireTrial) step(moves, maxLive int) {
+func (x *serviceTrial) step(moves, maxLive int) {
 	x.tick(x.stepMS)
 	x.observe()
 	turn := x.IntN(2) * x.IntN(1+len(x.verifiers))
@@ -50,9 +51,10 @@ func (x *hireTrial) step(moves, maxLive int) {
 	x.observe()
 }
 
-func (x *hireTrial) post(epochs uint32) market.ID {
+func (x *serviceTrial) post(epochs uint32) market.ID {
 	s, err := (&Service{
-		Portal: x.url, Key: seedOf(hireClient), Price: 12, Fee: 3, Stake: drawOneOf[uint64](x.Rand, 0, 100), Uptime: 9900,
+		Portal: x.url, Key: seedOf(honestClientAccount), Price: 12, Fee: 3,
+		Stake: drawOneOf[uint64](x.Rand, 0, 100), Uptime: 9900,
 		Epoch: time.Duration(x.epochMS) * time.Millisecond, Epochs: epochs, Resolution: 240, Interval: 2 * time.Second,
 		Mechanism: drawOneOf(x.Rand, market.Uptime, market.Sampling, market.TEE, market.Voting),
 	}).Open(x.Context())
@@ -63,7 +65,7 @@ func (x *hireTrial) post(epochs uint32) market.ID {
 
 // endServices ends the services and waits for their last verdicts. It keeps the services that begin after the time
 // keepAfter.
-func (x *hireTrial) endServices(keepAfter uint64) {
+func (x *serviceTrial) endServices(keepAfter uint64) {
 	ends := func(id market.ID) bool {
 		s, _ := x.state.Service(id)
 		return s.State == market.ServiceActive || s.NextEdge <= keepAfter
@@ -71,10 +73,10 @@ func (x *hireTrial) endServices(keepAfter uint64) {
 	ending := slices.DeleteFunc(x.liveServices(), func(id market.ID) bool { return !ends(id) })
 	for _, id := range ending {
 		s, _ := x.state.Service(id)
-		if s.Client != hireClient {
+		if s.Client != honestClientAccount {
 			x.opponents.send(s.Client, &market.ServiceNotice{Service: id})
 		} else {
-			_, err := (&ServiceContract{User: User{x.url, seedOf(hireClient)}, Service: id}).End(x.Context())
+			_, err := (&ServiceContract{User: User{x.url, seedOf(honestClientAccount)}, Service: id}).End(x.Context())
 			require.NoError(x, err)
 		}
 	}
@@ -86,8 +88,8 @@ func (x *hireTrial) endServices(keepAfter uint64) {
 
 // serveLatecomer checks that the programs serve a new client. Services that have ended or not yet started must not
 // prevent that.
-func (x *hireTrial) serveLatecomer() {
-	for range 2 { // the first round may take so long that other services are about to start
+func (x *serviceTrial) serveLatecomer() {
+	for range 2 { // repeat, because the first call may take so long that further services are about to start
 		x.endServices(x.now + 12*x.epochMS)
 	}
 	id := x.post(2)
@@ -99,18 +101,19 @@ func (x *hireTrial) serveLatecomer() {
 		o, _ := x.state.Service(other)
 		return other != id && o.State == market.ServiceActive
 	})
-	if !busy && int(s.Quorum) < len(x.verifiers) && x.recentLoss(market.Forever)+10*hirePrice <= 50*hirePrice {
+	if !busy && int(s.Quorum) < len(x.verifiers) && x.recentLoss(market.Forever)+10*searchPrice <= 50*searchPrice {
 		x.expect(s.State != market.ServiceOpen && s.Start != 0, "decoys kept a client from being served", s)
 	}
 }
 
-func runHireTrial(t *testing.T, rules uint8, seed uint64, reached map[string]int) *hireTrial {
+func runServiceTrial(t *testing.T, rules uint8, seed uint64, reached map[string]int) *serviceTrial {
 	r := rand.New(rand.NewPCG(seed, 0))
 	accounts := drawOneOf[uint64](r, 4, 4, 8, 16, 100)
-	w, stop := newHireWorld(t, r, hireGenesis(r, rules, accounts))
+	w, stop := newServiceWorld(t, r, serviceSearchGenesis(r, rules, accounts))
 	defer stop()
-	x := &hireTrial{opponents: newHireOpponents(w, accounts), hireChecker: &hireChecker{
-		hireWorld: w, findings: make(map[string]string), checkCounts: reached, history: make(map[market.ID]*hireHistory),
+	x := &serviceTrial{opponents: newServiceOpponents(w, accounts), serviceChecker: &serviceChecker{
+		serviceWorld: w, findings: make(map[string]string), checkCounts: reached,
+		history:      make(map[market.ID]*serviceHistory),
 		paidByClient: make(map[uint64]uint64),
 	}}
 	moves, maxLive, start := drawOneOf(r, 2, 20, 100), drawOneOf(r, 0, 2, 4, 8), r.IntN(10)
@@ -132,7 +135,7 @@ func runHireTrial(t *testing.T, rules uint8, seed uint64, reached map[string]int
 }
 
 // compareWithModel replays a trial and compares the ledger with the reference model.
-func (x *hireTrial) compareWithModel() error {
+func (x *serviceTrial) compareWithModel() error {
 	judge, err := marketmodel.NewJudge(x.genesis)
 	require.NoError(x, err)
 	for _, op := range x.ops {
@@ -146,9 +149,9 @@ func TestServiceProgramsHoldAgainstOpponents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("sequential, so the race detector can find nothing; run without -short")
 	}
-	accepted, reached, total, seed := make(map[market.Type]int), make(map[string]int), 0, *hireFirstSeed
-	for ; total < *hireTransactions; seed++ {
-		x := runHireTrial(t, market.MaxRules(), seed, reached)
+	accepted, reached, total, seed := make(map[market.Type]int), make(map[string]int), 0, *serviceSearchFirstSeed
+	for ; total < *serviceSearchTransactions; seed++ {
+		x := runServiceTrial(t, market.MaxRules(), seed, reached)
 		assert.Empty(t, x.findings, "-hire.seed %d", seed)
 		if len(x.ops) < 1000 { // the comparison reads the whole state after each operation
 			assert.NoError(t, x.compareWithModel(), "-hire.seed %d", seed)
@@ -159,7 +162,7 @@ func TestServiceProgramsHoldAgainstOpponents(t *testing.T) {
 			total += n
 		}
 	}
-	t.Logf("%d trials, %d accepted transactions without ticks: %v", seed-*hireFirstSeed, total, accepted)
+	t.Logf("%d trials, %d accepted transactions without ticks: %v", seed-*serviceSearchFirstSeed, total, accepted)
 	for _, finding := range slices.Sorted(maps.Keys(reached)) {
 		t.Logf("checked %d times whether %s", reached[finding], finding)
 	}
@@ -175,7 +178,7 @@ func TestSearchFindsServiceFaultsOfVersion6(t *testing.T) {
 		"an honest offer waited too long", "a provider held a service for free", "a verifier lost stake",
 	}
 	for seed := uint64(0); seed < 1000 && len(missing) > 0; seed++ {
-		for finding := range runHireTrial(t, 6, seed, make(map[string]int)).findings {
+		for finding := range runServiceTrial(t, 6, seed, make(map[string]int)).findings {
 			if i := slices.Index(missing, finding); i >= 0 {
 				t.Logf("seed %d: %s", seed, finding)
 				missing = slices.Delete(missing, i, i+1)

@@ -30,23 +30,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// These are the account numbers in a hireWorld. All accounts with a number of at least hireOpponent collude.
+// These are the account numbers in a serviceWorld. All accounts with a number of at least firstOpponentAccount collude.
 const (
-	hireClient = 1 + iota
-	hireAuditor
-	hireProvider
-	hireVoter // the first of three consecutive voter accounts
+	honestClientAccount = 1 + iota
+	honestAuditorAccount
+	honestProviderAccount
+	firstVoterAccount // the first of three consecutive voter accounts
 
-	hireValidator = 11
-	hireOpponent  = 20
+	validatorAccount     = 11
+	firstOpponentAccount = 20
 
-	hirePrice = 10
-	hireFunds = 1 << 40
+	searchPrice = 10
+	searchFunds = 1 << 40
 )
 
-// hireWorld runs the programs of an honest client, provider, auditor and three voters, step by step, on the real API
+// serviceWorld runs the programs of an honest client, provider, auditor and three voters, step by step, on the real API
 // and ledger. Only the transport of frames is simulated.
-type hireWorld struct {
+type serviceWorld struct {
 	*testing.T
 	*rand.Rand
 	*portaltest.Cluster
@@ -63,43 +63,44 @@ type hireWorld struct {
 	verifiers            []*verifier
 	cameras              map[uint64]market.ID
 	// delivery is the current behaviour of each provider's camera.
-	delivery map[uint64]hireDelivery
+	delivery map[uint64]cameraBehaviour
 
 	ops            [][]byte
 	acceptedByType map[market.Type]int
 	services       []market.ID
 }
 
-type hireDelivery int
+type cameraBehaviour int
 
 const (
-	hireDelivers hireDelivery = iota
-	hireStarvesOneVoter
-	hireServesOneVoter
+	cameraDelivers cameraBehaviour = iota
+	cameraStarvesOneVoter
+	cameraServesOneVoter
 	// With any of the following behaviours, no honest verifier gets a good frame.
-	hireSendsNothing
-	hireSendsGarbage
-	hireHidesDescription // the camera's portal withholds its description
-	hireStallsBroker
-	hireDeliveryCount
+	cameraSendsNothing
+	cameraSendsGarbage
+	cameraHidesDescription // the camera's portal withholds its description
+	cameraStallsBroker
+	cameraBehaviourCount
 )
 
-// hireScheme skips signing and verification to save time. Opponents send only from their own accounts.
-type hireScheme struct{ protocols.AppScheme }
+// noSignatureScheme skips signing and verification to save time. Opponents send only from their own accounts.
+type noSignatureScheme struct{ protocols.AppScheme }
 
-func (hireScheme) Sign([32]byte, []byte) (sig [64]byte) { return sig }
-func (hireScheme) Verify([32]byte, []byte, []byte) bool { return true }
+func (noSignatureScheme) Sign([32]byte, []byte) (sig [64]byte) { return sig }
+func (noSignatureScheme) Verify([32]byte, []byte, []byte) bool { return true }
 
-// hireTransport routes each HTTP request of a program to the hireWorld that is registered for the request's host name.
-type hireTransport struct{ sync.Map }
+// serviceWorldTransport routes each HTTP request of a program to the serviceWorld that is registered for the request's
+// host name.
+type serviceWorldTransport struct{ sync.Map }
 
-var hireWorlds = new(hireTransport)
+var serviceWorlds = new(serviceWorldTransport)
 
-func init() { http.DefaultTransport.(*http.Transport).RegisterProtocol("hire", hireWorlds) }
+func init() { http.DefaultTransport.(*http.Transport).RegisterProtocol("hire", serviceWorlds) }
 
-func (h *hireTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (h *serviceWorldTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	found, _ := h.Load(r.URL.Host)
-	w, path := found.(*hireWorld), r.URL.RequestURI()
+	w, path := found.(*serviceWorld), r.URL.RequestURI()
 	answer := w.responses[path]
 	if answer == nil || r.Method != http.MethodGet {
 		answer = httptest.NewRecorder()
@@ -114,42 +115,43 @@ func (h *hireTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: answer.Code, Header: answer.Header(), Body: body}, nil
 }
 
-// hireGenesis returns a genesis in which the opponents control any number of providers and auditors, but only two
-// voting organisations, which is a minority.
-func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
+// serviceSearchGenesis returns a genesis in which the opponents control any number of providers and auditors, but only
+// two voting organisations, which is a minority.
+func serviceSearchGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 	g := &market.Genesis{
-		Chain: 7, Rules: rules, Replicas: []uint64{hireValidator},
+		Chain: 7, Rules: rules, Replicas: []uint64{validatorAccount},
 		// One step replaces many clock ticks, so it needs a large expiry batch.
 		Params:  []market.GenesisParam{{Key: market.PanelSize, Value: 9}, {Key: market.ExpiryBatch, Value: 1 << 20}},
-		Models:  []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: hireValidator}}},
-		Brokers: []market.GenesisBroker{{Account: hireAuditor, Until: market.Forever}},
+		Models:  []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: validatorAccount}}},
+		Brokers: []market.GenesisBroker{{Account: honestAuditorAccount, Until: market.Forever}},
 	}
-	g.Models = append(g.Models, market.GenesisModel{ID: market.ID{2}, Model: market.Model{OEM: hireOpponent}})
+	g.Models = append(g.Models, market.GenesisModel{ID: market.ID{2}, Model: market.Model{OEM: firstOpponentAccount}})
 	add := func(n, org, stake uint64, roles uint16) {
 		g.Accounts = append(g.Accounts, market.GenesisAccount{
-			ID: n, Key: auth.RealApp().Public(seedOf(n)), Balance: hireFunds, FreeStake: stake, Roles: roles, Org: uint32(org),
+			ID: n, Key: auth.RealApp().Public(seedOf(n)), Balance: searchFunds, FreeStake: stake, Roles: roles,
+			Org: uint32(org),
 		})
 		if roles&market.Provider != 0 {
-			key, model := auth.RealApp().Public(seedOf(128+n)), g.Models[min(n/hireOpponent, 1)].ID
+			key, model := auth.RealApp().Public(seedOf(128+n)), g.Models[min(n/firstOpponentAccount, 1)].ID
 			g.Devices = append(g.Devices, market.GenesisDevice{Key: key, Model: model, Owner: n})
 		}
 	}
-	add(hireClient, hireClient, 0, 0)
-	add(hireAuditor, hireAuditor, 0, market.Auditor|market.TEEBroker)
-	add(hireProvider, hireProvider, 0, market.Provider)
-	for n, stake := uint64(hireVoter), drawOneOf[uint64](r, 200, 1000); n < hireVoter+3; n++ {
+	add(honestClientAccount, honestClientAccount, 0, 0)
+	add(honestAuditorAccount, honestAuditorAccount, 0, market.Auditor|market.TEEBroker)
+	add(honestProviderAccount, honestProviderAccount, 0, market.Provider)
+	for n, stake := uint64(firstVoterAccount), drawOneOf[uint64](r, 200, 1000); n < firstVoterAccount+3; n++ {
 		add(n, n, stake, market.Voter)
 	}
-	add(hireValidator, hireValidator, 0, market.Replica|market.OEM)
+	add(validatorAccount, validatorAccount, 0, market.Replica|market.OEM)
 	auditors := drawOneOf[uint16](r, 0, market.Auditor, market.Auditor, market.Auditor)
-	for n := uint64(hireOpponent); n < hireOpponent+opponents; n++ {
+	for n := uint64(firstOpponentAccount); n < firstOpponentAccount+opponents; n++ {
 		switch n % 4 {
 		case 0:
 			add(n, n, 0, market.OEM) // a client
 		case 1:
-			add(n, n, hireFunds, market.Provider|auditors)
+			add(n, n, searchFunds, market.Provider|auditors)
 		default:
-			add(n, 1000+n%4, hireFunds, market.Provider|market.Voter)
+			add(n, 1000+n%4, searchFunds, market.Provider|market.Voter)
 		}
 	}
 	return g
@@ -157,11 +159,11 @@ func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 
 func drawOneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
-func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, stop func()) {
-	w = &hireWorld{
-		T: t, Rand: r, genesis: g, Cluster: portaltest.New(t, g, hireScheme{}),
+func newServiceWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *serviceWorld, stop func()) {
+	w = &serviceWorld{
+		T: t, Rand: r, genesis: g, Cluster: portaltest.New(t, g, noSignatureScheme{}),
 		responses: make(map[string]*httptest.ResponseRecorder), cameras: make(map[uint64]market.ID),
-		delivery: make(map[uint64]hireDelivery), acceptedByType: make(map[market.Type]int),
+		delivery: make(map[uint64]cameraBehaviour), acceptedByType: make(map[market.Type]int),
 		epochMS: drawOneOf[uint64](r, 20_000, 60_000, hour),
 	}
 	w.stepMS = w.epochMS / 5 // the length of the reveal window
@@ -172,19 +174,20 @@ func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, 
 	dir, err := os.MkdirTemp("", "hire")
 	require.NoError(t, err)
 	w.url = "hire://" + filepath.Base(dir)
-	hireWorlds.Store(filepath.Base(dir), w)
+	serviceWorlds.Store(filepath.Base(dir), w)
 	w.handler, err = api.New(w.Ledger, w, api.Options{
-		Log: loggerOrDiscard(nil), Reads: 1e9, Writes: 1e9, Broker: &api.Broker{Address: hireBroker.address},
+		Log: loggerOrDiscard(nil), Reads: 1e9, Writes: 1e9, Broker: &api.Broker{Address: searchBroker.address},
 	})
 	require.NoError(t, err)
 	w.tick(20_000)
 
-	party, err := newParty(t.Context(), w.url, seedOf(hireProvider), w.cameras[hireProvider], "", loggerOrDiscard(nil))
+	party, err := newParty(t.Context(), w.url, seedOf(honestProviderAccount), w.cameras[honestProviderAccount],
+		"", loggerOrDiscard(nil))
 	require.NoError(t, err)
 	party.servesCameras, party.deviceForHire = true, true
-	w.provider = newProvider(&Provider{Price: hirePrice, Resolution: 240, Pause: defaultMinInterval}, party)
+	w.provider = newProvider(&Provider{Price: searchPrice, Resolution: 240, Pause: defaultMinInterval}, party)
 	online := drawOneOf(r, 0, 1, 3, 3, 3, 3) // the number of honest voters that run
-	for _, n := range []uint64{hireAuditor, hireVoter, hireVoter + 1, hireVoter + 2}[:1+online] {
+	for _, n := range []uint64{honestAuditorAccount, firstVoterAccount, firstVoterAccount + 1, firstVoterAccount + 2}[:1+online] {
 		v, err := (&Verifier{User: User{w.url, seedOf(n)}, State: filepath.Join(dir, fmt.Sprint(n))}).start(t.Context())
 		require.NoError(t, err)
 		v.elapsedMS = func() uint64 { return w.now }
@@ -196,19 +199,19 @@ func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, 
 		for _, v := range w.verifiers {
 			require.NoError(t, v.records.close())
 		}
-		hireWorlds.Delete(filepath.Base(dir))
+		serviceWorlds.Delete(filepath.Base(dir))
 		require.NoError(t, os.RemoveAll(dir))
 	}
 }
 
 // Send orders a transaction of an honest program.
-func (w *hireWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
+func (w *serviceWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	r, err := w.Cluster.Send(ctx, op)
 	w.recordOrdered(op, r.Code)
 	return r, err
 }
 
-func (w *hireWorld) order(ops ...[]byte) {
+func (w *serviceWorld) order(ops ...[]byte) {
 	results, err := w.Order(ops...)
 	require.NoError(w, err)
 	for i, op := range ops {
@@ -216,7 +219,7 @@ func (w *hireWorld) order(ops ...[]byte) {
 	}
 }
 
-func (w *hireWorld) recordOrdered(op []byte, code market.Code) {
+func (w *serviceWorld) recordOrdered(op []byte, code market.Code) {
 	clear(w.responses)
 	if w.ops = append(w.ops, op); code != market.OK {
 		return
@@ -228,23 +231,24 @@ func (w *hireWorld) recordOrdered(op []byte, code market.Code) {
 	}
 }
 
-func (w *hireWorld) tick(ms uint64) {
+func (w *serviceWorld) tick(ms uint64) {
 	w.now += ms
 	op, err := market.NewClockTick(w.genesis.Chain, w.state.Clock().Tick+1, []market.ClockReport{{Time: w.now}})
 	require.NoError(w, err)
 	w.order(op)
 }
 
-func (w *hireWorld) stepProvider() {
+func (w *serviceWorld) stepProvider() {
 	w.provider.refreshClock(w.Context())
 	_, err := w.provider.refreshOffers(w.Context())
 	require.NoError(w, err)
 }
 
-var hireBroker = brokerInfo{address: "mqtt://portal.example"}
+var searchBroker = brokerInfo{address: "mqtt://portal.example"}
 
-// hireImage returns a test frame. The frame is 9 pixels high if that meets the given resolution, and otherwise 240.
-var hireImage = func() func(uint16) []byte {
+// searchFrameImage returns a test frame. The frame is 9 pixels high if that meets the given resolution, and otherwise
+// 240.
+var searchFrameImage = func() func(uint16) []byte {
 	var images [2]bytes.Buffer
 	for i, size := range []image.Point{{16, 9}, {427, 240}} {
 		_ = png.Encode(&images[i], image.NewPaletted(image.Rectangle{Max: size}, color.Palette{color.Black}))
@@ -254,24 +258,24 @@ var hireImage = func() func(uint16) []byte {
 
 // stepVerifier delivers the providers' frames to a verifier, and runs its step. One probe counts as observing the whole
 // step.
-func (w *hireWorld) stepVerifier(v *verifier) {
-	v.processHeartbeat.lastBeatAt, v.brokers[hireBroker] = w.now, &brokerWatch{v.processHeartbeat, func() {}}
+func (w *serviceWorld) stepVerifier(v *verifier) {
+	v.processHeartbeat.lastBeatAt, v.brokers[searchBroker] = w.now, &brokerWatch{v.processHeartbeat, func() {}}
 	for key, a := range v.assignments {
-		x, singledOut := a.stream, v.account.Number == hireVoter
+		x, singledOut := a.stream, v.account.Number == firstVoterAccount
 		if x == nil {
 			continue
 		}
 		s, _ := w.state.Service(market.ID(key))
 		camera, _ := w.state.Device(x.camera)
-		x.broker, x.listening, x.lookupErr, x.revoked = hireBroker, true, nil, camera.Revoked
-		frame := feed.Frame{Image: hireImage(s.Resolution), Captured: w.now, Arrived: w.now}
+		x.broker, x.listening, x.lookupErr, x.revoked = searchBroker, true, nil, camera.Revoked
+		frame := feed.Frame{Image: searchFrameImage(s.Resolution), Captured: w.now, Arrived: w.now}
 		switch d := w.delivery[a.provider]; {
-		case d == hireHidesDescription:
+		case d == cameraHidesDescription:
 			x.broker, x.listening, x.lookupErr = brokerInfo{}, false, errNoDescription
-		case d == hireStallsBroker:
+		case d == cameraStallsBroker:
 			x.broker, x.listening = brokerInfo{address: "mqtt://provider.example"}, false
-		case d == hireSendsNothing, d == hireStarvesOneVoter && singledOut, d == hireServesOneVoter && !singledOut:
-		case d == hireSendsGarbage:
+		case d == cameraSendsNothing, d == cameraStarvesOneVoter && singledOut, d == cameraServesOneVoter && !singledOut:
+		case d == cameraSendsGarbage:
 			frame.Image = []byte("garbage")
 			fallthrough
 		default:
@@ -286,7 +290,7 @@ func (w *hireWorld) stepVerifier(v *verifier) {
 }
 
 // liveServices returns the services that have not ended.
-func (w *hireWorld) liveServices() []market.ID {
+func (w *serviceWorld) liveServices() []market.ID {
 	return slices.DeleteFunc(slices.Clone(w.services), func(id market.ID) bool {
 		s, ok := w.state.Service(id)
 		return !ok || s.State == market.ServiceEnded

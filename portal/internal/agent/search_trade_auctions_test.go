@@ -32,7 +32,7 @@ func (r *tradeRound) putTopic() {
 	id, d := r.anyDevice()
 	r.send(d.Owner, &market.TopicPut{
 		Device: id, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: r.drawNumber(1, 10, 500),
-		UnitMS: r.drawNumber(1000, hour, hour, 30*tradeDay), MinUnits: uint16(r.drawNumber(0, 1, 1, 900)),
+		UnitMS: r.drawNumber(1000, hour, hour, 30*dayMS), MinUnits: uint16(r.drawNumber(0, 1, 1, 900)),
 	})
 }
 
@@ -40,7 +40,7 @@ func (r *tradeRound) checkIn() {
 	id, d := r.anyDevice()
 	r.send(d.Owner, &market.DeviceCheckIn{
 		Device: id, MinPrice: r.drawNumber(0, 1, 2, 100), HourPrice: r.drawNumber(0), Term: r.drawNumber(0, 1, hour),
-		WindowMS: r.drawNumber(0, 0, 1, 20*hour, 6*tradeDay),
+		WindowMS: r.drawNumber(0, 0, 1, 20*hour, 6*dayMS),
 	})
 }
 
@@ -65,16 +65,17 @@ func (r *tradeRound) openAuction() {
 	p := &market.AuctionOpen{
 		Device: id, Kind: market.FirstPrice, Mode: market.Full, Reserve: r.drawNumber(d.MinPrice),
 		Term:        r.drawNumber(0, 0, 1),
-		CommitUntil: r.state().Now() + r.drawNumber(60_000, 60_000, 1, 3*tradeDay),
+		CommitUntil: r.state().Now() + r.drawNumber(60_000, 60_000, 1, 3*dayMS),
 	}
-	p.RevealUntil = p.CommitUntil + r.drawNumber(60_000, 60_000, 3*tradeDay)
+	p.RevealUntil = p.CommitUntil + r.drawNumber(60_000, 60_000, 3*dayMS)
 	switch r.IntN(6) {
 	case 0:
 		p.Kind = market.SecondPrice
 	case 1:
 		p.Kind = market.English
 	case 2, 3, 4:
-		p.Mode, p.Bond, p.PayMS = market.Bond, r.drawNumber(p.Reserve, 100, 5000), uint32(r.drawNumber(60_000, 60_000, 1, tradeDay))
+		p.Mode, p.Bond, p.PayMS = market.Bond, r.drawNumber(p.Reserve, 100, 5000),
+			uint32(r.drawNumber(60_000, 60_000, 1, dayMS))
 	}
 	r.send(r.drawOpponent(), p)
 }
@@ -151,7 +152,7 @@ func playAccessBuyer(r *tradeRound) {
 	g, _ := r.state().Grant(topic, buyer)
 	paid, limit := funds-r.account(buyer).Balance-r.feesCharged*r.fee, float64(a.Most)
 	if a.Most == 0 {
-		limit = float64(posted.UnitPrice) * float64((hour+tradeDay)/max(1, posted.UnitMS))
+		limit = float64(posted.UnitPrice) * float64((hour+dayMS)/max(1, posted.UnitMS))
 	}
 	r.check(r.feesCharged <= 1, "one purchase took %d transactions", r.feesCharged)
 	r.check(float64(paid) <= limit, "paid %d for an hour at %+v", paid, posted)
@@ -180,7 +181,7 @@ func playBidder(r *tradeRound) {
 	begun, since := r.state().Now(), r.cluster.Ledger.LastEvent()
 	restarts := r.oneOf(0, 0, 1)
 	crashAfter := time.Duration(r.IntN(150_000)) * time.Millisecond
-	if len(r.faults) > 0 { // a hostile portal can prevent a start
+	if len(r.faults) > 0 { // do not restart the bidder, because a hostile portal could keep it from starting
 		restarts = 0
 	}
 	r.noStreams = r.IntN(16) == 0
@@ -218,7 +219,7 @@ func playBidder(r *tradeRound) {
 			r.coverage[fmt.Sprintf("bid: mode %v, ended %v, won: %v", x.Mode, x.Phase, x.Winner == buyer)]++
 			r.check(lock <= a.Bid && x.Term >= uint64(a.Term.Milliseconds()), "locked %d in %+v", lock, x)
 			end := x.RevealUntil + 3*uint64(x.PayMS)
-			r.check(end <= begun+tradeDay+hour, "a bid was locked for %d hours", (end-begun)/hour)
+			r.check(end <= begun+dayMS+hour, "a bid was locked for %d hours", (end-begun)/hour)
 		}
 		switch {
 		case x.Winner == buyer && x.Phase == market.PhaseDelivered:

@@ -20,8 +20,8 @@ import (
 
 // tradePayment is the opponents' view of a channel to an honest device.
 type tradePayment struct {
-	key           [32]byte
-	cum, readings uint64
+	key                     [32]byte
+	promisedTotal, readings uint64
 }
 
 // playChannelSeller sells readings to opponents. Each reading must be paid for, unless the channel's total is below the
@@ -40,7 +40,7 @@ func playChannelSeller(r *tradeRound) {
 		payer := r.drawOpponent()
 		p := &market.ChannelOpen{
 			Payee: r.oneOf(payee, payee, payee, r.drawOpponent()), Deposit: r.drawNumber(0, 7, 100, 100),
-			SettleMS: r.oneOf(hour, hour, hour, hour, hour, 2*tradeDay, 1<<62, r.drawNumber(hour)),
+			SettleMS: r.oneOf(hour, hour, hour, hour, hour, 2*dayMS, 1<<62, r.drawNumber(hour)),
 		}
 		if r.send(payer, p) {
 			id := r.account(payer).Last.Made
@@ -74,7 +74,8 @@ func playChannelSeller(r *tradeRound) {
 		case c.State != market.ChannelOpened || c.Payee != payee:
 			return
 		}
-		p := market.SignPromise(r.scheme.AppScheme, signer, tradeChain, id, r.drawNumber(0, x.cum+price, x.cum+price))
+		p := market.SignPromise(r.scheme.AppScheme, signer, tradeChain, id,
+			r.drawNumber(0, x.promisedTotal+price, x.promisedTotal+price))
 		select {
 		case requests <- &relay.Request{
 			Promise: p.Append(nil), PayerKey: c.PayerKey[:], Deposit: c.Deposit, SettleMS: c.SettleMS, Close: r.IntN(12) == 0,
@@ -97,13 +98,13 @@ func playChannelSeller(r *tradeRound) {
 					now = now.Add(25 * time.Hour)
 				}
 				r.mu.Unlock()
-				_ = s.claimDue(ctx, now)
+				_ = s.claimDueChannels(ctx, now)
 			case <-ctx.Done():
 			}
 			r.mu.Lock()
 			if tracked = len(s.channels); sale.Sold {
 				p, _ := market.DecodePromise(sale.Promise)
-				payments[p.Channel].cum = p.Cum
+				payments[p.Channel].promisedTotal = p.Cum
 				payments[p.Channel].readings++
 				r.coverage["reading sold"]++
 				r.changedAt = time.Now()
@@ -127,14 +128,15 @@ func playChannelSeller(r *tradeRound) {
 		return err
 	})
 	r.finish(70 * time.Second)
-	r.movesLeft, claimAll = 0, true // as after a day without a purchase
+	r.movesLeft, claimAll = 0, true // claim all channels, as the seller does after a day without a purchase
 	r.finish(70 * time.Second)
 	paying := 0
 	for id, x := range payments {
 		c, _ := r.state().Channel(id)
 		if x.readings > 0 {
 			paying++
-			r.check(c.Payee == payee && (c.Paid >= x.readings*price || x.cum < r.fee), "%d readings for %+v", x.readings, c)
+			r.check(c.Payee == payee && (c.Paid >= x.readings*price || x.promisedTotal < r.fee), "%d readings for %+v",
+				x.readings, c)
 		}
 	}
 	r.check(tracked <= paying, "the device tracks %d channels, of which %d paid", tracked, paying)
@@ -150,10 +152,11 @@ func playChannelPayer(r *tradeRound) {
 	var held []market.Promise
 	var best market.Promise
 	asked, honesty, payerKey := uint64(0), int(r.oneOf(1, 2, 10)), r.keys[payer]
-	r.mayHang = len(r.faults) > 0 // readings come only through the portal in use
+	// A hostile portal can block the payer, because readings arrive only through the portal in use.
+	r.mayHang = len(r.faults) > 0
 	r.device = func(w http.ResponseWriter, q *http.Request) {
 		if q.Method == http.MethodGet {
-			fmt.Fprintf(w, `{"payee":"%d","price":"%d","settleMs":"%d","owner":"%d"}`, payee, price, 2*tradeDay, owner)
+			fmt.Fprintf(w, `{"payee":"%d","price":"%d","settleMs":"%d","owner":"%d"}`, payee, price, 2*dayMS, owner)
 			return
 		}
 		var in struct {
@@ -213,7 +216,7 @@ func playChannelPayer(r *tradeRound) {
 		return
 	}
 	opened := r.acceptedPayloads[0].(*market.ChannelOpen)
-	r.check(opened.Payee == payee && opened.SettleMS <= 2*tradeDay, "opened %+v", opened)
+	r.check(opened.Payee == payee && opened.SettleMS <= 2*dayMS, "opened %+v", opened)
 	r.check(best.Cum <= asked*opened.Price, "promised %d for %d readings at %d", best.Cum, asked, opened.Price)
 	if r.runningPrograms == 0 {
 		r.channels = append(r.channels, market.ChannelID(tradeChain, payer, payee, 1))

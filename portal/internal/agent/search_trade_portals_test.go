@@ -35,7 +35,7 @@ type tradePortals struct {
 	onSubmit     func()
 }
 
-var tradeFaults = []string{
+var portalFaultKinds = []string{
 	"drop", "forge receipt", "forge rejection", "hold back", "delay", "hang", "error", "stale", "false fields",
 	"withhold events", "forge events",
 }
@@ -50,9 +50,10 @@ func (r *tradeRound) openPortals() {
 		r.urls = portaltest.InMemory(r.t, http.HandlerFunc(r.serveWithFaults)) + "," + r.urls
 	}
 	for range r.oneOf(1, 2, 5) {
-		r.faults = append(r.faults, tradeFaults[r.IntN(len(tradeFaults))])
+		r.faults = append(r.faults, portalFaultKinds[r.IntN(len(portalFaultKinds))])
 	}
-	r.faults = append(r.faults, tradeFaults[r.IntN(4)]) // transactions are rare among the requests
+	// Always include a fault that affects transactions, because few requests are transactions.
+	r.faults = append(r.faults, portalFaultKinds[r.IntN(4)])
 	r.requestsPerFault, r.faultFreeRequests = int(r.oneOf(1, 1, 3)), int(r.oneOf(0, 12, 30))
 }
 
@@ -89,7 +90,7 @@ func (r *tradeRound) serveWithFaults(w http.ResponseWriter, q *http.Request) {
 	submits, streams := q.URL.Path == "/v1/transactions", q.URL.Path == "/v1/events"
 	r.mu.Lock()
 	possible := slices.DeleteFunc(slices.Clone(r.faults), func(fault string) bool {
-		return !submits && slices.Index(tradeFaults, fault) < 4 || !streams && strings.HasSuffix(fault, "events")
+		return !submits && slices.Index(portalFaultKinds, fault) < 4 || !streams && strings.HasSuffix(fault, "events")
 	})
 	fault, random := "none", r.IntN(1<<20)
 	if r.faultFreeRequests--; (r.faultFreeRequests < 0 || submits) && len(possible) > 0 && r.IntN(r.requestsPerFault) == 0 {
@@ -157,7 +158,7 @@ func (r *tradeRound) falsify(field string) string {
 	case value[1] > '9':
 		return fmt.Sprintf("%s:%q", name, []string{"commit", "reveal", "failed", "open", "closed"}[r.IntN(5)])
 	default:
-		return fmt.Sprintf(`%s:"%d"`, name, r.drawNumber(0, 90, r.drawOpponent(), 5*tradeDay))
+		return fmt.Sprintf(`%s:"%d"`, name, r.drawNumber(0, 90, r.drawOpponent(), 5*dayMS))
 	}
 }
 

@@ -29,8 +29,9 @@ import (
 )
 
 var (
-	tradeTarget = flag.Int("trade", 0, "accepted transactions, without ticks, after which TestTradeSearch stops")
-	tradeSeed   = flag.Uint64("trade-seed", 0, "first seed of TestTradeSearch")
+	tradeSearchTransactions = flag.Int("trade", 0,
+		"accepted transactions, without ticks, after which TestTradeSearch stops")
+	tradeSeed = flag.Uint64("trade-seed", 0, "first seed of TestTradeSearch")
 )
 
 // TestTradeSearch runs the buy, device and channel programs against accounts that choose any terms and timing. Every
@@ -38,7 +39,7 @@ var (
 // the opponents' random choices, but not the order of goroutines.
 func TestTradeSearch(t *testing.T) {
 	reached, seeds := map[string]int{}, testenv.Size[uint64](1, 5)
-	target := *tradeTarget
+	target := *tradeSearchTransactions
 	if target == 0 && testenv.IsLong() {
 		target = 20_000
 	}
@@ -57,11 +58,11 @@ func TestTradeSearch(t *testing.T) {
 }
 
 const (
-	tradeChain = 7
-	tradeBank  = 1 // registrar and source of all tokens
-	tradeMaker = 2 // colludes with the opponents
-	tradeDay   = 24 * hour
-	tradeStep  = 5 * time.Second
+	tradeChain     = 7
+	fundingAccount = 1 // registrar and source of all tokens
+	tradeMaker     = 2 // colludes with the opponents
+	dayMS          = 24 * hour
+	tradeStep      = 5 * time.Second
 )
 
 // tradeScheme skips transaction signatures to save time; no opponent forges them. Promises and certificates have real
@@ -250,8 +251,8 @@ func (r *tradeRound) newKey() [32]byte { return sha256.Sum256(fmt.Append(nil, r.
 func (r *tradeRound) newAccount(key [32]byte, balance uint64) uint64 {
 	n := r.state().Clock().NextAccount
 	open := &market.AccountOpen{Key: r.scheme.Public(key), Scheme: market.SchemeEd25519}
-	require.True(r.t, r.send(tradeBank, open, market.Signer{Role: market.RoleNewKey}))
-	require.True(r.t, r.send(tradeBank, &market.Transfer{To: n, Amount: balance}))
+	require.True(r.t, r.send(fundingAccount, open, market.Signer{Role: market.RoleNewKey}))
+	require.True(r.t, r.send(fundingAccount, &market.Transfer{To: n, Amount: balance}))
 	r.keys[n] = key
 	return n
 }
@@ -344,7 +345,7 @@ func (r *tradeRound) nextDeadline() (next uint64) {
 		}
 	}
 	for _, t := range times {
-		if t > s.Now() && t < s.Now()+365*tradeDay && (next == 0 || t < next) {
+		if t > s.Now() && t < s.Now()+365*dayMS && (next == 0 || t < next) {
 			next = t
 		}
 	}

@@ -118,8 +118,9 @@ func (s *Service) checkAuditTerms(ctx context.Context, c *client.Client, owner u
 
 func (s *Service) hiresAnyCamera() bool { return s.Device == market.ID{} }
 
-// checkDevice checks that the client owns the device, or that the ledger can hire it. foreign means that the service
-// names another owner's device.
+// checkDevice checks that the client may post a service for s.Device. If the client does not own the device, or names
+// none, the ledger's rules version must support such a service. The result foreign is true if the device belongs to
+// another account.
 func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64) (foreign bool, err error) {
 	if s.hiresAnyCamera() && s.Resolution == 0 {
 		return false, errors.New("a service needs a device for readings, or a resolution to hire a camera")

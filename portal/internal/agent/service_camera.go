@@ -22,7 +22,8 @@ const (
 	// voters to reveal their votes.
 	minCameraEpoch = 20 * time.Second
 	sampleSize     = 10
-	// majorityTrust is the Trust value with which a result needs more than half of the voters' credibility.
+	// majorityTrust is the value of ServicePost.Trust that selects majority voting, with votes weighted by the voters'
+	// credibility.
 	majorityTrust = 2
 	maxQuorum     = 33
 	// hiringRulesVersion is the rules version that introduced hired devices, the enrolment of voters, termination notices

@@ -86,7 +86,7 @@ func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err erro
 		State: s.State, Client: s.Client, Provider: s.Active, Budget: s.Budget, Epoch: s.Epoch, Epochs: s.Epochs,
 		Quorum: int(s.Quorum), Notice: s.Notice, Device: market.ID(s.Device),
 	}
-	x.Voters = s.seatedVoters()
+	x.Voters = s.enrolledVoterCount()
 	if x.Camera, err = c.camera(ctx, portal, &s); err != nil {
 		return x, err
 	}
@@ -163,7 +163,7 @@ func (c *ServiceContract) End(ctx context.Context) (time.Duration, error) {
 	return p.restOfEpoch(&s), err
 }
 
-// Leave withdraws the account's offer or gives up its seat as a voter. It returns how long the account must still
+// Leave withdraws the account from the service, as a provider or as a voter. It returns how long the account must still
 // serve as the active provider.
 func (c *ServiceContract) Leave(ctx context.Context) (time.Duration, error) {
 	p, s, err := c.open(ctx)

@@ -19,14 +19,15 @@ const (
 	defaultMaxUptime     = 9900
 	// maxOffers bounds a provider's load from services that require no stake.
 	maxOffers = 64
-	// maxSampleRisk is the highest expected number of bad samples per epoch that a provider accepts, in 1/10,000. It is
-	// the value that results from the default sample size and uptime.
-	maxSampleRisk = sampleSize * (fullQuality - defaultMaxUptime)
+	// maxExpectedBadSamplesBps limits a provider's risk in a service that is verified by sampling. It is the highest
+	// acceptable expected number of bad samples per epoch, in units of 1/10,000. The default sample size and uptime give
+	// exactly this value.
+	maxExpectedBadSamplesBps = sampleSize * (fullQuality - defaultMaxUptime)
 	// finesCoveredByStake is the number of fines that an offer's stake should cover, even if the client requires less
 	// stake.
 	finesCoveredByStake = 5
-	// pricingUnitMS is one hour. For a hired device, Provider.Price pays for at most this duration. A service's HoldRate
-	// is also charged per this duration.
+	// pricingUnitMS is one hour, the billing unit for two prices. Service.HoldRate is charged per hour. In a service that
+	// uses the provider's own device, Provider.Price pays for at most one hour.
 	pricingUnitMS = 3_600_000
 )
 
@@ -104,7 +105,7 @@ func (p *Provider) declineReason(s *service) string {
 		return fmt.Sprintf("the client requires a higher stake, %d; --stake allows %d", s.MinStake, p.stakeLimit(s))
 	case s.PriceMax < p.priceFor(s):
 		return fmt.Sprintf("the client's maximum price is too low: %d, for an epoch that costs %d", s.PriceMax, p.priceFor(s))
-	case s.mechanism() == market.Sampling && uint64(s.SampleK)*uint64(fullQuality-uptime) > maxSampleRisk &&
+	case s.mechanism() == market.Sampling && uint64(s.SampleK)*uint64(fullQuality-uptime) > maxExpectedBadSamplesBps &&
 		s.SampleK > sampleSize:
 		return fmt.Sprintf("%d samples per epoch require more than --max-uptime %s", s.SampleK, formatPercent(uptime))
 	case cmp.Or(s.IntervalMS, defaultSlotMS) < uint64(interval.Milliseconds()):
@@ -115,13 +116,13 @@ func (p *Provider) declineReason(s *service) string {
 	return cmp.Or(s.delayDeclineReason(p.MinDelay), s.unverifiableReason())
 }
 
-// limitDeclineReason returns why the account cannot lock more stake, or "". An offer that has ended still counts
-// towards the limit until its stake unlocks, including any slashed part. A series of short services therefore cannot
-// drain the account.
+// limitDeclineReason returns why the account cannot lock more stake, or "". The stake of an ended offer, including any
+// slashed part, counts towards the limit until it unlocks. Otherwise a series of short services could drain the account
+// through slashes.
 func (p *Provider) limitDeclineReason(offers map[id]offer, more, funds uint64) string {
 	var locked, standing uint64
 	for _, o := range offers {
-		if locked += o.exposure(); o.State != "leaving" {
+		if locked += o.stakeLostOrAtRisk(); o.State != "leaving" {
 			standing++
 		}
 	}
@@ -136,17 +137,17 @@ func (p *Provider) limitDeclineReason(offers map[id]offer, more, funds uint64) s
 	return ""
 }
 
-// exposure returns the stake that an offer has lost or can still lose.
-func (o *offer) exposure() uint64 {
+// stakeLostOrAtRisk returns the stake that an offer has lost or can still lose.
+func (o *offer) stakeLostOrAtRisk() uint64 {
 	if o.Penalised {
 		return o.Lost
 	}
 	return o.Stake + o.Lost
 }
 
-// auditorDeclineReason returns a reason to decline a stranger's service because of its auditor, or "". An auditor is
-// declined if it has recently slashed over a fifth of the provider's total stake limit. One hostile auditor could
-// otherwise use up that limit, and the provider could then offer for no other service.
+// auditorDeclineReason returns a reason to distrust the auditor of a stranger's service, or "". The provider distrusts
+// an auditor whose recent slashes exceed a fifth of the provider's total stake limit. Without this check, one hostile
+// auditor could use up the limit and leave no stake for other services.
 func (w *provider) auditorDeclineReason(ctx context.Context, s *service, offers map[id]offer) (reason string, err error) {
 	var lost uint64
 	for key, o := range offers {

@@ -41,43 +41,43 @@ func TestProviderDeclinesSamplesThatRequireAHigherUptime(t *testing.T) {
 }
 
 // scriptedOpponents returns opponents with ten auditors, which report every epoch as failed when they act.
-func scriptedOpponents(t *testing.T, params ...market.GenesisParam) *hireOpponents {
+func scriptedOpponents(t *testing.T, params ...market.GenesisParam) *serviceOpponents {
 	r := rand.New(rand.NewPCG(0, 0))
-	genesis := hireGenesis(r, market.MaxRules(), 40)
+	genesis := serviceSearchGenesis(r, market.MaxRules(), 40)
 	genesis.Params = append(genesis.Params, params...)
 	for i, a := range genesis.Accounts {
-		if a.ID > hireOpponent && a.ID%4 == 1 {
+		if a.ID > firstOpponentAccount && a.ID%4 == 1 {
 			genesis.Accounts[i].Roles |= market.Auditor
 		}
 	}
-	w, stop := newHireWorld(t, r, genesis)
+	w, stop := newServiceWorld(t, r, genesis)
 	t.Cleanup(stop)
-	g := newHireOpponents(w, 40)
+	g := newServiceOpponents(w, 40)
 	g.passRate, g.responseRate = 0, 1
 	return g
 }
 
 // request posts a service with epochs of 20 s, and reports whether the provider offers for it.
-func (g *hireOpponents) request(auditor uint64, epochs uint32) (id market.ID, offered bool) {
-	g.send(hireOpponent, &market.ServicePost{
-		PriceMax: hirePrice, Budget: hirePrice * uint64(epochs), MinStake: 100, EpochMS: 20_000, Epochs: epochs,
+func (g *serviceOpponents) request(auditor uint64, epochs uint32) (id market.ID, offered bool) {
+	g.send(firstOpponentAccount, &market.ServicePost{
+		PriceMax: searchPrice, Budget: searchPrice * uint64(epochs), MinStake: 100, EpochMS: 20_000, Epochs: epochs,
 		Mechanism: market.Uptime, UptimeBps: 9900, Auditor: auditor, Hire: true, Resolution: 9,
 	})
 	g.flush()
 	g.stepProvider()
 	id = g.services[len(g.services)-1]
-	_, offered = g.state.Offer(id, hireProvider)
+	_, offered = g.state.Offer(id, honestProviderAccount)
 	return id, offered
 }
 
 func TestProviderPausesEverLongerForAClientThatDoesNotPay(t *testing.T) {
 	g := scriptedOpponents(t)
-	id, _ := g.request(hireOpponent+1, 60)
+	id, _ := g.request(firstOpponentAccount+1, 60)
 	var served []uint32
 	for range 60 {
 		g.tick(20_000)
 		g.stepProvider()
-		if s, _ := g.state.Service(id); s.Active == hireProvider {
+		if s, _ := g.state.Service(id); s.Active == honestProviderAccount {
 			served = append(served, s.Epoch)
 		}
 	}
@@ -97,14 +97,15 @@ func TestHostileAuditorsCannotDrainAProvider(t *testing.T) {
 			}
 		}
 		for _, id := range g.services {
-			o, _ := g.state.Offer(id, hireProvider)
+			o, _ := g.state.Offer(id, honestProviderAccount)
 			lost += o.Lost
 		}
 		return lost
 	}
-	require.InDelta(t, 125, drain(hireOpponent+1), 25, "one auditor gets a fifth of the limit, and one service more")
+	require.InDelta(t, 125, drain(firstOpponentAccount+1), 25,
+		"one auditor gets a fifth of the limit, and one service more")
 	var lost uint64
-	for auditor := uint64(hireOpponent + 5); auditor < hireOpponent+40; auditor += 4 {
+	for auditor := uint64(firstOpponentAccount + 5); auditor < firstOpponentAccount+40; auditor += 4 {
 		lost = drain(auditor)
 	}
 	require.InDelta(t, 450, lost, 50, "all auditors together get at most the limit")
@@ -120,14 +121,15 @@ func TestVerifierDeclinesAFeeBelowItsTransactionFees(t *testing.T) {
 
 func TestDecoysDoNotDisplaceAnOfferBehindAnUnprovenProvider(t *testing.T) {
 	g := scriptedOpponents(t)
-	id, _ := g.request(hireAuditor, 9)
-	g.send(hireOpponent+2, &market.ProviderOffer{Service: id, Stake: 100, TTLEpochs: 9, Device: g.cameras[hireOpponent+2]})
+	id, _ := g.request(honestAuditorAccount, 9)
+	g.send(firstOpponentAccount+2,
+		&market.ProviderOffer{Service: id, Stake: 100, TTLEpochs: 9, Device: g.cameras[firstOpponentAccount+2]})
 	g.flush()
 	g.tick(21_000)
 	for range defaultStakeMultiple {
-		g.request(hireAuditor, 1)
+		g.request(honestAuditorAccount, 1)
 	}
 	g.tick(39_000)
 	s, _ := g.state.Service(id)
-	require.EqualValues(t, hireProvider, s.Active)
+	require.EqualValues(t, honestProviderAccount, s.Active)
 }

@@ -22,19 +22,19 @@ import (
 // with a proof.
 
 const (
-	// listTimeout is the time within which a correct portal responds. If a portal takes longer than listWait, its
-	// previous response is used.
-	listTimeout = 2 * time.Second
-	listWait    = 250 * time.Millisecond
-	// maxFalseEntries is the number of disproved entries after which the rest of a portal's list is ignored.
+	// listTimeout is the time within which a correct portal responds. If a portal takes longer than maxWaitForFreshList,
+	// its previous response is used.
+	listTimeout         = 2 * time.Second
+	maxWaitForFreshList = 250 * time.Millisecond
+	// maxDisprovedEntries is the number of disproved entries after which the rest of a portal's list is ignored.
 	// maxListEntries bounds the number of entries that are read from one portal.
-	maxFalseEntries = 8
-	maxListEntries  = 1 << 14
+	maxDisprovedEntries = 8
+	maxListEntries      = 1 << 14
 )
 
-// withUnprovedTimeout returns a context with a short timeout, for requests whose responses have no proof. The portal in
-// use could otherwise block the party's work by never responding. With only one portal, no timeout applies.
-func (p *party) withUnprovedTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+// withUnprovedReadTimeout returns a context with a short timeout, for requests whose responses have no proof. The
+// portal in use could otherwise block the party's work by never responding. With only one portal, no timeout applies.
+func (p *party) withUnprovedReadTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if len(p.portals) > 1 {
 		return context.WithTimeout(ctx, listTimeout/2)
 	}
@@ -49,24 +49,24 @@ type listCache[T any] struct {
 }
 
 type listAnswer[T any] struct {
-	records []T
-	applied uint64
-	err     error
-	pending bool // a newer request is under way
+	records        []T
+	ledgerHeight   uint64
+	err            error
+	refreshPending bool // a newer request is under way
 }
 
 // refresh asks all portals that have answered their previous request, and returns the latest answers.
 func (l *listCache[T]) refresh(ctx context.Context, portals []*client.Client, path string) []listAnswer[T] {
-	wait := listWait
+	wait := maxWaitForFreshList
 	if l.mu.Lock(); l.answers == nil {
 		l.answers, wait = make([]listAnswer[T], len(portals)), listTimeout
 	}
 	var running sync.WaitGroup
 	for i, portal := range portals {
-		if l.answers[i].pending {
+		if l.answers[i].refreshPending {
 			continue
 		}
-		l.answers[i].pending = true
+		l.answers[i].refreshPending = true
 		running.Go(func() {
 			a := readList[T](ctx, portal, path)
 			l.mu.Lock()
@@ -93,7 +93,7 @@ func readList[T any](ctx context.Context, portal *client.Client, path string) (a
 	for after := ""; len(a.records) < maxListEntries; {
 		var x page[T]
 		a.err = portal.Get(ctx, path+after, &x)
-		a.records, a.applied = append(a.records, x.Items...), cmp.Or(a.applied, x.Applied)
+		a.records, a.ledgerHeight = append(a.records, x.Items...), cmp.Or(a.ledgerHeight, x.Applied)
 		if after = "&after=" + url.QueryEscape(x.Next); a.err != nil || x.Next == "" {
 			break
 		}
@@ -112,7 +112,7 @@ func fetchList[T any](ctx context.Context, p *party, path string, route func(*T)
 			_, responded := errors.AsType[*client.Problem](a.err)
 			return a.err != nil && !responded // ignore portals that are down: the correct portal is assumed to respond
 		})
-		if slices.ContainsFunc(answers, func(a listAnswer[T]) bool { return a.err == nil && a.applied != 0 }) {
+		if slices.ContainsFunc(answers, func(a listAnswer[T]) bool { return a.err == nil && a.ledgerHeight != 0 }) {
 			return l.merge(ctx, p.client, answers, route)
 		}
 	}
@@ -131,12 +131,13 @@ func (l *listCache[T]) merge(ctx context.Context, c *client.Client, answers []li
 ) (list []T, applied uint64, err error) {
 	first, votes := make(map[string]*T), make(map[string]int)
 	for i, a := range answers {
-		if a.applied != 0 {
-			applied = min(cmp.Or(applied, a.applied), a.applied)
+		if a.ledgerHeight != 0 {
+			applied = min(cmp.Or(applied, a.ledgerHeight), a.ledgerHeight)
 		}
 		for _, x := range a.records {
 			path := route(&x)
-			if first[path] = cmp.Or(first[path], &x); !a.pending && votes[path] == i && reflect.DeepEqual(first[path], &x) {
+			if first[path] = cmp.Or(first[path], &x); !a.refreshPending && votes[path] == i &&
+				reflect.DeepEqual(first[path], &x) {
 				votes[path]++
 			}
 		}
@@ -149,7 +150,7 @@ func (l *listCache[T]) merge(ctx context.Context, c *client.Client, answers []li
 		refuted := 0
 		for _, x := range a.records {
 			path := route(&x)
-			if seen[path] || refuted == maxFalseEntries && i < len(answers) {
+			if seen[path] || refuted == maxDisprovedEntries && i < len(answers) {
 				continue
 			}
 			if seen[path] = true; votes[path] < len(answers) {

@@ -26,8 +26,8 @@ type party struct {
 	accountRecord account
 	deviceOwner   uint64
 	servesCameras bool // the party serves camera services instead of those for readings
-	// deviceForHire makes the party also follow the services that could hire its device, as long as the account owns the
-	// device.
+	// deviceForHire makes the party also follow the services for which it could offer its device. It applies only while
+	// the account owns the device.
 	deviceForHire bool
 	// namedServicesOnly makes the device's owner follow only the services in which another account requests this specific
 	// device.
@@ -35,8 +35,8 @@ type party struct {
 	// auditsHiredSensor makes the party also follow the services that hire the device as a sensor, whoever owns the
 	// device.
 	auditsHiredSensor bool
-	// keepAfterSale, if set, reports whether to keep following a service after its client has sold the device.
-	keepAfterSale func(*service) bool
+	// followsAfterDeviceSale, if set, reports whether to keep following a service after its client has sold the device.
+	followsAfterDeviceSale func(*service) bool
 	// usesForeignDevices is set if other accounts choose the devices that this party connects to, and therefore also the
 	// brokers.
 	usesForeignDevices bool
@@ -163,7 +163,8 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 		}
 		err = needRulesVersion(ctx, p.client, namedDeviceRulesVersion, lacks+"; an owner's offer without it")
 	}
-	if err == nil && role != "" { // a voter must be able to reveal and abstain without a broker
+	// Check the broker only if a role was given. A voter must be able to reveal votes and abstain without a broker.
+	if err == nil && role != "" {
 		var at brokerInfo
 		if at, err = describedBroker(ctx, p.client, id, d.TDHash); err == nil {
 			_, err = brokerURL(p.ownBrokers.locate(at).address)
@@ -197,7 +198,7 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 		if d, err = deviceOf(ctx, p.client, p.device); err != nil { // reread the device, which may have been sold
 			return nil, 0, err
 		}
-		if p.deviceOwner = d.Owner; p.keepAfterSale == nil && !p.auditsHiredSensor &&
+		if p.deviceOwner = d.Owner; p.followsAfterDeviceSale == nil && !p.auditsHiredSensor &&
 			(!p.deviceForHire || d.Owner != p.account.Number) {
 			path += fmt.Sprintf("&client=%d", d.Owner)
 		}
@@ -240,7 +241,7 @@ func (p *party) matches(s *service, d *device) bool {
 		delivers := p.servesCameras && s.Resolution != 0 || !p.servesCameras && s.hiresSensor()
 		return p.deviceForHire && delivers && s.Client != self && (fits == market.OK || s.Active == self)
 	case s.Client != d.Owner:
-		return s.Resolution != 0 && p.keepAfterSale != nil && p.keepAfterSale(s)
+		return s.Resolution != 0 && p.followsAfterDeviceSale != nil && p.followsAfterDeviceSale(s)
 	case p.servesCameras:
 		return s.Resolution != 0
 	}

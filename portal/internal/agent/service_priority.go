@@ -12,17 +12,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Providers and voters have limited stake, and any account can post services that never start. A party at its limit
-// therefore moves stake from waiting services to the service that can start first. It never leaves a service in which
-// it is working.
+// This file decides which services get the limited stake of a provider or voter. Any account can post services that
+// never start, which would tie up that stake. At its stake limit, a provider or voter therefore withdraws from waiting
+// services in favour of the service that can start first. It never leaves a service in which it is working.
 
-// unlockSoonMS is how long a provider waits for stake to unlock instead of withdrawing another offer.
-const unlockSoonMS = 2000
+// maxStakeUnlockWaitMS is the longest time that a provider waits for the stake of an ended offer to unlock. If the
+// stake unlocks later, the provider withdraws another offer instead.
+const maxStakeUnlockWaitMS = 2000
 
-// beforeFirstSelection reports whether a service has yet to reach its first provider selection.
+// beforeFirstSelection reports whether the ledger has not yet tried to select a provider for the service.
 func (s *service) beforeFirstSelection() bool { return s.State == "open" && s.Idle == 0 }
 
-func (s *service) seatedVoters() (n int) {
+func (s *service) enrolledVoterCount() (n int) {
 	for _, e := range s.Roster.Voters {
 		if e.Until == 0 {
 			n++
@@ -31,18 +32,20 @@ func (s *service) seatedVoters() (n int) {
 	return n
 }
 
-// needsOfferAt returns the time at which the service could begin if it had an offer. It returns Forever if an offer
-// would not help. A service counts as needing offers until its provider's first epoch has a verdict.
-func (s *service) needsOfferAt() uint64 {
-	if s.Active != 0 && s.Judged > s.LastSwitch || !s.hasNextEpoch() || !s.beforeFirstSelection() && s.seatedVoters() < int(s.Quorum) {
+// offerNeededAt returns the ledger time at which the service could start using a new offer, or market.Forever if an
+// offer would not help. A service that already has a provider still needs offers until that provider's first epoch has
+// a verdict.
+func (s *service) offerNeededAt() uint64 {
+	if s.Active != 0 && s.Judged > s.LastSwitch || !s.hasNextEpoch() ||
+		!s.beforeFirstSelection() && s.enrolledVoterCount() < int(s.Quorum) {
 		return market.Forever
 	}
 	return s.NextEdge
 }
 
-// withdrawWaitingOffer withdraws the least urgent waiting offer, and reports whether it did. It acts only if
-// withdrawing all offers that are less urgent than s would free enough stake for s. The list must be sorted by
-// needsOfferAt.
+// withdrawWaitingOffer frees stake for service s by withdrawing the least urgent offer that is still waiting for
+// selection. It reports whether it withdrew an offer. It does nothing if even all less urgent offers together would
+// free too little stake. The list must be sorted by offerNeededAt.
 func (w *provider) withdrawWaitingOffer(
 	ctx context.Context, s *service, list []service, offers map[id]offer, more, funds uint64,
 ) (bool, error) {
@@ -52,7 +55,7 @@ func (w *provider) withdrawWaitingOffer(
 		kept[o.Service] = offer{State: "leaving", Lost: o.Lost}
 	}
 	for _, o := range offers {
-		if o.State == "leaving" && !o.Penalised && o.UnlockAt <= w.clock()+unlockSoonMS {
+		if o.State == "leaving" && !o.Penalised && o.UnlockAt <= w.clock()+maxStakeUnlockWaitMS {
 			release(o)
 		}
 	}
@@ -64,7 +67,7 @@ func (w *provider) withdrawWaitingOffer(
 	for i := range list {
 		x := &list[i]
 		if o := offers[x.Service]; o.State == "candidate" && x.sinceVersion7() && x.Epoch < x.Epochs &&
-			x.needsOfferAt() > s.needsOfferAt() {
+			x.offerNeededAt() > s.offerNeededAt() {
 			release(o)
 			last = x
 		}
@@ -77,14 +80,14 @@ func (w *provider) withdrawWaitingOffer(
 		return false, logRejection(log, "cannot withdraw a waiting offer", err)
 	}
 	log.Info("withdrew a waiting offer, because another service needs its stake sooner")
-	w.offerClosed[last.Service] = false
+	w.offerSentOrEnded[last.Service] = false
 	return true, nil
 }
 
-// rankSeats sorts services by how soon they need voters, and then by descending fee. A service with an active provider
-// needs voters now. A service that is past its first provider selection and still has no offer sorts last.
-func (w *verifier) rankSeats(ctx context.Context, list []service) {
-	ctx, cancel := w.withUnprovedTimeout(ctx)
+// sortByVoterUrgency sorts services by how soon they need voters, and then by descending fee. Services with an active
+// provider come first. A service comes last if it has already failed to find a provider and still has no offer.
+func (w *verifier) sortByVoterUrgency(ctx context.Context, list []service) {
+	ctx, cancel := w.withUnprovedReadTimeout(ctx)
 	defer cancel()
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
@@ -112,9 +115,9 @@ func (w *verifier) rankSeats(ctx context.Context, list []service) {
 
 func (w *verifier) voterNeededAt(s *service) uint64 { return w.candidates[s.Service].voterNeededAt }
 
-// vacateSeat withdraws the voter from the service that needs it least urgently, provided that service s needs a voter
-// sooner.
-func (w *verifier) vacateSeat(ctx context.Context, s *service, chosen []service) error {
+// leaveLeastUrgentService makes room for enrolling in service s. It withdraws the voter from the service that needs
+// voters last. It does nothing unless s needs voters sooner than that service.
+func (w *verifier) leaveLeastUrgentService(ctx context.Context, s *service, chosen []service) error {
 	last := s
 	for i := range chosen {
 		if x := &chosen[i]; x.isEnrolled(w.account.Number) && w.voterNeededAt(x) > w.voterNeededAt(last) {
@@ -129,6 +132,6 @@ func (w *verifier) vacateSeat(ctx context.Context, s *service, chosen []service)
 		return logRejection(log, "cannot give up a seat", err)
 	}
 	log.Info("gave up a seat in a service without a provider, because another service needs a voter sooner")
-	w.candidates[s.Service].enrolAfter, w.vacatedSeat = 0, true
+	w.candidates[s.Service].enrolAfter, w.justLeftService = 0, true
 	return nil
 }

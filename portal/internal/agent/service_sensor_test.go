@@ -89,12 +89,12 @@ func TestOwnerPausesForASilentAuditor(t *testing.T) {
 	s.requestReadings(6)
 	require.False(t, s.ownerMakesOffer(Provider{}), "a new service and account")
 	require.True(t, s.log.has("unpaid under this auditor"))
-	s.tick(60_000 + creditPauseFactor*40_000)
+	s.tick(60_000 + offerPauseFactor*40_000)
 	s.requestReadings(7)
 	require.True(t, s.ownerMakesOffer(Provider{}))
 
-	h := creditHistory{services: map[id]servedTime{{1}: {auditor: 2, paidMS: 30, unpaidSpans: []span{{0, 10}}}}}
-	require.Zero(t, h.pausedUntil(2), "an occasional failure")
+	h := epochPayHistory{services: map[id]servedTime{{1}: {auditor: 2, paidMS: 30, unpaidSpans: []span{{0, 10}}}}}
+	require.Zero(t, h.offersPausedUntil(2), "an occasional failure")
 }
 
 // The readings are missing from 28 s to 34 s of an epoch from 20 s to 40 s, unless the sensor is healthy.
@@ -143,7 +143,7 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 				w.tally.addReading(now)
 			}
 			if c.moves && now == 33_000 {
-				w.excuseMove()
+				w.excuseDeviceMove()
 			}
 		}
 		if c.revoked {
@@ -172,7 +172,8 @@ func TestClientWatchesASensorAndIsWarnedOfAnEmptyEpoch(t *testing.T) {
 		logins++
 		return err
 	}
-	c.OnReading = func(ServiceReading) error { // the second epoch passes before the next poll
+	// The callback settles the first two epochs, so the second epoch is over before the client polls again.
+	c.OnReading = func(ServiceReading) error {
 		for epoch := uint32(0); epoch < 2 && !reported; epoch++ {
 			s.tick(20_000 * uint64(epoch+2))
 			s.submit(2, &market.UptimeReport{Service: s.service, Epoch: epoch, UpMS: 20_000, TotalMS: 20_000})

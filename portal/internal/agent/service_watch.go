@@ -26,7 +26,7 @@ func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 			s.Client)
 	}
 	p.usesForeignDevices = s.Hire
-	w := &watcher{
+	w := &serviceWatcher{
 		ServiceContract: c, party: p, callbacks: make(chan func() error, 16), unsubscribe: func() {},
 		epochsWithData: make(map[uint32]bool),
 	}
@@ -59,8 +59,8 @@ func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 	return ignoreCancellation(ctx, err)
 }
 
-// watcher is the state of a running Watch.
-type watcher struct {
+// serviceWatcher is the state of a running Watch.
+type serviceWatcher struct {
 	*ServiceContract
 	*party
 	// epoch is the running epoch, nextVerdictEpoch is the next epoch to get a verdict, and firstWholeEpoch is the first
@@ -76,7 +76,7 @@ type watcher struct {
 }
 
 // poll delivers new verdicts, and resubscribes if the service has switched to another device.
-func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
+func (w *serviceWatcher) poll(ctx context.Context) (ended bool, err error) {
 	var s service
 	if err := getWithRetry(ctx, w.client, w.path(), &s); err != nil {
 		return false, err
@@ -117,14 +117,14 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 }
 
 // enqueue schedules a callback on the goroutine of Watch.
-func (w *watcher) enqueue(ctx context.Context, call func() error) {
+func (w *serviceWatcher) enqueue(ctx context.Context, call func() error) {
 	select {
 	case w.callbacks <- call:
 	case <-ctx.Done():
 	}
 }
 
-func (w *watcher) receiveFrames(ctx context.Context, camera market.ID) {
+func (w *serviceWatcher) receiveFrames(ctx context.Context, camera market.ID) {
 	x := &frameStream{camera: camera, service: w.Service, elapsedMS: newStopwatch()}
 	x.onFrame = func(f feed.Frame) {
 		arrived, delay := time.Now(), time.Duration(span{f.Captured, f.Arrived}.length())*time.Millisecond
@@ -141,7 +141,7 @@ func (w *watcher) receiveFrames(ctx context.Context, camera market.ID) {
 	x.follow(ctx, w.party)
 }
 
-func (w *watcher) receiveSensor(ctx context.Context, sensor market.ID) {
+func (w *serviceWatcher) receiveSensor(ctx context.Context, sensor market.ID) {
 	w.followBroker(ctx, sensor, nil, func(ctx context.Context, at brokerInfo) {
 		buyer := buyerSession{Buyer: &Buyer{Key: w.Key}, account: w.account, chain: w.chain}
 		if secret, err := buyer.password(at); err == nil && w.OnAccess != nil {
@@ -158,7 +158,7 @@ func (w *watcher) receiveSensor(ctx context.Context, sensor market.ID) {
 	})
 }
 
-func (w *watcher) deliverReading(r ServiceReading) (err error) {
+func (w *serviceWatcher) deliverReading(r ServiceReading) (err error) {
 	if w.epochsWithData[w.epoch] = true; w.csv != nil {
 		err = w.csv.add(r.Device, r.Value)
 	}

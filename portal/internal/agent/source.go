@@ -25,11 +25,11 @@ func formatReading(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64
 // source supplies readings from an MQTT topic. Without a topic, a seeded simulation produces readings at a fixed
 // interval.
 type source struct {
-	topicURL string
-	pause    time.Duration
-	seed     [32]byte
-	signal   func(time.Time) float64 // replaces the simulated kettle
-	log      *slog.Logger
+	topicURL        string
+	readingInterval time.Duration
+	seed            [32]byte
+	signal          func(time.Time) float64 // replaces the simulated kettle
+	log             *slog.Logger
 }
 
 // open returns the readings until ctx ends.
@@ -139,7 +139,7 @@ func parseReading(message []byte, field []string) (float64, error) {
 // simulate sends the power draw of a simulated kettle, in W: mostly standby power, and occasionally 2 kW.
 func (s *source) simulate(ctx context.Context, out chan<- float64) {
 	r := rand.New(rand.NewChaCha8(s.seed))
-	t := time.NewTicker(s.pause)
+	t := time.NewTicker(s.readingInterval)
 	defer t.Stop()
 	on, left := false, 0 // left counts the readings until the kettle switches on or off
 	for {

@@ -65,7 +65,8 @@ func (t *Trip) Ship(ctx context.Context) error {
 		err = t.step(ctx, w, steps[i], 0)
 	}
 	for i := 0; err == nil && i < len(t.Celsius); i++ {
-		if err = sleep(ctx, max(t.Pause, time.Millisecond)); err == nil { // equal temperatures in one ms would be one event
+		// Wait at least 1 ms. Two reports with the same temperature and the same timestamp would count as one event.
+		if err = sleep(ctx, max(t.Pause, time.Millisecond)); err == nil {
 			err = t.step(ctx, w, market.SensorReporting, t.Celsius[i])
 		}
 	}

@@ -30,8 +30,8 @@ type tally struct {
 	Watched []span `json:"watched"`
 	// Stalls are the times in which the broker or the auditor stalled. Readings that are missing then do not count.
 	Stalls []span `json:"stalls,omitempty"`
-	// Running and Excused replace Watched and Stalls for a hired sensor. Running holds the periods in which the auditor
-	// ran. Excused holds the interruptions that the sensor's owner cannot have caused.
+	// Running and Excused are used instead of Watched and Stalls if the provider is the sensor's owner. Running holds the
+	// periods in which the auditor ran. Excused holds the interruptions that the owner cannot have caused.
 	Running []span `json:"running,omitempty"`
 	Excused []span `json:"excused,omitempty"`
 	// Services holds the state of each audited service, by its ID in hex.
@@ -61,9 +61,9 @@ func openTally(path string, device market.ID, slot uint64) (*tally, error) {
 	return t, nil
 }
 
-// addReading records the arrival of a reading. A slot is the expected time between two readings. Readings are never
-// exactly one slot apart, so slots are counted from the previous reading. A reading that is less than half a slot late
-// leaves no gap; a longer gap is rounded to whole slots.
+// addReading records the arrival of a reading. Each reading counts as uptime for one slot, which is the expected time
+// between two readings. To tolerate jitter, a reading that is less than half a slot late, relative to the previous
+// reading, causes no downtime. A longer delay is rounded to whole slots.
 func (t *tally) addReading(at uint64) {
 	for _, s := range t.Services {
 		s.addReading(at)
@@ -149,7 +149,8 @@ func (t *tally) prune(before uint64) {
 	over := func(s span) bool { return s[1] < before }
 	t.Up, t.Watched = slices.DeleteFunc(t.Up, over), slices.DeleteFunc(t.Watched, over)
 	t.Running = slices.DeleteFunc(t.Running, over)
-	for _, x := range t.Services { // a gap that reaches into an open epoch needs its earlier stalls
+	// Keep stalls for longer. A gap in the readings may begin before the cutoff, and evaluating it needs all its stalls.
+	for _, x := range t.Services {
 		before -= min(before, maxGap(x.IntervalMS))
 	}
 	t.Stalls, t.Excused = slices.DeleteFunc(t.Stalls, over), slices.DeleteFunc(t.Excused, over)

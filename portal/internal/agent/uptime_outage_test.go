@@ -51,12 +51,12 @@ func TestProviderResumesAnchoringAfterOutage(t *testing.T) {
 		party: &party{brokerClient: brokerClient{log: loggerOrDiscard(nil)}, account: &client.Account{Number: 7}},
 	}
 	list := []service{{Active: 7, Epochs: 9, EpochMS: 60_000, NextEdge: 60_000}}
-	w.updateTurns(list, nil)
-	for range 5 { // these epochs end only by the provider's clock
+	w.updateProvidedServices(list, nil)
+	for range 5 { // five epochs pass on the provider's clock while the ledger stands still
 		due, _ := w.nextAnchor()
 		w.anchor(t.Context(), due)
 	}
-	w.updateTurns(list, nil)
+	w.updateProvidedServices(list, nil)
 	due, _ := w.nextAnchor()
 	require.EqualValues(t, 1, due.Epoch)
 	require.EqualValues(t, 120_000, due.NextEdge)

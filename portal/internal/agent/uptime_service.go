@@ -30,7 +30,7 @@ type handover struct {
 	At       uint64 `json:"at"`
 }
 
-// track records new services and providers, and prunes the state that no open epoch needs.
+// track adds new services and changes of provider to the tally. It deletes the entries that only settled epochs needed.
 func (t *tally) track(list []service, now uint64) {
 	tracked := make(map[string]*serviceTally)
 	for i := range list {
@@ -41,7 +41,8 @@ func (t *tally) track(list []service, now uint64) {
 		known := func(h handover) bool { return h.Provider == s.Active && h.Epoch == s.LastSwitch }
 		if s.Active != 0 && !slices.ContainsFunc(x.Handovers, known) {
 			at := s.Start
-			if s.LastSwitch != 0 { // the ledger records only the epoch of the handover, so assume the latest possible time
+			// The ledger records only the epoch in which the provider changed. Assume the latest possible time in that epoch.
+			if s.LastSwitch != 0 {
 				at = min(now, s.epochStart(s.LastSwitch+1))
 			}
 			x.Handovers = append(x.Handovers, handover{s.Active, s.LastSwitch, at})
@@ -73,11 +74,11 @@ func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 	if len(x.Handovers) == 0 || x.Handovers[0].Provider != provider {
 		return 0, false
 	}
-	return t.measureFrom(s, x, x.Handovers[0].At)
+	return t.measureUptimeSince(s, x, x.Handovers[0].At)
 }
 
-// measureFrom is like tally.measure, but takes the time at which the provider became active.
-func (t *tally) measureFrom(s *service, x *serviceTally, start uint64) (upMS uint64, ok bool) {
+// measureUptimeSince is like tally.measure, but takes the time at which the provider became active.
+func (t *tally) measureUptimeSince(s *service, x *serviceTally, start uint64) (upMS uint64, ok bool) {
 	to := s.epochStart(s.Judged + 1)
 	from := min(max(start, s.epochStart(s.Judged)), to)
 	var up, watched uint64
@@ -95,11 +96,11 @@ func (t *tally) measureFrom(s *service, x *serviceTally, start uint64) (upMS uin
 	return up * uint64(s.EpochMS) / watched, true
 }
 
-// downtime returns the downtime and the observed time within w, a period of uninterrupted observation. It ignores the
-// time before the parameter from.
+// downtime returns the provider's downtime and the observed time within w, a period in which the auditor listened
+// without interruption. Time before the parameter from is ignored.
 //
-// The first reading is due one interval after the start of w. If no reading has arrived and none is overdue, w is
-// inconclusive and observed is 0. A stall within a gap counts neither as part of the gap nor as observed time.
+// The first reading is due one interval after the start of w. If w ends before a reading has arrived or is overdue,
+// both results are 0. A stall between two readings is subtracted both from the gap and from the observed time.
 func (x *serviceTally) downtime(w span, from uint64, stalls []span) (down, observed uint64) {
 	observed = span{max(w[0], from), w[1]}.length()
 	// gap accounts for the time between two readings, and reports whether the second was overdue.

@@ -55,8 +55,8 @@ const (
 	// idlePollInterval is how often an idle verifier searches for new services. That is often enough, because a service
 	// starts one epoch after it is posted.
 	idlePollInterval = 4 * time.Second
-	// saveProbesMS is how often the measurements are saved. It bounds the measurements that a crash loses.
-	saveProbesMS = 30_000
+	// probeSaveIntervalMS is how often the measurements are saved. It bounds the measurements that a crash loses.
+	probeSaveIntervalMS = 30_000
 )
 
 // verifier is the state of a running Verifier.
@@ -68,10 +68,11 @@ type verifier struct {
 	records    *persistentList[observation]
 	savedAt    uint64
 
-	candidates  map[id]*candidate
+	candidates  map[id]*candidateService
 	assignments map[id]*assignment
 	idle        bool // the last step found no service
-	vacatedSeat bool // this step left a service, so that the next step can enrol in another
+	// justLeftService is true if the voter left a service in this step. The next step can then enrol in another service.
+	justLeftService bool
 
 	elapsedMS        func() uint64 // monotonic clock in ms
 	processHeartbeat *heartbeat
@@ -129,7 +130,7 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 		return nil, err
 	}
 	if slices.Contains(w.mechanisms, market.Voting) {
-		w.keepAfterSale = w.hasStake
+		w.followsAfterDeviceSale = w.hasStake
 	}
 	if w.records, err = openPersistentList[observation](v.State, "the measurements", "--state"); err != nil {
 		return nil, err
@@ -207,7 +208,7 @@ func (w *verifier) step(ctx context.Context) error {
 	for i := 0; i < len(w.records.list); {
 		o, done := &w.records.list[i], true
 		if at := slices.IndexFunc(list, func(s service) bool { return s.Service == o.Service }); at >= 0 {
-			if done, err = w.conclude(ctx, &list[at], o, ledger.Time); err != nil {
+			if done, err = w.reportIfEpochEnded(ctx, &list[at], o, ledger.Time); err != nil {
 				return err
 			}
 		}
@@ -226,7 +227,7 @@ func (w *verifier) step(ctx context.Context) error {
 		}
 	}
 	now := w.elapsedMS()
-	if len(w.records.list) == 0 || now < w.savedAt+saveProbesMS {
+	if len(w.records.list) == 0 || now < w.savedAt+probeSaveIntervalMS {
 		return nil
 	}
 	w.savedAt = now

@@ -22,14 +22,14 @@ const (
 	maxRevealWait = 15 * time.Second
 )
 
-// candidate caches what a verifier has looked up about a service.
-type candidate struct {
+// candidateService caches what a verifier has looked up about a service.
+type candidateService struct {
 	camera              serviceCamera // zero for a hired camera
 	lacksCamera         bool          // the portal has not returned the camera yet
-	independent         bool          // the verifier and the client belong to different organisations
+	independentOfClient bool          // the verifier and the client belong to different organisations
 	loggedDeclineReason string        // the reason that was logged last
 	enrolAfter          uint64
-	voterNeededAt       uint64 // the ledger time at which the service needs voters; see rankSeats
+	voterNeededAt       uint64 // the ledger time at which the service needs voters; see sortByVoterUrgency
 }
 
 type serviceCamera struct {
@@ -45,9 +45,9 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 	if err != nil {
 		return nil, err
 	}
-	hints, cancel := w.withUnprovedTimeout(ctx)
+	hints, cancel := w.withUnprovedReadTimeout(ctx)
 	defer cancel()
-	known := make(map[id]*candidate)
+	known := make(map[id]*candidateService)
 	for _, s := range list {
 		if !slices.Contains(w.mechanisms, s.mechanism()) || s.Auditor != 0 && s.Auditor != w.account.Number {
 			continue
@@ -65,7 +65,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 		if known[s.Service] = c; !s.Hire {
 			s.Resolution = c.camera.Resolution
 		}
-		if c.independent && s.Resolution != 0 || w.hasStake(&s) {
+		if c.independentOfClient && s.Resolution != 0 || w.hasStake(&s) {
 			found = append(found, s)
 		}
 	}
@@ -73,9 +73,9 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 	return found, nil
 }
 
-func (w *verifier) lookUp(ctx context.Context, s *service) (*candidate, error) {
+func (w *verifier) lookUp(ctx context.Context, s *service) (*candidateService, error) {
 	client, err := w.readAccount(ctx, s.Client)
-	c := &candidate{independent: client.Org != w.accountRecord.Org}
+	c := &candidateService{independentOfClient: client.Org != w.accountRecord.Org}
 	switch {
 	case err != nil || s.Hire:
 	case w.device != market.ID{}:
@@ -92,31 +92,31 @@ func (w *verifier) hasStake(s *service) bool {
 		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service && o.Sealed })
 }
 
-// hasDuty reports whether the verifier is already committed to a service: it is enrolled, is measuring, or has stored
-// measurements. The verifier's limits do not apply to such a service.
-func (w *verifier) hasDuty(s *service) bool {
+// isCommittedTo reports whether the verifier is already committed to a service: it is enrolled, is measuring, or has
+// stored measurements. The verifier's limits do not apply to such a service.
+func (w *verifier) isCommittedTo(s *service) bool {
 	return s.isOnRoster(w.account.Number) || s.Quorum == 0 && w.assignments[s.Service] != nil ||
 		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service })
 }
 
-// hasVacancy reports whether the verifier could start working for a service. If the service enrols voters, the verifier
-// must be able to enrol. Any other service must have an active provider to measure.
-func (w *verifier) hasVacancy(s *service) bool {
+// canStartVerifying reports whether the verifier could start working for a service. If the service enrols voters, the
+// verifier must be able to enrol. Any other service must have an active provider to measure.
+func (w *verifier) canStartVerifying(s *service) bool {
 	if s.Quorum != 0 {
 		sold := s.Resolution == 0 || w.deviceOwner != 0 && s.Client != w.deviceOwner
 		return !sold && !s.isEnrolled(w.account.Number) && s.hasNextEpoch()
 	}
-	return !w.hasDuty(s) && s.Active != 0
+	return !w.isCommittedTo(s) && s.Active != 0
 }
 
 // chooseServices returns the services to verify, and enrols where that is required.
 func (w *verifier) chooseServices(ctx context.Context, list []service) (chosen []service, err error) {
-	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.hasDuty(&s) })
-	w.rankSeats(ctx, list)
-	w.vacatedSeat = false
+	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.isCommittedTo(&s) })
+	w.sortByVoterUrgency(ctx, list)
+	w.justLeftService = false
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
-		if !w.hasVacancy(s) || w.elapsedMS() < c.enrolAfter || w.vacatedSeat && s.Quorum != 0 {
+		if !w.canStartVerifying(s) || w.elapsedMS() < c.enrolAfter || w.justLeftService && s.Quorum != 0 {
 			continue
 		}
 		reason := w.declineReason(s, len(chosen))
@@ -125,7 +125,7 @@ func (w *verifier) chooseServices(ctx context.Context, list []service) (chosen [
 				return nil, err
 			}
 		}
-		if reason == "" && !w.hasDuty(s) {
+		if reason == "" && !w.isCommittedTo(s) {
 			chosen = append(chosen, *s)
 		} else if reason != "" && reason != c.loggedDeclineReason {
 			w.log.Warn("not verifying: "+reason, "service", fmt.Sprintf("%x", s.Service))
@@ -145,7 +145,8 @@ func (w *verifier) declineReason(s *service, assigned int) string {
 		return fmt.Sprintf("the fee of %d is below --min-fee %d", s.PanelFee, w.MinFee)
 	case assigned >= maxAssignments:
 		return fmt.Sprintf("a verifier measures at most %d services", maxAssignments)
-	case s.mechanism() == market.Voting: // correct voters would disagree about a short delay, and lose stake
+	// With a tight limit on frame delay, correct voters would reach different verdicts and lose stake.
+	case s.mechanism() == market.Voting:
 		return cmp.Or(s.unverifiableReason(), s.delayDeclineReason(w.MinDelay))
 	}
 	return s.unverifiableReason()
@@ -168,7 +169,8 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	}
 	perService := saturatingMul(stake, 2) // a bond and a vote
 	if limit := cmp.Or(w.MaxStake, saturatingMul(perService, defaultStakeMultiple)); saturatingMul(perService, votes) > limit {
-		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit), w.vacateSeat(ctx, s, chosen)
+		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit),
+			w.leaveLeastUrgentService(ctx, s, chosen)
 	}
 	if s.Quorum == 0 {
 		return "", nil
@@ -179,7 +181,7 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	}
 	if need := saturatingMul(stake, votes+1); self.FreeStake < need {
 		return fmt.Sprintf(`the bond and the votes need %d of free stake; run "portal stake deposit"`, need),
-			w.vacateSeat(ctx, s, chosen)
+			w.leaveLeastUrgentService(ctx, s, chosen)
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service))
 	if _, err := w.account.Send(ctx, &market.VoterEnrol{Service: market.ID(s.Service)}); err != nil {
@@ -196,7 +198,7 @@ func (w *verifier) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	list, err := w.discover(ctx)
-	defer w.revealPending(ctx, list)
+	defer w.revealPendingVotes(ctx, list)
 	for i := 0; err == nil && i < len(list); i++ {
 		if list[i].isEnrolled(w.account.Number) {
 			if err = w.abstain(ctx, &list[i], w.clock()); err == nil {
@@ -209,8 +211,8 @@ func (w *verifier) leave(ctx context.Context) {
 	}
 }
 
-// revealPending reveals the sealed votes whose windows open soon. It runs after ctx has ended.
-func (w *verifier) revealPending(ctx context.Context, list []service) {
+// revealPendingVotes reveals the sealed votes whose windows open soon. It runs after ctx has ended.
+func (w *verifier) revealPendingVotes(ctx context.Context, list []service) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxRevealWait+5*time.Second)
 	defer cancel()
 	limit := w.clock() + uint64(maxRevealWait.Milliseconds())
@@ -226,7 +228,7 @@ func (w *verifier) revealPending(ctx context.Context, list []service) {
 			}
 			ledger, err := w.fetchStatus(ctx)
 			if err == nil {
-				done, err = w.conclude(ctx, &list[i], &o, ledger.Time)
+				done, err = w.reportIfEpochEnded(ctx, &list[i], &o, ledger.Time)
 			}
 			waiting = waiting || err == nil && !done
 			return err == nil && done
@@ -252,7 +254,7 @@ func (w *verifier) track(ctx context.Context, list []service) error {
 	for i := range list {
 		s := &list[i]
 		a := cmp.Or(w.assignments[s.Service], new(assignment))
-		if w.assignments[s.Service] = a; a.provider == s.Active && a.lastSwitch == s.LastSwitch {
+		if w.assignments[s.Service] = a; a.provider == s.Active && a.selectionEpoch == s.LastSwitch {
 			continue
 		}
 		camera := w.candidates[s.Service].camera.Device
@@ -263,7 +265,7 @@ func (w *verifier) track(ctx context.Context, list []service) error {
 			}
 			camera = o.Device
 		}
-		a.provider, a.lastSwitch, a.selectedAt = s.Active, s.LastSwitch, w.elapsedMS()
+		a.provider, a.selectionEpoch, a.selectedAt = s.Active, s.LastSwitch, w.elapsedMS()
 		if a.unsubscribe(); s.Active != 0 && s.Resolution != 0 {
 			a.stream = &frameStream{camera: market.ID(camera), service: market.ID(s.Service), elapsedMS: w.elapsedMS}
 			x := a.stream
@@ -290,7 +292,8 @@ func (w *verifier) trackBrokers(ctx context.Context) {
 		}
 	}
 	for at, b := range w.brokers {
-		if !used[at] && !used[brokerInfo{}] { // a stream that has no broker yet may be about to use this broker
+		// Stop no heartbeat while a stream is still looking up its broker, because the stream may need this broker.
+		if !used[at] && !used[brokerInfo{}] {
 			b.stop()
 			delete(w.brokers, at)
 		}
@@ -298,7 +301,8 @@ func (w *verifier) trackBrokers(ctx context.Context) {
 	for at := range used {
 		if w.brokers[at] == nil && at != (brokerInfo{}) {
 			h := newHeartbeat(w.elapsedMS)
-			h.lastBeatAt -= min(h.lastBeatAt, maxCoverageMS) // the stream may have stalled before this heartbeat began
+			// Backdate the last heartbeat, because the frame stream may have stalled before this monitoring began.
+			h.lastBeatAt -= min(h.lastBeatAt, maxObservedMSPerProbe)
 			watch := func(ctx context.Context) { h.watchBroker(ctx, at.address, w.restrictDial(ctx, at, nil)) }
 			w.brokers[at] = &brokerWatch{h, w.spawn(ctx, watch)}
 		}

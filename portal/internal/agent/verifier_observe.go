@@ -12,8 +12,8 @@ import (
 const (
 	// handoverGraceMS is the time that a provider may need to detect that it has become the active provider.
 	handoverGraceMS = 2000
-	// maxCoverageMS is the longest period that one probe can count as observed.
-	maxCoverageMS = 3 * probeIntervalMS
+	// maxObservedMSPerProbe is the maximum time that a single probe adds to the observed time of an epoch.
+	maxObservedMSPerProbe = 3 * probeIntervalMS
 	// floodMessagesPerMS is a message rate far above what any service needs. A provider that exceeds this rate may itself
 	// be causing stalls. For the next floodPenaltyMS, stalls therefore do not excuse its missing or late frames.
 	floodMessagesPerMS = 2
@@ -23,14 +23,14 @@ const (
 // assignment is a verifier's state for one service. Its times are values of the clock verifier.elapsedMS.
 type assignment struct {
 	stream *frameStream // nil until a camera is known
-	// provider is the active provider, and selectedAt is when this verifier observed its selection. lastSwitch is the
-	// epoch of that selection, which distinguishes repeated selections of one provider.
+	// provider is the active provider, and selectedAt is when this verifier saw it become active. selectionEpoch is the
+	// epoch in which it became active. The epoch shows whether the same provider was selected again.
 	provider, selectedAt uint64
-	lastSwitch           uint32
+	selectionEpoch       uint32
 	// lastValidProbeAt is the time of the last probe that was not discarded.
 	lastProbeAt, lastValidProbeAt uint64
 	floodedUntil                  uint64
-	// nextAbstentionEpoch is the first epoch that may still need an abstention.
+	// nextAbstentionEpoch is the first epoch for which this voter may still have to send an abstention.
 	nextAbstentionEpoch uint32
 }
 
@@ -56,11 +56,11 @@ func (a *assignment) probe(s *service, x *streamState, now uint64) probe {
 	return probe{f, span{x.lastFrameAt - min(x.lastFrameAt, span{f.Captured, f.Arrived}.length()), x.lastFrameAt}, uint64(s.DelayMS)}
 }
 
-// excuse is the reason why a missing or late frame may not be the provider's fault.
-type excuse uint8
+// stallExcuse is the reason why a missing or late frame may not be the provider's fault.
+type stallExcuse uint8
 
 const (
-	noExcuse excuse = iota
+	noExcuse stallExcuse = iota
 	// provenStall is a stall that the provider does not control. The probe is discarded.
 	provenStall
 	// doubtfulStall is a stall that the provider could have faked, because the provider chose the broker and may operate
@@ -68,16 +68,16 @@ const (
 	doubtfulStall
 )
 
-// trustsBroker reports whether stalls of the broker are outside the provider's control: either the client chose the
-// broker, or it belongs to this verifier's portal. In the second case the camera must not have moved, because a move
-// causes reconnections at any broker.
+// trustsBroker reports whether the provider is unable to cause stalls of the broker. That holds if the client chose the
+// broker. It also holds for the broker of this verifier's portal, unless the camera's description or owner has changed.
+// Such a change causes reconnections at any broker.
 func (w *verifier) trustsBroker(s *service, x *streamState) bool {
-	return !s.Hire || w.ownBrokers.contains(x.broker) && !x.moved
+	return !s.Hire || w.ownBrokers.contains(x.broker) && !x.cameraRecordChanged
 }
 
 // excuseFor determines whether a stall explains why a probe's frame is missing or late. A stall can explain a delay
 // only up to the stall's own length.
-func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
+func (w *verifier) excuseFor(s *service, x *streamState, p probe) stallExcuse {
 	if !w.isClockSteady() { // ledger time stands still, so the parties' clocks differ
 		return provenStall
 	}
@@ -106,7 +106,9 @@ func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
 func (w *verifier) recheckCamera(ctx context.Context, s *service) {
 	a, silent := w.assignments[s.Service], false
 	if x := a.stream; x != nil {
-		x.update(func() { silent = x.owner != 0 && a.probe(s, &x.streamState, w.elapsedMS()+stallMS).frame == nil })
+		x.update(func() {
+			silent = x.owner != 0 && a.probe(s, &x.streamState, w.elapsedMS()+stallThresholdMS).frame == nil
+		})
 	}
 	if silent {
 		if d, err := deviceOf(ctx, w.client, a.stream.camera); err == nil {
@@ -115,7 +117,8 @@ func (w *verifier) recheckCamera(ctx context.Context, s *service) {
 	}
 }
 
-// observe adds a probe to the record of the active provider, unless the probe must be discarded.
+// observe checks the service's latest frame, and adds the result to the observation of the active provider, unless the
+// result must be discarded.
 func (w *verifier) observe(s *service, ledgerTime uint64) {
 	a := w.assignments[s.Service]
 	if a.stream == nil || s.Active == 0 || s.Epoch == s.Epochs || ledgerTime >= s.epochStart(s.Epoch+1) {
@@ -128,8 +131,8 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	}
 	a.lastProbeAt = now
 	flooded := now < a.floodedUntil
-	// The connection was lost, and may have been dead for some time before. Discard the observations that end without a
-	// frame, because the provider may not be at fault.
+	// A lost connection may have been dead for some time before the loss was detected. Missing frames may then not be the
+	// provider's fault, so discard the observations whose last probe found no frame.
 	if x.interrupted && !flooded && w.trustsBroker(s, &x) {
 		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) bool {
 			return o.Service == s.Service && o.lastProbeEmpty && !o.Sealed
@@ -150,17 +153,17 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	if why == provenStall {
 		return
 	}
-	if o := w.recordOf(s, a, ledgerTime-min(ledgerTime, now-a.selectedAt)); !o.Sealed {
-		o.ObservedMS += min(now-a.lastValidProbeAt, maxCoverageMS)
+	if o := w.currentObservation(s, a, ledgerTime-min(ledgerTime, now-a.selectedAt)); !o.Sealed {
+		o.ObservedMS += min(now-a.lastValidProbeAt, maxObservedMSPerProbe)
 		o.addProbe(s, p.frame, why == doubtfulStall)
 		o.Blind = o.Blind || why == doubtfulStall && x.isBlockedLocally()
 	}
 	a.lastValidProbeAt = now
 }
 
-// recordOf returns the observation for the running epoch, and creates it if necessary. The parameter selected is the
-// ledger time at which the verifier saw the provider become active.
-func (w *verifier) recordOf(s *service, a *assignment, selected uint64) *observation {
+// currentObservation returns the observation for the running epoch, and creates it if necessary. The parameter selected
+// is the ledger time at which the verifier saw the provider become active.
+func (w *verifier) currentObservation(s *service, a *assignment, selected uint64) *observation {
 	i := slices.IndexFunc(w.records.list, func(o observation) bool {
 		return o.Service == s.Service && o.Epoch == s.Epoch && o.Provider == s.Active
 	})

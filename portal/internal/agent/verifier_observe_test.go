@@ -82,7 +82,7 @@ func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
 		r := newProbeRig(!c.foreign)
 		r.advance(30_000, c.broker, c.process)
 		r.stream.frames.Latest, r.stream.lastFrameAt, r.stream.messageCount = c.frame, c.frame.Arrived, c.messages
-		r.stream.moved = c.moved
+		r.stream.cameraRecordChanged = c.moved
 		r.observe(&r.terms, r.nowMS)
 		require.Equal(t, c.want, append(r.records.list, observation{})[0].findings(), name)
 	}

@@ -19,8 +19,8 @@ type Findings struct {
 	Late          uint64 `json:"late"`
 	// DelayMS is the longest delay of a good frame.
 	DelayMS uint16 `json:"delayMs"`
-	// Invalid is the part of Missing in which the frame was not an image. Doubtful is the part of Missing and Late that
-	// coincided with a suspicious broker stall. A stall is suspicious if the provider chose the broker.
+	// Invalid counts the probes in Missing whose frame was not an image. Doubtful counts the probes in Missing and Late
+	// that coincided with a stall of a broker that the provider chose.
 	Invalid  uint64 `json:"invalid,omitempty"`
 	Doubtful uint64 `json:"doubtful,omitempty"`
 }
@@ -91,7 +91,7 @@ type observation struct {
 	Sample []Findings `json:"sample,omitempty"`
 	// Evidence is a hash chain over the inspected frames.
 	Evidence hash `json:"evidence"`
-	// Sealed means that a vote may have been committed, so the record must not change.
+	// Sealed is set before the commitment for a vote is sent. The observation must not change afterwards.
 	Sealed bool `json:"sealed"`
 	// Blind is set if a frame was missing or late while the verifier could not locate the broker or refused to dial it.
 	Blind bool `json:"blind,omitempty"`

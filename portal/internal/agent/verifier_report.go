@@ -35,7 +35,7 @@ type openVerdict struct {
 	Commits, Reveals uint8
 }
 
-func (j *openVerdict) onPanel(voter uint64) bool {
+func (j *openVerdict) isOnPanel(voter uint64) bool {
 	return slices.Contains(j.Panel, strconv.FormatUint(voter, 10))
 }
 
@@ -44,9 +44,9 @@ func (w *verifier) verdictOn(ctx context.Context, o *observation) (j openVerdict
 	return j, err
 }
 
-// conclude reports on an observation once its epoch has ended. The result done is true if the observation can be
-// deleted.
-func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now uint64) (done bool, err error) {
+// reportIfEpochEnded reports on an observation once its epoch has ended. The result done is true if the observation can
+// be deleted.
+func (w *verifier) reportIfEpochEnded(ctx context.Context, s *service, o *observation, now uint64) (done bool, err error) {
 	m := s.mechanism()
 	if o.Epoch >= s.Epoch || m == market.Uptime && o.Epoch > s.Judged { // uptime reports must be in order
 		return false, nil
@@ -55,7 +55,7 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 	if err != nil && !isNotFound(err) {
 		return false, err
 	}
-	if j.State != "open" || j.Provider != o.Provider || m == market.Voting && !j.onPanel(w.account.Number) {
+	if j.State != "open" || j.Provider != o.Provider || m == market.Voting && !j.isOnPanel(w.account.Number) {
 		return true, nil
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", o.Service), "epoch", o.Epoch)
@@ -103,8 +103,8 @@ func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observ
 	case !o.isConclusive():
 		return "valid probes cover less than half of the provider's turn", nil
 	}
-	// The provider may have faked the stalls of a broker that it chose, so an epoch that depends on them is not paid. The
-	// provider is slashed only if these stalls persist.
+	// If the provider chose the broker, it may have faked the broker's stalls. An epoch that passes only when those
+	// stalls are excused is therefore not paid. The provider is slashed only if the stalls persist.
 	if f.Doubtful == 0 {
 		return "", nil
 	}
@@ -144,7 +144,7 @@ func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
 		return nil
 	}
 	j, err := w.verdictOn(ctx, &due)
-	if err != nil || j.State != "open" || !j.onPanel(w.account.Number) {
+	if err != nil || j.State != "open" || !j.isOnPanel(w.account.Number) {
 		return logRejection(w.log, "cannot read a verdict", err)
 	}
 	end, err := w.commitEnd(ctx, s, due.Epoch)
@@ -260,7 +260,7 @@ func (w *verifier) commit(ctx context.Context, o *observation, p *market.Verdict
 	}
 	seal := market.VoteSeal(p.Service, p.Epoch, w.account.Number, p.Verdict, p.QBucket, p.Evidence, p.Salt)
 	_, err := w.account.Send(ctx, &market.VerdictCommit{Service: p.Service, Epoch: p.Epoch, Seal: seal})
-	// ErrWindow: the vote may have been committed before a restart
+	// Treat ErrWindow as success, because the vote may have been committed before a restart.
 	if o.committed = err == nil || rejectedWith(err, market.ErrWindow); o.committed {
 		return nil
 	}

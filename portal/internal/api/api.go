@@ -148,19 +148,19 @@ func (o *Options) setDefaults() {
 
 // server is the API's HTTP handler.
 type server struct {
-	options      Options
-	ledger       *ledger.Ledger
-	sender       order.Sender
-	mux          *http.ServeMux
-	api          huma.API
-	readLimits   *rateLimits[string]
-	writeLimits  *rateLimits[uint64]
-	streamLimits concurrencyLimits
-	outcomes     outcomes
-	drafts       drafts
-	tunnelLimits concurrencyLimits
-	things       *thing.Store
-	schemas      *thing.Store // the JSON Schemas of device models
+	options          Options
+	ledger           *ledger.Ledger
+	sender           order.Sender
+	mux              *http.ServeMux
+	api              huma.API
+	readLimits       *rateLimits[string]
+	writeLimits      *rateLimits[uint64]
+	streamLimits     concurrencyLimits
+	outcomes         outcomes
+	drafts           drafts
+	tunnelLimits     concurrencyLimits
+	descriptionStore *thing.Store
+	schemas          *thing.Store // the JSON Schemas of device models
 	// The rate limit and the concurrency limit that serveExchange applies.
 	exchangeLimits      *rateLimits[exchangeLimitKey]
 	largeExchangeLimits concurrencyLimits
@@ -184,7 +184,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	}
 	if o.Things != "" {
 		var err error
-		if x.things, err = thing.Open(o.Things, o.ThingsBytes); err != nil {
+		if x.descriptionStore, err = thing.Open(o.Things, o.ThingsBytes); err != nil {
 			return nil, err
 		}
 		if x.schemas, err = thing.Open(filepath.Join(o.Things, "schemas"), o.ThingsBytes/16); err != nil {

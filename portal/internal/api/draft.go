@@ -139,9 +139,9 @@ func (s *server) describeDraft(op []byte, end time.Time) (gathering, error) {
 	return gathering{t, end.UTC().Format(time.RFC3339)}, nil
 }
 
-// awaitedSigners returns the signers that a draft still needs, including an optional counterparty. For example, a
-// session stop is valid without the driver's signature, but a sender who did not want that signature would not have
-// created a draft.
+// awaitedSigners returns the signers that a partly signed transaction (a draft) is waiting for. It includes a
+// counterparty whose signature is optional, such as the driver in the stop of a charging session. The sender is assumed
+// to want that signature, because the transaction could otherwise have been submitted directly.
 func (s *server) awaitedSigners(x *market.Tx, p market.Payload) []signer {
 	list, partner := s.missingSigners(x, p), signer{market.RoleCounterparty, s.counterparty(x, p)}
 	signed := slices.ContainsFunc(x.Signatures, func(g market.Signature) bool { return g.Role == partner.Role })

@@ -58,7 +58,7 @@ type happening struct {
 	Reason       string         `json:"reason,omitempty" doc:"Why a remote payment was returned."`
 }
 
-func happeningOf(e *ledger.Event) happening {
+func toEventJSON(e *ledger.Event) happening {
 	x := happening{
 		e.Type, e.Applied, e.Time, e.Account, e.Counterparty, e.Third, e.Device, e.Object, e.Amount, e.Until, e.Epoch, e.Verdict,
 		nil, nil, e.Side, e.Wh, e.Temp, e.Number, e.Chain, e.Reason,
@@ -216,7 +216,7 @@ func (s *server) streamEvents(ctx context.Context, write func([]byte) bool, in *
 			}
 			for i := range events {
 				b = fmt.Appendf(b, "event: %s\nid: %s\ndata: ", events[i].Type, eventID(events[i].Place))
-				b = append(plain.Append(b, happeningOf(&events[i])), "\n\n"...)
+				b = append(plain.Append(b, toEventJSON(&events[i])), "\n\n"...)
 			}
 			if len(b) > 0 && !write(b) {
 				return

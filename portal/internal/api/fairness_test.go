@@ -96,7 +96,7 @@ func TestEventsOfDepositsAndFees(t *testing.T) {
 }
 
 func TestRemediesFollowTheRules(t *testing.T) {
-	for r := range fairRemedies {
+	for r := range remediesSinceVersion5 {
 		require.Contains(t, r.txType.Refusals(), r.code, r.txType)
 	}
 	b, device := newStationFixture(t, func(g *market.Genesis) { g.Rules = 4 })
@@ -121,7 +121,7 @@ func TestActivity(t *testing.T) {
 	require.Equal(t, map[string]any{"heard": false, "silentMs": "60000"}, b.get(path))
 	things, err := thing.Open(t.TempDir(), 1<<20)
 	require.NoError(t, err)
-	b.Handler.(*server).things, o.Broker = things, new(Broker)
+	b.Handler.(*server).descriptionStore, o.Broker = things, new(Broker)
 	for key, status := range map[string]int{strings.Repeat("A", 43): 200, "another": 404} {
 		hash, err := things.Put(fmt.Appendf(nil, `{"securityDefinitions":{"paid":{"edge:brokerKey":%q}}}`, key), now, nil)
 		require.NoError(t, err)

@@ -257,7 +257,7 @@ func TestOnlyAnExactReturnMarksAPaymentAsReturned(t *testing.T) {
 	require.Equal(t, append(want, want[2]), paymentsOf(hub.Ledger, owner))
 	returns := hub.Ledger.Recent(9, func(e *ledger.Event) bool { return e.Type == ledger.PaymentReturned })
 	require.Len(t, returns, 1)
-	require.Equal(t, "unknownKey", happeningOf(&returns[0]).Reason)
+	require.Equal(t, "unknownKey", toEventJSON(&returns[0]).Reason)
 }
 
 func TestPaymentsSurviveARestartAndAStateTransfer(t *testing.T) {

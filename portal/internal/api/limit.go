@@ -15,31 +15,31 @@ import (
 // limitersPerGeneration bounds each of the two maps of a rateLimits. An entry takes about 100 bytes.
 const limitersPerGeneration = 1 << 16
 
-// rateLimits holds a rate limiter for each client, in two generations. The map young holds the recent clients. When
-// that map is full, it replaces the map old, so clients that were idle for a whole generation are evicted. Eviction is
-// harmless, because an idle client's limiter is in the same state as a new limiter.
+// rateLimits holds a rate limiter for each client, in two generations. currentGeneration holds the recent clients. When
+// that map is full, it replaces previousGeneration, so clients that were idle for a whole generation are evicted.
+// Eviction is harmless, because an idle client's limiter is in the same state as a new limiter.
 type rateLimits[K comparable] struct {
-	perSecond  float64
-	mu         sync.Mutex
-	young, old map[K]*rate.Limiter
+	perSecond                             float64
+	mu                                    sync.Mutex
+	currentGeneration, previousGeneration map[K]*rate.Limiter
 }
 
 func newRateLimits[K comparable](perSecond float64) *rateLimits[K] {
-	return &rateLimits[K]{perSecond: perSecond, young: make(map[K]*rate.Limiter)}
+	return &rateLimits[K]{perSecond: perSecond, currentGeneration: make(map[K]*rate.Limiter)}
 }
 
 // take counts one request. If the request exceeds the limit, take returns how long the client must wait instead.
 func (l *rateLimits[K]) take(client K, now time.Time) (wait time.Duration) {
 	l.mu.Lock()
-	x := l.young[client]
+	x := l.currentGeneration[client]
 	if x == nil {
-		if x = l.old[client]; x == nil {
+		if x = l.previousGeneration[client]; x == nil {
 			x = rate.NewLimiter(rate.Limit(l.perSecond), max(1, int(l.perSecond))) // the burst is one second of requests
 		}
-		if len(l.young) >= limitersPerGeneration {
-			l.old, l.young = l.young, make(map[K]*rate.Limiter)
+		if len(l.currentGeneration) >= limitersPerGeneration {
+			l.previousGeneration, l.currentGeneration = l.currentGeneration, make(map[K]*rate.Limiter)
 		}
-		l.young[client] = x
+		l.currentGeneration[client] = x
 	}
 	l.mu.Unlock()
 	r := x.ReserveN(now, 1)
@@ -54,7 +54,7 @@ func (l *rateLimits[K]) take(client K, now time.Time) (wait time.Duration) {
 func (l *rateLimits[K]) charge(client K, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.young[client]; x != nil {
+	if x := l.currentGeneration[client]; x != nil {
 		x.ReserveN(now, 1)
 	}
 }
@@ -64,7 +64,8 @@ func (l *rateLimits[K]) charge(client K, now time.Time) {
 func (l *rateLimits[K]) timeUntilRepaid(client K, now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.young[client]; x != nil && x.TokensAt(now) < -1 { // a rejected call of take briefly holds one token
+	// Compare with -1 instead of 0, because rateLimits.take briefly removes a token even when it rejects a request.
+	if x := l.currentGeneration[client]; x != nil && x.TokensAt(now) < -1 {
 		return time.Duration(-x.TokensAt(now) / l.perSecond * float64(time.Second))
 	}
 	return 0
@@ -74,7 +75,7 @@ func (l *rateLimits[K]) timeUntilRepaid(client K, now time.Time) time.Duration {
 func (l *rateLimits[K]) refund(client K, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.young[client]; x != nil {
+	if x := l.currentGeneration[client]; x != nil {
 		x.AllowN(now, -1)
 	}
 }

@@ -34,7 +34,7 @@ func (s *server) fetchDescription(ctx context.Context, h market.Hash) ([]byte, e
 			_, err = s.checkModelSchema(b, device, market.ID{})
 		}
 		if err == nil {
-			_, err = s.things.Put(b, s.options.Now(), s.descriptionsInUse)
+			_, err = s.descriptionStore.Put(b, s.options.Now(), s.descriptionsInUse)
 		}
 		return err
 	})
@@ -53,7 +53,7 @@ func (s *server) prefetchDescriptions(ctx context.Context) {
 	})
 	left := maxFetchesPerRound
 	for _, h := range sample {
-		if left > 0 && h != (market.Hash{}) && !s.things.Has(h) && !s.options.Peers.Missed(h) {
+		if left > 0 && h != (market.Hash{}) && !s.descriptionStore.Has(h) && !s.options.Peers.Missed(h) {
 			left--
 			_, _ = s.fetchDescription(ctx, h) // Peers logs failures
 		}

@@ -21,7 +21,7 @@ type activity struct {
 // publishesElsewhere reports whether a device appears to use another portal's broker. That is assumed if the device's
 // Thing Description names only other brokers, or if this portal cannot read the description.
 func (s *server) publishesElsewhere(d *market.Device) bool {
-	if s.things == nil || s.options.Broker == nil || d.TDHash == (market.Hash{}) {
+	if s.descriptionStore == nil || s.options.Broker == nil || d.TDHash == (market.Hash{}) {
 		return false
 	}
 	var description struct {
@@ -29,7 +29,7 @@ func (s *server) publishesElsewhere(d *market.Device) bool {
 			Key string `json:"edge:brokerKey"`
 		}
 	}
-	b, err := s.things.Get(d.TDHash)
+	b, err := s.descriptionStore.Get(d.TDHash)
 	if err != nil || json.Unmarshal(b, &description) != nil {
 		return true
 	}

@@ -94,9 +94,11 @@ func (s *server) listPayments(in *paymentsQuery) (x page[fedapi.RemotePayment], 
 	return x, nil
 }
 
-// listBacklog lists the packets that a peer ledger has not acknowledged. This ledger has one packet stream to the peer
-// for each of its own chain IDs under which it registered the peer, and the list concatenates these streams. The cursor
-// is a position in the concatenated streams, in which acknowledged packets count too.
+// listBacklog lists the packets that a peer ledger has not acknowledged.
+//
+// This ledger may have registered the peer under several of its own chain IDs. Each registration has its own packet
+// stream, and the list concatenates the streams. The pagination cursor is an offset into that concatenation, counting
+// acknowledged packets too.
 func (s *server) listBacklog(in *backlogQuery) (x page[fedapi.Packet], err error) {
 	chain, err := in.chainID()
 	s.ledger.View(func(v *ledger.View) {

@@ -4,11 +4,11 @@ package api
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// fairRulesVersion is the first version of the rules that protects users from hostile accounts.
-const fairRulesVersion = 5
+// abuseProtectionRulesVersion is the first version of the ledger's rules that protects users from hostile accounts.
+const abuseProtectionRulesVersion = 5
 
 const (
-	needsFairRules = "This ledger also rejects gatewaySet and the " +
+	needsVersion5Remedy = "This ledger also rejects gatewaySet and the " +
 		"optional fields of rules version 5: omit them, or have its administrators run edgebft cluster upgrade " +
 		"--rules 5."
 	deviceInUseRemedy = "The device is in a live auction or serves a client: wait for the auction to end, or send " +
@@ -17,9 +17,9 @@ const (
 		"report, and it must not belong to the organisation of the client or the provider."
 )
 
-// fairRemedies holds the advice for rejected transactions under fairRulesVersion and later versions. It takes
-// precedence over remediesByType and the general remedies.
-var fairRemedies = map[remedyKey]string{
+// remediesSinceVersion5 holds the advice for rejected transactions under abuseProtectionRulesVersion and later
+// versions. It takes precedence over remediesByType and the general remedies.
+var remediesSinceVersion5 = map[remedyKey]string{
 	{market.TypeOwnershipTransfer, market.ErrTermsChanged}: "A third party's access ends later than the buyer " +
 		"accepted: check GET /v1/devices/{device}/grants, and sign again with grantsUntil set to the latest end.",
 	{market.TypeDeviceRevoke, market.ErrRole}: "Only the maker or the owner of a device can revoke" +

@@ -93,11 +93,11 @@ func explainRejection(v *ledger.View, t market.Type, c market.Code) (int, string
 	if text, ok := deviceKeyRemedies[remedyKey{t, c}]; ok && v.Param(market.RulesVersion) >= deviceKeyRulesVersion {
 		return httpStatus(c), text
 	}
-	fair := v.Param(market.RulesVersion) >= fairRulesVersion
+	fair := v.Param(market.RulesVersion) >= abuseProtectionRulesVersion
 	if c == market.ErrEncoding && !fair {
-		return httpStatus(c), remedies[c] + " " + needsFairRules
+		return httpStatus(c), remedies[c] + " " + needsVersion5Remedy
 	}
-	if text, ok := fairRemedies[remedyKey{t, c}]; ok && fair {
+	if text, ok := remediesSinceVersion5[remedyKey{t, c}]; ok && fair {
 		return httpStatus(c), text
 	}
 	if text, ok := remediesByType[remedyKey{t, c}]; ok {

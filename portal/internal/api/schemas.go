@@ -21,7 +21,7 @@ const schemaMediaType = "application/schema+json"
 
 // Results of validating a description against its model's schema.
 const (
-	modelFits          = "fits"
+	modelSchemaMatches = "fits"
 	modelHasNoSchema   = "none"
 	modelSchemaMissing = "missing"
 	modelUnknown       = "unknownModel"
@@ -125,5 +125,5 @@ func (s *server) checkModelSchema(description []byte, device, named market.ID) (
 	if err := thing.CheckModel(schema, description); err != nil {
 		return "", invalidRequest("the description does not match the schema of model %x: %v", named, err)
 	}
-	return modelFits, nil
+	return modelSchemaMatches, nil
 }

@@ -76,7 +76,7 @@ func TestLimitsAreBounded(t *testing.T) {
 			require.NotZero(t, l.take(i-1, now), "a recent client is not evicted")
 		}
 	}
-	require.LessOrEqual(t, len(l.young)+len(l.old), 2*limitersPerGeneration)
+	require.LessOrEqual(t, len(l.currentGeneration)+len(l.previousGeneration), 2*limitersPerGeneration)
 }
 
 func TestBodiesAreBounded(t *testing.T) {

@@ -26,7 +26,7 @@ type stored struct {
 }
 
 func (s *server) addThings() {
-	if s.things == nil {
+	if s.descriptionStore == nil {
 		return
 	}
 	s.addSchemas()
@@ -47,7 +47,7 @@ func (s *server) addThings() {
 		Cache string `header:"Cache-Control" doc:"With only-if-cached, the portal does not ask its peers."`
 	},
 	) (*rawResponse, error) {
-		b, err := s.things.Get(market.Hash(in.Hash))
+		b, err := s.descriptionStore.Get(market.Hash(in.Hash))
 		if errors.Is(err, fs.ErrNotExist) && in.Cache != thing.OnlyStored {
 			b, err = s.fetchDescription(ctx, market.Hash(in.Hash))
 		}
@@ -83,7 +83,7 @@ func (s *server) addThings() {
 		if err != nil {
 			return nil, err
 		}
-		h, err := s.things.Put(in.RawBody, s.options.Now(), s.descriptionsInUse)
+		h, err := s.descriptionStore.Put(in.RawBody, s.options.Now(), s.descriptionsInUse)
 		return &bodyResponse[stored]{stored{h, device, verdict}}, storageProblem(err)
 	})
 }

@@ -98,7 +98,7 @@ type txRequest struct {
 	chargedToAccount bool
 	submission       *submission // nil if it was not submitted
 
-	// The response so far.
+	// response and err are the result to return to the client, as far as it is known yet.
 	response *writeResponse
 	err      error
 }
@@ -149,7 +149,8 @@ func (s *server) answerLocally(w *txRequest) bool {
 		return false
 	}
 	w.response, w.err = s.receiptResponse(&r)
-	w.chargedToAccount = w.err == nil // an error response is larger than the transaction, so charge the address
+	// An error response is larger than the transaction, so it counts against the rate limit of the client's address.
+	w.chargedToAccount = w.err == nil
 	return true
 }
 

@@ -322,7 +322,8 @@ func TestDrafts(t *testing.T) {
 	for i := range maxDraftsPerAddress + 1 {
 		w, _ := b.do("POST", "/v1/encode", fmt.Sprintf(`{"type":"transfer","sender":"4","payload":{"to":"3","amount":"%d"}}`, i))
 		w, _ = b.do("POST", "/v1/drafts", w.Body.String())
-		if i < maxDraftsPerAddress { // the earlier draft's nonce is used, so it does not count
+		// The draft that was executed above does not count towards the limit, because its nonce has been used.
+		if i < maxDraftsPerAddress {
 			require.Equal(t, http.StatusCreated, w.Code, i)
 		} else {
 			require.Equal(t, http.StatusTooManyRequests, w.Code, i)

@@ -231,7 +231,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 			return
 		}
 		now := a.now(v)
-		// A purchase grants the topic, and an auction grants the whole device.
+		// Look for both kinds of access grant. A purchase covers one topic, and an auction win covers the whole device.
 		for _, object := range [2]market.ID{id, device} {
 			if g, ok := v.Grant(object, s.Account); ok && g.Start <= now && now < g.End {
 				list = append(list, heldGrant{object, g})

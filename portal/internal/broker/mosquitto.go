@@ -239,7 +239,7 @@ func (m *mosquitto) updateCommands(s Session, g *proxyUser) []pluginCommand {
 		r = m.Access.Public()
 	} else {
 		r = m.Access.Rights(s)
-		if len(g.conns) == 0 || m.hasNoAccess(s, &r) { // Mosquitto disconnects the clients of a deleted user
+		if len(g.conns) == 0 || m.hasNoAccess(s, &r) { // deleting the user also disconnects its clients
 			delete(m.users, s)
 			return []pluginCommand{{"command": "deleteClient", "username": g.name}, {"command": "deleteRole", "rolename": g.name}}
 		}

@@ -18,7 +18,7 @@ func TestUntrustedStateGrantsNoAccess(t *testing.T) {
 
 func testUntrustedStateGrantsNoAccess(t *testing.T, open fixtureFactory) {
 	done := make(chan struct{})
-	close(done) // turns waiting into a denial
+	close(done) // access checks then fail at once instead of waiting for a trusted state
 	s := open(func(c *Config) { c.Access.Done = done })
 	live := feed.Topic(s.plug, feed.Live)
 	s.Ledger.Distrust()

@@ -13,7 +13,8 @@ import (
 
 const listingKey = "edge:direct"
 
-// Listing is the part of a Thing Description that announces direct trade. The device's own Terms take precedence.
+// Listing is the part of a Thing Description that advertises a device's address and its prices for calls. If it differs
+// from the [Terms] that the device itself serves, the Terms apply.
 type Listing struct {
 	// Address is host:port, or empty if the device is reachable only through its portal.
 	Address string `json:"address,omitempty"`

@@ -107,7 +107,8 @@ func (r Refusal) Respond(w http.ResponseWriter) {
 	_ = json.NewEncoder(w).Encode(r) // fails only if the caller has disconnected
 }
 
-// Balance is the state of a channel at the device, after the call in progress has ended.
+// Balance is a device's report on a payment channel. The device waits for any running call on the channel to end before
+// it reports.
 type Balance struct {
 	// Promise is the largest promise that the device has charged, as in PromiseHeader, or empty.
 	Promise string `json:"promise"`

@@ -23,8 +23,9 @@ var (
 	scannedSSCCPattern = regexp.MustCompile(`^(?:\]C1)?00(\d{18})$`)
 )
 
-// keyFormats lists the GS1 keys that can identify a parcel, by application identifier and in order of precedence. The
-// group in a format ends with a check digit.
+// keyFormats lists the GS1 keys that can identify a parcel, in order of precedence. Each entry has the key's
+// application identifier and a regular expression for its value. The expression's capture group ends with the check
+// digit.
 var keyFormats = []struct {
 	ai     string
 	format *regexp.Regexp

@@ -39,7 +39,7 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 	case next == nil && f.Role == fedapi.RoleSite:
 		return refusedDestination("this site's hub is frozen")
 	case next == nil:
-		return refusedDestination("%v %d", errNotOpened, chain)
+		return refusedDestination("%v %d", errSiteNotRegistered, chain)
 	case next.Frozen:
 		return refusedDestination("the hub has frozen chain %d", chain)
 	case next.Backlog >= uint64(next.Window):
@@ -53,16 +53,16 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 		sites = append(sites, chain)
 	}
 	d := u.lookUp(ctx, next.Chain, sites...)
-	if d.State == fedapi.DestinationUnchecked && !u.isSiteOpenAt(next) {
+	if d.State == fedapi.DestinationUnchecked && !u.isSiteRegisteredAt(next) {
 		return refusedDestination("%s, and it is unknown whether the hub has opened this site; if it never does, "+
 			"the payment would be lost", d.Detail)
 	}
 	return d
 }
 
-// isSiteOpenAt reports whether the hub is known to have registered this site. That is known once the hub has sent or
-// acknowledged a packet, or has successfully answered a request from this portal.
-func (u *Uplink) isSiteOpenAt(hub *fedapi.Peer) bool {
+// isSiteRegisteredAt reports whether the hub is known to have registered this site. That is known once the hub has sent
+// or acknowledged a packet, or has successfully answered a request from this portal.
+func (u *Uplink) isSiteRegisteredAt(hub *fedapi.Peer) bool {
 	return hub.Received > 0 || hub.Sent > hub.Backlog ||
 		slices.ContainsFunc(u.hubs, func(h *hubPortal) bool { return h.confirmedHubChain.Load() == hub.Chain })
 }
@@ -97,7 +97,7 @@ func (u *Uplink) lookUp(ctx context.Context, hub uint32, sites ...uint32) fedapi
 func (h *hubPortal) lookUp(ctx context.Context, hub uint32, sites []uint32) fedapi.Destination {
 	for _, site := range sites {
 		switch response, err := h.call(ctx, &relay.Request{Query: relay.Query{Peer: site, Chain: hub}}); {
-		case errors.Is(err, errNotOpened):
+		case errors.Is(err, errSiteNotRegistered):
 			return refusedDestination("%v", err)
 		case err != nil:
 			return fedapi.Destination{State: fedapi.DestinationUnchecked}

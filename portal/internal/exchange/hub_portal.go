@@ -21,14 +21,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-var errNotOpened = errors.New("the hub has not opened chain")
+var errSiteNotRegistered = errors.New("the hub has not opened chain")
 
 // hubPortal is the HTTP client of one portal of the hub, which is trusted only for availability.
 type hubPortal struct {
 	baseURL *url.URL
 	client  http.Client
-	// confirmedHubChain is the hub's chain ID in the last successful request to this portal. Any success shows that the
-	// hub has registered this site, because even a lookup of another site asks about this site first.
+	// confirmedHubChain is the hub's chain ID, stored after each successful request to this portal. A successful request
+	// shows that the hub has registered this site. That includes a lookup of another site, which queries this site first.
 	confirmedHubChain atomic.Uint32
 }
 
@@ -77,7 +77,7 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 		Detail string
 	}{Detail: string(body)}
 	if json.Unmarshal(body, &problem) == nil && problem.Code == market.ErrPeerUnknown {
-		return nil, fmt.Errorf("%w %d", errNotOpened, r.Peer)
+		return nil, fmt.Errorf("%w %d", errSiteNotRegistered, r.Peer)
 	}
 	return nil, fmt.Errorf("%s returned status %d: %.300q", h.baseURL, response.StatusCode, problem.Detail)
 }

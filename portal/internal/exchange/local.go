@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package exchange runs package relay over HTTP. Every portal answers exchanges with [Local.Serve], and a site's portal
-// starts them with an [Uplink].
+// Package exchange carries the federation's relay protocol (package relay) between ledgers over HTTP. The portal of a
+// site sends requests to its hub through an [Uplink]. Every portal answers such requests with [Local.Serve].
 package exchange
 
 import (
@@ -73,7 +73,8 @@ func (c *peerCopy) Peer(k federation.Pair) *federation.Peer {
 	return c.row
 }
 
-// sourceForPeer returns a source that can verify the operations of one peer, but cannot prove anything.
+// sourceForPeer returns a relay.Source that holds only one peer's record. That is enough to verify the peer's
+// operations, but not to build proofs.
 func (l *Local) sourceForPeer(peer uint32) (*relay.Source, error) {
 	s, c, certified := l.epochOnlySource(), new(peerCopy), false
 	trusted := l.Ledger.IfTrusted(func() {

@@ -64,7 +64,8 @@ func WriteMetrics(w io.Writer, f *fedapi.Federation) {
 	}
 }
 
-// distinctPeers merges the rows of a peer that was opened again after a restore, because labels must be unique.
+// distinctPeers merges the entries that have the same chain ID, because Prometheus labels must be unique. A peer has
+// several entries if it was registered again after this ledger was restored.
 func distinctPeers(peers []fedapi.Peer) (distinct []fedapi.Peer) {
 	for _, p := range peers {
 		switch i := slices.IndexFunc(distinct, func(q fedapi.Peer) bool { return q.Chain == p.Chain }); {

@@ -25,7 +25,7 @@ func Describe(v federation.View) fedapi.Federation {
 	return f
 }
 
-// Federation returns the complete status.
+// Federation returns this ledger's status in the federation, including a site's connection to its hub.
 func (u *Uplink) Federation() (f fedapi.Federation) {
 	u.Ledger.View(func(v *ledger.View) {
 		f = Describe(v.Federation())

@@ -20,8 +20,8 @@ const (
 	fileName         = "ledger.json"
 	fileVersion      = 1
 	closedMarkSuffix = ".closed"
-	// closedMarkLifetime is how long the marker file of a closed channel is kept. It is longer than an outdated record
-	// could show the channel as open.
+	// closedMarkLifetime is how long the marker file of a closed channel is kept. The marker must outlive any outdated
+	// record that still shows the channel as open.
 	closedMarkLifetime = 30 * 24 * time.Hour
 )
 
@@ -31,10 +31,10 @@ type storedView struct {
 	Newest   timedHeight
 	Self     Self
 	Callers  map[direct.Key]Caller
-	Channels map[direct.ID]agedChannel
+	Channels map[direct.ID]channelWithAge
 }
 
-type agedChannel struct {
+type channelWithAge struct {
 	Channel
 	Age time.Duration
 }
@@ -74,7 +74,7 @@ func (v *View) save() {
 
 func (v *View) snapshot() storedView {
 	f := storedView{
-		fileVersion, readBootClock(), timedHeight{}, Self{}, map[direct.Key]Caller{}, map[direct.ID]agedChannel{},
+		fileVersion, readBootClock(), timedHeight{}, Self{}, map[direct.Key]Caller{}, map[direct.ID]channelWithAge{},
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -86,7 +86,7 @@ func (v *View) snapshot() storedView {
 		f.Callers[key] = r.Value
 	}
 	for id, r := range v.channels.records {
-		f.Channels[id] = agedChannel{r.Value, age(r.Seen)}
+		f.Channels[id] = channelWithAge{r.Value, age(r.Seen)}
 	}
 	return f
 }
@@ -119,7 +119,7 @@ func (v *View) Load() bool {
 	return true
 }
 
-func markPath(dir string, channel direct.ID) string {
+func closedMarkerPath(dir string, channel direct.ID) string {
 	return filepath.Join(dir, fmt.Sprintf("%x%s", channel, closedMarkSuffix))
 }
 
@@ -127,21 +127,21 @@ func markPath(dir string, channel direct.ID) string {
 // dir does not exist. Call MarkClosed before claiming the channel's payments, because a claim closes the channel
 // without a settlement period.
 func MarkClosed(dir string, channel direct.ID) error {
-	if _, err := os.Stat(markPath(dir, channel)); err == nil {
+	if _, err := os.Stat(closedMarkerPath(dir, channel)); err == nil {
 		return nil
 	}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return disk.Replace(markPath(dir, channel), nil)
+	return disk.Replace(closedMarkerPath(dir, channel), nil)
 }
 
 func (v *View) isMarkedClosed(channel direct.ID) bool {
-	_, err := os.Stat(markPath(v.dir, channel))
+	_, err := os.Stat(closedMarkerPath(v.dir, channel))
 	return err == nil
 }
 
-func (v *View) pruneMarks() error {
+func (v *View) pruneClosedMarkers() error {
 	entries, err := os.ReadDir(v.dir)
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), closedMarkSuffix) {

@@ -72,12 +72,14 @@ type timedHeight struct {
 	Reached time.Time
 }
 
-// readStatus returns the chain ID, and a time at which the portal's state was current. A portal that has lost its
-// connection to the validators still responds, but with an old state. If such a portal has also restarted, it has no
-// proof of the state's age, only its wall clock. The returned time is then zero.
+// readStatus returns the chain ID, and a time at which the portal's state was up to date.
 //
-// A state below the greatest height seen so far is an error, because it could undo a revocation. The exception is a
-// state that was current later than that height was seen, as happens when the ledger is restored from a backup.
+// The time is zero if the portal is cut off from the validators and has no proof of its state's age. That happens if it
+// restarted while it was cut off. Such a portal still responds, but with an old state.
+//
+// readStatus returns an error if the portal's height is below the greatest height seen so far, because an older state
+// could undo a revocation. A restore from a backup also lowers the height. A lower height is therefore accepted if the
+// state was up to date after the greatest height was seen.
 func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, err error) {
 	var s struct {
 		direct.Uplink
@@ -181,7 +183,8 @@ func (v *View) Self(ctx context.Context) (Self, error) {
 	return r.Value, err
 }
 
-// Caller returns the holder of a key, or a Problem.
+// Caller returns the account that has the given key. The error is a Problem if no account has the key, or if the key
+// belongs to a revoked device.
 func (v *View) Caller(ctx context.Context, key direct.Key) (Caller, error) {
 	r, err := v.callers.get(ctx, key, nil)
 	switch {

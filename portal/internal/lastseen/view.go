@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package lastseen is a selling device's copy of the ledger records that it needs: its own, its callers' and their
-// channels'. The device reads it for each call, and continues from it while no portal responds.
+// Package lastseen caches the ledger records that a selling device needs: the records of the device, of its callers and
+// of their payment channels. The device checks each call against the cache, so it can keep selling while no portal
+// responds.
 //
-// A payer may start a channel's settlement period just after the last state that the device saw, and gets the whole
-// deposit back unless the device claims within that period. The device therefore accepts promises only while that
-// state is younger than half the period, which leaves it the other half to claim.
+// The cache must not get too old. A payer may start a channel's settlement period just after the device's last update.
+// If the device does not claim its payments within that period, the payer gets the whole deposit back. The device
+// therefore accepts payments only while the cached state is younger than half the period. The other half is left for
+// the claim.
 package lastseen
 
 import (
@@ -64,7 +66,7 @@ type View struct {
 
 type record[V comparable] struct {
 	Value V
-	// Seen is a time at which Value was current.
+	// Seen is a time at which Value is known to have matched the ledger. Used is the time of the record's last use.
 	Seen, Used    time.Time
 	readStartedAt time.Time     // when the read began
 	recheckDone   chan struct{} // closed when the recheck in progress ends
@@ -189,7 +191,7 @@ func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 	var zero V
 	switch old := t.records[key]; {
 	case old != nil:
-		if old.readStartedAt.After(r.readStartedAt) { // overtaken by a later read
+		if old.readStartedAt.After(r.readStartedAt) { // a read that started later has already stored its result
 			return false
 		}
 		changed = old.Value != r.Value
@@ -216,7 +218,7 @@ func (v *View) Refresh(ctx context.Context) error {
 	if _, err := v.Self(ctx); err != nil {
 		v.log.Warn("refusing all payers", "reason", err)
 	}
-	return errors.Join(v.channels.refresh(ctx), v.callers.refresh(ctx), v.pruneMarks())
+	return errors.Join(v.channels.refresh(ctx), v.callers.refresh(ctx), v.pruneClosedMarkers())
 }
 
 func (t *table[K, V]) refresh(ctx context.Context) error {

@@ -92,7 +92,8 @@ func (h *eventRecorder) onSessionChange(id market.ID, before, now *market.Sessio
 		e.Type, e.Amount, e.Wh = SessionStopped, now.Cost, int64(min(now.StopWh-now.StartWh, math.MaxInt64))
 	}
 	if now.State == market.SessionClosed {
-		if e.Until = 0; before != nil && before.State == market.SessionActive { // the driver has signed the stop
+		// If the driver co-signed the stop, the session closes in the same transaction. Record the stop event first.
+		if e.Until = 0; before != nil && before.State == market.SessionActive {
 			h.add(e)
 		}
 		e.Type = SessionClosed
@@ -201,7 +202,7 @@ func (h *eventRecorder) onShipmentChange(id market.ID, before, now *market.Shipm
 	h.add(e)
 }
 
-func coverEvent(kind string, id market.ID, c *market.Cover) Event {
+func insuranceEvent(kind string, id market.ID, c *market.Cover) Event {
 	return Event{Type: kind, Account: c.Insured, Counterparty: c.Insurer, Device: c.Device, Object: id, Amount: c.Sum}
 }
 
@@ -209,7 +210,7 @@ func (h *eventRecorder) onCoverChange(id market.ID, before, now *market.Cover) {
 	if now == nil {
 		return
 	}
-	e := coverEvent(CoverOpened, id, now)
+	e := insuranceEvent(CoverOpened, id, now)
 	switch {
 	case before == nil:
 	case before.PaidUntil != now.PaidUntil:

@@ -23,8 +23,8 @@ func (l *Ledger) TickArrived() time.Time { return time.Unix(0, l.tickArrived.Loa
 // Wall converts a ledger time to ms since the cluster's origin.
 func (l *Ledger) Wall(ms uint64) uint64 { return l.clock.Load().Wall(ms) }
 
-// TimeAt estimates the ledger time at a duration after the cluster's origin. The estimate keeps running during an
-// outage, and steps back at the next tick.
+// TimeAt estimates the ledger time from the wall-clock time that has elapsed since the cluster's origin. Unlike ledger
+// time, the estimate keeps running during an outage. It therefore jumps back at the first clock tick after the outage.
 func (l *Ledger) TimeAt(sinceOrigin time.Duration) uint64 {
 	wall := uint64(max(0, sinceOrigin.Milliseconds()))
 	return wall - min(wall, l.clock.Load().Paused)

@@ -80,13 +80,13 @@ type Event struct {
 	// Object is the auction, topic, service, channel, session, slot, parcel, insurance policy or model.
 	Object market.ID
 	Amount uint64
-	// Until is a deadline or end, in ms of ledger time.
+	// Until is the deadline or the end time that the event announces, in ms of ledger time.
 	Until uint64
 	// Epoch is an epoch of a service, and Verdict is the verdict on it.
 	Epoch   uint32
 	Verdict market.Verdict
-	// OfferEnd is the cause of an OfferWithdrawn event. Slashed is the stake that a verdict took, or the stake that the
-	// offer has lost.
+	// OfferEnd is the cause of an OfferWithdrawn event. Slashed is the stake that was lost: through the verdict for an
+	// event on a verdict, or in total for an event on an offer.
 	OfferEnd OfferEnd
 	Slashed  uint64
 	// Side and Wh describe traded energy. Temp is in tenths of °C. Number is a connector, version, feature or count.

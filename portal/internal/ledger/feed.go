@@ -25,7 +25,8 @@ type orderFill struct {
 	side            market.Side
 }
 
-// feedEntry is a stored event. For a cleared slot it includes the fills, which occupy the following positions.
+// feedEntry is a stored event. The event for a cleared energy slot also holds the results of the slot's orders (fills).
+// Each fill has its own position in the feed, directly after the event.
 type feedEntry struct {
 	Event
 	fills []orderFill
@@ -79,8 +80,8 @@ func (f *eventFeed) lastPlace() Place {
 	return f.completeAfter
 }
 
-// dropAbove deletes the events above a height.
-func (f *eventFeed) dropAbove(applied uint64) {
+// dropAboveHeight deletes the events above a height.
+func (f *eventFeed) dropAboveHeight(applied uint64) {
 	for n := len(f.list) - 1; n >= 0 && f.list[n].Applied > applied; n-- {
 		f.fillCount -= len(f.list[n].fills)
 		f.list = f.list[:n]
@@ -98,7 +99,7 @@ func (l *Ledger) Events(after Place, limit int, want func(*Event) bool) (events 
 	var e Event
 	for n := range list {
 		x, i := &list[n], 0
-		if x.Compare(after) <= 0 { // the position is among this entry's fills
+		if x.Compare(after) <= 0 { // resume in the middle of this entry's order fills
 			i = after.Index - x.Index + 1
 		}
 		for ; i <= len(x.fills); i++ {

@@ -82,7 +82,7 @@ func TestFillsAreBounded(t *testing.T) {
 	require.Len(t, f.list, 2)
 	require.Equal(t, fillsKept, f.fillCount)
 	require.Equal(t, Place{3, len(fills)}, f.completeAfter)
-	f.dropAbove(4)
+	f.dropAboveHeight(4)
 	require.Equal(t, Place{4, len(fills)}, f.lastPlace())
 	require.Equal(t, len(fills), f.fillCount)
 }

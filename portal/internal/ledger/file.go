@@ -115,7 +115,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	}
 	n, err := readUint32()
 	if err != nil || n > maxCertificateBytes {
-		return nil, fmt.Errorf("saved copy: a certificate of %d bytes: %w", n, orTooLarge(err))
+		return nil, fmt.Errorf("saved copy: a certificate of %d bytes: %w", n, errOrTooLarge(err))
 	}
 	cert := make([]byte, n)
 	if _, err := io.ReadFull(b, cert); err != nil {
@@ -129,7 +129,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	}
 	floor := Place{Applied: binary.BigEndian.Uint64(buf[:]), Index: int(binary.BigEndian.Uint32(buf[8:]))}
 	if n, err = readUint32(); err != nil || n > receiptsKept {
-		return nil, fmt.Errorf("saved copy: %d receipts: %w", n, orTooLarge(err))
+		return nil, fmt.Errorf("saved copy: %d receipts: %w", n, errOrTooLarge(err))
 	}
 	for range n {
 		if _, err := io.ReadFull(b, buf[:]); err != nil {
@@ -173,7 +173,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 
 var errTooLarge = fmt.Errorf("size limit exceeded")
 
-func orTooLarge(err error) error {
+func errOrTooLarge(err error) error {
 	if err == nil {
 		return errTooLarge
 	}

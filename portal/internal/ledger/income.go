@@ -23,13 +23,13 @@ const (
 // refunds, plain transfers, sales of devices and insurance payouts.
 type Income struct {
 	Day      uint32 // from 0
-	Access   uint64 // time sold on topics
-	Auctions uint64 // access sold at auction, once the key was delivered
-	Services uint64 // epochs with the verdict Pass
+	Access   uint64 // from selling time-limited access to topics
+	Auctions uint64 // from access sold at auction, once the access key was delivered
+	Services uint64 // from service epochs with the verdict Pass
 	Channels uint64
-	Charging uint64 // sessions that were closed, and no-show fees
-	Energy   uint64 // sold in slots, and credited for a surplus
-	Parcels  uint64 // shipments that were delivered
+	Charging uint64 // from closed charging sessions and no-show fees
+	Energy   uint64 // from energy sold in trading slots, and from credits for surplus energy
+	Parcels  uint64 // from delivered shipments
 	Cover    uint64 // insurance premiums
 	Features uint64
 }
@@ -52,7 +52,7 @@ func (i *Income) Add(other Income) {
 
 // incomes holds each account's daily income, oldest first.
 type incomes struct {
-	completeSince uint64                           // the ledger time since which the records are complete
+	completeSince uint64                           // all income since this ledger time is recorded
 	days          btree.Map[uint64, accountIncome] // Save copies it in constant time
 }
 

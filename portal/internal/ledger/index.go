@@ -117,8 +117,8 @@ func paidOwner(c *market.Channel) *uint64 {
 	return &c.Owner
 }
 
-// wantedSpec returns a service's SpecHash, or nil if the service is nil or has ended.
-func wantedSpec(s *market.Service) *market.Hash {
+// specHashUnlessEnded returns a service's SpecHash, or nil if the service is nil or has ended.
+func specHashUnlessEnded(s *market.Service) *market.Hash {
 	if s == nil || s.State == market.ServiceEnded {
 		return nil
 	}
@@ -126,8 +126,8 @@ func wantedSpec(s *market.Service) *market.Hash {
 	return &h
 }
 
-// watcher returns a market.Watcher that updates the index and records events in h.
-func (v *View) watcher(h *eventRecorder) *market.Watcher {
+// newIndexWatcher returns a market.Watcher that updates the index and records events in h.
+func (v *View) newIndexWatcher(h *eventRecorder) *market.Watcher {
 	x := v.Index
 	return v.watchTier2(&market.Watcher{
 		Account: func(id uint64, before, now *market.Account) {
@@ -194,7 +194,8 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 				return
 			}
 			x.timers.push(timer{dueAt: now.End, object: id, consumer: consumer})
-			if before != nil && now.End < before.End { // the device was sold; the timer reports the end at once
+			// A sale of the device has shortened the grant. No event is needed here, because the timer fires at once.
+			if before != nil && now.End < before.End {
 				return
 			}
 			e := Event{Type: AccessGranted, Account: consumer, Device: id, Object: now.Ref, Until: now.End}
@@ -235,7 +236,7 @@ func (v *View) watcher(h *eventRecorder) *market.Watcher {
 		Service: func(id market.ID, before, now *market.Service) {
 			client := func(s *market.Service) uint64 { return s.Client }
 			reindex(x.Posted, keyOf(before, client), keyOf(now, client), id, compareID)
-			reindex(x.Wanted, wantedSpec(before), wantedSpec(now), id, compareID)
+			reindex(x.Wanted, specHashUnlessEnded(before), specHashUnlessEnded(now), id, compareID)
 			x.Services = updateList(x.Services, before, now, id)
 			v.recordStandings(id, now)
 			if now != nil {

@@ -77,7 +77,7 @@ func reindexParties[R any](lists map[uint64][]market.ID, before, now *R, id mark
 	}
 }
 
-// watchTier2 adds the tables of tier 2 to a watcher; see watcher.
+// watchTier2 adds the tables of tier 2 to a watcher; see newIndexWatcher.
 func (v *View) watchTier2(w *market.Watcher, h *eventRecorder) *market.Watcher {
 	x := v.Index
 	w.Announced = func(model market.ID, _, now *market.Firmware) {

@@ -76,7 +76,7 @@ func (l *Ledger) setState(s *market.State, known []Payment) {
 	l.view.State, l.view.Index, l.view.standings = s, newIndex(), nil
 	l.view.payments = newPaymentHistory(&l.view, known)
 	l.publishClock()
-	s.Rows(l.view.watcher(nil))
+	s.Rows(l.view.newIndexWatcher(nil))
 	l.view.timers.popDue(s.Now(), func(timer) {}) // discard the timers that expired before this state
 }
 
@@ -129,7 +129,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 		l.divergenceErr = &Diverged{Applied: c.Applied, Own: root, Root: c.Root}
 		l.trust.suspend(before)
 		l.receipts.dropDivergedBlock(before)
-		l.events.dropAbove(before)
+		l.events.dropAboveHeight(before)
 		return l.divergenceErr
 	}
 	s.Release(s.Version())
@@ -148,7 +148,7 @@ func (l *Ledger) execute(op []byte) {
 		s.SetCommittee(l.Committee(s.Version()))
 	}
 	h := eventRecorder{height: s.Version() + 1, feed: &l.events, incomes: &l.incomes}
-	watcher, paused := l.view.watcher(&h), s.Clock().Paused
+	watcher, paused := l.view.newIndexWatcher(&h), s.Clock().Paused
 	s.ApplyEach(op, l.verify, func(tx, result []byte) {
 		h.time, h.paidAmount = s.Now(), 0
 		l.addReceipt(tx, result, &h)
@@ -261,9 +261,11 @@ func (l *Ledger) Nonce(account uint64) (nonce uint64, ok bool) {
 	return a.Nonce, ok
 }
 
-// Adopt replaces the state with s, which a state transfer delivered at height c.Applied, and takes ownership of s. It
-// discards the stored events, and the skipped blocks yield no receipts. A zero certificate means that the old state may
-// be forged, so Adopt then also drops the stored receipts and incomes.
+// Adopt installs the state s, which a state transfer delivered at height c.Applied. The ledger takes ownership of s.
+// Adopt discards the stored events. It creates no receipts for the blocks that the transfer skipped.
+//
+// The caller passes a zero certificate if the old state may be forged. Adopt then also drops the stored receipts and
+// incomes.
 func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -280,7 +282,7 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 		return l.divergenceErr
 	}
 	s.Release(s.Version())
-	l.setState(s, l.view.payments.validAfterTransfer(l.view.Federation(), s.Federation(), confirmed))
+	l.setState(s, l.view.payments.validAfterStateTransfer(l.view.Federation(), s.Federation(), confirmed))
 	l.view.Certificate = *c
 	l.lastBlockAt = time.Now()
 	l.events = eventFeed{completeAfter: Place{Applied: c.Applied, Index: math.MaxInt32}}

@@ -116,7 +116,7 @@ func TestStories(t *testing.T) {
 			l.View(func(view *View) {
 				rebuilt := newIndex()
 				copied := View{State: view.State, Index: rebuilt}
-				view.Rows(copied.watcher(nil))
+				view.Rows(copied.newIndexWatcher(nil))
 				rebuilt.timers, view.timers, rebuilt.Freed = nil, nil, view.Freed
 				require.Equal(t, rebuilt.Devices.tree.Items(), view.Devices.tree.Items())
 				require.Equal(t, rebuilt.AllAuctions.tree.Items(), view.AllAuctions.tree.Items())

@@ -14,9 +14,9 @@ type PaymentState uint8
 
 // States of a Payment. They are stored in the ledger's file.
 const (
-	Pending    PaymentState = iota // the next ledger has not acknowledged it
-	Frozen                         // the next ledger was frozen before it acknowledged
-	HandedOver                     // acknowledged; assume it was credited unless it is returned
+	Pending    PaymentState = iota // the next ledger on the route has not acknowledged the payment
+	Frozen                         // the next ledger was frozen before it acknowledged the payment
+	HandedOver                     // acknowledged by the next ledger; counts as credited unless returned
 	Returned
 	Received
 )

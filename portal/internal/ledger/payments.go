@@ -29,7 +29,8 @@ type paymentHistory struct {
 // Payments returns the remote payments of an account, by ascending ID.
 func (v *View) Payments(account uint64) []*Payment { return v.payments.byAccount[account] }
 
-// newPaymentHistory builds the history from the known payments, which may be outdated, and the current state.
+// newPaymentHistory builds the payment history from previously recorded payments. They may be outdated, so it updates
+// them from the current ledger state.
 func newPaymentHistory(v *View, known []Payment) *paymentHistory {
 	x := &paymentHistory{
 		byAccount: map[uint64][]*Payment{}, unacked: map[federation.Pair][]*Payment{},
@@ -55,7 +56,8 @@ func newPaymentHistory(v *View, known []Payment) *paymentHistory {
 				x.addSent(v, key)
 			}
 		}
-		if peer.Frozen || k.Local != f.Chain() { // a restored ledger freezes its peers in its first operation
+		// Peers under a former chain ID count as frozen, because a restored ledger freezes them in its first operation.
+		if peer.Frozen || k.Local != f.Chain() {
 			for _, p := range x.unacked[k] {
 				p.State = Frozen
 			}
@@ -110,9 +112,10 @@ func (x *paymentHistory) unchangedSince(applied uint64) (copies []Payment) {
 	return copies
 }
 
-// validAfterTransfer is like unchangedSince, but for use after a state transfer. It also omits the payments that may
-// have been returned in the skipped blocks, because these payments would wrongly appear to be credited.
-func (x *paymentHistory) validAfterTransfer(old, next federation.View, applied uint64) []Payment {
+// validAfterStateTransfer returns the recorded payments that remain valid after a state transfer. It is like
+// unchangedSince, but also omits payments that may have been returned in the skipped blocks. Those payments would
+// wrongly appear as credited.
+func (x *paymentHistory) validAfterStateTransfer(old, next federation.View, applied uint64) []Payment {
 	return slices.DeleteFunc(x.unchangedSince(applied), func(p Payment) bool {
 		if p.State > HandedOver || next.Row(p.Row) != nil {
 			return false

@@ -17,8 +17,8 @@ type Standing struct {
 	Time, Stake uint64
 	Rep         uint16
 	Active      bool
-	// Rebuilt is true if the entry was reconstructed from stored verdicts. Rep is then unset, and Stake includes any
-	// increases that were made later.
+	// Rebuilt is true if the entry was reconstructed from stored verdicts. Rep is then unset. Stake may be too high,
+	// because it includes any stake that the provider added after Time.
 	Rebuilt bool
 	// Lost is the stake that the provider's offer has lost so far; see market.Offer.Lost.
 	Lost uint64
@@ -27,9 +27,10 @@ type Standing struct {
 // Standings returns the history of each provider of a service, oldest first. It is pruned with the service.
 func (v *View) Standings(service market.ID) map[uint64][]Standing { return v.standings[service] }
 
-// recordStanding appends a provider's current [Standing] to its history if any value has changed. When an offer's stake
-// is unlocked, the history keeps the last amount, so that only slashes and fines appear as a drop. After a restart of
-// the portal, such an offer has no history.
+// recordStanding appends a provider's current [Standing] to its history if any value has changed.
+//
+// The stake in the history drops only for slashes and fines. When an offer's stake is unlocked, the history therefore
+// keeps the last amount. The history of such an offer is lost when the portal restarts.
 func (v *View) recordStanding(service market.ID, provider uint64) {
 	s, ok := v.Service(service)
 	if !ok {
@@ -44,7 +45,8 @@ func (v *View) recordStanding(service market.ID, provider uint64) {
 			return
 		}
 		last := list[len(list)-1]
-		now.Lost = max(o.Lost, last.Lost) // one tick can both fine the provider and unlock its stake
+		// Still record a new loss, because the clock tick that unlocks the stake may also fine the provider.
+		now.Lost = max(o.Lost, last.Lost)
 		now.Stake = last.Stake - min(last.Stake, now.Lost-last.Lost)
 	}
 	if v.standings == nil {
@@ -63,9 +65,9 @@ func (v *View) recordStanding(service market.ID, provider uint64) {
 	v.standings[service][provider] = slices.Delete(list, 0, max(0, len(list)-standingsKept))
 }
 
-// rebuildStandings reconstructs a provider's history from the stored verdicts. It goes back in time from the current
-// stake, and adds each slashed amount back. It considers only the verdicts that the offer accounts for, because earlier
-// verdicts may concern a previous offer.
+// rebuildStandings reconstructs the history of a provider's stake from the stored verdicts. It starts with the current
+// stake, walks backwards through the epochs, and undoes each slash. It stops once it has covered the verdicts and
+// losses that the offer o records. Earlier verdicts may belong to a previous offer.
 func (v *View) rebuildStandings(id market.ID, s *market.Service, provider uint64, o *market.Offer) (list []Standing) {
 	stake, length := o.Stake, uint64(s.EpochMS)
 	if s.Active == provider && o.Verdicts == 0 && o.Lost == 0 {

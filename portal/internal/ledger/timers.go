@@ -48,7 +48,7 @@ func (q *timerHeap) popDue(now uint64, f func(timer)) {
 func (v *View) fireTimer(a timer, h *eventRecorder) {
 	if a.isInsurance {
 		if c, _ := v.Cover(a.object); c.State == market.CoverOpened && c.PaidUntil == a.dueAt {
-			h.add(coverEvent(CoverLapsed, a.object, &c))
+			h.add(insuranceEvent(CoverLapsed, a.object, &c))
 		}
 		return
 	}
@@ -59,7 +59,7 @@ func (v *View) fireTimer(a timer, h *eventRecorder) {
 		return
 	}
 	g, ok := v.Grant(a.object, a.consumer)
-	if !ok || g.End != a.dueAt { // the grant has been extended since
+	if !ok || g.End != a.dueAt { // the timer is obsolete: the grant is gone or has a new end
 		return
 	}
 	e := Event{Type: AccessEnded, Account: a.consumer, Device: a.object, Object: g.Ref}

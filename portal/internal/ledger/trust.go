@@ -14,7 +14,7 @@ import (
 type trustState struct {
 	suspended         bool
 	suspensionCount   uint64 // lets a reader detect a suspension that has already ended
-	lastTrustedHeight uint64 // the height of the last state before the suspension
+	lastTrustedHeight uint64 // the height of the last state before trust was suspended
 }
 
 // Distrust marks the state as untrusted until the next call of Trust. Meanwhile, IfTrusted fails, and WhenTrusted and

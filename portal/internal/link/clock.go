@@ -22,8 +22,8 @@ type ClockConfig struct {
 	Portal  int
 	Dir     string
 	Logger  *slog.Logger
-	// Patience is how long ledger time may stand still before this process takes over. Works is called when the process
-	// starts or stops advancing the time.
+	// Patience is how long ledger time may stand still before this process starts sending clock ticks. The callback Works
+	// is called whenever the process starts or stops sending them.
 	Patience time.Duration
 	Works    func(bool)
 }

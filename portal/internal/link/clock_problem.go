@@ -11,7 +11,8 @@ import (
 // ClockProblem returns the likely cause of a lagging ledger time. It does not check whether the time actually lags. It
 // must not be used together with Config.Follow.
 func (l *Link) ClockProblem() monitor.ClockProblem {
-	const recent = 6 * time.Second // three challenges of the validators, or twice a standby's timeout
+	// This duration covers three freshness challenges to the validators, and twice the timeout of a standby portal.
+	const recent = 6 * time.Second
 	collector, pending := l.collector.Load(), l.ticks.pendingSince.Load()
 	age, proved := l.ProvedAge()
 	return monitor.ClockEvidence{

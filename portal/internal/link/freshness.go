@@ -25,8 +25,8 @@ const (
 // freshness holds the local follower's latest report on how current the state is. Code outside the follower's event
 // loop reads the report from here.
 type freshness struct {
-	// origin is a wall-clock time before the host's clock started at 0. Ages that are computed from origin are therefore
-	// never too low.
+	// origin is the wall-clock time that stands for 0 on the host's clock. It is taken before that clock starts, so the
+	// age of the state is never underestimated.
 	origin time.Time
 
 	mu           sync.Mutex
@@ -57,11 +57,11 @@ func (l *Link) beforeStateChange(c *smr.Certificate) {
 	}
 }
 
-// onFreshness stores a report from the follower. If the state is confirmed, it marks the ledger as trusted; otherwise
-// it wakes requestBlocks.
+// onFreshness stores the follower's report on how current the state is. If the state is confirmed, onFreshness marks
+// the ledger as trusted. Otherwise it wakes requestBlocks.
 //
-// A state that was confirmed when it was applied stays trusted when its signers retire. The portal has already acted on
-// that state, and distrusting it would stall the broker whenever a validator is replaced.
+// onFreshness never withdraws trust, even when the validators that signed a confirmed state retire. The portal has
+// already acted on that state. Distrusting it would also stall the broker whenever a validator is replaced.
 func (l *Link) onFreshness(f follow.Freshness) {
 	l.freshness.store(f)
 	if f.Unconfirmed == nil {

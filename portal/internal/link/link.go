@@ -125,7 +125,7 @@ func New(c Config) (*Link, error) {
 	} else {
 		var one *clusterclient.Pool
 		one, err = clusterclient.AddPool(l.stopCtx, l.host, clusterclient.PoolConfig{First: l.readerID, Count: 1, New: newClient})
-		l.poller = &journalPoller{submit: one.Invoke, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, after: time.After, wake: make(chan struct{}, 1)}
+		l.poller = &journalPoller{submit: one.Invoke, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, startTimer: time.After, wake: make(chan struct{}, 1)}
 	}
 	if err != nil {
 		return nil, err
@@ -229,7 +229,8 @@ func (l *Link) N() int {
 
 // Submit implements order.Cluster.
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
-	if l.uplink != nil { // refuse at once, even if all senders wait for the follower
+	// Fail at once if the uplink is down. The operation could otherwise queue behind others that wait for the follower.
+	if l.uplink != nil {
 		if err := l.uplink.checkUp(); err != nil {
 			return nil, err
 		}

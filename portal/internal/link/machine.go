@@ -50,8 +50,8 @@ type ledgerMachine struct {
 	system            *node.System
 	logger            *slog.Logger
 	beforeStateChange func(*smr.Certificate) // called before the state changes
-	record            *epoch.Record
-	committee         *market.Committee // the committee derived from record
+	epochRecord       *epoch.Record
+	committee         *market.Committee // the committee derived from epochRecord
 }
 
 func (m *ledgerMachine) Certificate() (c smr.Certificate) {
@@ -63,8 +63,8 @@ func (m *ledgerMachine) Apply(
 	_ protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {
 	m.ledger.Committee = func(applied uint64) *market.Committee {
-		if r := at(applied + 1); r != m.record {
-			m.record, m.committee = r, m.system.Committee(r)
+		if r := at(applied + 1); r != m.epochRecord {
+			m.epochRecord, m.committee = r, m.system.Committee(r)
 		}
 		return m.committee
 	}

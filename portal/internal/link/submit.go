@@ -28,7 +28,7 @@ type outbox struct {
 	batcherClientID protocols.NodeID // a client on the batcher's event loop
 	drainScheduled  atomic.Bool      // a call of drain is scheduled
 
-	record              *epoch.Record // the epoch record at the last call of canBundle
+	epochRecord         *epoch.Record // the epoch record at the last call of canBundle
 	recordAllowsBundles bool
 
 	mu          sync.Mutex
@@ -61,16 +61,18 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 // bundlingVersion is the first cluster version whose replicas bound all their logs by the byte size of bundles.
 const bundlingVersion = 6
 
-// canBundle reports whether several transactions may share one operation. Bundling requires certified blocks, because a
-// few bundles would fill the validators' journal. It also requires a block length of 1. Block length is counted in
-// operations, so with fewer, larger operations a longer block would stay unfinished.
+// canBundle reports whether several transactions may be packed into one consensus operation, called a bundle.
+//
+// Bundling requires certified blocks. Without them, portals poll the validators' journal, which a few bundles would
+// fill. Bundling also requires one operation per block. Bundles reduce the number of operations, so a longer block
+// would not fill up.
 func (l *Link) canBundle() bool {
 	record, _ := l.system.Epoch()
-	if l.uplink != nil { // the batcher then shares the follower's event loop
+	if l.uplink != nil { // with an uplink, this runs on the follower's event loop and may read its state
 		record = l.follower.Trail().Record()
 	}
-	if o := &l.outbox; o.record != record {
-		o.record = record
+	if o := &l.outbox; o.epochRecord != record {
+		o.epochRecord = record
 		o.recordAllowsBundles = l.poller == nil && record.Version >= bundlingVersion &&
 			cluster.OptionsAt(l.cluster, record).Int(scenario.BlockOption) == 1 &&
 			!l.cluster.Resolved().Gateways.Options().Unbundled

@@ -21,16 +21,17 @@ import (
 // all validators execute.
 const idlePollInterval = 500 * time.Millisecond
 
-// journalPoller follows a marketplace whose protocol produces no certificates. It polls the validators' journal with
-// ordered queries, and trusts the responses like any other result. Third parties cannot verify them.
+// journalPoller keeps the local ledger copy up to date if the consensus protocol produces no certificates. It polls the
+// validators' journal of recent operations, with queries that go through consensus. The portal trusts the responses
+// like any other consensus result, but cannot prove them to third parties.
 type journalPoller struct {
-	submit       func(ctx context.Context, op []byte) (result []byte, err error)
-	ledger       *ledger.Ledger
-	genesis      *market.Genesis
-	logger       *slog.Logger
-	after        func(time.Duration) <-chan time.Time
-	wake         chan struct{} // signals that an operation of this portal was ordered
-	journalShare float64       // the fraction of the journal that the last response contained
+	submit              func(ctx context.Context, op []byte) (result []byte, err error)
+	ledger              *ledger.Ledger
+	genesis             *market.Genesis
+	logger              *slog.Logger
+	startTimer          func(time.Duration) <-chan time.Time
+	wake                chan struct{} // signals that an operation of this portal was ordered
+	lastJournalFraction float64       // the fraction of the journal that the last response contained
 }
 
 // notifyOrdered triggers a poll, because an operation was ordered.
@@ -46,7 +47,7 @@ func (t *journalPoller) follow(ctx context.Context) error {
 	timer := time.NewTimer(idlePollInterval)
 	defer timer.Stop()
 	for {
-		t.journalShare = 0
+		t.lastJournalFraction = 0
 		err := t.poll(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -64,14 +65,14 @@ func (t *journalPoller) follow(ctx context.Context) error {
 	}
 }
 
-// pollDelay returns the time until the next query. It estimates the write rate from the last response, and chooses a
-// delay in which at most a quarter of the journal is replaced. The last response may cover a brief moment or a whole
-// idlePollInterval; the estimate assumes the shorter period.
+// pollDelay returns the time until the next query. The delay is chosen so that new operations overwrite at most a
+// quarter of the validators' journal meanwhile. The write rate is estimated from the size of the last response. That
+// response may cover up to a whole idlePollInterval, but to be safe the estimate assumes only a brief moment.
 func (t *journalPoller) pollDelay() time.Duration {
-	if t.journalShare <= 1./64 {
+	if t.lastJournalFraction <= 1./64 {
 		return idlePollInterval
 	}
-	return time.Duration(float64(idlePollInterval) / 256 / t.journalShare)
+	return time.Duration(float64(idlePollInterval) / 256 / t.lastJournalFraction)
 }
 
 func (t *journalPoller) query(ctx context.Context, op []byte) (a journal.Answer, err error) {
@@ -98,7 +99,7 @@ func (t *journalPoller) poll(ctx context.Context) error {
 }
 
 func (t *journalPoller) apply(a *journal.Answer) error {
-	t.journalShare = a.Share()
+	t.lastJournalFraction = a.Share()
 	if len(a.Operations) == 0 {
 		return nil
 	}
@@ -124,7 +125,7 @@ func (t *journalPoller) catchUp(ctx context.Context) error {
 		if errors.Is(err, errSnapshotGone) {
 			t.logger.Warn("state transfer cannot keep up with the validators; serving stale state and retrying", "transactions", t.ledger.Applied(), "wait", wait)
 			select {
-			case <-t.after(wait):
+			case <-t.startTimer(wait):
 			case <-ctx.Done():
 				return nil
 			}

@@ -59,7 +59,7 @@ func (x *fakeCluster) pay(n int) {
 func (x *fakeCluster) newPoller() *journalPoller {
 	l, err := ledger.New(x.genesis, x.scheme)
 	require.NoError(x.t, err)
-	return &journalPoller{ledger: l, genesis: x.genesis, logger: slog.New(slog.DiscardHandler), after: fireImmediately, wake: make(chan struct{}, 1), submit: func(_ context.Context, op []byte) ([]byte, error) {
+	return &journalPoller{ledger: l, genesis: x.genesis, logger: slog.New(slog.DiscardHandler), startTimer: fireImmediately, wake: make(chan struct{}, 1), submit: func(_ context.Context, op []byte) ([]byte, error) {
 		if x.beforeQuery != nil {
 			x.beforeQuery()
 		}
@@ -116,7 +116,7 @@ func TestPollDelayShrinksUnderLoad(t *testing.T) {
 	f := new(journalPoller)
 	require.Equal(t, idlePollInterval, f.pollDelay())
 	last := idlePollInterval + 1
-	for _, f.journalShare = range []float64{1. / 64, 1. / 32, 0.25, 1} {
+	for _, f.lastJournalFraction = range []float64{1. / 64, 1. / 32, 0.25, 1} {
 		require.Less(t, f.pollDelay(), last)
 		last = f.pollDelay()
 	}

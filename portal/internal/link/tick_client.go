@@ -56,14 +56,15 @@ func (c *tickClient) Invoke(id uint64, op []byte) {
 	c.invokedAt = c.env.Now()
 	c.pendingSince.Store(new(time.Now()))
 	if c.withheldFor > 0 {
-		op, c.withheldFor = c.declareIdle(op), 0
+		op, c.withheldFor = c.withIdleTime(op), 0
 	}
 	c.Client.Invoke(id, op)
 }
 
-// declareIdle returns the tick with IdleMS set to the intentional delay, so that the ledger does not mistake the delay
-// for an outage. If the ledger does not pause its time during outages, the tick is returned unchanged.
-func (c *tickClient) declareIdle(op []byte) []byte {
+// withIdleTime returns the clock tick with IdleMS set to the time for which this client deliberately sent no tick. The
+// ledger would otherwise mistake that time for an outage. The tick is returned unchanged if the ledger does not pause
+// its time during outages.
+func (c *tickClient) withIdleTime(op []byte) []byte {
 	pauses := false
 	c.ledger.View(func(v *ledger.View) { pauses = v.MaxAdvance(0) != market.Forever })
 	x, p, err := market.DecodeTx(op)
@@ -82,7 +83,8 @@ func (c *tickClient) declareIdle(op []byte) []byte {
 // Timeout implements protocols.Node.
 func (c *tickClient) Timeout(t protocols.Timer) {
 	if t.Path == c.env.Path() {
-		c.withheldFor += min(c.env.Now().Sub(c.lastCheckAt), 5*releaseCheckInterval) // suspension is not idle time
+		// Cap the step, so that the time in which the process was suspended does not count as deliberate idle time.
+		c.withheldFor += min(c.env.Now().Sub(c.lastCheckAt), 5*releaseCheckInterval)
 		c.releaseResultIfDue()
 	} else {
 		c.Client.Timeout(t)

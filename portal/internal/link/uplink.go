@@ -241,7 +241,8 @@ func (u *uplink) updateState() {
 	}
 }
 
-// probe returns the state and, unless the uplink is up, the cause.
+// probe asks the remote follower for its status, and returns the uplink's state. If the uplink is not up, the error
+// gives the cause.
 func (u *uplink) probe() (monitor.Uplink, error) {
 	ctx, cancel := context.WithTimeout(u.link.stopCtx, probeTimeout)
 	defer cancel()

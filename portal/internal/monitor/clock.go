@@ -27,7 +27,7 @@ type ClockEvidence struct {
 	Unvouched bool
 }
 
-// Problem returns the reason for a ledger time that is behind.
+// Problem returns the likely reason why ledger time lags behind the wall clock.
 func (e ClockEvidence) Problem() ClockProblem {
 	switch {
 	case e.TicksArrive:

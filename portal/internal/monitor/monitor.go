@@ -40,7 +40,7 @@ type Sample struct {
 	Latency *float64 `json:"latency"`
 }
 
-// Event is a view change, a switch, or the failure or return of a validator.
+// Event is a view change, a switch between sub-protocols, or the failure or recovery of a validator.
 type Event struct {
 	Time  float64 `json:"time"`
 	Label string  `json:"label"`
@@ -155,9 +155,9 @@ func (m *Monitor) agreedPosition(f int, validators []Validator) (latest *Positio
 		}
 		p := v.Position
 		if len(m.instanceKinds) > 0 {
-			p.View = max(p.View, 1) // 0 until the first switch
+			p.View = max(p.View, 1) // validators report 0 until they first switch sub-protocols
 			if m.instanceKind(p.View) != "backup" {
-				p.Leader = -1 // the report names the leader of an earlier backup
+				p.Leader = -1 // only Backup has a leader; the reported one is from an earlier instance
 			}
 		}
 		if !slices.ContainsFunc(validators, func(x Validator) bool { return x.ID == p.Leader }) {

@@ -41,7 +41,7 @@ func TestStationNames(t *testing.T) {
 		e := newEndpoint("sixteen or more letters")
 		e.Name = name
 		s := &Station{URL: serve(t, e), Password: e.Password}
-		require.NoError(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
+		require.NoError(t, s.Call(t.Context(), "Heartbeat", ignoredPayload{}, nil))
 		s.Close()
 	}
 	for _, name := range []string{"", "..", "a/b", "a b"} {

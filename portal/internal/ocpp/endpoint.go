@@ -225,11 +225,11 @@ var unsupportedActions = []string{
 func (e *Endpoint) handleCall(ctx context.Context, f *frame) (any, *Error) {
 	switch f.action {
 	case "BootNotification":
-		return timeResponse{now(), Accepted, int(Heartbeat.Seconds())}, readRequest(f.payload, new(unchecked))
+		return timeResponse{now(), Accepted, int(Heartbeat.Seconds())}, readRequest(f.payload, new(ignoredPayload))
 	case "Heartbeat":
-		return timeResponse{CurrentTime: now()}, readRequest(f.payload, new(unchecked))
+		return timeResponse{CurrentTime: now()}, readRequest(f.payload, new(ignoredPayload))
 	case "DataTransfer":
-		return outcome{"UnknownVendorId"}, readRequest(f.payload, new(unchecked))
+		return outcome{"UnknownVendorId"}, readRequest(f.payload, new(ignoredPayload))
 	case "Authorize":
 		var a Authorize
 		if err := readRequest(f.payload, &a); err != nil {
@@ -249,7 +249,7 @@ func (e *Endpoint) handleCall(ctx context.Context, f *frame) (any, *Error) {
 		return newVerdict(status), nil
 	}
 	if slices.Contains(notificationActions, f.action) {
-		return struct{}{}, readRequest(f.payload, new(unchecked))
+		return struct{}{}, readRequest(f.payload, new(ignoredPayload))
 	}
 	if slices.Contains(unsupportedActions, f.action) {
 		return nil, newError("NotSupported", "%s is not needed for billing", f.action)

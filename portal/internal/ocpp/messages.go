@@ -16,8 +16,8 @@ type BootNotification struct {
 	} `json:"chargingStation"`
 }
 
-// unchecked is a payload none of whose fields is used.
-type unchecked struct{}
+// ignoredPayload is a payload none of whose fields is used.
+type ignoredPayload struct{}
 
 // lenientString is a string that is decoded as empty if the station sends another type.
 type lenientString string
@@ -135,7 +135,7 @@ func checkRequired(fields ...requiredField) *Error {
 	return nil
 }
 
-func (*unchecked) check() *Error { return nil }
+func (*ignoredPayload) check() *Error { return nil }
 
 func (t *Token) check() *Error {
 	if len(t.Token) > maxIDLength {

@@ -70,7 +70,9 @@ const startedEvent = `[2,"e","TransactionEvent",{"eventType":"Started","timestam
 "transactionInfo":{"transactionId":"t1","chargingState":"EVDetected"},"evse":{"id":1,"connectorId":1},
 "meterValue":[{"timestamp":"2026-03-01T07:00:00Z","sampledValue":[{"value":1.5,"unitOfMeasure":{"unit":"kWh","multiplier":1}}]}]}]`
 
-func startedWith(old, other string) string { return strings.Replace(startedEvent, old, other, 1) }
+func editedStartedEvent(old, other string) string {
+	return strings.Replace(startedEvent, old, other, 1)
+}
 
 // callCases pairs each message with the expected prefix of its response.
 var callCases = [][2]string{
@@ -83,16 +85,16 @@ var callCases = [][2]string{
 	{`[2,"d","Authorize",{"idToken":{"idToken":"other","type":"KeyCode"}}]`, `[3,"d",{"idTokenInfo":{"status":"Invalid"`},
 	{`[2,"d","Authorize",{}]`, `[4,"d","OccurrenceConstraintViolation"`},
 	{startedEvent, `[3,"e",{}]`},
-	{startedWith(`"seqNo":0,`, ""), `[4,"e","OccurrenceConstraintViolation","seqNo is missing"`},
-	{startedWith(`"seqNo":0`, `"seqNo":"0"`), `[4,"e","TypeConstraintViolation","seqNo has the wrong type`},
-	{startedWith(`"Started"`, `"Begun"`), `[4,"e","PropertyConstraintViolation"`},
-	{startedWith(`08:00:00+01:00`, `8 o'clock`), `[4,"e","PropertyConstraintViolation"`},
-	{startedWith(`t1`, strings.Repeat("t", 37)), `[4,"e","PropertyConstraintViolation"`},
-	{startedWith(`t1`, `full`), `[4,"e","InternalError"`},
-	{startedWith(`"triggerReason":"CablePluggedIn",`, ""), `[3,"e",{}]`},
-	{startedWith(`"CablePluggedIn"`, "7"), `[3,"e",{}]`},
-	{startedWith(`1.5`, `"n/a"`), `[3,"e",{}]`},
-	{startedWith(`07:00:00Z`, ""), `[3,"e",{}]`},
+	{editedStartedEvent(`"seqNo":0,`, ""), `[4,"e","OccurrenceConstraintViolation","seqNo is missing"`},
+	{editedStartedEvent(`"seqNo":0`, `"seqNo":"0"`), `[4,"e","TypeConstraintViolation","seqNo has the wrong type`},
+	{editedStartedEvent(`"Started"`, `"Begun"`), `[4,"e","PropertyConstraintViolation"`},
+	{editedStartedEvent(`08:00:00+01:00`, `8 o'clock`), `[4,"e","PropertyConstraintViolation"`},
+	{editedStartedEvent(`t1`, strings.Repeat("t", 37)), `[4,"e","PropertyConstraintViolation"`},
+	{editedStartedEvent(`t1`, `full`), `[4,"e","InternalError"`},
+	{editedStartedEvent(`"triggerReason":"CablePluggedIn",`, ""), `[3,"e",{}]`},
+	{editedStartedEvent(`"CablePluggedIn"`, "7"), `[3,"e",{}]`},
+	{editedStartedEvent(`1.5`, `"n/a"`), `[3,"e",{}]`},
+	{editedStartedEvent(`07:00:00Z`, ""), `[3,"e",{}]`},
 	{`[2,"d","Authorize",{"idToken":{"idToken":"good"}}]`, `[3,"d",{"idTokenInfo":{"status":"Accepted"`},
 	{`[2,"f","MeterValues",{}]`, `[3,"f",{}]`},
 	{`[2,"f","SecurityEventNotification",{}]`, `[3,"f",{}]`},
@@ -132,7 +134,7 @@ func TestEndpointAdmitsOnlyItsStation(t *testing.T) {
 	beat := func(url, password string) error {
 		s := &Station{URL: url, Password: password}
 		defer s.Close()
-		return s.Call(t.Context(), "Heartbeat", unchecked{}, nil)
+		return s.Call(t.Context(), "Heartbeat", ignoredPayload{}, nil)
 	}
 	require.NoError(t, beat(url, password))
 	require.ErrorContains(t, beat(url, ""), "401")
@@ -149,10 +151,10 @@ func TestEndpointAdmitsOnlyItsStation(t *testing.T) {
 	// A station's new connection replaces its old connection.
 	s := &Station{URL: url}
 	defer s.Close()
-	require.NoError(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
+	require.NoError(t, s.Call(t.Context(), "Heartbeat", ignoredPayload{}, nil))
 	require.NoError(t, beat(url, ""))
-	require.Error(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
-	require.ErrorContains(t, s.Call(t.Context(), "Reset", unchecked{}, nil), "NotImplemented")
+	require.Error(t, s.Call(t.Context(), "Heartbeat", ignoredPayload{}, nil))
+	require.ErrorContains(t, s.Call(t.Context(), "Reset", ignoredPayload{}, nil), "NotImplemented")
 
 	_, err = newEndpoint("").Listen(":0")
 	require.ErrorContains(t, err, "needs a password")

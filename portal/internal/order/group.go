@@ -36,21 +36,21 @@ func (g *Group) Join(ctx context.Context) context.Context {
 
 // Leave removes the member that ctx identifies from its group, so that the group no longer waits for that member. It
 // does nothing if ctx belongs to no group.
-func Leave(ctx context.Context) { arrive(ctx, nil, nil) }
+func Leave(ctx context.Context) { markMemberReady(ctx, nil, nil) }
 
 // Enqueue calls the function add and then the function flush. It is meant for implementations of Cluster.Submit. If ctx
 // belongs to a group, both calls are postponed until every member has called Enqueue or Leave. All add functions then
 // run, followed by a single flush.
 func Enqueue(ctx context.Context, add, flush func()) {
-	if !arrive(ctx, add, flush) {
+	if !markMemberReady(ctx, add, flush) {
 		add()
 		flush()
 	}
 }
 
-// arrive marks the member in ctx as ready, and runs the postponed functions if it is the last member. It returns false
-// if ctx belongs to no group, or if the member was already marked.
-func arrive(ctx context.Context, add, flush func()) bool {
+// markMemberReady marks the member in ctx as ready, and runs the postponed functions if it is the last member. It
+// returns false if ctx belongs to no group, or if the member was already marked.
+func markMemberReady(ctx context.Context, add, flush func()) bool {
 	m, _ := ctx.Value(memberKey{}).(*member)
 	if m == nil {
 		return false

@@ -217,8 +217,8 @@ func (q *Queue) awaitTurn(ctx context.Context, x *market.Tx) (release func(), ok
 		q.mu.Unlock()
 		Leave(ctx)
 		if other != nil {
-			changed = nil // it is enough to wake when the other transaction finishes
-			held = nil    // no timeout, because the transaction in flight may be a predecessor
+			changed = nil // ignore ledger changes until the other transaction finishes
+			held = nil    // do not time out: the transaction in flight may have the preceding nonce
 		} else if held == nil {
 			held = q.options.After(q.options.Hold)
 		}

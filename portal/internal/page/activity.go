@@ -136,7 +136,7 @@ func (s *server) recentActivity(want func(*ledger.Event) bool) (list []activityI
 			e := &events[i]
 			n := activityItem{Time: s.displayTime(e.Time), Text: s.describeEvent(e)}
 			if x, ok := v.Service(e.Object); ok && isServiceEvent(e) {
-				e.Device = s.subjects.find(v, &x).Subject
+				e.Device = s.serviceSubjects.find(v, &x).Subject
 			}
 			if d, ok := v.Device(e.Device); ok && e.Device != (market.ID{}) {
 				n.Device, n.Title = hex.EncodeToString(e.Device[:]), s.title(&d)

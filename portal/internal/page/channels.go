@@ -19,7 +19,7 @@ import (
 const maxRecentChannels = 6
 
 type channelsView struct {
-	*scope
+	*sectorPageContext
 	Offers   tablePage[readingOffer]
 	Calls    tablePage[callOffer]
 	Channels tablePage[*channelCard]
@@ -49,7 +49,7 @@ type channelStep struct {
 }
 
 func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
-	x := channelsView{scope: &scope{Path: r.URL.Path, query: r.URL.Query()}}
+	x := channelsView{sectorPageContext: &sectorPageContext{Path: r.URL.Path, query: r.URL.Query()}}
 	devices := cmp.Or(s.options.Relay, new(relay.Relay))
 	offers, traffic := devices.Offers(), devices.Traffic()
 	events := s.ledger.Recent(1000, func(e *ledger.Event) bool {
@@ -64,7 +64,7 @@ func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
 	}
 	var missing string
 	s.ledger.View(func(v *ledger.View) {
-		if missing = s.parseScope(v, x.scope); missing != "" {
+		if missing = s.parseScope(v, x.sectorPageContext); missing != "" {
 			return
 		}
 		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool {
@@ -72,18 +72,18 @@ func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
 			return d.Revoked
 		})
 		calls := slices.DeleteFunc(slices.Clone(offers), func(o relay.Offer) bool { return !o.Calls })
-		x.Calls = paginate(x.scope, "calls", calls, nil, func(o relay.Offer) callOffer {
+		x.Calls = paginate(x.sectorPageContext, "calls", calls, nil, func(o relay.Offer) callOffer {
 			return s.callOffer(v, r, o.Device, routesInSummary)
 		})
 		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool { return o.Price == 0 })
-		x.Offers = paginate(x.scope, "offers", offers, nil, func(o relay.Offer) readingOffer {
+		x.Offers = paginate(x.sectorPageContext, "offers", offers, nil, func(o relay.Offer) readingOffer {
 			return readingOffer{o, s.titledDevice(v, o.Device).Title}
 		})
 		ids := v.Channels[x.Account]
 		if x.Account == 0 {
 			ids = latestChannels(v, active)
 		}
-		x.Channels = paginate(x.scope, "channels", ids, func(id market.ID) uint64 {
+		x.Channels = paginate(x.sectorPageContext, "channels", ids, func(id market.ID) uint64 {
 			if c, _ := v.Channel(id); c.State != market.ChannelClosed {
 				return activeFirstRank(true, c.Payer) // a stable order while promises arrive
 			}

@@ -38,15 +38,15 @@ type session struct {
 
 // chargingPage is the template data of /charging.
 type chargingPage struct {
-	*scope
+	*sectorPageContext
 	Stations tablePage[station]
 	Sessions tablePage[session]
 	HeldMS   uint64
 	Held     string
 }
 
-func (s *server) fillChargingPage(v *ledger.View, in *scope) (any, string) {
-	x := &chargingPage{scope: in, HeldMS: min(uint64(reservationPeriod.Milliseconds()), v.Param(market.ReserveMS))}
+func (s *server) fillChargingPage(v *ledger.View, in *sectorPageContext) (any, string) {
+	x := &chargingPage{sectorPageContext: in, HeldMS: min(uint64(reservationPeriod.Milliseconds()), v.Param(market.ReserveMS))}
 	x.Held = formatDuration(milliseconds(x.HeldMS))
 	stations := v.Stations
 	if in.Device != nil {

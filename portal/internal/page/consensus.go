@@ -18,7 +18,8 @@ type consensus struct {
 	monitor.Snapshot
 	Throughput, Latency string
 	Changes             []consensusChange // the latest first
-	// Buttons enables stopping and restarting; MayStop is false while f validators are down.
+	// Buttons is true if the page shows buttons that stop and restart validators. MayStop is false while f validators are
+	// down.
 	Buttons, MayStop bool
 }
 

@@ -64,7 +64,7 @@ func (s *server) serveDevice(w http.ResponseWriter, r *http.Request) {
 	var x devicePage
 	if found {
 		s.ledger.View(func(v *ledger.View) {
-			if found = s.fillDevicePage(v, &scope{Path: r.URL.Path, query: r.URL.Query()}, id, &x); found {
+			if found = s.fillDevicePage(v, &sectorPageContext{Path: r.URL.Path, query: r.URL.Query()}, id, &x); found {
 				x.Calls = s.callOffer(v, r, id, maxListedRoutes)
 			}
 		})
@@ -78,7 +78,7 @@ func (s *server) serveDevice(w http.ResponseWriter, r *http.Request) {
 	s.render(w, r, http.StatusOK, "device", x.Title, "2s", &x)
 }
 
-func (s *server) fillDevicePage(v *ledger.View, in *scope, id market.ID, x *devicePage) bool {
+func (s *server) fillDevicePage(v *ledger.View, in *sectorPageContext, id market.ID, x *devicePage) bool {
 	d, ok := v.Device(id)
 	if !ok {
 		return false

@@ -27,7 +27,7 @@ type order struct {
 
 // energyPage is the template data of /energy: all slots, one slot with its orders, or an account's orders.
 type energyPage struct {
-	*scope
+	*sectorPageContext
 	Slots   tablePage[slot]
 	Orders  tablePage[order]
 	MostWh  uint64 // the maximum size of an order
@@ -47,8 +47,8 @@ func orderOf(v *ledger.View, id market.ID, account uint64) order {
 	return order{o, slotOf(v, id), account, formatEnergyFlow(int64(o.DeliveredWh))}
 }
 
-func (s *server) fillEnergyPage(v *ledger.View, in *scope) (any, string) {
-	x, slots := &energyPage{scope: in, MostWh: v.Param(market.SlotWh)}, v.AllSlots
+func (s *server) fillEnergyPage(v *ledger.View, in *sectorPageContext) (any, string) {
+	x, slots := &energyPage{sectorPageContext: in, MostWh: v.Param(market.SlotWh)}, v.AllSlots
 	x.NoMeter = in.Account != 0 && !hasMeter(v, in.Account)
 	rank := func(id market.ID) uint64 {
 		t, _ := v.Slot(id)

@@ -14,7 +14,7 @@ import (
 
 // federationPage shows a ledger's peers, and one account's payments to and from other ledgers.
 type federationPage struct {
-	*scope
+	*sectorPageContext
 	*fedapi.Federation
 	Key      string // the account's public key
 	Payments tablePage[fedapi.RemotePayment]
@@ -47,11 +47,11 @@ func (s *server) addFederation() {
 
 func isFederated(v *ledger.View) bool { return len(v.Federation().Peers()) > 0 }
 
-func (s *server) fillFederationPage(v *ledger.View, in *scope) (body any, missing string) {
+func (s *server) fillFederationPage(v *ledger.View, in *sectorPageContext) (body any, missing string) {
 	if !isFederated(v) {
 		return nil, "This marketplace is not part of a federation."
 	}
-	x := &federationPage{scope: in, Federation: new(exchange.Describe(v.Federation())), HubUplink: s.hubUplinkFinding}
+	x := &federationPage{sectorPageContext: in, Federation: new(exchange.Describe(v.Federation())), HubUplink: s.hubUplinkFinding}
 	if cut := s.options.UplinkCut; cut != nil {
 		x.CanCut, x.IsCut = true, cut.Load()
 	}

@@ -23,7 +23,7 @@ type software struct {
 }
 
 // softwareOf returns a device's firmware and features, or nil if it has neither announced firmware nor features.
-func softwareOf(v *ledger.View, in *scope, id market.ID, d *market.Device) *software {
+func softwareOf(v *ledger.View, in *sectorPageContext, id market.ID, d *market.Device) *software {
 	x := &software{Now: v.Now()}
 	x.Announced, _ = v.Announced(d.Model)
 	x.Installed, _ = v.Installed(id)

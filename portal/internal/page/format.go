@@ -168,9 +168,9 @@ func tradeVerb(side market.Side) string {
 	return "sold"
 }
 
-// slotStart returns the start of an energy slot. By convention, a slot's number is its start in Unix seconds, but the
-// ledger accepts any number. The result is therefore nil unless the start is within a week of the parameter near, which
-// is a ledger time.
+// slotStart returns the start time of an energy trading slot. By convention, a slot's number is its start in Unix
+// seconds, but the ledger accepts any number. slotStart therefore returns nil for an implausible start, which is one
+// more than a week away from the given ledger time.
 func (s *server) slotStart(number, near uint64) *displayTime {
 	m := s.displayTime(near)
 	start := time.Unix(int64(min(number, 1<<40)), 0).UTC()

@@ -47,7 +47,8 @@ func TestSlotsAreShownAsTimes(t *testing.T) {
 	require.Contains(t, f.read("/energy"), "opened the 11:00:00 UTC slot of market 1")
 }
 
-// fillFrontPage registers devices that each have a preview of an hour.
+// fillFrontPage registers the given number of devices, and gives each an hour of one-minute means for its preview
+// chart.
 func (f *fixture) fillFrontPage(devices int32) {
 	for i := range devices {
 		f.addDevice(fmt.Sprint("Sensor ", i), 47000+i%97, 8000+i%89, 1, 100)

@@ -17,12 +17,12 @@ type cover struct {
 
 // insurancePage is the template data of /cover.
 type insurancePage struct {
-	*scope
+	*sectorPageContext
 	Covers tablePage[cover]
 	Units  map[string]int64
 }
 
-func (s *server) fillInsurancePage(v *ledger.View, in *scope) (any, string) {
+func (s *server) fillInsurancePage(v *ledger.View, in *sectorPageContext) (any, string) {
 	units := s.options.Vocabulary.Units
 	return &insurancePage{in, paginate(in, "covers", in.selectIDs(v.Covers, v.CoversOf, v.CoversOn), func(id market.ID) uint64 {
 		c, _ := v.Cover(id)

@@ -27,7 +27,7 @@ const (
 type deviceMap struct {
 	Size  int
 	Lines []gridLine
-	Dots  []dot
+	Dots  []mapDot
 }
 
 type gridLine struct {
@@ -35,8 +35,8 @@ type gridLine struct {
 	Text                         string
 }
 
-// dot is a device on the map. Label is empty if it does not fit.
-type dot struct {
+// mapDot is a device on the map. Label is empty if it does not fit.
+type mapDot struct {
 	image.Point
 	Title, Label string
 	Box          image.Rectangle // the label's bounds
@@ -77,7 +77,7 @@ func mapOf(cards []deviceCard) *deviceMap {
 	for i := range cards {
 		g := &cards[i]
 		p := image.Pt(x(float64(g.lon)/1000), y(float64(g.lat)/1000))
-		m.Dots = append(m.Dots, dot{Point: p, Title: g.Title, Sale: g.Sale})
+		m.Dots = append(m.Dots, mapDot{Point: p, Title: g.Title, Sale: g.Sale})
 		taken = append(taken, image.Rectangle{Min: p, Max: p}.Inset(-dotRadius))
 	}
 	for i := range m.Dots {
@@ -88,7 +88,7 @@ func mapOf(cards []deviceCard) *deviceMap {
 }
 
 // placeLabel puts the title at the first position around the dot where it overlaps nothing.
-func (d *dot) placeLabel(taken []image.Rectangle) {
+func (d *mapDot) placeLabel(taken []image.Rectangle) {
 	text := []rune(d.Title)
 	if len(text) > maxLabelLetters {
 		text = append(text[:maxLabelLetters-1], '…')
@@ -114,7 +114,7 @@ func (d *dot) placeLabel(taken []image.Rectangle) {
 }
 
 // Centre returns the middle of the label.
-func (d dot) Centre() image.Point { return d.Box.Min.Add(d.Box.Max).Div(2) }
+func (d mapDot) Centre() image.Point { return d.Box.Min.Add(d.Box.Max).Div(2) }
 
 // niceStep returns 1, 2 or 5 times a power of ten, at least v.
 func niceStep(v float64) float64 {

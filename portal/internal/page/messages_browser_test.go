@@ -60,7 +60,7 @@ func TestVoidOfferAsksForANewLinkInBrowser(t *testing.T) {
 	tab.Screenshot("void-offer")
 	tab.Go(void)
 	tab.Wait("#told", remedy)
-	valid := offer() // evicts the void draft
+	valid := offer() // creating a new offer makes the portal delete the invalidated offer
 	tab.Go(void)
 	tab.Wait("#told", remedy)
 	tab.Eval(fmt.Sprintf(`location.href = %q`, valid)) // only the fragment changes

@@ -101,15 +101,15 @@ const contentSecurityPolicy = "default-src 'self'; img-src 'self' blob:; object-
 
 // server is the HTTP handler of the pages.
 type server struct {
-	options  Options
-	ledger   *ledger.Ledger
-	mux      *http.ServeMux
-	pages    map[string]*template.Template
-	titles   titleCache
-	listings listingCache
-	sensors  sensorCache
-	subjects serviceSubjects
-	names    atomic.Pointer[deviceAccounts]
+	options         Options
+	ledger          *ledger.Ledger
+	mux             *http.ServeMux
+	pages           map[string]*template.Template
+	titles          titleCache
+	listings        listingCache
+	sensors         sensorCache
+	serviceSubjects serviceSubjects
+	names           atomic.Pointer[deviceAccounts]
 }
 
 // New returns the handler for / and all pages and assets linked from it.

@@ -16,7 +16,7 @@ type parcel struct {
 	market.Parcel
 	ID   market.ID
 	Last uint64 // the time of the last event, or 0 if that event was pruned
-	// Escrow is the payment that the next receipt releases, if any.
+	// Escrow is the locked payment, if any, that is released when the parcel is next received.
 	Escrow *market.Shipment
 }
 
@@ -36,7 +36,7 @@ type parcelStep struct {
 
 // parcelsPage is the template data of /parcels: a list of parcels, or one parcel with its events.
 type parcelsPage struct {
-	*scope
+	*sectorPageContext
 	Parcels   tablePage[parcel]
 	Shipments tablePage[shipment]
 	Steps     tablePage[parcelStep]
@@ -53,8 +53,8 @@ func parcelOf(v *ledger.View, id market.ID) parcel {
 	return x
 }
 
-func (s *server) fillParcelsPage(v *ledger.View, in *scope) (any, string) {
-	x := &parcelsPage{scope: in}
+func (s *server) fillParcelsPage(v *ledger.View, in *sectorPageContext) (any, string) {
+	x := &parcelsPage{sectorPageContext: in}
 	parcels, shipments := in.selectIDs(v.Parcels, v.ParcelsOf, nil), in.selectIDs(v.Shipments, v.ShipmentsOf, nil)
 	if given := in.query.Get("parcel"); given != "" {
 		id, ok := parseID(given)
@@ -88,7 +88,7 @@ func (s *server) fillParcelsPage(v *ledger.View, in *scope) (any, string) {
 }
 
 // parcelSteps returns a page of a parcel's last maxScanned events, newest first.
-func parcelSteps(v *ledger.View, in *scope, id market.ID, p *market.Parcel) tablePage[parcelStep] {
+func parcelSteps(v *ledger.View, in *sectorPageContext, id market.ID, p *market.Parcel) tablePage[parcelStep] {
 	numbers := ledger.EventsOf(p, p.Events-min(p.Events, maxScanned), maxScanned)
 	slices.Reverse(numbers)
 	x := paginate(in, "events", numbers, nil, func(n uint64) parcelStep {

@@ -158,7 +158,8 @@ type device struct {
 	Floor, Hour                    string       // the minimum price at auction, and the price of live data
 	Live                           *displayTime // the end of bidding in the running auction, if any
 	Owner                          namedAccount
-	// Numeric prices for forms: the owner's minimum, and the price of live data (0 unless its unit is an hour).
+	// Least and Rate are prices as numbers, for use in forms. Least is the owner's minimum price. Rate is the hourly
+	// price of live data, or 0 if that data is not sold by the hour.
 	Least, Rate uint64
 	lat, lon    int32
 	// CallPrices is empty unless the device sells calls. CallsOnly is set if it neither describes nor sells readings.
@@ -261,7 +262,7 @@ func (s *server) serveSearch(w http.ResponseWriter, r *http.Request) {
 				x.Goods = append(x.Goods, s.deviceCardOf(v, m.id, d))
 			}
 		}
-		if hasFairRules(v) {
+		if hasVersion5Rules(v) {
 			x.HoldPrice = v.Param(market.HoldPrice)
 		}
 		if n := len(v.Stations); n > 0 {

@@ -167,7 +167,7 @@ func (s *server) serveService(w http.ResponseWriter, r *http.Request) {
 		}
 		x.serviceCard = s.serviceCard(v, id, epochsShown)
 		providers := providersOf(v, &x.serviceCard)
-		x.Providers = paginate(&scope{Path: r.URL.Path, query: r.URL.Query()}, "page", providers, nil,
+		x.Providers = paginate(&sectorPageContext{Path: r.URL.Path, query: r.URL.Query()}, "page", providers, nil,
 			func(n uint64) providerRow { return s.providerRowOf(v, &x.serviceCard, n) })
 		x.Seats, x.Parties = voterRows(&x.serviceCard), partiesOf(v, &x.serviceCard, providers)
 		x.Charts = s.standingCharts(v, &x.serviceCard, providers)

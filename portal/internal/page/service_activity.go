@@ -18,7 +18,7 @@ func isServiceEvent(e *ledger.Event) bool {
 	return false
 }
 
-var offerEndings = map[ledger.OfferEnd]string{
+var offerEndTexts = map[ledger.OfferEnd]string{
 	ledger.EndedWithService:     "the offer of WHO ended with the service",
 	ledger.GaveNotice:           "WHO left after giving notice",
 	ledger.EndedAfterFailure:    "the offer of WHO ended after a failed epoch",
@@ -34,9 +34,9 @@ var offerEndings = map[ledger.OfferEnd]string{
 func eventTemplateFor(e *ledger.Event) string {
 	switch {
 	case e.Type == ledger.OfferWithdrawn && e.Slashed != 0:
-		return offerEndings[e.OfferEnd] + "; its stake unlocks at END, but as much as it lost stays locked longer"
+		return offerEndTexts[e.OfferEnd] + "; its stake unlocks at END, but as much as it lost stays locked longer"
 	case e.Type == ledger.OfferWithdrawn:
-		return offerEndings[e.OfferEnd] + "; its stake unlocks at END"
+		return offerEndTexts[e.OfferEnd] + "; its stake unlocks at END"
 	case e.Type != ledger.VerdictGiven:
 		return eventTemplates[e.Type]
 	case e.Verdict == market.Pass:

@@ -54,7 +54,8 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 	unix := func(ms uint64) int64 { return s.displayTime(ms).at.UnixMilli() }
 	end := v.Now()
 	if service.State == market.ServiceEnded {
-		end = min(end, service.NextEdge+2*uint64(service.EpochMS)) // includes the last verdict, but not the unbonding
+		// End the chart after the last verdict, but before the stake unbonds.
+		end = min(end, service.NextEdge+2*uint64(service.EpochMS))
 	}
 	c.End = unix(end)
 	for _, n := range charted {

@@ -62,7 +62,7 @@ func (s *server) serveServiceChoices(w http.ResponseWriter, r *http.Request) {
 			if a.Has(market.Voter) {
 				voters[a.Org] = true
 			}
-			x.Attested = x.Attested || a.Has(market.TEEBroker) && hasFairRules(v)
+			x.Attested = x.Attested || a.Has(market.TEEBroker) && hasVersion5Rules(v)
 		}
 		x.Voters, x.Cameras = len(voters), s.camerasForHire(v)
 	})

@@ -6,7 +6,8 @@ package page
 // The command "portal provide" has the same defaults.
 const finesPerStake, maxPricesPerStake = 5, 10
 
-// holdCostRulesVersion is the rules version that adds the hold cost of services, fines and named devices.
+// holdCostRulesVersion is the rules version from which a client pays an hourly cost for keeping a service posted. The
+// same version adds fines, and services that request another owner's device.
 const holdCostRulesVersion = 7
 
 // saturatingMul multiplies by a small factor, and saturates on overflow.

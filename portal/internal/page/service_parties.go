@@ -36,7 +36,7 @@ func voterRows(c *serviceCard) (rows []voterRow) {
 type serviceParties struct {
 	// Terminable is true if the service was posted under rules that let a party terminate by giving notice.
 	Terminable bool
-	// Roles lists the accounts that can give notice now, as ROLE:ACCOUNT.
+	// Roles lists the accounts that may currently send a termination notice, each in the form ROLE:ACCOUNT.
 	Roles []string
 }
 

@@ -25,8 +25,9 @@ type serviceSubjects struct {
 	bySpec        map[market.Hash]serviceSubject
 }
 
-// find returns the device and the resolution that a service requests. It returns the zero value unless the service
-// hires devices, or is for a device that the service's client owns.
+// find returns the device and the resolution that a service requests. If Service.Hire is set, both come from the
+// service's record. Otherwise find looks up the SpecHash among the devices that the client owns, and returns the zero
+// value if none matches.
 func (c *serviceSubjects) find(v *ledger.View, s *market.Service) serviceSubject {
 	if s.Hire {
 		return serviceSubject{Subject: s.Device, Lines: s.Resolution}

@@ -53,7 +53,7 @@ func formatBasisPoints(bps uint64) string {
 func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCard {
 	x, _ := v.Service(id)
 	c := serviceCard{
-		Service: x, serviceSubject: s.subjects.find(v, &x), ID: id, Title: "Service " + shortID(id),
+		Service: x, serviceSubject: s.serviceSubjects.find(v, &x), ID: id, Title: "Service " + shortID(id),
 		Method: mechanismNames[x.Mechanism], Length: periodOf(uint64(x.EpochMS)), History: epochRows(v, id, &x, epochs),
 		Running: x.State != market.ServiceEnded && x.Epoch < x.Epochs,
 	}
@@ -135,17 +135,17 @@ func (c serviceCard) Area() string {
 // serveServices lists all services, or those of one client.
 func (s *server) serveServices(w http.ResponseWriter, r *http.Request) {
 	body := struct {
-		scope
+		sectorPageContext
 		Services       tablePage[serviceCard]
 		Resolutions    []uint16
 		BadSamples     uint64
 		Hiring, Queues bool
 		// Demand is the device from whose page the user came.
 		Demand *serviceOption
-	}{scope: scope{Path: r.URL.Path, query: r.URL.Query()}, Resolutions: feed.Resolutions[:]}
+	}{sectorPageContext: sectorPageContext{Path: r.URL.Path, query: r.URL.Query()}, Resolutions: feed.Resolutions[:]}
 	var missing string
 	s.ledger.View(func(v *ledger.View) {
-		if missing = s.parseScope(v, &body.scope); missing != "" {
+		if missing = s.parseScope(v, &body.sectorPageContext); missing != "" {
 			return
 		}
 		body.BadSamples, body.Hiring = v.Param(market.SampleC), v.Param(market.RulesVersion) >= 6
@@ -154,10 +154,11 @@ func (s *server) serveServices(w http.ResponseWriter, r *http.Request) {
 		if d, ok := v.Device(demanded); ok && body.Queues && !d.Revoked {
 			body.Demand = &serviceOption{Value: fmt.Sprintf("%x", demanded), Label: s.title(&d)}
 		}
-		body.Services = paginate(&body.scope, "page", body.selectIDs(v.Services, v.Posted, nil), func(id market.ID) uint64 {
-			x, _ := v.Service(id)
-			return activeFirstRank(x.State != market.ServiceEnded, x.Opened)
-		}, func(id market.ID) serviceCard { return s.serviceCard(v, id, epochsOnCard) })
+		body.Services = paginate(&body.sectorPageContext, "page", body.selectIDs(v.Services, v.Posted, nil),
+			func(id market.ID) uint64 {
+				x, _ := v.Service(id)
+				return activeFirstRank(x.State != market.ServiceEnded, x.Opened)
+			}, func(id market.ID) serviceCard { return s.serviceCard(v, id, epochsOnCard) })
 	})
 	if missing != "" {
 		s.notFound(w, r, missing)

@@ -19,8 +19,8 @@ const (
 	maxSilence = time.Minute
 )
 
-// hasFairRules reports whether the ledger has the signed terms and deposits of rules version 5.
-func hasFairRules(v *ledger.View) bool { return v.Param(market.RulesVersion) >= 5 }
+// hasVersion5Rules reports whether the ledger runs rules version 5 or later, which added signed terms and deposits.
+func hasVersion5Rules(v *ledger.View) bool { return v.Param(market.RulesVersion) >= 5 }
 
 // costAtHourlyPrice returns the cost of a duration in milliseconds at a price per hour. The result is rounded up, and
 // saturates on overflow.
@@ -94,7 +94,7 @@ func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
 	term := periodOf(cmp.Or(d.Term, v.Param(market.GrantTerm)))
 	t := terms{
 		Reserve: reserveOf(v, d), Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
-		Gateway: d.Gateway, HourlyReserve: d.HourPrice, Fair: hasFairRules(v),
+		Gateway: d.Gateway, HourlyReserve: d.HourPrice, Fair: hasVersion5Rules(v),
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok {
 		t.Term = periodOf(a.Term)

@@ -15,13 +15,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// scope is the template data that the charging, energy, parcel and insurance pages share: the filters in the URL, and
-// the features that the ledger supports.
-type scope struct {
+// sectorPageContext is the template data that the charging, energy, parcel and insurance pages share: the filters in
+// the URL, and the features that the ledger supports.
+type sectorPageContext struct {
 	// Off is set if tier 2 is disabled, and Old if enabling it first requires a newer rules version.
 	Off, Old bool
 	Now      uint64
-	// Fair is true from rules version 5 on. Under earlier versions, HoldPrice is 0.
+	// Fair is true if the ledger runs rules version 5 or later. HoldPrice is 0 under earlier versions.
 	Fair      bool
 	HoldPrice uint64
 	// Account, Device and Object are the optional filters in the URL. Object is a slot or a parcel.
@@ -46,11 +46,12 @@ func (s *server) titledDevice(v *ledger.View, id market.ID) titledDevice {
 	return titledDevice{id, s.title(&d), d.Revoked}
 }
 
-// sectorPage defines a page that uses a scope. fill returns the page's body, or else the message for a 404 page.
+// sectorPage defines the page of one market sector, such as charging or energy. The function fill returns the page's
+// body, or else the message for a 404 page.
 type sectorPage struct {
 	name, title string
 	events      []string
-	fill        func(*server, *ledger.View, *scope) (body any, missing string)
+	fill        func(*server, *ledger.View, *sectorPageContext) (body any, missing string)
 }
 
 var sectorPages = []sectorPage{
@@ -62,7 +63,7 @@ var sectorPages = []sectorPage{
 
 func (s *server) sectorHandler(f sectorPage) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		x := &scope{Path: r.URL.Path, query: r.URL.Query()}
+		x := &sectorPageContext{Path: r.URL.Path, query: r.URL.Query()}
 		var body any
 		var missing string
 		s.ledger.View(func(v *ledger.View) {
@@ -80,9 +81,9 @@ func (s *server) sectorHandler(f sectorPage) http.HandlerFunc {
 }
 
 // parseScope reads the account and the device from the URL. It returns a message if either does not exist.
-func (s *server) parseScope(v *ledger.View, x *scope) (missing string) {
+func (s *server) parseScope(v *ledger.View, x *sectorPageContext) (missing string) {
 	x.Off, x.Old, x.Now = !v.Tier2On(), !v.Tier2Known(), v.Now()
-	if x.Fair = hasFairRules(v); x.Fair {
+	if x.Fair = hasVersion5Rules(v); x.Fair {
 		x.HoldPrice = v.Param(market.HoldPrice)
 	}
 	if given := x.query.Get("account"); given != "" {
@@ -104,12 +105,12 @@ func (s *server) parseScope(v *ledger.View, x *scope) (missing string) {
 	return ""
 }
 
-func (x *scope) includes(e *ledger.Event) bool {
+func (x *sectorPageContext) includes(e *ledger.Event) bool {
 	return (x.Account == 0 || e.Concerns(x.Account)) && (x.Device == nil || e.Device == x.Device.ID) && (x.Object == nil || e.Object == *x.Object)
 }
 
 // selectIDs returns the list that the URL selects: an account's, a device's, or the complete list.
-func (x *scope) selectIDs(all []market.ID, ofAccount map[uint64][]market.ID, ofDevice map[market.ID][]market.ID) []market.ID {
+func (x *sectorPageContext) selectIDs(all []market.ID, ofAccount map[uint64][]market.ID, ofDevice map[market.ID][]market.ID) []market.ID {
 	switch {
 	case x.Account != 0:
 		return ofAccount[x.Account]

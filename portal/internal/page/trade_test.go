@@ -46,12 +46,12 @@ func storyFixture(t *testing.T, all []stories.Story, name string, edit func(*mar
 	}
 }
 
-var cells, tags = regexp.MustCompile(`</t[dh]>|<br>`), regexp.MustCompile(`<[^>]*>`)
+var cellEndPattern, htmlTagPattern = regexp.MustCompile(`</t[dh]>|<br>`), regexp.MustCompile(`<[^>]*>`)
 
 // read returns the text of a page, with "|" after each table cell.
 func (f *fixture) read(path string) string {
 	f.Helper()
-	text := tags.ReplaceAllString(cells.ReplaceAllString(f.get(http.StatusOK, path), " | "), "")
+	text := htmlTagPattern.ReplaceAllString(cellEndPattern.ReplaceAllString(f.get(http.StatusOK, path), " | "), "")
 	return strings.Join(strings.Fields(html.UnescapeString(text)), " ")
 }
 
@@ -153,7 +153,7 @@ func TestPaginate(t *testing.T) {
 	page := func(address string, n int) tablePage[uint64] {
 		u, err := url.Parse(address)
 		require.NoError(t, err)
-		return paginate(&scope{Path: u.Path, query: u.Query()}, "n", keys[:n], func(k uint64) uint64 { return activeFirstRank(k < 2, k) }, func(k uint64) uint64 { return k })
+		return paginate(&sectorPageContext{Path: u.Path, query: u.Query()}, "n", keys[:n], func(k uint64) uint64 { return activeFirstRank(k < 2, k) }, func(k uint64) uint64 { return k })
 	}
 	first := page("/x?account=3", maxRows+2)
 	require.Equal(t, []uint64{0, 1, maxRows + 1}, first.Rows[:3])

@@ -51,7 +51,8 @@ func (c *call) serve() (err error) {
 	if err := c.readBody(); err != nil {
 		return err
 	}
-	if c.r.ContentLength != 0 && c.caller.Account != 0 { // a revocation or a sale may have occurred during the upload
+	// Authorize again, because a device may have been revoked or sold during the upload.
+	if c.r.ContentLength != 0 && c.caller.Account != 0 {
 		if err := c.authorize(); err != nil {
 			return err
 		}

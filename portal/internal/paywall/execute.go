@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// writeTimeout is the time in which a caller must take each part of a response.
+	// writeTimeout limits how long the write of one part of a response to the caller may take.
 	writeTimeout = 30 * time.Second
 	// retryGrace is how long the device keeps reading the upstream's response after the caller has disconnected, so that
 	// it can store the response for a retry.
@@ -31,7 +31,7 @@ var errAbandoned = errors.New("the caller abandoned the call")
 // that is being forwarded.
 type responseBuffer [direct.MaxStored + 32<<10]byte
 
-var buffers = sync.Pool{New: func() any { return new(responseBuffer) }}
+var responseBufferPool = sync.Pool{New: func() any { return new(responseBuffer) }}
 
 func extendWriteDeadline(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -53,8 +53,8 @@ func (c *call) writeJournalEntry() error {
 	return c.journal.put(&c.entry)
 }
 
-// execute calls the upstream and forwards its response. Cancellation of the context abandoned takes effect only once
-// the response has begun. Otherwise a caller could have an action executed, and disconnect before being charged.
+// execute calls the upstream and forwards its response. It ignores a cancellation of its context until the response has
+// begun. Otherwise a caller could trigger an action at the upstream, and disconnect before being charged.
 func (c *call) execute(abandoned context.Context) error {
 	if err := c.writeJournalEntry(); err != nil {
 		return err
@@ -69,8 +69,8 @@ func (c *call) execute(abandoned context.Context) error {
 		return c.handleUpstreamError(err)
 	}
 	defer response.Body.Close()
-	b := buffers.Get().(*responseBuffer)
-	defer buffers.Put(b)
+	b := responseBufferPool.Get().(*responseBuffer)
+	defer responseBufferPool.Put(b)
 	if response.ContentLength >= 0 && response.ContentLength <= direct.MaxStored || response.Body == http.NoBody {
 		return c.respond(response, b)
 	}

@@ -44,7 +44,7 @@ type Promises interface {
 	Charge(market.Promise) error
 }
 
-// Held is the state of a channel.
+// Held is the state of a payment channel that [Promises.Hold] returns.
 type Held struct {
 	Largest market.Promise
 	Closing bool
@@ -188,8 +188,8 @@ func (s *Server) identify(r *http.Request) (callerIdentity, error) {
 	return callerIdentity{caller, key, false}, err
 }
 
-// serveBalance returns a channel's state. It also makes the device cache a new channel or deposit while the ledger is
-// reachable.
+// serveBalance returns a payment channel's state. As a side effect, the device caches the channel's ledger record. A
+// new channel or deposit is then already known if the ledger becomes unreachable.
 func (s *Server) serveBalance(r *http.Request, id direct.ID, caller direct.Key) (any, error) {
 	deposit, _ := strconv.ParseUint(r.URL.Query().Get("deposit"), 10, 64)
 	channel, refusal := s.View.Channel(r.Context(), id, caller, deposit)

@@ -19,15 +19,17 @@ type memoryTransport struct {
 	count atomic.Uint64
 }
 
-var memory memoryTransport
+var sharedMemoryTransport memoryTransport
 
-func init() { http.DefaultTransport.(*http.Transport).RegisterProtocol("memory", &memory) }
+func init() {
+	http.DefaultTransport.(*http.Transport).RegisterProtocol("memory", &sharedMemoryTransport)
+}
 
 // InMemory returns a URL at which clients reach a handler without a socket, so that they can run in testing/synctest.
 func InMemory(t testing.TB, h http.Handler) string {
-	host := fmt.Sprint("portal", memory.count.Add(1))
-	memory.hosts.Store(host, h)
-	t.Cleanup(func() { memory.hosts.Delete(host) })
+	host := fmt.Sprint("portal", sharedMemoryTransport.count.Add(1))
+	sharedMemoryTransport.hosts.Store(host, h)
+	t.Cleanup(func() { sharedMemoryTransport.hosts.Delete(host) })
 	return "memory://" + host
 }
 

@@ -16,7 +16,7 @@ const (
 	maxPendingRequests = 1024 // requests per device
 )
 
-// conn is either end of a device's connection.
+// conn is the WebSocket connection between a device and its portal. Both sides use this type.
 type conn struct {
 	*websocket.Conn
 	writeMu sync.Mutex

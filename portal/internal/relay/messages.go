@@ -18,9 +18,11 @@ import (
 // MinSettle is the shortest settlement period that a device accepts.
 const MinSettle = time.Hour
 
-// Offer is a connected device's price per reading. Payee is the account that has the device's key. The owner's account
-// cannot be the payee: a promise names no device, so a payer could spend the same promise at each of the owner's
-// devices. From rules version 6, the ledger pays the payee's share to the owner.
+// Offer is a connected device's price per reading.
+//
+// Payee is the device's own account, not its owner's. A payment promise names no device. If the owner were the payee, a
+// payer could therefore spend one promise at each of the owner's devices. From rules version 6, the ledger pays the
+// payee's share to the owner.
 type Offer struct {
 	Device       market.ID
 	Payee, Price uint64
@@ -28,7 +30,8 @@ type Offer struct {
 	Calls bool
 }
 
-// Request is a promise for an open channel, with the channel's terms from the ledger.
+// Request is the portal's message to a device. It carries a payer's promise for an open channel, and the channel's
+// terms from the ledger.
 type Request struct {
 	ID                uint64
 	Promise, PayerKey []byte

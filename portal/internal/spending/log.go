@@ -20,8 +20,8 @@ type Payment struct {
 	Time    time.Time `json:"time"`
 	Device  string    `json:"device"`
 	Channel string    `json:"channel"`
-	// Route is the path of the price list's entry, and Call is the method and the path without its query. Route is "fee"
-	// for a fee, and "other" if another program paid through the channel.
+	// Route is the path of the matching entry in the device's price list. It is "fee" for a transaction fee, and "other"
+	// if another program paid through the channel. Call is the request's method and path, without the query string.
 	Route  string `json:"route"`
 	Call   string `json:"call"`
 	Amount uint64 `json:"amount,string"`
@@ -32,23 +32,24 @@ type Payment struct {
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
-// Seller is a payer's state for one device. It stays locked during a paid call.
+// Seller is the record that a payer keeps about one selling device. The record's file stays locked during a paid call.
 type Seller struct {
 	// Channel is zero if the payer has none.
 	Channel direct.ID `json:"channel"`
 	Chain   uint32    `json:"chain"`
 	Opened  int64     `json:"opened"` // Unix time
-	// Opening is the transaction that opens Channel, until its outcome is known.
+	// Opening is the encoded transaction that opens Channel. It is stored until the transaction's outcome is known.
 	Opening []byte `json:"opening,omitempty"`
 	Deposit uint64 `json:"deposit,string"`
 	// Funded is the unspent deposit after the last transaction.
 	Funded uint64 `json:"funded,string"`
 	// Failed is the Unix time of the last refill that failed.
 	Failed int64 `json:"failed"`
-	// Total is what the device has charged, and Signed is the largest promise.
+	// Total is the cumulative amount that the device has charged. Signed is the largest cumulative amount that the payer
+	// has promised.
 	Total  uint64 `json:"total,string"`
 	Signed uint64 `json:"signed,string"`
-	// Pending is the call whose charge is unknown.
+	// Pending is the call for which the payer does not know yet whether the device has charged it.
 	Pending *Payment `json:"pending,omitempty"`
 }
 

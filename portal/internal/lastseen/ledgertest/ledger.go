@@ -55,7 +55,7 @@ type Ledger struct {
 	records map[string]map[string]any
 }
 
-// New returns a current ledger.
+// New returns a fake ledger that is up to date and holds the test's accounts, device and channel.
 func New() *Ledger {
 	l := &Ledger{records: map[string]map[string]any{
 		"/v1/status": {"chain": Chain, "validators": map[string]int{"up": 3, "all": 4}},
