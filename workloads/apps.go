@@ -82,7 +82,7 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 		case "epoch_ticks":
 			ticks = max(ticks, o.Int(name))
 		case "start":
-			if o.Int(name) == startSteady {
+			if o.Int(name) == steadyStartMode {
 				return steadyWarmupTicks * o.Duration("tick")
 			}
 		case "stories":
@@ -91,7 +91,8 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 			delay = o.Duration(name)
 		}
 	}
-	// A session waits for ledger time at most twice. The warm-up ticks already cover a delay of up to two ticks.
+	// Extend the warm-up by the part of the tick delay that exceeds two ticks; the rest is already included. Count this
+	// part twice, because a session waits for ledger time up to twice.
 	tick := o.Duration("tick")
 	return time.Duration(ticks)*tick + 2*max(delay-2*tick, 0)
 }
@@ -135,8 +136,9 @@ func (a *App) Table(e *protocols.Entry, gateways bool) *protocols.MessageTable {
 var defaultKVMix = map[string]int{"get": 50, "put": 40, "cas": 10}
 
 const (
-	// startSteady is the value of the option "start" that selects a steady mix, whose genesis already has open sessions.
-	startSteady = 1
+	// steadyStartMode is the value of the option "start" that selects a steady mix, whose genesis already has open
+	// sessions.
+	steadyStartMode = 1
 	// steadyWarmupTicks is the default warm-up of a steady mix, which only has to fill the protocol's queues.
 	steadyWarmupTicks = 4
 )
@@ -231,7 +233,7 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 	if slices.Max(defaults.Weights[:mix.Anchor]) > 0 && slices.Max(defaults.Weights[mix.Anchor:]) == 0 {
 		options = append(options,
 			protocols.Option{
-				Name: "start", Kind: protocols.OptionChoice, Choices: []string{"cold", startSteady: "steady"},
+				Name: "start", Kind: protocols.OptionChoice, Choices: []string{"cold", steadyStartMode: "steady"},
 				Doc: "start without sessions, or with sessions at every stage and deadlines counted in transactions",
 			},
 			count("horizon", mix.MinHorizon, mix.MinHorizon, mix.MaxHorizon, "with start: steady, the transactions that may overtake a step before it misses its deadline"),

@@ -27,7 +27,7 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 	if env.Minimum && rules >= 2 {
 		cfg.MaxSpread = time.Second
 	}
-	if !env.CopyGenesis { // in a simulation the clocks read the source themselves
+	if !env.CopyGenesis { // real clocks run in other processes, so the collector must forward the virtual time to them
 		cfg.Source = w.timeSource
 	}
 	if err := cfg.Check(); err != nil {

@@ -22,24 +22,26 @@ type Estimate struct {
 	Stall time.Duration
 	// Interval is a lower bound on the time per transaction in a saturated cluster.
 	Interval time.Duration
-	// MaxStep is set if the load overrides the default warm-up. It bounds the expected duration of a session step, and
-	// therefore the tick.
+	// MaxStep is an upper bound on the expected time between two transactions of a session. It therefore also bounds
+	// the derived tick period. It is set only if the load overrides the default warm-up.
 	MaxStep time.Duration
 	// Outages is set if the cluster may stop answering for a time, for example after an injected fault.
 	Outages bool
-	// RealTime is set for a run on real processes and for its simulation. A longer tick does not shorten such a run.
+	// RealTime is set for a run on real processes, and for a simulation of such a run. Fewer ticks would not make a
+	// real run finish sooner, so the tick period is then not lengthened for a sparse trace.
 	RealTime bool
 }
 
 const (
 	// minTransactionInterval caps the rate that a genesis is sized for at 100,000 transactions per second.
 	minTransactionInterval = 10 * time.Microsecond
-	// Derived votes have epochs of voteEpochTicks. The commit and reveal windows are long enough that the generator can
-	// fit the length of a vote to the measured latency, and that no reveal is late.
+	// The settings that Derive chooses for services verified by vote: the epoch length in ticks, and the commit and
+	// reveal windows in tenths of an epoch. The windows are long, so that the generator can adapt a vote's duration to
+	// the measured latency without missing the reveal deadline.
 	voteEpochTicks, voteCommitTenths, voteRevealTenths = 10, 100, 300
-	// spareTicks is the number of ticks by which the services' epochs outlast the load. They are needed because a vote
-	// uses an epoch whose commit window ends in the future.
-	spareTicks = 20
+	// ticksBeyondLoadEnd is the number of ticks by which the services' epochs outlast the load. They are needed because
+	// a vote uses an epoch whose commit window ends in the future.
+	ticksBeyondLoadEnd = 20
 	// maxDerivedPanels is the maximum number of voting panels in a genesis, which bounds its size. A load that needs more
 	// panels uses services verified by sampling instead.
 	maxDerivedPanels = 1 << 18
@@ -62,7 +64,7 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	if s.Kind == Closed || s.Gateways.Count > 0 || s.Trace != nil {
 		outstanding = s.Outstanding
 	}
-	d := derivation{Spec: s, app: app, givenOptions: given, derivedOptions: map[string]int64{}, shards: int64(len(clients))}
+	d := optionDeriver{Spec: s, app: app, givenOptions: given, derivedOptions: map[string]int64{}, shards: int64(len(clients))}
 	o, err := protocols.ResolveOptions(app.Options, given)
 	if err != nil {
 		return nil // Spec.Check reports this error
@@ -73,16 +75,16 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	}
 	d.estimateLoad(e)
 	if d.cfg.Horizon > 0 {
-		d.sizeSteadyStart(e)
+		d.deriveSteadyStartOptions(e)
 	} else {
-		d.sizeColdStart(e)
+		d.deriveColdStartOptions(e)
 	}
 	maps.DeleteFunc(d.derivedOptions, func(name string, _ int64) bool { return d.isGiven(name) || !d.appHasOption(name) })
 	return d.derivedOptions
 }
 
-// derivation is the state of Spec.Derive.
-type derivation struct {
+// optionDeriver is the state of Spec.Derive.
+type optionDeriver struct {
 	*Spec
 	app                          *App
 	givenOptions, derivedOptions map[string]int64
@@ -96,27 +98,29 @@ type derivation struct {
 	warmupTicks int
 }
 
-// sizeColdStart derives the options of a mix that starts without open sessions, and whose sessions follow the wall
-// clock.
-func (d *derivation) sizeColdStart(e Estimate) {
+// deriveColdStartOptions derives the options of a mix that starts without open sessions, and whose sessions follow the
+// wall clock.
+func (d *optionDeriver) deriveColdStartOptions(e Estimate) {
 	if d.warmupTicks = d.app.coldStartWarmupTicks(d.cfg.Stories); e.MaxStep > 0 {
 		d.stepDuration, d.warmupTicks = min(d.stepDuration, e.MaxStep), 0
 	}
 	d.deriveTick(e.Stall)
-	d.sizeRegistrations()
-	d.sizeAuctions()
-	d.sizeVotes()
-	d.sizeUptimeReports()
+	d.deriveRegistrationOptions()
+	d.deriveAuctionOptions()
+	d.deriveVoteOptions()
+	d.deriveUptimeOptions()
 }
 
-// latenciesPerHorizon is the length of mix.Config.Horizon in mean latencies. The horizon must cover the lag of ledger
-// time, which is up to two ticks. Each tick takes a round trip to the clocks plus one request.
+// latenciesPerHorizon is the length of mix.Config.Horizon, as a multiple of the mean request latency. The horizon must
+// be at least the lag of ledger time, which is up to two ticks. Each tick takes a round trip to the clocks plus one
+// request.
 const latenciesPerHorizon = 6
 
-// sizeSteadyStart derives the options of a steady mix (see mix.Config.Horizon). Without outages, no value depends on
-// the length of the load or its warm-up.
-func (d *derivation) sizeSteadyStart(e Estimate) {
-	if d.stepDuration = e.Latency; !e.Outages && !e.RealTime { // a lost tick would take too long to replace
+// deriveSteadyStartOptions derives the options of a steady mix (see mix.Config.Horizon). Without outages, no value
+// depends on the length of the load or its warm-up.
+func (d *optionDeriver) deriveSteadyStartOptions(e Estimate) {
+	// Avoid a long tick period if there are outages, because a lost tick would take too long to replace.
+	if d.stepDuration = e.Latency; !e.Outages && !e.RealTime {
 		d.stepDuration = max(d.stepDuration, d.sparseTraceTick())
 	}
 	d.deriveTick(0)
@@ -124,35 +128,35 @@ func (d *derivation) sizeSteadyStart(e Estimate) {
 	lag := d.cfg.Tick + e.Stall
 	switch {
 	case d.Kind == Open && e.Outages:
-		// After an outage of any length, each client has at most one request in flight, and the arrivals that have not
-		// timed out are queued. These arrivals overtake the requests and the tick that still await a retransmission, so
-		// they add to the lag.
+		// Arrivals queue up during an outage. Afterwards they overtake the requests and the tick that still await a
+		// retransmission, so they add to the lag of ledger time. Only arrivals that have not timed out stay queued, so
+		// the timeout bounds this extra lag however long the outage lasts.
 		lag += min(cmp.Or(d.Timeout, d.Until), d.Until)
 	case d.Kind == Open:
-		inFlight = min(inFlight, countIn(d.rate, max(time.Second, 4*e.Latency)))
+		inFlight = min(inFlight, eventCountAtRate(d.rate, max(time.Second, 4*e.Latency)))
 	}
-	d.raiseOption("horizon", max(latenciesPerHorizon*inFlight, countIn(d.rate, lag)), mix.MinHorizon)
+	d.raiseOption("horizon", max(latenciesPerHorizon*inFlight, eventCountAtRate(d.rate, lag)), mix.MinHorizon)
 }
 
-func (d *derivation) isGiven(name string) bool {
+func (d *optionDeriver) isGiven(name string) bool {
 	_, ok := d.givenOptions[name]
 	return ok
 }
 
-func (d *derivation) appHasOption(name string) bool {
+func (d *optionDeriver) appHasOption(name string) bool {
 	return slices.ContainsFunc(d.app.Options, func(o protocols.Option) bool { return o.Name == name })
 }
 
 // raiseOption sets an option to value if that exceeds baseline. The parameter baseline is the amount that the mix has
 // without the option.
-func (d *derivation) raiseOption(name string, value, baseline int64) {
+func (d *optionDeriver) raiseOption(name string, value, baseline int64) {
 	if value > baseline {
 		d.derivedOptions[name] = value
 	}
 }
 
 // familyShare returns a family's share of n transactions, rounded up.
-func (d *derivation) familyShare(f mix.Family, n int64) int64 {
+func (d *optionDeriver) familyShare(f mix.Family, n int64) int64 {
 	var whole int64
 	for i := range mix.AllFamilies() {
 		whole += int64(*d.cfg.Weight(mix.Family(i)))
@@ -162,17 +166,18 @@ func (d *derivation) familyShare(f mix.Family, n int64) int64 {
 
 func ceilDiv(a, b int64) int64 { return (a + b - 1) / b }
 
-// countIn returns the number of events in d at the given rate per second, rounded up.
-func countIn(rate int64, d time.Duration) int64 { return ceilDiv(rate*d.Milliseconds(), 1000) }
+// eventCountAtRate returns the number of events in d at the given rate per second, rounded up.
+func eventCountAtRate(rate int64, d time.Duration) int64 { return ceilDiv(rate*d.Milliseconds(), 1000) }
 
-func (d *derivation) estimateLoad(e Estimate) {
+func (d *optionDeriver) estimateLoad(e Estimate) {
 	users, interval := int64(d.cfg.Clients), max(e.Interval, minTransactionInterval)
 	d.rate = min(int64(time.Second/interval), ceilDiv(users*int64(time.Second), int64(max(e.MinLatency+d.Think, interval))))
 	d.inFlight = users
 	if d.Kind == Closed {
-		// Requests queue in the cluster only to the extent that serving all users takes longer than the think time.
+		// Add the queueing delay in the cluster: the time to serve one request of every user, minus the think time.
 		d.stepDuration = e.Latency + max(time.Duration(users)*interval-d.Think, 0)
-		// With few clients per process, the transactions of a session are sent sequentially.
+		// Add the wait for a free client. With few clients per process, a session's transactions cannot be sent
+		// concurrently.
 		d.stepDuration += (e.Latency + d.Think) * time.Duration(d.shards) / time.Duration(users)
 		return
 	}
@@ -187,10 +192,10 @@ func (d *derivation) estimateLoad(e Estimate) {
 	}
 }
 
-// deriveTick sets the tick period so that ledger time advances once per session step. A shorter period gains nothing,
-// because a tick is itself a request. The period also scales the warm-up and the lifetimes of sessions, which are
-// counted in ticks.
-func (d *derivation) deriveTick(stall time.Duration) {
+// deriveTick raises the tick period to the expected time between two transactions of a session. A shorter period gains
+// nothing, because a tick is itself a request. The warm-up and the lifetimes of sessions are counted in ticks, so they
+// grow with the period.
+func (d *optionDeriver) deriveTick(stall time.Duration) {
 	timed := false
 	for _, f := range []mix.Family{mix.Register, mix.Auction, mix.English, mix.Batch, mix.Service, mix.Uptime, mix.Channel} {
 		timed = timed || *d.cfg.Weight(f) > 0
@@ -205,25 +210,25 @@ func (d *derivation) deriveTick(stall time.Duration) {
 }
 
 // accountsNeeded returns how many accounts of a shard a family needs for its transactions in flight.
-func (d *derivation) accountsNeeded(f mix.Family) int64 {
+func (d *optionDeriver) accountsNeeded(f mix.Family) int64 {
 	return ceilDiv(d.familyShare(f, d.inFlight), d.shards)
 }
 
 // minRoleAccounts is the minimum number of accounts per role in a mix.
 const minRoleAccounts = 8
 
-func (d *derivation) sizeRegistrations() {
+func (d *optionDeriver) deriveRegistrationOptions() {
 	d.raiseOption("makers", d.accountsNeeded(mix.Register)*5/4, minRoleAccounts)
 }
 
-func (d *derivation) sizeAuctions() {
+func (d *optionDeriver) deriveAuctionOptions() {
 	if d.cfg.Weights[mix.Auction] == 0 {
 		return
 	}
 	// An auction lasts about 20 latencies plus 6 ticks, and has 13 transactions.
-	perTick := countIn(d.familyShare(mix.Auction, d.rate), d.cfg.Tick)
+	perTick := eventCountAtRate(d.familyShare(mix.Auction, d.rate), d.cfg.Tick)
 	devices := 2*d.familyShare(mix.Auction, d.inFlight) + perTick/2
-	if d.cfg.Stories { // batch requests and payment defaults take longer
+	if d.cfg.Stories { // batch auctions and unpaid auctions occupy their devices for longer
 		devices += devices / 2
 	}
 	d.raiseOption("spare_devices", min(devices, mix.MaxDevices)-int64(d.Keys), 0)
@@ -236,23 +241,24 @@ func (d *derivation) sizeAuctions() {
 	d.raiseOption("expiry_batch", perTick, max(defaultExpiryBatch, 4*int64(d.cfg.Services)*d.shards))
 }
 
-// sizeVotes derives enough voters, services and epochs for the highest rate of votes that the load can reach.
-func (d *derivation) sizeVotes() {
+// deriveVoteOptions derives enough voters, services and epochs for the highest rate of votes that the load can reach.
+func (d *optionDeriver) deriveVoteOptions() {
 	if d.cfg.Weights[mix.Service] == 0 {
 		return
 	}
 	d.raiseOption("voters", 2*d.accountsNeeded(mix.Service), 2*minRoleAccounts)
-	if d.isGiven("epoch_ticks") || d.cfg.Weights[mix.Uptime] > 0 { // uptime is reported within one epoch
+	if d.isGiven("epoch_ticks") || d.cfg.Weights[mix.Uptime] > 0 {
+		// Keep the default windows, because an uptime report is due within one epoch.
 		return
 	}
 	d.derivedOptions["epoch_ticks"], d.derivedOptions["commit_tenths"], d.derivedOptions["reveal_tenths"] = voteEpochTicks, voteCommitTenths, voteRevealTenths
 	epoch := voteEpochTicks * d.cfg.Tick
-	load := d.Until + time.Duration(d.warmupTicks+spareTicks)*d.cfg.Tick + 4*d.cfg.TickDelay
+	load := d.Until + time.Duration(d.warmupTicks+ticksBeyondLoadEnd)*d.cfg.Tick + 4*d.cfg.TickDelay
 	epochs := min(ceilDiv(int64(load), int64(epoch)), mix.MaxEpochs)
 	if v := d.givenOptions["epochs"]; v > 0 {
 		epochs = v
 	}
-	services := ceilDiv(countIn(d.familyShare(mix.Service, d.rate), epoch), int64(2*d.cfg.Panel+1)*d.shards)
+	services := ceilDiv(eventCountAtRate(d.familyShare(mix.Service, d.rate), epoch), int64(2*d.cfg.Panel+1)*d.shards)
 	d.derivedOptions["epochs"] = epochs
 	// Use at least one service per tick of an epoch, so that no vote waits long for a commit window to end.
 	d.derivedOptions["services"] = min(max(services, voteEpochTicks), mix.MaxServices,
@@ -262,13 +268,14 @@ func (d *derivation) sizeVotes() {
 	}
 }
 
-// sizeUptimeReports derives enough services for the rate of uptime reports. Each epoch of a service takes one report.
-func (d *derivation) sizeUptimeReports() {
+// deriveUptimeOptions derives enough services for the rate of uptime reports. Each epoch of a service takes one report.
+func (d *optionDeriver) deriveUptimeOptions() {
 	if d.cfg.Weights[mix.Uptime] > 0 && d.cfg.Weights[mix.Service] == 0 {
 		if ticks := int(4 + 4*d.cfg.TickDelay/d.cfg.Tick); !d.isGiven("epoch_ticks") && ticks > d.cfg.EpochTicks {
-			d.derivedOptions["epoch_ticks"], d.cfg.EpochTicks = int64(ticks), ticks // reports are sent in the first half
+			// A report must fit into the first half of an epoch.
+			d.derivedOptions["epoch_ticks"], d.cfg.EpochTicks = int64(ticks), ticks
 		}
 		epoch := time.Duration(d.cfg.EpochTicks) * d.cfg.Tick
-		d.raiseOption("services", min(ceilDiv(countIn(d.familyShare(mix.Uptime, d.rate), epoch), d.shards), mix.MaxServices), int64(d.cfg.Services))
+		d.raiseOption("services", min(ceilDiv(eventCountAtRate(d.familyShare(mix.Uptime, d.rate), epoch), d.shards), mix.MaxServices), int64(d.cfg.Services))
 	}
 }

@@ -351,7 +351,7 @@ func (s *Spec) mixConfig(app *App, clients []int, outstanding int, o protocols.O
 		case "expiry_batch":
 			cfg.ExpiryBatch = v
 		case "start":
-			if v == startSteady {
+			if v == steadyStartMode {
 				cfg.Horizon = o.Int("horizon")
 			}
 		case "closing":

@@ -75,10 +75,12 @@ func (s *Spec) splitTrace(clients []int, timesOnly bool) []tracePart {
 	return parts
 }
 
-// sparseTraceTick returns a tick period for a steady mix that replays a trace: the mean time between requests, in whole
-// seconds. In a steady mix, ledger time advances with the requests, so more frequent ticks would change no outcome. The
-// period is capped so that, at the rate of the busiest second, it spans at most mix.MinHorizon/2 requests.
-func (d *derivation) sparseTraceTick() time.Duration {
+// sparseTraceTick returns the tick period for a steady mix that replays a trace. The period is the mean time between
+// requests, rounded down to whole seconds. More frequent ticks would have no effect, because a steady mix advances
+// ledger time only with its requests.
+//
+// The period is capped, so that it spans at most mix.MinHorizon/2 requests at the trace's peak rate.
+func (d *optionDeriver) sparseTraceTick() time.Duration {
 	if d.Trace == nil || len(d.Trace.Events) == 0 {
 		return 0
 	}

@@ -25,14 +25,14 @@ func seedOf(i int) [32]byte { return [32]byte{byte(i + 1)} }
 
 // fakeLedger is a fake ledger whose only state is its time.
 type fakeLedger struct {
-	t        require.TestingT
-	f        int
-	tick     uint64
-	now      uint64
-	history  []uint64
-	when     []protocols.Time
-	verdicts [5]int
-	views    []*clockview.View // indexed by clock; nil for a clock without a view
+	t         require.TestingT
+	f         int
+	tick      uint64
+	now       uint64
+	history   []uint64
+	tickTimes []protocols.Time
+	verdicts  [5]int
+	views     []*clockview.View // indexed by clock; nil for a clock without a view
 }
 
 func (b *fakeLedger) publishViews() {
@@ -91,7 +91,7 @@ func (b *fakeLedger) apply(at protocols.Time, op []byte) Verdict {
 		return NotAhead
 	}
 	b.tick, b.now = k, m
-	b.history, b.when = append(b.history, m), append(b.when, at)
+	b.history, b.tickTimes = append(b.history, m), append(b.tickTimes, at)
 	return Applied
 }
 
@@ -214,8 +214,8 @@ func TestTicksComeOncePerPeriod(t *testing.T) {
 		c.runUntil(10*time.Second + 20*time.Millisecond)
 		require.Equal(t, uint64(41), c.ledger.tick)
 		require.Equal(t, [5]int{41, 0, 0, 0, 0}, c.ledger.verdicts)
-		for i := 1; i < len(c.ledger.when); i++ {
-			require.InDelta(t, 250, c.ledger.when[i].Sub(c.ledger.when[i-1]).Milliseconds(), 10)
+		for i := 1; i < len(c.ledger.tickTimes); i++ {
+			require.InDelta(t, 250, c.ledger.tickTimes[i].Sub(c.ledger.tickTimes[i-1]).Milliseconds(), 10)
 		}
 		// No more messages than one round of requests and reports per tick.
 		require.Equal(t, 41*4, c.sent[TagClockRequest])
@@ -468,7 +468,7 @@ func TestTimeResumesAfterAllAgentsLoseTheirState(t *testing.T) {
 		c.startAll()
 		c.runUntil(10 * time.Second)
 		require.Greater(t, c.ledger.tick, uint64(100_004))
-		require.LessOrEqual(t, c.ledger.verdicts[Passed], maxPassedTicks)
+		require.LessOrEqual(t, c.ledger.verdicts[Passed], maxAlreadyAppliedTicks)
 	})
 }
 

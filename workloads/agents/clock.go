@@ -33,17 +33,17 @@ type ClockConfig struct {
 // Clock signs readings of the wall clock of its host. It implements
 // protocols.Node.
 type Clock struct {
-	cfg   ClockConfig
-	env   protocols.Env
-	wiped bool
+	cfg         ClockConfig
+	env         protocols.Env
+	hasLostDisk bool
 	// The clock signs no new reading for any tick up to and including lastClosedTick.
 	lastClosedTick uint64
 	signedReports  []ClockReport // the most recent reports, in ascending order of tick
 	// pendingRequests holds, for each collector, at most one request that cannot be answered yet.
 	pendingRequests []pendingRequest
 
-	// reading is the latest signed reading, and readAt is when it was signed. A clock with a view uses these fields
-	// instead of wiped, lastClosedTick and signedReports.
+	// reading is the latest signed clock reading, and readAt is when it was signed. They are used only if the clock can
+	// observe its ledger (ClockConfig.View). Other clocks use hasLostDisk, lastClosedTick and signedReports instead.
 	reading ClockReport
 	readAt  protocols.Time
 }
@@ -66,12 +66,12 @@ func (c *Clock) Start(env protocols.Env, boot protocols.Boot) {
 	c.env = env.Sub(Path)
 	switch boot.Kind {
 	case protocols.Wiped:
-		c.wiped = true
+		c.hasLostDisk = true
 		c.env.Compact(&ClockRecord{Wiped: true})
 	case protocols.Recovered:
 		for _, r := range boot.For(c.env.Path()).Records {
 			if rec, ok := r.Message.(*ClockRecord); ok {
-				c.wiped, c.lastClosedTick, c.signedReports = rec.Wiped, rec.Floor, append([]ClockReport(nil), rec.Reports...)
+				c.hasLostDisk, c.lastClosedTick, c.signedReports = rec.Wiped, rec.Floor, append([]ClockReport(nil), rec.Reports...)
 			}
 		}
 	}
@@ -88,11 +88,11 @@ func (c *Clock) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.
 		c.onRequest(i, *r, p)
 		return
 	}
-	if c.wiped { // see the package comment
+	if c.hasLostDisk { // after a disk loss, skip the ticks that this clock may already have signed
 		if !r.Synced {
 			return
 		}
-		c.wiped, c.lastClosedTick = false, max(r.Tick, r.Tick+1)
+		c.hasLostDisk, c.lastClosedTick = false, max(r.Tick, r.Tick+1)
 		c.env.Compact(&ClockRecord{Floor: c.lastClosedTick})
 		return
 	}
@@ -111,7 +111,7 @@ func (c *Clock) Timeout(t protocols.Timer) {
 	}
 }
 
-// answer handles a request at a clock that has no view of its ledger.
+// answer handles a collector's request if the clock cannot observe its replica's ledger.
 func (c *Clock) answer(collector int, r ClockRequest) {
 	w := &c.pendingRequests[collector]
 	c.env.CancelTimer(w.timer)
@@ -123,7 +123,7 @@ func (c *Clock) answer(collector int, r ClockRequest) {
 				c.send(to, c.signedReports[i])
 			}
 		}
-		c.send(to, c.signedReports[n-1]) // the last report shows the time that was reached
+		c.send(to, c.signedReports[n-1]) // also send the latest report, so that the collector can catch up
 		return
 	}
 	if r.Tick <= c.lastClosedTick {

@@ -11,13 +11,14 @@ import (
 const (
 	// maxReadingAge is how long a clock reuses a reading. It bounds the number of signatures that requests can cause.
 	maxReadingAge = 50 * time.Millisecond
-	// A request that is ahead of the ledger or the wall clock is rechecked every viewPollInterval, at most maxViewPolls
-	// times. By then, the collector has resent the request.
+	// A clock cannot answer a request until its ledger has reached the requested tick and its wall clock is ahead of
+	// the ledger. It rechecks such a request every viewPollInterval, at most maxViewPolls times. By then, the collector
+	// has resent the request.
 	viewPollInterval = 10 * time.Millisecond
 	maxViewPolls     = 100
 )
 
-// onRequest handles a request at a clock that has a view of its ledger.
+// onRequest handles a collector's request if the clock can observe its replica's ledger (ClockConfig.View).
 func (c *Clock) onRequest(collector int, r ClockRequest, p *clockview.Position) {
 	if r.Tick == 0 || r.Tick > p.Tick+1 {
 		c.send(c.cfg.Collectors[collector], ClockReport{Time: p.Paused, Signature: make([]byte, 64)})

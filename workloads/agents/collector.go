@@ -90,28 +90,28 @@ type Collector struct {
 	ledgerTime uint64 // the last known ledger time
 	reports    []*Report
 	// lastReports holds the latest valid report from each clock.
-	lastReports     []ClockReport
-	collecting      bool
-	timeNotAdvanced bool        // the readings of this tick did not advance time
-	spreadExceeded  bool        // the readings of this tick exceeded MaxSpread
-	passedTicks     int         // consecutive ticks that had already been applied
-	querying        bool        // a query for the ledger's last tick is in progress
-	search          *tickSearch // replaces that query if Ledger.Ask is nil
-	collectingSince protocols.Time
-	synced          bool // the previous tick was sent by this collector, and applied
-	timer           protocols.TimerID
-	appliedTicks    uint64
-	reserve         reserveState
-	standby         portalStandby
-	pauses          pauseBudget
+	lastReports         []ClockReport
+	collecting          bool
+	timeNotAdvanced     bool        // the readings of this tick did not advance time
+	spreadExceeded      bool        // the readings of this tick exceeded MaxSpread
+	alreadyAppliedTicks int         // consecutive ticks that had already been applied
+	isQueryingLastTick  bool        // a query for the ledger's last tick is in progress
+	search              *tickSearch // searches for the last tick if the ledger cannot be queried (Ledger.Ask is nil)
+	collectingSince     protocols.Time
+	sentPreviousTick    bool // the previous tick was sent by this collector, and applied
+	timer               protocols.TimerID
+	appliedTicks        uint64
+	reserve             reserveCollectorState
+	standby             portalStandby
+	pauses              pauseBudget
 
 	answeredClocks []int // the clocks that have sent any report since this tick began
 	lacksQuorum    atomic.Bool
 
-	innerBusy    bool // the inner client has an operation
-	ownOpCount   uint64
-	pendingOwnOp []byte // a tick that waits for the inner client
-	queue        []invocation
+	isInnerClientBusy bool // the inner client has an operation
+	ownOpCount        uint64
+	pendingOwnOp      []byte // a tick that waits for the inner client
+	queue             []invocation
 }
 
 type invocation struct {
@@ -227,7 +227,7 @@ func (c *Collector) refreshClocks() bool {
 	if k == nil || k == c.clocks {
 		return false
 	}
-	c.clocks, c.reserve.pausedByClock = k, nil
+	c.clocks, c.reserve.reportedPausesMS = k, nil
 	c.cfg.Agents, c.cfg.Keys, c.cfg.Quorum, c.cfg.Weak, c.cfg.Median = k.Agents, k.Keys, k.Quorum, k.Weak, k.Median
 	c.reports, c.lastReports = make([]*Report, len(k.Agents)), make([]ClockReport, len(k.Agents))
 	return true
@@ -244,7 +244,7 @@ func (c *Collector) collect() {
 }
 
 func (c *Collector) newRequest() *ClockRequest {
-	r := &ClockRequest{Tick: c.tick, After: c.ledgerTime, Synced: c.synced}
+	r := &ClockRequest{Tick: c.tick, After: c.ledgerTime, Synced: c.sentPreviousTick}
 	if c.cfg.Source != nil {
 		r.After = max(r.After+1, c.cfg.Source()) - 1
 	}
@@ -271,7 +271,8 @@ func (c *Collector) requestMissing() {
 	}
 	r := c.newRequest()
 	for i, a := range c.cfg.Agents {
-		if c.reports[i] == nil || overdue { // all validators then show that a collector is waiting
+		if c.reports[i] == nil || overdue {
+			// If the tick is overdue, ask every clock, so that all validators can report that a collector is waiting.
 			c.env.Send(a, r)
 		}
 	}
@@ -308,7 +309,7 @@ func (c *Collector) onReport(i int, r *ClockReport) {
 		c.lastReports[i] = *r
 	}
 	if r.Tick > c.tick {
-		if synced := c.synced; c.catchUp() && !c.tryYieldTick(synced) {
+		if synced := c.sentPreviousTick; c.catchUp() && !c.tryYieldTick(synced) {
 			c.collect()
 		}
 		return
@@ -354,8 +355,9 @@ func (c *Collector) confirmedTick() uint64 {
 	return ticks[len(ticks)-c.cfg.Weak]
 }
 
-// catchUp skips ahead if f+1 clocks have reported a later tick, and reports whether it did. A reading always exceeds
-// the ledger time in its request, so ledger time is estimated from the lowest of the f+1 latest readings.
+// catchUp skips ahead if f+1 clocks have reported a later tick, and reports whether it did. It also estimates ledger
+// time as just below the lowest of the f+1 latest readings. This works because a clock signs only readings that are
+// ahead of ledger time.
 func (c *Collector) catchUp() bool {
 	t, heard := c.confirmedTick(), c.lastReports
 	if t <= c.tick {
@@ -369,19 +371,19 @@ func (c *Collector) catchUp() bool {
 	}
 	slices.Sort(times)
 	c.ledgerTime = max(c.ledgerTime, times[len(times)-c.cfg.Weak]-1)
-	c.tick, c.synced = t, false
+	c.tick, c.sentPreviousTick = t, false
 	return true
 }
 
-// tryYieldTick is called when this collector has fallen behind the clocks. It reports whether the collector, being a
-// standby, leaves the next tick to other collectors; if so, it sets the timer. wasActive is true if this collector sent
-// the last known tick.
+// tryYieldTick reports whether this collector leaves the next tick to another collector, and if so sets its timer. Only
+// standby collectors yield. It is called when the clocks report a later tick than this collector expected. wasActive is
+// true if this collector sent the last known tick.
 func (c *Collector) tryYieldTick(wasActive bool) bool {
 	switch {
 	case c.isPauseBudgetExceeded():
 		return false
 	case c.standby.observeLedger != nil:
-		c.collecting, c.standby.waiting, c.standby.waitingSince = false, true, c.env.Now()
+		c.collecting, c.standby.isWaitingForOtherPortal, c.standby.waitingSince = false, true, c.env.Now()
 		c.resetTimer(c.cfg.Period/pollsPerPeriod, timerTick)
 	case c.reserve.timeout > 0 && wasActive:
 		c.deactivate()
@@ -430,28 +432,28 @@ func (c *Collector) submit() {
 // first.
 func (c *Collector) invokeNext() {
 	switch {
-	case c.innerBusy:
+	case c.isInnerClientBusy:
 	case c.pendingOwnOp != nil:
 		op := c.pendingOwnOp
-		c.innerBusy, c.pendingOwnOp = true, nil
+		c.isInnerClientBusy, c.pendingOwnOp = true, nil
 		c.ownOpCount++
 		c.inner.Invoke(ownOpIDBit|c.ownOpCount, op)
 	case len(c.queue) > 0:
 		inv := c.queue[0]
 		c.queue = append(c.queue[:0], c.queue[1:]...)
-		c.innerBusy = true
+		c.isInnerClientBusy = true
 		c.inner.Invoke(inv.id, inv.op)
 	}
 }
 
 // onCompletion handles a result of the inner client.
 func (c *Collector) onCompletion(r protocols.Completion) {
-	c.innerBusy = false
+	c.isInnerClientBusy = false
 	if r.ID != ownOpIDBit|c.ownOpCount {
 		c.outerEnv.Complete(r)
 	} else {
 		switch {
-		case c.querying:
+		case c.isQueryingLastTick:
 			c.onQueryResult(r.Result)
 		case c.search != nil:
 			c.onProbeVerdict(c.cfg.Ledger.Verdict(r.Result))
@@ -462,43 +464,46 @@ func (c *Collector) onCompletion(r protocols.Completion) {
 	c.invokeNext()
 }
 
-// maxPassedTicks is the number of consecutive ticks with the verdict [Passed] (already applied) after which the
+// maxAlreadyAppliedTicks is the number of consecutive ticks with the verdict [Passed] (already applied) after which the
 // collector looks up the ledger's last tick.
-const maxPassedTicks = 3
+const maxAlreadyAppliedTicks = 3
 
 func (c *Collector) onTickVerdict(v Verdict) {
-	if c.passedTicks++; v != Passed {
-		c.passedTicks = 0
+	if c.alreadyAppliedTicks++; v != Passed {
+		c.alreadyAppliedTicks = 0
 	}
 	switch v {
 	case Applied:
 		c.appliedTicks++
-		c.reserve.passedTicks = 0
+		c.reserve.alreadyAppliedTicks = 0
 		c.ledgerTime = max(c.ledgerTime, c.medianReading())
 		c.tick++
-		c.synced = true
+		c.sentPreviousTick = true
 		c.standby.estimateReadingTime(c.medianReading(), c.env.Now())
-		if c.standby.observeLedger == nil { // a portal resumes from its ledger, and its requests must not wait for a disk
+		// A portal skips this disk write, which would delay its requests; it recovers from its ledger instead.
+		if c.standby.observeLedger == nil {
 			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.ledgerTime})
 		}
 	case Passed:
-		if c.recordPassedTick() {
+		if c.recordAlreadyAppliedTick() {
 			c.deactivate()
 			return
 		}
-		c.synced, c.standby.waiting, c.standby.waitingSince = false, true, c.env.Now()
-		c.ledgerTime = max(c.ledgerTime, c.medianReading()) // another collector got it applied with similar readings
+		c.sentPreviousTick, c.standby.isWaitingForOtherPortal, c.standby.waitingSince = false, true, c.env.Now()
+		// Estimate the time of the other collector's tick from this collector's readings.
+		c.ledgerTime = max(c.ledgerTime, c.medianReading())
 		c.tick++
-		if c.passedTicks >= maxPassedTicks {
+		if c.alreadyAppliedTicks >= maxAlreadyAppliedTicks {
 			c.lookUpNextTick()
 			return
 		}
-		if c.standby.observeLedger != nil && c.isPauseBudgetExceeded() { // the other tick may have been stale
+		if c.standby.observeLedger != nil && c.isPauseBudgetExceeded() {
+			// Check again soon, because the other collector's tick may have carried an old time.
 			c.resetTimer(c.cfg.Period/pollsPerPeriod, timerTick)
 			return
 		}
 	case Early:
-		c.synced = false
+		c.sentPreviousTick = false
 		c.tick = max(c.tick-1, 1)
 	case NotAhead, Short:
 		// Keep collecting, because the missing readings may still make the tick succeed. If they do not, requestMissing

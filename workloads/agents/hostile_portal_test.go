@@ -25,7 +25,7 @@ type hostilePortal struct {
 	env               protocols.Env
 	program           []step
 	stepIndex         int
-	lastRequestedTick uint64 // the last tick that it requested
+	lastRequestedTick uint64 // the last tick for which this portal requested clock readings
 }
 
 // step is one action of a hostile portal's program, run after a delay. If the delay is 0, the action runs when the

@@ -36,7 +36,7 @@ func (x *trial) lastReadingAge() time.Duration {
 func (x *trial) runOutage(length time.Duration) time.Duration {
 	step := millis(x.ledger.Param(market.MaxTickMS) + x.ledger.Param(market.IdleTickMS))
 	allowed := millis(x.ledger.Now()) + 2*step + maxSkew
-	if x.genesis.Minimum { // time from before the outage may carry over
+	if x.genesis.Minimum { // with 2f+1 validators, ledger time may also make up its lag from before the outage
 		allowed += x.lastReadingAge() + maxSkew
 	}
 	x.inOutage = true

@@ -98,7 +98,8 @@ func (x *trial) newCollector(cfg CollectorConfig) *Collector {
 	case 0:
 	case 1, 2:
 		c.Reserve(5*time.Second, 0, nil)
-		x.takeoverTimeout = 7250 * time.Millisecond // with a poll before and after
+		// The timeout of 5 s, plus one poll of the clocks before it and one after it.
+		x.takeoverTimeout = 7250 * time.Millisecond
 	default:
 		ledger, submitted := x.addLedgerView(), uint64(0)
 		c.Standby(x.rand.IntN(2), func() clockview.Observation {

@@ -49,7 +49,8 @@ type ClockReport struct {
 type ClockRecord struct {
 	// Wiped is true if the clock has lost its signatures, and has received no request since.
 	Wiped bool
-	// Floor is the highest tick that the clock no longer signs, or 0. Entries of Reports can still be resent.
+	// Floor is a tick number, or 0. The clock signs no new reading for this tick or any earlier tick, but may resend
+	// the entries of Reports.
 	Floor   uint64
 	Reports []ClockReport
 }

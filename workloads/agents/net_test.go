@@ -45,11 +45,11 @@ type host struct {
 	onComplete  func(protocols.Completion)
 }
 
-// fastT hides the method Helper from testify, because calls to it would dominate the run time of a random search.
-type fastT struct{ require.TestingT }
+// helperlessT hides the method Helper from testify, because calls to it would dominate the run time of a random search.
+type helperlessT struct{ require.TestingT }
 
 func newNet(t require.TestingT, seed uint64) *net {
-	return &net{t: fastT{t}, rand: rand.New(rand.NewPCG(seed, 9)), hosts: map[protocols.NodeID]*host{}, sent: map[protocols.Tag]int{}}
+	return &net{t: helperlessT{t}, rand: rand.New(rand.NewPCG(seed, 9)), hosts: map[protocols.NodeID]*host{}, sent: map[protocols.Tag]int{}}
 }
 
 func (n *net) add(id protocols.NodeID, offset time.Duration, build func() protocols.Node) *host {

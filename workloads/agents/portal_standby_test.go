@@ -80,7 +80,8 @@ func TestRestartedPortalTicksInTime(t *testing.T) {
 	})
 }
 
-// The active portal's tick may be on its way, and a second tick would abort Quorum.
+// A standby portal must not send a tick right after it starts. The active portal's tick may be in flight, and a
+// concurrent tick would make the Quorum protocol abort.
 func TestStartingStandbyWaitsForTheActivePortal(t *testing.T) {
 	forEachClockKind(t, func(t *testing.T, newCluster clusterConstructor) {
 		c := newCluster(t, 1, 1, time.Second, noSkew)

@@ -13,8 +13,9 @@ const disagreementTimeout = time.Second
 // without reports. Such a tick changes nothing, and its verdict shows whether its number is already applied, next, or
 // too high.
 type tickSearch struct {
-	highestPassed, lowestEarly uint64 // the highest Passed tick and the lowest Early tick so far, or 0
-	probedTick, step           uint64
+	// The highest probed tick that was already applied, and the lowest that was too far ahead; 0 if none.
+	highestAppliedTick, lowestPrematureTick uint64
+	probedTick, step                        uint64
 }
 
 // lookUpNextTick starts to find the ledger's next tick, by means of ordered operations. The caller must then call
@@ -22,7 +23,7 @@ type tickSearch struct {
 func (c *Collector) lookUpNextTick() {
 	c.collecting = false
 	if c.cfg.Ledger.Ask != nil {
-		c.querying, c.pendingOwnOp = true, c.cfg.Ledger.Ask
+		c.isQueryingLastTick, c.pendingOwnOp = true, c.cfg.Ledger.Ask
 		return
 	}
 	c.search = &tickSearch{step: 1}
@@ -39,7 +40,7 @@ func (c *Collector) onQueryResult(result []byte) {
 
 // resumeAt continues with the tick that the ledger expects, even if clocks have reported later ones.
 func (c *Collector) resumeAt(tick uint64) {
-	c.tick, c.querying, c.search, c.passedTicks, c.reserve.newestTick = tick, false, nil, 0, 0
+	c.tick, c.isQueryingLastTick, c.search, c.alreadyAppliedTicks, c.reserve.newestTick = tick, false, nil, 0, 0
 	clear(c.lastReports)
 	c.resetTimer(0, timerTick)
 }
@@ -47,8 +48,8 @@ func (c *Collector) resumeAt(tick uint64) {
 // probe prepares a tick without reports to test a tick number, unless the search is complete.
 func (c *Collector) probe(tick uint64) {
 	op, err := c.cfg.Ledger.Tick(tick, nil)
-	if err != nil || tick <= c.search.highestPassed {
-		c.resumeAt(c.search.highestPassed + 1)
+	if err != nil || tick <= c.search.highestAppliedTick {
+		c.resumeAt(c.search.highestAppliedTick + 1)
 		return
 	}
 	c.search.probedTick, c.pendingOwnOp = tick, op
@@ -59,17 +60,17 @@ func (c *Collector) onProbeVerdict(v Verdict) {
 	s := c.search
 	switch v {
 	case Passed:
-		s.highestPassed = s.probedTick
+		s.highestAppliedTick = s.probedTick
 	case Early:
-		s.lowestEarly = s.probedTick
+		s.lowestPrematureTick = s.probedTick
 	default:
-		s.highestPassed, s.lowestEarly = s.probedTick-1, s.probedTick
+		s.highestAppliedTick, s.lowestPrematureTick = s.probedTick-1, s.probedTick
 	}
-	next := s.highestPassed + (s.lowestEarly-s.highestPassed)/2
-	if s.lowestEarly == 0 {
-		next = s.highestPassed + s.step
-	} else if s.highestPassed == 0 && 0 < s.step && s.step < s.lowestEarly {
-		next = s.lowestEarly - s.step
+	next := s.highestAppliedTick + (s.lowestPrematureTick-s.highestAppliedTick)/2
+	if s.lowestPrematureTick == 0 {
+		next = s.highestAppliedTick + s.step
+	} else if s.highestAppliedTick == 0 && 0 < s.step && s.step < s.lowestPrematureTick {
+		next = s.lowestPrematureTick - s.step
 	}
 	s.step *= 2
 	c.probe(next)

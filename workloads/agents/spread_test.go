@@ -32,9 +32,9 @@ func TestCollectorAvoidsLaggingClock(t *testing.T) {
 		net.runUntil(time.Minute)
 
 		require.Greater(t, ledger.tick, uint64(55), "the collector waits one retry at most")
-		for i, at := range ledger.when {
+		for i, at := range ledger.tickTimes {
 			if running == 3 {
-				require.InDelta(t, at.Sub(ledger.when[0]).Milliseconds(), ledger.history[i], 1100)
+				require.InDelta(t, at.Sub(ledger.tickTimes[0]).Milliseconds(), ledger.history[i], 1100)
 			}
 		}
 	}

@@ -9,18 +9,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// reserveState keeps a collector idle while another collector advances ledger time. The idle collector polls the clocks
-// for their latest reports, which puts no load on the ledger. The reports show progress, because a clock signs a new
-// tick only after the previous tick was applied.
-type reserveState struct {
-	timeout       time.Duration // 0 for a collector that is always active
-	onChange      func(works bool)
-	idle          bool
-	newestTick    uint64         // the highest tick that f+1 clocks have reached
-	advancedAt    protocols.Time // when newestTick last increased
-	rechecked     bool           // the clocks were polled once more after the timeout
-	passedTicks   int            // consecutive ticks that other collectors had already applied
-	pausedByClock []uint64       // the total pause of ledger time that each clock reported, in ms, plus 1
+// reserveCollectorState keeps a collector idle while another collector advances ledger time. The idle collector polls
+// the clocks for their latest reports, which puts no load on the ledger. The reports show progress, because a clock
+// signs a new tick only after the previous tick was applied.
+type reserveCollectorState struct {
+	timeout             time.Duration // 0 for a collector that is always active
+	onChange            func(works bool)
+	idle                bool
+	newestTick          uint64         // the highest tick that f+1 clocks have reached
+	lastProgressAt      protocols.Time // when newestTick last increased
+	polledAfterTimeout  bool           // the clocks were polled once more after the timeout
+	alreadyAppliedTicks int            // consecutive ticks that other collectors had already applied
+	reportedPausesMS    []uint64       // the total pause of ledger time that each clock reported, in ms, plus 1
 }
 
 // Reserve keeps the collector idle until ledger time stalls. The collector becomes idle again when it detects another
@@ -29,10 +29,10 @@ type reserveState struct {
 //   - place: the rank among the reserve collectors, from 0. They take over in this order, three periods apart.
 //   - tell: an optional callback, called whenever the collector becomes active or idle.
 func (c *Collector) Reserve(patience time.Duration, place int, tell func(works bool)) {
-	c.reserve = reserveState{timeout: max(patience, 3*c.cfg.Period) + time.Duration(3*place)*c.cfg.Period, onChange: tell}
+	c.reserve = reserveCollectorState{timeout: max(patience, 3*c.cfg.Period) + time.Duration(3*place)*c.cfg.Period, onChange: tell}
 }
 
-func (r *reserveState) setActive(active bool) {
+func (r *reserveCollectorState) setActive(active bool) {
 	r.idle = !active
 	if r.onChange != nil {
 		r.onChange(active)
@@ -42,9 +42,9 @@ func (r *reserveState) setActive(active bool) {
 // deactivate makes the collector idle.
 func (c *Collector) deactivate() {
 	r := &c.reserve
-	r.advancedAt, r.passedTicks = c.env.Now(), 0
+	r.lastProgressAt, r.alreadyAppliedTicks = c.env.Now(), 0
 	r.setActive(false)
-	c.collecting, c.synced = false, false
+	c.collecting, c.sentPreviousTick = false, false
 	c.pollClocks()
 }
 
@@ -52,15 +52,15 @@ func (c *Collector) deactivate() {
 func (c *Collector) pollClocks() {
 	c.refreshClocks()
 	r := &c.reserve
-	left := r.timeout - c.env.Now().Sub(r.advancedAt)
+	left := r.timeout - c.env.Now().Sub(r.lastProgressAt)
 	nextPoll := min(r.timeout/4, left)
 	switch {
 	case left > 0 && !c.isPauseBudgetExceeded():
-		r.rechecked = false
-	case !r.rechecked: // another collector may have taken over since the last poll
-		r.rechecked, nextPoll = true, c.cfg.Period
+		r.polledAfterTimeout = false
+	case !r.polledAfterTimeout: // another collector may have taken over since the last poll
+		r.polledAfterTimeout, nextPoll = true, c.cfg.Period
 	default:
-		r.rechecked = false
+		r.polledAfterTimeout = false
 		r.setActive(true)
 		c.catchUp()
 		c.collect()
@@ -77,7 +77,7 @@ func (c *Collector) onIdleReport(i int, m *ClockReport) {
 	}
 	c.lastReports[i] = *m
 	if t := c.confirmedTick(); t > c.reserve.newestTick {
-		c.reserve.newestTick, c.reserve.advancedAt = t, c.env.Now()
+		c.reserve.newestTick, c.reserve.lastProgressAt = t, c.env.Now()
 	}
 }
 
@@ -88,21 +88,22 @@ func (c *Collector) onPauseReport(i int, ms uint64) {
 	if !r.idle {
 		return
 	}
-	if r.pausedByClock == nil {
-		r.pausedByClock = make([]uint64, len(c.cfg.Agents))
+	if r.reportedPausesMS == nil {
+		r.reportedPausesMS = make([]uint64, len(c.cfg.Agents))
 	}
-	r.pausedByClock[i] = ms + 1 // 0 is a clock that has not answered
-	if total := slices.Sorted(slices.Values(r.pausedByClock))[len(r.pausedByClock)-c.cfg.Weak]; total > 0 {
+	r.reportedPausesMS[i] = ms + 1 // 0 is a clock that has not answered
+	if total := slices.Sorted(slices.Values(r.reportedPausesMS))[len(r.reportedPausesMS)-c.cfg.Weak]; total > 0 {
 		c.pauses.observe(c.env.Now(), total-1, r.timeout+r.timeout/4+c.cfg.Period)
 	}
 }
 
-// recordPassedTick counts a tick that had already been applied. It returns true if this shows that another collector is
-// active, so that this reserve collector should become idle.
+// recordAlreadyAppliedTick is called when the ledger had already applied the tick that this collector sent. It returns
+// true if another collector must be active, so that this reserve collector should become idle.
 //
-// A single such tick may be a leftover of the previous collector. It is conclusive only if it is the second in a row,
-// or if it follows this collector's own tick.
-func (c *Collector) recordPassedTick() bool {
-	c.reserve.passedTicks++
-	return c.reserve.timeout > 0 && !c.isPauseBudgetExceeded() && (c.synced || c.reserve.passedTicks > 1)
+// A single duplicate may be caused by a delayed tick of the previous collector. Another collector is assumed to be
+// active only after two duplicates in a row, or after a duplicate that follows this collector's own successful tick.
+func (c *Collector) recordAlreadyAppliedTick() bool {
+	c.reserve.alreadyAppliedTicks++
+	return c.reserve.timeout > 0 && !c.isPauseBudgetExceeded() &&
+		(c.sentPreviousTick || c.reserve.alreadyAppliedTicks > 1)
 }

@@ -21,8 +21,8 @@ func buildProcess(t testing.TB, text string, rate Rate) Process {
 	return p
 }
 
-// countUntil counts the arrivals before end and returns the dispersion index of the counts per bin.
-func countUntil(p Process, end, bin time.Duration) (n int, dispersion float64) {
+// countArrivalsUntil counts the arrivals before end and returns the dispersion index of the counts per bin.
+func countArrivalsUntil(p Process, end, bin time.Duration) (n int, dispersion float64) {
 	counts := make([]float64, end/bin)
 	for {
 		at, ok := p.Next()
@@ -40,7 +40,7 @@ func countUntil(p Process, end, bin time.Duration) (n int, dispersion float64) {
 }
 
 func TestPoisson(t *testing.T) {
-	n, d := countUntil(buildProcess(t, Poisson, 1000*PerSecond), 500*time.Second, 100*time.Millisecond)
+	n, d := countArrivalsUntil(buildProcess(t, Poisson, 1000*PerSecond), 500*time.Second, 100*time.Millisecond)
 	require.InEpsilon(t, 500_000, n, 0.01)
 	require.InDelta(t, 1, d, 0.06)
 }
@@ -90,7 +90,7 @@ func TestMMPPMean(t *testing.T) {
 	c.setDefaults()
 	require.InEpsilon(t, float64(PerSecond), float64(c.quietRate()), 1e-5)
 	const cycles = 10_000
-	n, d := countUntil(buildProcess(t, MMPP, mean), cycles*120*time.Second, 10*time.Second)
+	n, d := countArrivalsUntil(buildProcess(t, MMPP, mean), cycles*120*time.Second, 10*time.Second)
 	require.InEpsilon(t, 2.5833*cycles*120, n, 0.03)
 	require.Greater(t, d, 5.0, "index of dispersion")
 }
@@ -414,7 +414,7 @@ func TestSnipingShares(t *testing.T) {
 	const week, minute = 7 * 24 * time.Hour, time.Minute
 	for _, c := range []struct {
 		alpha Milli
-		want  [4]float64 // 5 min, 60 s, 10 s of a week; 1 s of a minute
+		want  [4]float64 // share of bids in the last 5 min, 60 s and 10 s of a week, and in the last 1 s of a minute
 	}{
 		{100, [4]float64{.467, .398, .333, .664}},
 		{200, [4]float64{.218, .158, .111, .441}},

@@ -451,10 +451,10 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 		}
 		return newModulated(&piecewiseRate{list: c.Steps}, gap), nil
 	case Aligned:
-		return &waveProcess{draw: uniformDraw(r, c.Jitter), arrivalsPerWave: c.Devices, start: c.Start, every: c.Period}, nil
+		return &waveProcess{draw: newUniformSampler(r, c.Jitter), arrivalsPerWave: c.Devices, start: c.Start, repeatInterval: c.Period}, nil
 	case Beta:
-		return &waveProcess{draw: betaDraw(r, c.Over), arrivalsPerWave: c.Devices, start: c.Start, every: c.Every}, nil
+		return &waveProcess{draw: newBetaSampler(r, c.Over), arrivalsPerWave: c.Devices, start: c.Start, repeatInterval: c.Every}, nil
 	default:
-		return &waveProcess{draw: uniformDraw(r, c.Over), arrivalsPerWave: c.Devices, start: c.Start, every: c.Every}, nil
+		return &waveProcess{draw: newUniformSampler(r, c.Over), arrivalsPerWave: c.Devices, start: c.Start, repeatInterval: c.Every}, nil
 	}
 }

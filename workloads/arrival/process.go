@@ -72,7 +72,7 @@ func (m *modulatedProcess) Next() (time.Duration, bool) {
 
 // exponentialGaps returns a source of exponentially distributed gaps whose mean is one unit of work.
 func exponentialGaps(r *rand.PCG) func() uint64 {
-	return func() uint64 { return scaleLog(negLog2(r.Uint64()), workPerOperation) }
+	return func() uint64 { return log2ToExponential(negLog2(r.Uint64()), workPerOperation) }
 }
 
 // constantGap returns a source of constant gaps of workPerOperation. For a part created by [Config.Share], the source
@@ -87,9 +87,9 @@ func (c *Config) constantGap() func() uint64 {
 	}
 }
 
-// scaleLog returns mean * ln 2 * e for e in Q56: an exponential variable with the
+// log2ToExponential returns mean * ln 2 * e for e in Q56: an exponential variable with the
 // given mean (below 2^62), bounded by 2^62.
-func scaleLog(e, mean uint64) uint64 {
+func log2ToExponential(e, mean uint64) uint64 {
 	const ln2 = 0xB17217F7D1CF79AB // ln 2 as Q64
 	e, _ = bits.Mul64(e, ln2)
 	hi, lo := bits.Mul64(e, mean)
@@ -158,7 +158,7 @@ func newMarkovChain(r *rand.PCG, quiet, burst Rate, quietMean, burstMean time.Du
 
 func (c *markovChain) next() (time.Duration, Rate, bool) {
 	c.state = 1 - c.state
-	stay := time.Duration(scaleLog(negLog2(c.r.Uint64()), uint64(c.meanDuration[c.state])))
+	stay := time.Duration(log2ToExponential(negLog2(c.r.Uint64()), uint64(c.meanDuration[c.state])))
 	if stay > forever-c.now {
 		return forever, c.rate[c.state], true
 	}
@@ -252,12 +252,12 @@ func (w *workdayRate) next() (time.Duration, Rate, bool) {
 // waveProcess yields arrivals in waves. Each wave consists of arrivalsPerWave independently drawn times, in ascending
 // order.
 type waveProcess struct {
-	draw            func() time.Duration
-	arrivalsPerWave int
-	start, every    time.Duration // every = 0: one wave only
-	buf             []time.Duration
-	i               int
-	begun           bool
+	draw                  func() time.Duration
+	arrivalsPerWave       int
+	start, repeatInterval time.Duration // every = 0: one wave only
+	buf                   []time.Duration
+	i                     int
+	begun                 bool
 }
 
 // Next implements Process.
@@ -267,10 +267,10 @@ func (w *waveProcess) Next() (time.Duration, bool) {
 		case !w.begun:
 			w.begun = true
 			w.buf = make([]time.Duration, w.arrivalsPerWave)
-		case w.every == 0 || w.start > forever-2*w.every:
+		case w.repeatInterval == 0 || w.start > forever-2*w.repeatInterval:
 			return 0, false
 		default:
-			w.start += w.every
+			w.start += w.repeatInterval
 		}
 		for i := range w.buf {
 			w.buf[i] = w.start + w.draw()
@@ -282,13 +282,13 @@ func (w *waveProcess) Next() (time.Duration, bool) {
 	return w.buf[w.i-1], true
 }
 
-// uniformDraw returns a source of uniform times in [0, over).
-func uniformDraw(r *rand.PCG, over time.Duration) func() time.Duration {
+// newUniformSampler returns a source of uniform times in [0, over).
+func newUniformSampler(r *rand.PCG, over time.Duration) func() time.Duration {
 	return func() time.Duration { return time.Duration(scaleToRange(r.Uint64(), uint64(over))) }
 }
 
-// betaDraw returns a source of Beta(3,4) times in [0, over). Each is the third smallest of six uniform variables.
-func betaDraw(r *rand.PCG, over time.Duration) func() time.Duration {
+// newBetaSampler returns a source of Beta(3,4) times in [0, over). Each is the third smallest of six uniform variables.
+func newBetaSampler(r *rand.PCG, over time.Duration) func() time.Duration {
 	return func() time.Duration {
 		var u [6]uint64
 		for i := range u {
@@ -306,5 +306,5 @@ func betaDraw(r *rand.PCG, over time.Duration) func() time.Duration {
 // Exponential maps a uniform 64-bit value to an exponentially distributed time
 // with this mean, at least 1 ns.
 func Exponential(x uint64, mean time.Duration) time.Duration {
-	return time.Duration(scaleLog(negLog2(x), uint64(mean)))
+	return time.Duration(log2ToExponential(negLog2(x), uint64(mean)))
 }

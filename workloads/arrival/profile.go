@@ -50,7 +50,7 @@ func Expected(c Config, from, to time.Duration) (low, high int64, ok bool) {
 		mean := work.Quo(&work, big.NewInt(workPerOperation)).Int64()
 		return mean, mean, true
 	case *waveProcess:
-		for start := p.start; start < to; start += p.every {
+		for start := p.start; start < to; start += p.repeatInterval {
 			end := start + max(c.Over, c.Jitter, 1)
 			if start >= from && end <= to {
 				low += int64(p.arrivalsPerWave)
@@ -58,7 +58,7 @@ func Expected(c Config, from, to time.Duration) (low, high int64, ok bool) {
 			if end > from {
 				high += int64(p.arrivalsPerWave)
 			}
-			if p.every == 0 {
+			if p.repeatInterval == 0 {
 				break
 			}
 		}

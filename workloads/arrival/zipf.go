@@ -22,7 +22,7 @@ const maxWeightBits = 43
 type Zipf struct {
 	n                 uint64
 	cumulativeWeights []uint64 // entry i is the total weight of the keys 0..i
-	guideTable        []uint32 // first candidate for each range of equal leading bits
+	guideTable        []uint32 // maps the leading bits of a random value to the key at which the search starts
 	guideShift        uint
 }
 

@@ -82,8 +82,7 @@ func nextEntry(op []byte) (e entry, rest []byte, ok bool) {
 	return e, op, true
 }
 
-// decodeEntries decodes the entries of an operation that begins with magic. It returns false if the operation is
-// malformed.
+// decodeEntries decodes the entries of a gateway request. It returns false if the request is malformed.
 func decodeEntries(op []byte) ([]entry, bool) {
 	var list []entry
 	for op = op[len(magic):]; len(op) > 0; {
@@ -109,8 +108,8 @@ const (
 	statusOK uint8 = iota
 	// statusRefused means that the signature is invalid, or that the device or gateway is not in the cluster.
 	statusRefused
-	// statusOld means that the device has sent a later transaction, or that the anchor is no longer retained.
-	statusOld
+	// statusStale means that the device has sent a later transaction, or that the anchor is no longer retained.
+	statusStale
 )
 
 func appendResult(dst []byte, status uint8, result []byte) []byte {

@@ -48,7 +48,7 @@ func TestGatewayBatches(t *testing.T) {
 	from(1, &Submit{Number: 2, Op: []byte("b")})
 	from(2, &Submit{Number: 1, Op: []byte("c")})
 	require.Len(t, inner.ops, 1, "a request is in flight")
-	inner.env.Complete(protocols.Completion{Result: appendResult(nil, statusOld, nil)})
+	inner.env.Complete(protocols.Completion{Result: appendResult(nil, statusStale, nil)})
 	require.Equal(t, []kind{kindAnchor}, kinds(), "three readings share one root")
 	require.Equal(t, Stats{Requests: 2, Transactions: 3, Bytes: uint64(len(inner.ops[0]) + len(inner.ops[1]))}, cfg.Stats())
 

@@ -14,14 +14,14 @@ const windowSize = batcher.WindowSize
 // other clients.
 const First = protocols.FirstClient + 1<<20
 
-// firstEdgeID is the first ID of gateways with Options.Edge. The range is separate so that an ID alone identifies its
-// gateway.
-const firstEdgeID = First + MaxCount
+// firstEdgeGatewayID is the first ID of gateways with Options.Edge. The range is separate so that an ID alone
+// identifies its gateway.
+const firstEdgeGatewayID = First + MaxCount
 
 // Portals use a third ID range. The maximum number of portals and the number of IDs per portal are the same as in a
 // real cluster.
 const (
-	firstPortalID            = firstEdgeID + MaxCount*windowSize
+	firstPortalID            = firstEdgeGatewayID + MaxCount*windowSize
 	maxPortals, idsPerPortal = 64, 64
 )
 
@@ -31,7 +31,7 @@ func (o *Options) IDs(i int) protocols.Group {
 	if o.Portals {
 		first, count = firstPortalID, idsPerPortal
 	} else if o.Edge {
-		first, count = firstEdgeID, windowSize
+		first, count = firstEdgeGatewayID, windowSize
 	}
 	ids := make(protocols.Group, count)
 	for k := range ids {
@@ -43,11 +43,11 @@ func (o *Options) IDs(i int) protocols.Group {
 // Locate is the inverse of Options.IDs: it returns the index of a gateway, and the position of id among its ids. For
 // any other node, the index is negative or at least MaxCount.
 func Locate(id protocols.NodeID) (index, client int) {
-	if id < firstEdgeID {
+	if id < firstEdgeGatewayID {
 		return int(id - First), 0
 	}
 	if i := int(id - firstPortalID); i >= 0 && i < maxPortals*idsPerPortal {
 		return i / idsPerPortal, i % idsPerPortal
 	}
-	return int(id-firstEdgeID) / windowSize, int(id-firstEdgeID) % windowSize
+	return int(id-firstEdgeGatewayID) / windowSize, int(id-firstEdgeGatewayID) % windowSize
 }

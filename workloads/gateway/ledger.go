@@ -25,7 +25,7 @@ type Ledger struct {
 	protocols.Application
 	cfg      *Config
 	sessions []session      // by device
-	anchors  []anchorRecord // Kept entries per gateway
+	anchors  []anchorRecord // the retained anchors; each gateway has a range of length Kept
 	log      undo.Around[undoRecord]
 }
 
@@ -124,7 +124,7 @@ func (l *Ledger) applyEntry(e *entry, verify protocols.Verify, changes *undoReco
 	case kindAnchor:
 		at := l.anchorIndex(e)
 		if e.number <= l.anchors[at].slot {
-			return statusOld, nil
+			return statusStale, nil
 		}
 		changes.anchors = append(changes.anchors, overwrittenValue[anchorRecord]{at, l.anchors[at]})
 		l.anchors[at] = anchorRecord{e.number, [anchorSize]byte(e.body)}
@@ -133,7 +133,7 @@ func (l *Ledger) applyEntry(e *entry, verify protocols.Verify, changes *undoReco
 		if r := &l.anchors[l.anchorIndex(e)]; r.slot == e.number && e.number > 0 {
 			return statusOK, r.body[:]
 		}
-		return statusOld, nil
+		return statusStale, nil
 	}
 }
 
@@ -152,7 +152,7 @@ func (l *Ledger) applyTransaction(e *entry, verify protocols.Verify, changes *un
 	case e.number == s.number && sum == s.opHash:
 		return statusOK, s.result
 	case e.number <= s.number && !l.cfg.Signed:
-		return statusOld, nil
+		return statusStale, nil
 	}
 	changes.sessions = append(changes.sessions, overwrittenValue[session]{int(e.owner), *s})
 	*s = session{e.number, sum, l.Application.Apply(e.body, verify)}

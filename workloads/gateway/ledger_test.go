@@ -102,7 +102,7 @@ func TestTransactionsAreExecutedOnce(t *testing.T) {
 	}{
 		{"two devices", encodeRequest(signedEntry(cfg, 0, 5, "a"), signedEntry(cfg, 1, 1, "b")), []outcome{{statusOK, "a is 1"}, {statusOK, "b is 2"}}},
 		{"through another gateway", encodeRequest(signedEntry(cfg, 1, 1, "b"), signedEntry(cfg, 0, 5, "a")), []outcome{{statusOK, "b is 2"}, {statusOK, "a is 1"}}},
-		{"an earlier number", encodeRequest(signedEntry(cfg, 0, 4, "z")), []outcome{{statusOld, ""}}},
+		{"an earlier number", encodeRequest(signedEntry(cfg, 0, 4, "z")), []outcome{{statusStale, ""}}},
 		{"twice in one request", encodeRequest(signedEntry(cfg, 0, 6, "c"), signedEntry(cfg, 0, 6, "c")), []outcome{{statusOK, "c is 3"}, {statusOK, "c is 3"}}},
 		{"changed by the gateway", encodeRequest(forged), []outcome{{statusRefused, ""}}},
 		{"unknown device", encodeRequest(signedEntry(cfg, 9, 1, "x")), []outcome{{statusRefused, ""}}},
@@ -139,10 +139,10 @@ func TestAnchors(t *testing.T) {
 	other.owner = 2
 	l := NewLedger(cfg, newCountingApp())
 	root := string(anchorBody(3, protocols.Digest{7}))
-	require.Equal(t, []outcome{{statusOK, ""}, {statusOK, root}, {statusOld, ""}, {statusOld, ""}, {statusOld, ""}, {statusRefused, ""}},
+	require.Equal(t, []outcome{{statusOK, ""}, {statusOK, root}, {statusStale, ""}, {statusStale, ""}, {statusStale, ""}, {statusRefused, ""}},
 		decodeResults(t, l.Apply(encodeRequest(add(1, 7), ask(1, 7), ask(0, 7), ask(1, 8), add(1, 7), other), verify)))
 	l.Apply(encodeRequest(add(1, 7+Kept)), verify)
-	require.Equal(t, []outcome{{statusOld, ""}}, decodeResults(t, l.Apply(encodeRequest(ask(1, 7)), verify)), "the anchor was overwritten")
+	require.Equal(t, []outcome{{statusStale, ""}}, decodeResults(t, l.Apply(encodeRequest(ask(1, 7)), verify)), "the anchor was overwritten")
 }
 
 // Versions, rollbacks, releases and snapshots are checked against a model that stores every root.

@@ -38,10 +38,10 @@ const (
 	Single
 )
 
-// Rungs returns the names of the rungs in the order of their values.
+// Rungs returns the names of the contention levels, indexed by Rung.
 func Rungs() []string { return []string{"k0", "k1", "k2", "k3"} }
 
-// Config describes a ladder.
+// Config describes a workload with a selectable level of contention; see Rung.
 type Config struct {
 	Rung Rung
 	// Bids makes users bid in auctions. If it is false, they send transfers.
@@ -83,7 +83,7 @@ func (c *Config) Check() error {
 	return nil
 }
 
-// World is the ladder at genesis.
+// World holds the genesis state of the contention workload.
 type World struct {
 	cfg        Config
 	genesis    *market.Genesis
@@ -103,7 +103,7 @@ const initialBalance = 1 << 41
 // forever is a ledger time that is never reached.
 const forever = 1 << 62
 
-// New builds the ladder. scheme derives the keys of its accounts.
+// New builds the genesis state of the contention workload. The parameter scheme derives the keys of its accounts.
 func New(c Config, scheme protocols.AppScheme) (*World, error) {
 	if err := c.Check(); err != nil {
 		return nil, err

@@ -140,7 +140,7 @@ func TestConfigurationIsChecked(t *testing.T) {
 	}
 }
 
-// Two processes run a load on the same ledger twice. The second loads first query their nonces.
+// Two processes run the workload twice on the same ledger. Before the second run, they query their nonces.
 func TestLoadResumesOnUsedLedger(t *testing.T) {
 	c, h := config(), &host{now: 1}
 	verify := func(x protocols.SigCheck) bool { return h.Scheme().Verify(x.Key, x.Message, x.Signature) }

@@ -38,14 +38,14 @@ type Phase struct {
 // Closed is a closed loop: each client keeps Config.Outstanding operations in flight.
 type Closed struct {
 	pool
-	cfg           ClosedConfig
-	rand          *rand.PCG
-	thinkingUsers thinkEndHeap
-	starvedUsers  ring[int] // users for whom the generator had no operation
-	retryAt       protocols.Time
-	idleCountedAt protocols.Time // the time of the last update of Stats.Idle
-	startedAt     protocols.Time
-	remainingOps  int // operations left to submit after Further; otherwise 0
+	cfg               ClosedConfig
+	rand              *rand.PCG
+	thinkingUsers     thinkEndHeap
+	starvedUsers      ring[int] // users for whom the generator had no operation
+	retryAt           protocols.Time
+	idleTimeUpdatedAt protocols.Time // the time of the last update of Stats.Idle
+	startedAt         protocols.Time
+	remainingOps      int // operations left to submit after Further; otherwise 0
 }
 
 var _ Load = (*Closed)(nil)
@@ -91,10 +91,10 @@ func (l *Closed) Start(env protocols.LoadEnv, clients int) {
 // Wake implements protocols.Load.
 func (l *Closed) Wake(now protocols.Time) {
 	l.nextWake = never
-	l.countIdle(now)
+	l.accumulateIdleTime(now)
 	l.expire(now)
 	if l.retryAt <= now {
-		l.retryStarved()
+		l.retryStarvedUsers()
 	}
 	for len(l.thinkingUsers) > 0 && l.thinkingUsers[0].at <= now {
 		l.submitNext(l.thinkingUsers.pop().user)
@@ -135,8 +135,8 @@ func (l *Closed) submitNext(user int) {
 	}
 }
 
-// Further extends the load beyond Config.Until by the given number of operations. One user per client submits them back
-// to back. The load must be idle.
+// Further extends the load beyond Config.Until by the given number of operations. Each client submits these operations
+// one at a time, without think time. Call Further only when [Closed.Idle] returns true.
 func (l *Closed) Further(now protocols.Time, operations int) {
 	l.remainingOps, l.end = operations, never
 	l.cfg.Think, l.cfg.Exponential, l.cfg.Phases = time.Nanosecond, false, nil
@@ -173,14 +173,14 @@ func (l *Closed) nextActiveTime(user int, now protocols.Time) protocols.Time {
 	return never
 }
 
-// countIdle adds to Stats.Idle the time that starvedUsers have waited since the last call.
-func (l *Closed) countIdle(now protocols.Time) {
-	l.stats.Idle += now.Sub(l.idleCountedAt) * time.Duration(l.starvedUsers.len())
-	l.idleCountedAt = now
+// accumulateIdleTime adds to Stats.Idle the time that starvedUsers have waited since the last call.
+func (l *Closed) accumulateIdleTime(now protocols.Time) {
+	l.stats.Idle += now.Sub(l.idleTimeUpdatedAt) * time.Duration(l.starvedUsers.len())
+	l.idleTimeUpdatedAt = now
 }
 
-// retryStarved calls the generator again for every starved user, in FIFO order.
-func (l *Closed) retryStarved() {
+// retryStarvedUsers calls the generator again for every starved user, in FIFO order.
+func (l *Closed) retryStarvedUsers() {
 	l.retryAt = never
 	for range l.starvedUsers.len() {
 		l.submitNext(l.starvedUsers.pop())
@@ -204,7 +204,7 @@ func (l *Closed) scheduleWake(now protocols.Time) {
 // Completed implements protocols.Load.
 func (l *Closed) Completed(client int, c protocols.Completion) {
 	now := l.env.Now()
-	l.countIdle(now)
+	l.accumulateIdleTime(now)
 	l.expire(now)
 	user := l.recordCompletion(client, c)
 	if user < 0 {
@@ -219,7 +219,7 @@ func (l *Closed) Completed(client int, c protocols.Completion) {
 		l.thinkingUsers.push(thinkEnd{now.Add(think), user})
 	}
 	if l.starvedUsers.len() > 0 {
-		l.retryStarved()
+		l.retryStarvedUsers()
 	}
 	l.scheduleWake(now)
 }

@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	// silenceFactor defines an outage: no reply for more than this multiple of the smoothed latency.
-	silenceFactor = 4
-	// silenceFactorIfHalfIdle replaces silenceFactor if half of the users have been idle since the last reply. Idle users
-	// show that the pool was large enough, so a shorter silence suffices to detect an outage.
-	silenceFactorIfHalfIdle = 2
+	// outageLatencyFactor defines an outage: no reply for more than this multiple of the smoothed latency.
+	outageLatencyFactor = 4
+	// halfIdleOutageLatencyFactor replaces outageLatencyFactor if half of the users have been idle since the last
+	// reply. Idle users show that the client pool was large enough, so a shorter time without replies suffices to
+	// detect an outage.
+	halfIdleOutageLatencyFactor = 2
 	// recoveryFactor bounds how long an outage's backlog may delay later arrivals, as a multiple of the outage's
 	// duration. Delays after that mean that the pool has too few clients or the system is too slow.
 	recoveryFactor = 10
@@ -28,7 +29,7 @@ type outageDetector struct {
 	latency           time.Duration  // smoothed request latency; 0 before the first reply
 	recoveryUntil     protocols.Time // queueing before this time is attributed to an outage
 
-	halfIdle bool // half of the users have been idle since the last reply
+	halfOfUsersWereIdle bool // half of the users have been idle since the last reply
 }
 
 // onQueued is called when an arrival has to wait.
@@ -43,7 +44,7 @@ func (o *outageDetector) onQueued(now protocols.Time) {
 // may have to wait again.
 func (o *outageDetector) onQueueEmpty(idle, users int) {
 	if o.hasQueuedArrivals = false; 2*idle >= users {
-		o.recoveryUntil, o.halfIdle = 0, true
+		o.recoveryUntil, o.halfOfUsersWereIdle = 0, true
 	}
 }
 
@@ -51,12 +52,12 @@ func (o *outageDetector) onQueueEmpty(idle, users int) {
 // process's next scheduled event. If due has passed, the process itself is running late, and may have left replies
 // unread.
 func (o *outageDetector) onReply(now, due, sent protocols.Time, retransmissions int) {
-	// Measure the silence from the request's send time, not from the start of queueing. A large pool runs out of idle
-	// users only late in an outage, or just after it.
+	// Measure the time without replies from when the request was sent. The start of queueing would be too late, because
+	// a large client pool runs out of idle users only near the end of an outage.
 	silence := min(now, due).Sub(max(sent, o.lastReply))
-	limit := silenceFactor * o.latency
-	if o.halfIdle {
-		limit = silenceFactorIfHalfIdle * o.latency
+	limit := outageLatencyFactor * o.latency
+	if o.halfOfUsersWereIdle {
+		limit = halfIdleOutageLatencyFactor * o.latency
 	}
 	stalled := silence > limit && o.latency > 0 || o.hasQueuedArrivals && o.latency == 0 && retransmissions > 0
 	if stalled {
@@ -68,7 +69,7 @@ func (o *outageDetector) onReply(now, due, sent protocols.Time, retransmissions 
 	case !stalled || !o.hasQueuedArrivals:
 		o.latency = (7*o.latency + took) / 8
 	}
-	o.lastReply, o.halfIdle = now, false
+	o.lastReply, o.halfOfUsersWereIdle = now, false
 }
 
 // silenceDuration returns how long arrivals have been queued without any reply.
@@ -79,5 +80,5 @@ func (o *outageDetector) silenceDuration(now protocols.Time) time.Duration {
 // isStalled reports whether an outage keeps arrivals from being sent.
 func (o *outageDetector) isStalled(now protocols.Time) bool {
 	return now < o.recoveryUntil || o.hasQueuedArrivals &&
-		(o.latency == 0 || o.silenceDuration(now) > silenceFactor*o.latency)
+		(o.latency == 0 || o.silenceDuration(now) > outageLatencyFactor*o.latency)
 }

@@ -36,15 +36,15 @@ type ReplayConfig struct {
 // Requests queue while their client is busy, and latency counts from the recorded time.
 type Replay struct {
 	pool
-	cfg            ReplayConfig
-	player         Player
-	startedAt      protocols.Time
-	nextArrival    int
-	queuedByClient []ring[int] // by client
-	queuedByAge    ring[int]   // arrivals that were queued, oldest first
-	expired        map[int]bool
-	queuedCount    int // the number of queued arrivals
-	outage         outageDetector
+	cfg             ReplayConfig
+	player          Player
+	startedAt       protocols.Time
+	nextArrival     int
+	queuedByClient  []ring[int] // by client
+	queuedByAge     ring[int]   // arrivals that were queued, oldest first
+	expiredArrivals map[int]bool
+	queuedCount     int // the number of queued arrivals
+	outage          outageDetector
 }
 
 var _ Load = (*Replay)(nil)
@@ -63,7 +63,7 @@ func NewReplay(cfg ReplayConfig) (*Replay, error) {
 	if cfg.Queue == 0 {
 		cfg.Queue = DefaultQueue
 	}
-	return &Replay{pool: pool{cfg: cfg.Config}, cfg: cfg, expired: make(map[int]bool)}, nil
+	return &Replay{pool: pool{cfg: cfg.Config}, cfg: cfg, expiredArrivals: make(map[int]bool)}, nil
 }
 
 // Start implements protocols.Load.
@@ -125,8 +125,8 @@ func (l *Replay) submitArrival(i int) {
 func (l *Replay) dispatchQueued(client int) {
 	for w := &l.queuedByClient[client]; w.len() > 0 && !l.users[client].busy; {
 		i := w.pop()
-		if l.expired[i] {
-			delete(l.expired, i)
+		if l.expiredArrivals[i] {
+			delete(l.expiredArrivals, i)
 			continue
 		}
 		l.queuedCount--
@@ -152,7 +152,7 @@ func (l *Replay) expireQueued(now protocols.Time) {
 			return
 		}
 		l.queuedByAge.pop()
-		l.expired[i] = true
+		l.expiredArrivals[i] = true
 		l.queuedCount--
 		l.recordUnsent(i, end)
 	}
@@ -211,7 +211,7 @@ func (l *Replay) Close(now protocols.Time) {
 	l.expireQueued(now)
 	for client := range l.queuedByClient {
 		for w := &l.queuedByClient[client]; w.len() > 0; {
-			if i := w.pop(); !l.expired[i] {
+			if i := w.pop(); !l.expiredArrivals[i] {
 				l.recordUnsent(i, now)
 			}
 		}

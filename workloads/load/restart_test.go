@@ -11,32 +11,32 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// forgetter is a script that tolerates lost results.
-type forgetter struct {
+// lossTolerantScript is a script that tolerates lost results.
+type lossTolerantScript struct {
 	script
 	forgotten []int
 }
 
-func (c *forgetter) Forget(user int) { c.forgotten = append(c.forgotten, user) }
+func (c *lossTolerantScript) Forget(user int) { c.forgotten = append(c.forgotten, user) }
 
-func (c *forgetter) build(protocols.LoadEnv, int) Generator { return c }
+func (c *lossTolerantScript) build(protocols.LoadEnv, int) Generator { return c }
 
 // After a crash of the client process, each outstanding operation counts as timed out once, and every user resumes. An
 // operation that had already timed out is not counted again.
 func TestRestart(t *testing.T) {
 	for name, c := range map[string]struct {
-		load func(g *forgetter) (protocols.Restarter, error)
+		load func(g *lossTolerantScript) (protocols.Restarter, error)
 	}{
-		"closed": {func(g *forgetter) (protocols.Restarter, error) {
+		"closed": {func(g *lossTolerantScript) (protocols.Restarter, error) {
 			return NewClosed(ClosedConfig{Config: Config{Generator: g.build, Timeout: 50 * ms}, Think: 5 * ms})
 		}},
-		"open": {func(g *forgetter) (protocols.Restarter, error) {
+		"open": {func(g *lossTolerantScript) (protocols.Restarter, error) {
 			return NewOpen(OpenConfig{Config: Config{Generator: g.build, Timeout: 50 * ms}, Arrivals: constantArrivals(100)})
 		}},
 	} {
 		for _, outage := range []time.Duration{10 * ms, 100 * ms} {
 			t.Run(name+" "+outage.String(), func(t *testing.T) {
-				g := &forgetter{}
+				g := &lossTolerantScript{}
 				l, err := c.load(g)
 				require.NoError(t, err)
 				// The first incarnation gets no replies and ends after 30 ms.

@@ -6,7 +6,7 @@ import (
 	"cmp"
 )
 
-// maxTopics is the maximum number of topics per device under fairRules. The limit is needed because the sale of a
+// maxTopics is the maximum number of topics per device under rules version 5. The limit is needed because the sale of a
 // device updates each of its topics.
 const maxTopics = 256
 
@@ -23,7 +23,7 @@ func (s *State) topicPut(p *TopicPut) Code {
 	id := TopicID(s.config.chain, p.Device, p.Topic)
 	t := Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
 	switch old, exists := read(s.topics, id); {
-	case !s.usesFairRules():
+	case !s.usesRulesV5():
 	case p.Kind == Live && p.UnitMS == 0:
 		return ErrUnits
 	case !exists && len(s.index.topics[p.Device]) >= maxTopics:
@@ -47,7 +47,8 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 	if d.Revoked {
 		return ErrRevoked
 	}
-	if s.usesFairRules() && (t.Suspended != 0 || t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1) || cmp.Or(p.Payee, d.Owner) != d.Owner) {
+	if s.usesRulesV5() && (t.Suspended != 0 || t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1) ||
+		cmp.Or(p.Payee, d.Owner) != d.Owner) {
 		return ErrTermsChanged
 	}
 	if p.Units == 0 || p.Units < uint32(t.MinUnits) {

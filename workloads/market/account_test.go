@@ -150,7 +150,7 @@ func TestBeacon(t *testing.T) {
 	k.advanceTo(450)
 	require.Equal(t, uint32(4), k.s.Clock().Epoch)
 	require.Equal(t, uint64(500), k.s.Clock().EpochAt)
-	sh := k.s.shares.get(1)
+	sh := k.s.beaconShares.get(1)
 	require.Equal(t, uint32(1), sh.Withheld)
 	require.Equal(t, OK, reveal(1, 4, Hash{}))
 }

@@ -80,8 +80,8 @@ func newRule[P any, PP interface {
 	}
 }
 
-// tier2Rules is the version of the rules that introduced tier 2.
-const tier2Rules = 4
+// tier2RulesVersion is the version of the rules that introduced tier 2.
+const tier2RulesVersion = 4
 
 // rules defines all transaction types. It is filled by init to avoid an initialisation cycle.
 var rules [256]*rule
@@ -106,11 +106,11 @@ func init() {
 		withErrorCodes(ErrDeviceUnknown, ErrStaleLink, ErrNotOwner, ErrRevoked, ErrBusy, ErrFunds, ErrTermsChanged))
 	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).withErrorCodes(ErrDeviceUnknown, ErrRole, ErrBusy))
 	add(TypeDeviceDescribe, newRule("DeviceDescribe", (*State).deviceDescribe, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrBusy).sinceRules(2))
-	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRole).sinceRules(fairRules))
+	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRole).sinceRules(rulesV5))
 	add(TypeDeviceClaim, newRule("DeviceClaim", (*State).deviceClaim, self, RoleDevice).
-		withErrorCodes(ErrModel, ErrOEMMismatch, ErrDeviceExists).sinceRules(fairRules))
+		withErrorCodes(ErrModel, ErrOEMMismatch, ErrDeviceExists).sinceRules(rulesV5))
 	add(TypeDeviceRekey, newRule("DeviceRekey", (*State).deviceRekey, self, RoleDevice).
-		withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrKeyInUse).sinceRules(soundRules))
+		withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrKeyInUse).sinceRules(rulesV6))
 	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).withErrorCodes(ErrRole, ErrSlotReplay))
 	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).withErrorCodes(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
 	add(TypeAuctionOpen, newRule("AuctionOpen", (*State).auctionOpen, self).
@@ -130,13 +130,13 @@ func init() {
 		ErrPrice,
 		ErrQoS, ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrDistrict, ErrTermsChanged, ErrStake, ErrLimit))
 	add(TypeServiceNotice, newRule("ServiceNotice", (*State).serviceNotice, self).
-		withErrorCodes(ErrWindow, ErrWrongParty).sinceRules(soundRules))
+		withErrorCodes(ErrWindow, ErrWrongParty).sinceRules(rulesV6))
 	add(TypeVoterEnrol, newRule("VoterEnrol", (*State).voterEnrol, self).
-		withErrorCodes(ErrRole, ErrWindow, ErrSeatTaken, ErrVoterStake, ErrLimit).sinceRules(soundRules))
+		withErrorCodes(ErrRole, ErrWindow, ErrSeatTaken, ErrVoterStake, ErrLimit).sinceRules(rulesV6))
 	add(TypeVoterLeave, newRule("VoterLeave", (*State).voterLeave,
-		self).withErrorCodes(ErrNotInPanel).sinceRules(soundRules))
+		self).withErrorCodes(ErrNotInPanel).sinceRules(rulesV6))
 	add(TypeVerdictAbstain, newRule("VerdictAbstain", (*State).verdictAbstain, self).
-		withErrorCodes(ErrWindow, ErrNotInPanel).sinceRules(soundRules))
+		withErrorCodes(ErrWindow, ErrNotInPanel).sinceRules(rulesV6))
 	add(TypeVerdictCommit, newRule("VerdictCommit", (*State).verdictCommit, self).withErrorCodes(ErrWindow, ErrNotInPanel, ErrVoterStake))
 	add(TypeVerdictReveal, newRule("VerdictReveal", (*State).verdictReveal, self).withErrorCodes(ErrWindow, ErrNotInPanel, ErrSeal))
 	add(TypeSampleReport, newRule("SampleReport", (*State).sampleReport, self).withErrorCodes(ErrRole, ErrSampleSize, ErrNotDue, ErrQoS))
@@ -152,15 +152,15 @@ func init() {
 	add(TypeChannelStartSettle, newRule("ChannelStartSettle", (*State).channelStartSettle, self).withErrorCodes(ErrChannelState, ErrWrongParty))
 	add(TypeChannelSettle, newRule("ChannelSettle", (*State).channelSettle, self).withErrorCodes(ErrChannelState, ErrTooEarly))
 	add(TypeSiteOpen, newRule("SiteOpen", (*State).siteOpen).byAdmins().
-		withErrorCodes(ErrRole, ErrPeerTerms, ErrPeerExists, ErrFunds).sinceRules(federationRules))
+		withErrorCodes(ErrRole, ErrPeerTerms, ErrPeerExists, ErrFunds).sinceRules(federationRulesVersion))
 	add(TypeRemoteTransfer, newRule("RemoteTransfer", (*State).remoteTransfer, self).
-		withErrorCodes(ErrZeroAmount, ErrPeerUnknown, ErrPeerFrozen, ErrPeerBacklog, ErrFunds, ErrLimit).sinceRules(federationRules))
+		withErrorCodes(ErrZeroAmount, ErrPeerUnknown, ErrPeerFrozen, ErrPeerBacklog, ErrFunds, ErrLimit).sinceRules(federationRulesVersion))
 	add(TypePeerFreeze, newRule("PeerFreeze", (*State).peerFreeze).byAdmins().
-		withErrorCodes(ErrRole, ErrPeerUnknown, ErrPeerFrozen).sinceRules(federationRules))
+		withErrorCodes(ErrRole, ErrPeerUnknown, ErrPeerFrozen).sinceRules(federationRulesVersion))
 	add(TypeUnclaimedPay, newRule("UnclaimedPay", (*State).unclaimedPay).byAdmins().
-		withErrorCodes(ErrRole, ErrUnknownRecipient, ErrFunds).sinceRules(federationRules))
+		withErrorCodes(ErrRole, ErrUnknownRecipient, ErrFunds).sinceRules(federationRulesVersion))
 
-	tier2 := func(t Type, r *rule) { add(t, r.sinceRules(tier2Rules)) }
+	tier2 := func(t Type, r *rule) { add(t, r.sinceRules(tier2RulesVersion)) }
 	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).withErrorCodes(ErrRole, ErrModel, ErrFirmwareVersion))
 	tier2(TypeFirmwareAck, newRule("FirmwareAck", (*State).firmwareAck, self).withErrorCodes(ErrDeviceUnknown, ErrRole, ErrFirmwareHash))
 	tier2(TypeFeatureUnlock, newRule("FeatureUnlock", (*State).featureUnlock, self).withErrorCodes(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrFunds))
@@ -187,7 +187,7 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 		return nil, nil
 	}
 	r, version := rules[s.tx.Type], s.rules()
-	if r == nil || r.sinceVersion > version || r.sinceVersion == tier2Rules && s.paramAt(Tier, position) < 2 {
+	if r == nil || r.sinceVersion > version || r.sinceVersion == tier2RulesVersion && s.paramAt(Tier, position) < 2 {
 		return nil, nil
 	}
 	p := s.scratch[s.tx.Type]
@@ -197,8 +197,8 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 	}
 	c := &s.decoder // a local codec would escape to the heap through the interface
 	*c = codec{
-		b: s.tx.Payload, beforeV2: version < 2, beforeV5: version < fairRules, beforeV6: version < soundRules,
-		beforeV7: version < queueRules,
+		b: s.tx.Payload, beforeV2: version < 2, beforeV5: version < rulesV5, beforeV6: version < rulesV6,
+		beforeV7: version < offerQueueVersion,
 	}
 	p.encodeOrDecode(c)
 	if !c.isFullyDecoded() {
@@ -218,7 +218,7 @@ func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 // ApplyEach is like [State.Apply], but also calls onResult: after each transaction of a bundle, or once after any other
 // operation. onResult may read the state's rows and call LastChanges.
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (result []byte) {
-	s.hashAhead()
+	s.startBackgroundHashing()
 	s.version++
 	s.journalStep = firstStep(s.version)
 	if c := s.DueCommittee(); c != nil {
@@ -478,15 +478,17 @@ func (s *State) verifyInnerSignature(key Key, message []byte, sig Sig) bool {
 	return s.verify(protocols.SigCheck{Key: key, Message: message, Signature: sig[:], Cofactored: s.usesCofactoredRule()})
 }
 
-// batchRules is the first version of the rules that verifies signatures by ZIP-215, which allows batch verification.
-// This version also enables [State.CoalescesBlocks].
-const batchRules = 5
+// batchVerificationVersion is the first version of the rules that verifies signatures by ZIP-215, which allows batch
+// verification. This version also enables [State.CoalescesBlocks].
+const batchVerificationVersion = 5
 
-func (s *State) usesCofactoredRule() bool { return s.config.cofactored || s.rules() >= batchRules }
+func (s *State) usesCofactoredRule() bool {
+	return s.config.usesCofactoredVerification || s.rules() >= batchVerificationVersion
+}
 
-// CoalescesBlocks reports whether replicas may certify a batch of transactions at once where a block would otherwise be
-// a single transaction. Every reader that knows version 5 of the rules accepts such blocks.
-func (s *State) CoalescesBlocks() bool { return s.rules() >= batchRules }
+// CoalescesBlocks reports whether replicas may combine several single-transaction blocks into one certified block. All
+// software that supports version 5 of the rules accepts such blocks.
+func (s *State) CoalescesBlocks() bool { return s.rules() >= batchVerificationVersion }
 
 // appendResultAccount appends an account handle to the result of the current transaction.
 func (s *State) appendResultAccount(acc uint64) {

@@ -25,7 +25,7 @@ func (s *State) bidCommit(p *BidCommit) Code {
 	if s.accounts.get(s.tx.Sender).Balance < p.Lock {
 		return ErrFunds
 	}
-	if s.isAtOpenLimit(s.tx.Sender) {
+	if s.isAtOpenObjectLimit(s.tx.Sender) {
 		return ErrLimit
 	}
 	s.debit(s.tx.Sender, p.Lock)
@@ -95,7 +95,7 @@ func (s *State) bidOpen(p *BidOpen) Code {
 	}
 	k := partyKey{p.Auction, bidder}
 	first := s.bids.get(k) == nil
-	if first && s.isAtOpenLimit(bidder) {
+	if first && s.isAtOpenObjectLimit(bidder) {
 		return ErrLimit
 	}
 	if a.Winner != 0 {
@@ -131,8 +131,8 @@ func (s *State) refund(auction ID, bidder uint64, state BidState) {
 	b.State = state
 }
 
-// penalise deducts the penalty for an unrevealed bid from its locked funds and refunds the rest.
-func (s *State) penalise(auction ID, bidder, opened uint64) {
+// penaliseUnrevealedBid deducts the penalty for an unrevealed bid from its locked funds and refunds the rest.
+func (s *State) penaliseUnrevealedBid(auction ID, bidder, opened uint64) {
 	b := s.bids.mut(partyKey{auction, bidder})
 	fine := applyBasisPoints(b.Lock, s.paramAt(NoRevealBps, opened))
 	s.debitPot(PotBids, b.Lock)
@@ -178,7 +178,7 @@ func (s *State) closeAuction(id ID) bool {
 	a = s.auctions.mut(id)
 	for _, bidder := range s.index.bidders[id] {
 		if s.bids.get(partyKey{id, bidder}).State == BidCommitted {
-			s.penalise(id, bidder, a.Opened)
+			s.penaliseUnrevealedBid(id, bidder, a.Opened)
 		}
 	}
 	if a.Mode == Bond {
@@ -346,15 +346,16 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 	if storesKey {
 		g.Sealed = string(p.SealedKey)
 	}
-	// the holder of a device's key must not choose the winner's access key
-	if s.tx.Sender != a.Owner && s.usesSoundRules() {
+	// Store the access key only if the owner sent it. Otherwise anyone with a copy of the device's key could choose the
+	// winner's access key.
+	if s.tx.Sender != a.Owner && s.usesRulesV6() {
 		g.KeyHash, g.Sealed = Hash{}, ""
 	}
 	a.KeyHash = g.KeyHash
 	k := partyKey{a.Device, a.Winner}
 	if old := s.grants.get(k); old != nil && old.End > now {
 		g.Start, g.End = old.Start, max(old.End, g.End)
-		if s.usesFairRulesAt(a.Opened) { // the winner paid for a whole term, so append the term to the old grant
+		if s.usesRulesV5At(a.Opened) { // the winner paid for a whole term, so append the term to the old grant
 			g.End = addSat(old.End, a.Term)
 		}
 	}

@@ -25,7 +25,7 @@ func (s *State) auctionOpen(p *AuctionOpen) Code {
 // atFloor is set, the reserve price becomes the owner's minimum price, which must not exceed p.Reserve.
 func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
 	d := s.devices.get(p.Device)
-	bound := s.usesFairRules() && d.Owner != s.tx.Sender
+	bound := s.usesRulesV5() && d.Owner != s.tx.Sender
 	if bound && (s.msUntil(p.CommitUntil) < cmp.Or(d.WindowMS, s.param(WMin)) || p.Mode == Bond && uint64(p.PayMS) < s.param(WMin)) {
 		return p, ErrWindowShort
 	}
@@ -43,11 +43,11 @@ func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
 		p.Reserve = minPrice
 	}
 	switch {
-	case !s.bondSuffices(p.Mode, p.Bond, p.Reserve), bound && p.Mode == Bond && p.Bond > p.Reserve:
+	case !s.isBondSufficient(p.Mode, p.Bond, p.Reserve), bound && p.Mode == Bond && p.Bond > p.Reserve:
 		return p, ErrEscrow
 	case s.accounts.get(s.tx.Sender).Balance < s.auctionDeposit(s.tx.Sender, &p):
 		return p, ErrFunds
-	case s.isAtOpenLimit(s.tx.Sender):
+	case s.isAtOpenObjectLimit(s.tx.Sender):
 		return p, ErrLimit
 	}
 	return p, OK
@@ -58,12 +58,16 @@ func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
 	if s.devices.get(p.Device).Owner == requester {
 		return 0
 	}
-	return s.holdCost(s.msUntil(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.Position())), s.Position())
+	return s.occupancyCost(s.msUntil(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.Position())), s.Position())
 }
 
-// settleDeposit splits the requester's deposit when an auction ends. A requester who bid and did not default is
-// refunded up to the amount of the bid, or up to the price if the bid won. After an early cancellation, the refund is
-// at least the hold cost of the unused time. The device's owner gets the rest.
+// settleDeposit divides the deposit of the account that requested an auction, when the auction ends. The requester gets
+// a refund in these cases:
+//   - If its bid won, the refund is the price.
+//   - If its bid lost without a default, the refund is the amount of the bid.
+//   - If the auction was cancelled early, the refund is at least the occupancy cost of the unused time.
+//
+// The refund never exceeds the deposit. The device's owner gets the rest.
 func (s *State) settleDeposit(id ID, a *Auction) {
 	var refund uint64
 	if b := s.bids.get(partyKey{id, a.Requester}); b != nil && (b.State == BidWon || b.State == BidLost) {
@@ -73,7 +77,7 @@ func (s *State) settleDeposit(id ID, a *Auction) {
 		}
 	}
 	if s.Now() < a.biddingEnd() {
-		refund = max(refund, s.holdCost(s.msUntil(s.latestEnd(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
+		refund = max(refund, s.occupancyCost(s.msUntil(s.latestEnd(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
 	}
 	s.unlock(a.Requester, PotBids, a.Deposit, a.Owner, a.Deposit-min(a.Deposit, refund))
 	a.Deposit = 0
@@ -118,9 +122,9 @@ func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64,
 	return asked, max(d.MinPrice, mulDivUp(d.HourPrice, asked, hour)), OK
 }
 
-// bondSuffices reports whether the bond is at least the penalty for an unrevealed bid in full mode. A smaller bond
+// isBondSufficient reports whether the bond is at least the penalty for an unrevealed bid in full mode. A smaller bond
 // would let bidders block a device with bids that they never pay.
-func (s *State) bondSuffices(mode AuctionMode, bond, reserve uint64) bool {
+func (s *State) isBondSufficient(mode AuctionMode, bond, reserve uint64) bool {
 	return mode == Full || s.rules() < 2 || bond >= applyBasisPoints(reserve, s.param(NoRevealBps))
 }
 

@@ -303,7 +303,7 @@ func BenchmarkDecode(b *testing.B) {
 func BenchmarkClearing(b *testing.B) {
 	const households = 10_000
 	g := genesisWithAccounts(households)
-	g.Rules = tier2Rules
+	g.Rules = tier2RulesVersion
 	withTier2(g)
 	s, err := New(g)
 	require.NoError(b, err)

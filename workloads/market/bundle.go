@@ -7,11 +7,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// bundleRules is the first version of the rules that executes bundles: operations that hold several transactions.
-const bundleRules = 7
+// bundleRulesVersion is the first version of the rules that executes bundles: operations that hold several
+// transactions.
+const bundleRulesVersion = 7
 
 // AcceptsBundles reports whether the ledger's rules execute bundles. Earlier rules answer a bundle with ErrEncoding.
-func (s *State) AcceptsBundles() bool { return s.restoreErr == nil && s.rules() >= bundleRules }
+func (s *State) AcceptsBundles() bool { return s.restoreErr == nil && s.rules() >= bundleRulesVersion }
 
 // DecodeBundle returns the transactions of a bundle, for programs that read blocks. ok is false for a malformed bundle
 // and for any other operation.
@@ -39,7 +40,7 @@ func (s *State) applyBundle(transactions [][]byte, verify protocols.Verify, onRe
 	var results []byte
 	for i, tx := range transactions {
 		if i > 0 {
-			s.hashAhead()
+			s.startBackgroundHashing()
 			s.journalStep = firstStep(s.version) + stepsPerTransaction*uint64(i)
 			s.bundledTxCount.put(0, s.Position()-s.version+1)
 		}

@@ -48,8 +48,8 @@ func applyTogether(t testing.TB, s *State, transactions [][]byte, verify protoco
 
 func TestBundlesEqualSingleTransactions(t *testing.T) {
 	for seed := range testenv.Size[uint64](2, 40) {
-		single, rng := newTxGenerator(testWithRules{t, bundleRules}, seed+1), rand.New(rand.NewPCG(seed, 7))
-		s := newTxGenerator(testWithRules{t, bundleRules}, seed+1).s
+		single, rng := newTxGenerator(testWithRules{t, bundleRulesVersion}, seed+1), rand.New(rand.NewPCG(seed, 7))
+		s := newTxGenerator(testWithRules{t, bundleRulesVersion}, seed+1).s
 		for range 60 {
 			var transactions, want [][]byte
 			for size := 1 + rng.IntN(40); len(transactions) < size; {
@@ -84,7 +84,7 @@ func TestRuleCasesInOneBundle(t *testing.T) {
 	}}
 	for _, c := range append(slices.Clone(deviceKeyCases), newFee) {
 		t.Run(c.name, func(t *testing.T) {
-			k := c.run(t, bundleRules)
+			k := c.run(t, bundleRulesVersion)
 			s, err := New(k.genesis)
 			require.NoError(t, err)
 			applyTogether(t, s, k.log, k.verify)
@@ -105,7 +105,7 @@ func independentTransactions(k *kit) (all [][]byte) {
 
 func TestForgeriesInABundleFailAlone(t *testing.T) {
 	for forged := range 1 << 4 {
-		k := newKit(testWithRules{t, bundleRules})
+		k := newKit(testWithRules{t, bundleRulesVersion})
 		transactions, want := independentTransactions(k), make([]Code, 4)
 		for i, tx := range transactions {
 			if forged>>i&1 == 1 {
@@ -127,11 +127,11 @@ func TestRejectedBundleChangesNothing(t *testing.T) {
 		rules uint8
 		op    []byte
 	}{
-		"earlier rules": {soundRules, whole},
-		"truncated":     {bundleRules, whole[:len(whole)-1]},
-		"nested":        {bundleRules, bundle.Encode([][]byte{valid[0], whole})},
-		"read":          {bundleRules, bundle.Encode([][]byte{valid[0], NewRead(NewQuery(QueryRoot))})},
-		"oversized":     {bundleRules, bundle.Encode(slices.Repeat(valid, bundle.MaxTransactions))},
+		"earlier rules": {rulesV6, whole},
+		"truncated":     {bundleRulesVersion, whole[:len(whole)-1]},
+		"nested":        {bundleRulesVersion, bundle.Encode([][]byte{valid[0], whole})},
+		"read":          {bundleRulesVersion, bundle.Encode([][]byte{valid[0], NewRead(NewQuery(QueryRoot))})},
+		"oversized":     {bundleRulesVersion, bundle.Encode(slices.Repeat(valid, bundle.MaxTransactions))},
 	} {
 		k := newKit(testWithRules{t, c.rules})
 		require.Empty(t, k.s.Checks(nil, c.op), name)
@@ -141,7 +141,7 @@ func TestRejectedBundleChangesNothing(t *testing.T) {
 }
 
 func TestFullBundleRollsBackSeparately(t *testing.T) {
-	k := newKit(testWithRules{t, bundleRules})
+	k := newKit(testWithRules{t, bundleRulesVersion})
 	valid := independentTransactions(k)
 	applyTogether(t, k.s, append(slices.Repeat(valid[1:2], bundle.MaxTransactions-1), valid[2]), k.verify)
 	root := k.s.Root()
@@ -153,7 +153,7 @@ func TestFullBundleRollsBackSeparately(t *testing.T) {
 
 func TestSnapshotCannotShiftPositions(t *testing.T) {
 	for _, committee := range []*Committee{nil, committeeOf(1, 1, 0, 1, 2, 3)} {
-		k := newKit(testWithRules{t, bundleRules})
+		k := newKit(testWithRules{t, bundleRulesVersion})
 		k.s.SetCommittee(committee)
 		applyTogether(t, k.s, independentTransactions(k), k.verify)
 		snapshot := snapshotOf(t, k.s)
@@ -167,7 +167,7 @@ func TestSnapshotCannotShiftPositions(t *testing.T) {
 }
 
 func TestLastChangesCoverOneTransaction(t *testing.T) {
-	k := newKit(testWithRules{t, bundleRules})
+	k := newKit(testWithRules{t, bundleRulesVersion})
 	valid := independentTransactions(k)
 	var changed [][]uint64
 	k.s.ApplyEach(bundle.Encode([][]byte{valid[1], valid[1], valid[2]}), k.verify, func(_, _ []byte) {

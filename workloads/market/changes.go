@@ -62,7 +62,7 @@ func (s *State) changesAfter(step uint64, w *Watcher) {
 	reportChanges(s.sessions, step, w.Session)
 	reportChanges(s.slots, step, w.Slot)
 	reportChanges(s.orders, step, partyKeyCallback(w.Order))
-	reportChanges(s.covers, step, w.Cover)
+	reportChanges(s.insurancePolicies, step, w.Cover)
 }
 
 // Rows calls w for every row as if it were new, table by table, by ascending key.
@@ -88,7 +88,7 @@ func (s *State) Rows(w *Watcher) {
 	eachRow(s.sessions, w.Session)
 	eachRow(s.slots, w.Slot)
 	eachRow(s.orders, partyKeyCallback(w.Order))
-	eachRow(s.covers, w.Cover)
+	eachRow(s.insurancePolicies, w.Cover)
 }
 
 func partyKeyCallback[V any](f func(ID, uint64, *V, *V)) func(partyKey, *V, *V) {

@@ -18,7 +18,7 @@ func (s *State) channelOpen(p *ChannelOpen) Code {
 	if s.accounts.get(payer).Balance < p.Deposit {
 		return ErrFunds
 	}
-	if s.isAtOpenLimit(payer) {
+	if s.isAtOpenObjectLimit(payer) {
 		return ErrLimit
 	}
 	id := ChannelID(s.config.chain, payer, p.Payee, s.tx.Nonce)
@@ -74,7 +74,7 @@ func (s *State) channelClaim(p *ChannelClaim) Code {
 		return ErrChannelState
 	}
 	owner := v.Owner
-	if owner == 0 { // the channel may be older than the device, or than soundRules
+	if owner == 0 { // no owner is recorded if the channel predates the device or version 6 of the rules
 		owner = s.deviceOwner(v.Payee)
 	}
 	final := owner == 0 || owner == s.tx.Sender || p.Cum >= v.Deposit

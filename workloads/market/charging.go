@@ -40,7 +40,7 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 		return ErrEscrow
 	case s.accounts.get(driver).Balance < p.MaxCost:
 		return ErrFunds
-	case s.isAtOpenLimit(driver):
+	case s.isAtOpenObjectLimit(driver):
 		return ErrLimit
 	}
 	id := SessionID(s.config.chain, driver, s.tx.Nonce)
@@ -56,10 +56,10 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 
 // noShowFee is the price of holding a connector without charging: the tariff's time price, and at least HoldPrice.
 func (s *State) noShowFee(t *Tariff, expires uint64) uint64 {
-	if !s.usesFairRules() {
+	if !s.usesRulesV5() {
 		return 0
 	}
-	return max(mulDivUp(s.msUntil(expires), t.HourPrice, hourMS), s.holdCost(s.msUntil(expires), s.Position()))
+	return max(mulDivUp(s.msUntil(expires), t.HourPrice, hourMS), s.occupancyCost(s.msUntil(expires), s.Position()))
 }
 
 // occupiesConnector reports whether the session holds its connector.

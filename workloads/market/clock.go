@@ -119,7 +119,7 @@ func (s *State) runDueActions() {
 		case ExpireParcel:
 			s.pruneParcelEvents(k.id)
 		case ExpireCover:
-			s.onCoverDeadline(k.id)
+			s.onPolicyDeadline(k.id)
 		case ExpireRekey:
 			if acc, ok := accountOfID(k.id); ok {
 				s.applyPendingKey(acc)
@@ -151,7 +151,7 @@ func (s *State) beaconReveal(p *BeaconReveal) Code {
 	if p.Epoch != epoch {
 		return ErrBeaconEpoch
 	}
-	old := s.shares.get(r)
+	old := s.beaconShares.get(r)
 	committed := old != nil && old.Committed && old.CommitEpoch == epoch
 	switch {
 	case old != nil && old.Committed && old.CommitEpoch == epoch+1:
@@ -169,7 +169,7 @@ func (s *State) beaconReveal(p *BeaconReveal) Code {
 	if committed {
 		share.Reveal, share.RevealEpoch, share.Revealed = p.Reveal, epoch, true
 	}
-	s.shares.put(r, share)
+	s.beaconShares.put(r, share)
 	if committed {
 		c := s.clock.mut(0)
 		c.Reveals++
@@ -192,7 +192,7 @@ func (s *State) finalizeBeacon(c *Clock) {
 	}
 	h := sha256.New()
 	for _, seat := range s.Seats() {
-		if v := s.shares.get(seat.Replica); v != nil && v.Revealed && v.RevealEpoch == c.Epoch {
+		if v := s.beaconShares.get(seat.Replica); v != nil && v.Revealed && v.RevealEpoch == c.Epoch {
 			h.Write(v.Reveal[:])
 		}
 	}
@@ -207,9 +207,9 @@ func (s *State) endBeaconEpoch(deadline uint64) {
 	c := s.clock.mut(0)
 	seats := s.Seats()
 	for _, seat := range seats {
-		v := s.shares.get(seat.Replica)
+		v := s.beaconShares.get(seat.Replica)
 		if v != nil && v.Committed && v.CommitEpoch == c.Epoch {
-			s.shares.mut(seat.Replica).Withheld++ // a reveal would have replaced this commitment
+			s.beaconShares.mut(seat.Replica).Withheld++ // a reveal would have replaced this commitment
 		}
 	}
 	length := s.param(BeaconEpoch)

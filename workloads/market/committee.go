@@ -74,14 +74,14 @@ func (s *State) installCommittee(c *Committee) {
 	for _, old := range s.Seats() {
 		at := slices.IndexFunc(c.Seats, func(v Seat) bool { return v.Replica == old.Replica })
 		if at < 0 {
-			s.seats.del(old.Replica)
+			s.validatorSeats.del(old.Replica)
 		}
 		if at < 0 || c.Seats[at].Account != old.Account {
-			s.shares.del(old.Replica)
+			s.beaconShares.del(old.Replica)
 		}
 	}
 	for _, v := range c.Seats {
-		s.seats.put(v.Replica, v)
+		s.validatorSeats.put(v.Replica, v)
 	}
 	s.committeeHeader.put(0, committeeHeader{s.config.chain, c.Epoch, uint16(c.F)})
 	if to := uint64(min(c.Rules, maxRules)); to > s.rules() {
@@ -96,14 +96,14 @@ func (s *State) recountReveals() {
 	c := s.clock.mut(0)
 	c.Reveals = 0
 	for _, replica := range s.index.seatedReplicas {
-		if v := s.shares.get(replica); v != nil && v.Revealed && v.RevealEpoch == c.Epoch {
+		if v := s.beaconShares.get(replica); v != nil && v.Revealed && v.RevealEpoch == c.Epoch {
 			c.Reveals++
 		}
 	}
 	s.finalizeBeacon(c)
 }
 
-// Seated reports whether a committee has taken the place of the validators of genesis.
+// Seated reports whether a Committee has replaced the genesis validators.
 func (s *State) Seated() bool { return s.committeeHeader.get(0) != nil }
 
 // Seats returns the current validators, ascending by replica.
@@ -111,7 +111,7 @@ func (s *State) Seats() []Seat {
 	var list []Seat
 	if s.Seated() {
 		for _, replica := range s.index.seatedReplicas {
-			list = append(list, *s.seats.get(replica))
+			list = append(list, *s.validatorSeats.get(replica))
 		}
 		return list
 	}
@@ -124,7 +124,7 @@ func (s *State) Seats() []Seat {
 
 // seat returns a replica's seat; ok is false if the replica is not a validator.
 func (s *State) seat(replica uint16) (v Seat, ok bool) {
-	if v := s.seats.get(replica); v != nil {
+	if v := s.validatorSeats.get(replica); v != nil {
 		return *v, true
 	}
 	if s.Seated() || int(replica) >= len(s.config.replicas) {
@@ -145,7 +145,7 @@ func (s *State) maxFaulty() int {
 // checkSeats checks the invariants of the committee's rows, as part of [Check].
 func (s *State) checkSeats() error {
 	for _, replica := range s.index.seatedReplicas {
-		if v := s.seats.get(replica); v.Replica != replica {
+		if v := s.validatorSeats.get(replica); v.Replica != replica {
 			return fmt.Errorf("committee: replica %d has the seat of %d", replica, v.Replica)
 		}
 	}

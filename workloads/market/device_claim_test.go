@@ -14,8 +14,8 @@ func (k *kit) certifiedClaim(maker, device string, model ID) *DeviceClaim {
 	return p
 }
 
-func attemptDeviceClaim(maker, device string, model byte) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptDeviceClaim(maker, device string, model byte) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		return k.prepare("bob", k.certifiedClaim(maker, device, fill16(model)), Signer{RoleDevice, 0, seedOf(device)})
 	}

@@ -60,9 +60,9 @@ func (s *State) deviceKeyTaken(key Key) bool {
 }
 
 // deviceOwner finds the device that has the same key as the account, and returns the device's owner. It returns 0 if
-// there is no such device, or if the ledger's rules are older than soundRules.
+// there is no such device, or if the ledger's rules are older than rules version 6.
 func (s *State) deviceOwner(account uint64) uint64 {
-	if a := s.accounts.get(account); a != nil && s.usesSoundRules() {
+	if a := s.accounts.get(account); a != nil && s.usesRulesV6() {
 		if id, ok := s.DeviceOf(a.Key); ok {
 			return s.devices.get(id).Owner
 		}

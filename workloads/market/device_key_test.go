@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func (k *kit) rekeyDevice(sender, device, key string) attempt {
+func (k *kit) rekeyDevice(sender, device, key string) preparedTx {
 	p := &DeviceRekey{k.deviceID(device), modelledScheme.Public(seedOf(key))}
 	return k.prepare(sender, p, Signer{RoleDevice, 0, seedOf(key)})
 }
@@ -19,11 +19,11 @@ func (k *kit) replaceKey(device string) {
 	require.Equal(k.t, OK, k.apply(k.rekeyDevice("alice", device, "new").op()))
 }
 
-func attemptDeviceRekey(sender, device, key string) func(testing.TB) attempt {
-	return func(t testing.TB) attempt { return newTier2Kit(t).rekeyDevice(sender, device, key) }
+func attemptDeviceRekey(sender, device, key string) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx { return newTier2Kit(t).rekeyDevice(sender, device, key) }
 }
 
-var deviceKeyRefusals = []refusal{
+var deviceKeyRefusals = []rejectionCase{
 	{OK, attemptDeviceRekey("alice", "d1", "new")},
 	{ErrDeviceUnknown, attemptDeviceRekey("alice", "fresh", "new")},
 	{ErrNotOwner, attemptDeviceRekey("oem", "d1", "new")},
@@ -135,7 +135,7 @@ var deviceKeyCases = []ruleCase{
 
 func TestDeviceKeyRules(t *testing.T) {
 	for _, c := range deviceKeyCases {
-		t.Run(c.name, func(t *testing.T) { c.run(t, soundRules).checkReplay() })
+		t.Run(c.name, func(t *testing.T) { c.run(t, rulesV6).checkReplay() })
 	}
 }
 
@@ -147,10 +147,10 @@ func TestDeviceKeyRulesBeginAtTheUpgrade(t *testing.T) {
 		claim := k.channelToDevice()
 		k.mustReject(ErrWrongParty, "alice", claim(500))
 		c := committeeOf(1, 1, 0, 1, 2, 3)
-		c.Rules = soundRules
+		c.Rules = rulesV6
 		k.installCommittee(c)
 		k.mustSend("alice", claim(500))
-	}}.run(t, fairRules)
+	}}.run(t, rulesV5)
 }
 
 // draftDeviceKeyTx drafts a key change, or a transaction that a device's account or its owner may send.

@@ -81,11 +81,11 @@ func TestDocumentation(t *testing.T) {
 			field := v.Type().Field(i).Name + " " + wireType(f.Type())
 			only6 := typ == TypeClockTick || typ == TypeChannelOpen
 			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) && !only6 { // see optionalV5Fields
-				field += fmt.Sprintf(" (since %d)", fairRules)
+				field += fmt.Sprintf(" (since %d)", rulesV5)
 			} else if typ == TypeServicePost && field == "Device id" {
-				field += fmt.Sprintf(" (since %d)", queueRules)
+				field += fmt.Sprintf(" (since %d)", offerQueueVersion)
 			} else if len(changed) > len(plain) && f.Kind() != reflect.Slice && field != "DelayMS u16" { // see hasV6Fields
-				field += fmt.Sprintf(" (since %d)", soundRules)
+				field += fmt.Sprintf(" (since %d)", rulesV6)
 			}
 			fields = append(fields, field)
 			padded := append(bytes.Clone(plain), make([]byte, len(changed))...) // omitted fields are zero

@@ -23,7 +23,7 @@ func costRoundedDown(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(
 func (s *State) slotOpen(p *SlotOpen) Code {
 	id, now := SlotID(p.Market, p.Slot), s.Now()
 	switch {
-	case !s.accounts.get(s.tx.Sender).Has(MarketOp), s.usesFairRules() && !s.senderMayOperate(p.Market):
+	case !s.accounts.get(s.tx.Sender).Has(MarketOp), s.usesRulesV5() && !s.senderMayOperate(p.Market):
 		return ErrRole
 	case s.slots.get(id) != nil:
 		return ErrSlotExists
@@ -31,11 +31,11 @@ func (s *State) slotOpen(p *SlotOpen) Code {
 		return ErrGate
 	case p.Floor > p.Cap:
 		return ErrPriceBand
-	case s.isAtOpenLimit(s.tx.Sender):
+	case s.isAtOpenObjectLimit(s.tx.Sender):
 		return ErrLimit
 	}
 	s.addOpenObject(s.tx.Sender)
-	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened, Opened: s.positionIfFairRules()})
+	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened, Opened: s.positionSinceV5()})
 	s.reschedule(&v.Due, p.Gate, ExpireSlot, id)
 	return OK
 }
@@ -47,7 +47,8 @@ func (s *State) senderMayOperate(market uint32) bool {
 	return found || len(s.index.operators[market]) == 0
 }
 
-// collateral returns the charge for a shortfall of wh watt-hours. Slots from before fairRules require no collateral.
+// collateral returns the charge for a shortfall of wh watt-hours. Slots from before rules version 5 require no
+// collateral.
 func (v *Slot) collateral(wh uint32) uint64 {
 	if v.Opened == 0 {
 		return 0
@@ -72,7 +73,7 @@ func (s *State) energyOrder(p *EnergyOrder) Code {
 		return ErrPriceBand
 	case s.accounts.get(sender).Balance < lock:
 		return ErrFunds
-	case !known && (v.Traders == MaxTraders || s.isAtOpenLimit(sender)):
+	case !known && (v.Traders == MaxTraders || s.isAtOpenObjectLimit(sender)):
 		return ErrLimit
 	}
 	if !known {
@@ -212,8 +213,8 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	maxWh := int64(s.param(SlotWh))
 	if imbalance := max(-maxWh, min(maxWh, int64(p.Wh)-int64(o.Sell.FilledWh)+int64(o.Buy.FilledWh))); imbalance < 0 {
 		o.Charged = min(costRoundedUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
-		// a device's report can cost its owner only the collateral
-		if k.party != s.tx.Sender && v.Opened != 0 && s.usesSoundRulesAt(v.Opened) {
+		// If a device reports on behalf of its owner, charge the owner at most the collateral.
+		if k.party != s.tx.Sender && v.Opened != 0 && s.usesRulesV6At(v.Opened) {
 			o.Charged = min(o.Charged, v.collateral(o.Sell.FilledWh))
 		}
 		s.debit(k.party, o.Charged)

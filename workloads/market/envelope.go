@@ -193,7 +193,7 @@ type Wallet struct {
 	Chain      uint32
 	Account    uint64
 	Seed       [32]byte
-	Nonce      uint64 // of the last transaction built
+	Nonce      uint64 // the nonce of the last transaction built
 	ValidUntil uint64
 	Fee        uint32
 }

@@ -34,7 +34,7 @@ func (c Chance) Verify(x protocols.SigCheck) bool { return c.c.verify(x) }
 // RaiseRules upgrades a ledger of the kit to version 5 of the rules with its next operation.
 func RaiseRules(s *State) {
 	c := committeeOf(1, 1, 0, 1, 2, 3)
-	c.Rules = fairRules
+	c.Rules = rulesV5
 	s.SetCommittee(c)
 }
 
@@ -42,7 +42,7 @@ func RaiseRules(s *State) {
 // RaiseRules just before it applies ops[raisedAt].
 func EachRuleCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]byte, raisedAt int)) {
 	for rules, cases := range map[uint8][]ruleCase{
-		tier2Rules: upgradeCases, fairRules: fairnessCases, soundRules: deviceKeyCases,
+		tier2RulesVersion: upgradeCases, rulesV5: fairnessCases, rulesV6: deviceKeyCases,
 	} {
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) {

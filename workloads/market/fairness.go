@@ -2,52 +2,52 @@
 
 package market
 
-// fairRules is the first version of the rules with the four fairness principles, such as "a payer signs the terms". The
-// package comment lists them.
-const fairRules = 5
+// rulesV5 is version 5 of the ledger's rules. It added protections for the parties of a trade, for example that a payer
+// signs the terms of each payment. The package comment lists them.
+const rulesV5 = 5
 
-func (s *State) usesFairRules() bool { return s.rules() >= fairRules }
+func (s *State) usesRulesV5() bool { return s.rules() >= rulesV5 }
 
-// usesFairRulesAt reports whether an object that was opened at a position follows fairRules. Older objects keep their
-// terms.
-func (s *State) usesFairRulesAt(opened uint64) bool {
-	return s.paramAt(RulesVersion, opened) >= fairRules
+// usesRulesV5At reports whether an object that was opened at a position follows rules version 5. Older objects keep
+// their terms.
+func (s *State) usesRulesV5At(opened uint64) bool {
+	return s.paramAt(RulesVersion, opened) >= rulesV5
 }
 
-// soundRules is the version of the rules that introduced verdicts by a quorum of enrolled voters, the pausing of ledger
+// rulesV6 is the version of the rules that introduced verdicts by a quorum of enrolled voters, the pausing of ledger
 // time during outages, and the replacement of device keys.
-const soundRules = 6
+const rulesV6 = 6
 
-func (s *State) usesSoundRules() bool { return s.rules() >= soundRules }
+func (s *State) usesRulesV6() bool { return s.rules() >= rulesV6 }
 
-// usesSoundRulesAt reports whether an object that was opened at a position follows soundRules.
-func (s *State) usesSoundRulesAt(opened uint64) bool {
-	return s.paramAt(RulesVersion, opened) >= soundRules
+// usesRulesV6At reports whether an object that was opened at a position follows rules version 6.
+func (s *State) usesRulesV6At(opened uint64) bool {
+	return s.paramAt(RulesVersion, opened) >= rulesV6
 }
 
-// queueRules is the first version of the rules in which providers' offers wait in a queue, and in which a client pays
-// an hourly cost for keeping a service open.
-const queueRules = 7
+// offerQueueVersion is the first version of the rules in which providers' offers wait in a queue, and in which a client
+// pays an hourly cost for keeping a service open.
+const offerQueueVersion = 7
 
-// usesOfferQueue reports whether a service follows queueRules. A service created by the genesis never does, because the
-// genesis appoints all its parties.
+// usesOfferQueue reports whether a service keeps its offers in a queue. A service created by the genesis never does,
+// because the genesis appoints all its parties.
 func (s *State) usesOfferQueue(v *Service) bool {
-	return v.Opened != 0 && s.paramAt(RulesVersion, v.Opened) >= queueRules
+	return v.Opened != 0 && s.paramAt(RulesVersion, v.Opened) >= offerQueueVersion
 }
 
-// positionIfFairRules returns the current position, or 0 if the rules are older than fairRules. It supplies the field
-// Opened for the record types that gained this field with fairRules.
-func (s *State) positionIfFairRules() uint64 {
-	if !s.usesFairRules() {
+// positionSinceV5 returns the current transaction's position, or 0 before version 5 of the rules. It supplies the field
+// Opened of the record types that gained this field in version 5.
+func (s *State) positionSinceV5() uint64 {
+	if !s.usesRulesV5() {
 		return 0
 	}
 	return s.Position()
 }
 
-// holdCost returns the price of occupying a device, connector or parcel for ms milliseconds. The parameter opened is
-// the position whose HoldPrice applies.
-func (s *State) holdCost(ms, opened uint64) uint64 {
-	if !s.usesFairRulesAt(opened) {
+// occupancyCost returns the price of occupying a device, connector or parcel for ms milliseconds. The parameter opened
+// is the position whose HoldPrice applies.
+func (s *State) occupancyCost(ms, opened uint64) uint64 {
+	if !s.usesRulesV5At(opened) {
 		return 0
 	}
 	return mulSat(mulDivUp(ms, 1, hourMS), s.paramAt(HoldPrice, opened))

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// federationRules is the first version of the rules with payments between ledgers. Package federation implements these
-// payments.
-const federationRules = 7
+// federationRulesVersion is the first version of the rules with payments between ledgers. Package federation implements
+// these payments.
+const federationRulesVersion = 7
 
 func (s *State) siteOpen(p *SiteOpen) Code {
 	if !s.signedByAdmins() {
@@ -46,7 +46,7 @@ func (s *State) remoteTransfer(p *RemoteTransfer) Code {
 		return federationCode(err)
 	case s.accounts.get(sender).Balance < p.Amount:
 		return ErrFunds
-	case s.isAtOpenLimit(sender):
+	case s.isAtOpenObjectLimit(sender):
 		return ErrLimit
 	}
 	s.debit(sender, p.Amount)
@@ -77,7 +77,7 @@ func (s *State) unclaimedPay(p *UnclaimedPay) Code {
 // isRelayed reports whether op is a message relayed from another ledger (UPDATE or DELIVER), and the ledger's rules
 // accept such messages.
 func (s *State) isRelayed(op []byte) bool {
-	return federation.IsOperation(op) && s.rules() >= federationRules
+	return federation.IsOperation(op) && s.rules() >= federationRulesVersion
 }
 
 func (s *State) applyRelayed(op []byte, verify protocols.Verify) Code {

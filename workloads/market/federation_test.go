@@ -34,7 +34,7 @@ func siteTerms(hub, site uint32, backing uint64, window uint32) *SiteOpen {
 }
 
 // attemptWithAdmins prepares a transaction of the named account. admin2 co-signs administrative transactions.
-func (k *kit) attemptWithAdmins(name string, p Payload) attempt {
+func (k *kit) attemptWithAdmins(name string, p Payload) preparedTx {
 	if senderRole(p) != RoleAdmin {
 		return k.prepare(name, p)
 	}
@@ -42,8 +42,8 @@ func (k *kit) attemptWithAdmins(name string, p Payload) attempt {
 }
 
 // attemptAfterAdminTxs prepares p for the named account, after admin1 has sent the payloads in the parameter earlier.
-func attemptAfterAdminTxs(name string, p Payload, earlier ...Payload) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptAfterAdminTxs(name string, p Payload, earlier ...Payload) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := newKit(t, withParam(OpenObjects, 2))
 		k.advanceTo(50)
 		for _, q := range earlier {
@@ -53,7 +53,7 @@ func attemptAfterAdminTxs(name string, p Payload, earlier ...Payload) func(testi
 	}
 }
 
-func federationRefusals() []refusal {
+func federationRefusals() []rejectionCase {
 	supply := uint64(0)
 	for _, a := range kitGenesis(modelledScheme).Accounts {
 		supply += a.Balance + a.FreeStake
@@ -61,7 +61,7 @@ func federationRefusals() []refusal {
 	asHub, asSite := siteTerms(kitChain, peerChain, 500, 3), siteTerms(peerChain, kitChain, supply, 1)
 	otherHub := siteTerms(99, kitChain, supply, federation.MaxWindow)
 	pay, freeze := &RemoteTransfer{Chain: peerChain, Amount: 11}, &PeerFreeze{peerChain}
-	return []refusal{
+	return []rejectionCase{
 		{OK, attemptAfterAdminTxs("admin1", asHub)},
 		{OK, attemptAfterAdminTxs("admin1", otherHub, asSite, freeze)},
 		{ErrRole, attemptAfterAdminTxs("alice", asHub)},
@@ -106,7 +106,7 @@ func federationRefusals() []refusal {
 func hubWithDelivery(t testing.TB) (*kit, *federation.Delivery) {
 	open := siteTerms(kitChain, peerChain, 500, 3)
 	a := attemptAfterAdminTxs("alice", &RemoteTransfer{Chain: peerChain, Amount: 11},
-		open)(testWithRules{t, federationRules})
+		open)(testWithRules{t, federationRulesVersion})
 	require.Equal(t, OK, a.apply(a.op()))
 	k := federation.Pair{Local: kitChain, Remote: peerChain}
 	return a.kit, clusterOf(peerChain, 0).Forge(k, a.s.peers.get(k), 1, federation.Packet{
@@ -138,7 +138,7 @@ func TestRelayedOperationsSurviveRollbacksAndSnapshots(t *testing.T) {
 }
 
 func TestVersion6RejectsFederation(t *testing.T) {
-	k := newKit(testWithRules{t, federationRules - 1})
+	k := newKit(testWithRules{t, federationRulesVersion - 1})
 	_, d := hubWithDelivery(t)
 	ops := [][]byte{d.Encode(), clusterOf(peerChain, 1).Update(d.Receiver, 0).Encode()}
 	for _, p := range []Payload{siteTerms(kitChain, peerChain, 1, 1), &RemoteTransfer{}, &PeerFreeze{}, &UnclaimedPay{}} {

@@ -167,7 +167,7 @@ func NewAfter(g *Genesis, prelude Prelude) (*State, error) {
 		return nil, err
 	}
 	s := newState(cfg)
-	if err := g.place(s); err != nil {
+	if err := g.addToState(s); err != nil {
 		return nil, err
 	}
 	if prelude != nil {
@@ -201,8 +201,8 @@ func (s *State) releaseAll() {
 
 func (g *Genesis) config() (config, error) {
 	cfg := config{
-		cofactored: g.Cofactored,
-		chain:      g.Chain, replicas: slices.Clone(g.Replicas), f: g.F, usesMinimumReport: g.Minimum, adminQuorum: max(g.AdminQuorum, 1),
+		usesCofactoredVerification: g.Cofactored,
+		chain:                      g.Chain, replicas: slices.Clone(g.Replicas), f: g.F, usesMinimumReport: g.Minimum, adminQuorum: max(g.AdminQuorum, 1),
 		supply: g.Kitty,
 	}
 	n := len(g.Replicas)
@@ -294,7 +294,7 @@ func (g *Genesis) config() (config, error) {
 	return cfg, nil
 }
 
-func (g *Genesis) place(s *State) error {
+func (g *Genesis) addToState(s *State) error {
 	for p := range numPots {
 		s.pots.put(p, 0)
 	}
@@ -369,12 +369,12 @@ func (g *Genesis) place(s *State) error {
 		s.models.put(m.ID, m.Model)
 	}
 	for i := range g.Devices {
-		if err := g.Devices[i].place(s, known); err != nil {
+		if err := g.Devices[i].addToState(s, known); err != nil {
 			return err
 		}
 	}
 	for i := range g.Services {
-		if err := g.Services[i].place(s, known); err != nil {
+		if err := g.Services[i].addToState(s, known); err != nil {
 			return err
 		}
 	}
@@ -404,7 +404,7 @@ func (g *Genesis) place(s *State) error {
 		s.verdicts.put(epochKey{p.Service, p.Epoch}, Judgement{State: JudgementPlanned, Panel: voters})
 	}
 	for i := range g.Auctions {
-		if err := g.Auctions[i].place(s); err != nil {
+		if err := g.Auctions[i].addToState(s); err != nil {
 			return err
 		}
 	}
@@ -421,7 +421,7 @@ func (g *Genesis) place(s *State) error {
 		s.topics.put(TopicID(s.config.chain, t.Device, t.Name), topic)
 	}
 	for i := range g.Channels {
-		if err := g.Channels[i].place(s, known); err != nil {
+		if err := g.Channels[i].addToState(s, known); err != nil {
 			return err
 		}
 	}
@@ -437,7 +437,7 @@ func (g *Genesis) place(s *State) error {
 	return nil
 }
 
-func (a *GenesisAuction) place(s *State) error {
+func (a *GenesisAuction) addToState(s *State) error {
 	if code := s.checkAuctionable(a.Device); code != OK {
 		return fmt.Errorf("genesis: auction of device %x: %v", a.Device, code)
 	}
@@ -451,7 +451,7 @@ func (a *GenesisAuction) place(s *State) error {
 	return nil
 }
 
-func (c *GenesisChannel) place(s *State, known func(uint64, string) error) error {
+func (c *GenesisChannel) addToState(s *State, known func(uint64, string) error) error {
 	for _, acc := range []uint64{c.Payer, c.Payee} {
 		if err := known(acc, "channel"); err != nil {
 			return err
@@ -467,7 +467,7 @@ func (c *GenesisChannel) place(s *State, known func(uint64, string) error) error
 	return nil
 }
 
-func (d *GenesisDevice) place(s *State, known func(uint64, string) error) error {
+func (d *GenesisDevice) addToState(s *State, known func(uint64, string) error) error {
 	m := s.models.get(d.Model)
 	id := DeviceID(d.Key)
 	if m == nil {
@@ -495,13 +495,13 @@ func (d *GenesisDevice) place(s *State, known func(uint64, string) error) error 
 		s.addLink(id, v, d.Owner, 0)
 	}
 	v.CheckedIn = d.CheckedIn
-	if s.tx.Sender = d.Owner; d.Gateway != 0 && (!s.usesFairRules() || s.gatewaySet(&GatewaySet{id, d.Gateway}) != OK) {
-		return fmt.Errorf("genesis: gateway %d of device %x needs the gateway role and rules version %d", d.Gateway, id, fairRules)
+	if s.tx.Sender = d.Owner; d.Gateway != 0 && (!s.usesRulesV5() || s.gatewaySet(&GatewaySet{id, d.Gateway}) != OK) {
+		return fmt.Errorf("genesis: gateway %d of device %x needs the gateway role and rules version %d", d.Gateway, id, rulesV5)
 	}
 	return nil
 }
 
-func (v *GenesisService) place(s *State, known func(uint64, string) error) error {
+func (v *GenesisService) addToState(s *State, known func(uint64, string) error) error {
 	for _, acc := range []uint64{v.Client, v.Provider} {
 		if err := known(acc, "service"); err != nil {
 			return err
@@ -521,8 +521,8 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 		return fmt.Errorf("genesis: service %x starts at %d ms; at most 2^62 are allowed", v.ID, v.Start)
 	}
 	auditor, ok := s.auditorFor(v.Client, p)
-	if !ok || p.IntervalMS != 0 && !s.usesFairRules() {
-		return fmt.Errorf("genesis: service %x needs an auditor outside the client's organisation; naming an auditor or interval needs rules version %d", v.ID, fairRules)
+	if !ok || p.IntervalMS != 0 && !s.usesRulesV5() {
+		return fmt.Errorf("genesis: service %x needs an auditor outside the client's organisation; naming an auditor or interval needs rules version %d", v.ID, rulesV5)
 	}
 	edge := v.Start + uint64(p.EpochMS)
 	budget := (p.PriceMax + p.PanelFee) * uint64(p.Epochs)
@@ -538,8 +538,8 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(v.Client, p),
 		Device: p.Device,
 	})
-	if p.hasVersion6() && !s.usesSoundRules() || !p.hasValidRequirements() {
-		return fmt.Errorf("genesis: service %x: requirements must be valid, and need rules version %d", v.ID, soundRules)
+	if p.hasVersion6() && !s.usesRulesV6() || !p.hasValidRequirements() {
+		return fmt.Errorf("genesis: service %x: requirements must be valid, and need rules version %d", v.ID, rulesV6)
 	}
 	if code := s.checkDevice(service, v.Provider, v.Device); code != OK {
 		return fmt.Errorf("genesis: service %x does not accept device %x: %v", v.ID, v.Device, code)

@@ -16,29 +16,29 @@ import (
 // index holds secondary indexes over the tables. It tracks every insertion and removal, including during rollback and
 // restore. Roots and snapshots do not include it.
 type index struct {
-	accountByKey     map[Key]uint64
-	rekeyedDevices   map[Key]ID // devices whose key was replaced, by current key
-	voters           []uint64   // ascending
-	devicesByClass   map[uint16]orderedSet[ID]
-	bidders          map[ID][]uint64     // by auction, ascending
-	offerers         map[ID][]uint64     // providers with an offer, by service, ascending
-	servicesByDevice map[ID][]ID         // one entry for each offer that names the device, ascending
-	grantsByConsumer map[uint64][]ID     // ids of the granted devices and topics, ascending
-	servicesBySite   map[uint32][]ID     // services that a site number belongs to, ascending
-	anchoredSlots    map[uint32][]uint64 // by site, ascending
-	paramPositions   [][]uint64          // positions where a value takes effect, ascending; see Param.tableIndex
-	beaconEpochs     []uint32            // epochs that have a beacon, ascending
-	seatedReplicas   []uint16            // replicas that have a seat, ascending
-	expiryQueue      orderedSet[expiryKey]
-	auditors         []uint64        // ascending
-	topics           map[ID][]ID     // by device, ascending
-	grantees         map[ID][]uint64 // consumers with a grant, by device or topic, ascending
+	accountByKey       map[Key]uint64
+	rekeyedDevices     map[Key]ID // devices whose key was replaced, by current key
+	voters             []uint64   // ascending
+	devicesByClass     map[uint16]orderedSet[ID]
+	bidders            map[ID][]uint64     // by auction, ascending
+	providersByService map[ID][]uint64     // providers with an offer, by service, ascending
+	servicesByDevice   map[ID][]ID         // one entry for each offer that names the device, ascending
+	grantsByConsumer   map[uint64][]ID     // ids of the granted devices and topics, ascending
+	servicesBySite     map[uint32][]ID     // services that a site number belongs to, ascending
+	anchoredSlots      map[uint32][]uint64 // by site, ascending
+	paramPositions     [][]uint64          // positions where a value takes effect, ascending; see Param.tableIndex
+	beaconEpochs       []uint32            // epochs that have a beacon, ascending
+	seatedReplicas     []uint16            // the replicas in the current committee, ascending
+	expiryQueue        orderedSet[expiryKey]
+	auditors           []uint64        // ascending
+	topics             map[ID][]ID     // by device, ascending
+	grantees           map[ID][]uint64 // consumers with a grant, by device or topic, ascending
 
 	events             map[eventKey]bool   // set of retained parcel events
 	sessionByConnector map[partyKey]ID     // the key is a station and a connector number
 	traders            map[ID][]uint64     // accounts with orders, by energy slot, ascending
 	operators          map[uint32][]uint64 // by energy market, ascending, with one entry per slot
-	covers             map[ID][]ID         // insurance policies that watch a device's readings, ascending
+	policiesByDevice   map[ID][]ID         // insurance policies that watch a device's readings, ascending
 
 	peers []federation.Pair // ascending
 }
@@ -54,7 +54,7 @@ func (x *index) reset() {
 	x.rekeyedDevices = make(map[Key]ID)
 	x.devicesByClass = make(map[uint16]orderedSet[ID])
 	x.bidders = make(map[ID][]uint64)
-	x.offerers = make(map[ID][]uint64)
+	x.providersByService = make(map[ID][]uint64)
 	x.servicesByDevice = make(map[ID][]ID)
 	x.grantsByConsumer = make(map[uint64][]ID)
 	x.servicesBySite = make(map[uint32][]ID)
@@ -63,7 +63,7 @@ func (x *index) reset() {
 	x.events = make(map[eventKey]bool)
 	x.sessionByConnector = make(map[partyKey]ID)
 	x.traders = make(map[ID][]uint64)
-	x.covers = make(map[ID][]ID)
+	x.policiesByDevice = make(map[ID][]ID)
 }
 
 // attach registers the table callbacks that maintain the index.
@@ -105,13 +105,13 @@ func (x *index) attach(s *State) {
 	s.bids.onAdd = func(k partyKey, _ *Bid) { addChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.bids.onRemove = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.offers.onAdd = func(k partyKey, o *Offer) {
-		addChild(x.offerers, k.object, k.party, cmp.Compare[uint64])
+		addChild(x.providersByService, k.object, k.party, cmp.Compare[uint64])
 		if o.Device != (ID{}) {
 			addChild(x.servicesByDevice, o.Device, k.object, compareID)
 		}
 	}
 	s.offers.onRemove = func(k partyKey, o *Offer) {
-		removeChild(x.offerers, k.object, k.party, cmp.Compare[uint64])
+		removeChild(x.providersByService, k.object, k.party, cmp.Compare[uint64])
 		if o.Device != (ID{}) {
 			removeChild(x.servicesByDevice, o.Device, k.object, compareID)
 		}
@@ -138,8 +138,8 @@ func (x *index) attach(s *State) {
 	}
 	s.beacons.onAdd = func(k uint32, _ *Beacon) { x.beaconEpochs = insertSorted(x.beaconEpochs, k) }
 	s.beacons.onRemove = func(k uint32, _ *Beacon) { x.beaconEpochs = removeSorted(x.beaconEpochs, k) }
-	s.seats.onAdd = func(k uint16, _ *Seat) { x.seatedReplicas = insertSorted(x.seatedReplicas, k) }
-	s.seats.onRemove = func(k uint16, _ *Seat) { x.seatedReplicas = removeSorted(x.seatedReplicas, k) }
+	s.validatorSeats.onAdd = func(k uint16, _ *Seat) { x.seatedReplicas = insertSorted(x.seatedReplicas, k) }
+	s.validatorSeats.onRemove = func(k uint16, _ *Seat) { x.seatedReplicas = removeSorted(x.seatedReplicas, k) }
 	s.expiry.onAdd = func(k expiryKey, _ *struct{}) { x.expiryQueue.Load(k) }
 	s.expiry.onRemove = func(k expiryKey, _ *struct{}) { x.expiryQueue.Delete(k) }
 	x.attachTier2(s)
@@ -171,12 +171,12 @@ func (x *index) attachTier2(s *State) {
 			delete(x.sessionByConnector, partyKey{v.Station, uint64(v.Connector)})
 		}
 	}
-	s.covers.onAdd = func(k ID, v *Cover) {
+	s.insurancePolicies.onAdd = func(k ID, v *Cover) {
 		if v.watchesReadings() {
-			addChild(x.covers, v.Device, k, compareID)
+			addChild(x.policiesByDevice, v.Device, k, compareID)
 		}
 	}
-	s.covers.onRemove = func(k ID, v *Cover) { removeChild(x.covers, v.Device, k, compareID) }
+	s.insurancePolicies.onRemove = func(k ID, v *Cover) { removeChild(x.policiesByDevice, v.Device, k, compareID) }
 }
 
 func compareID(a, b ID) int { return bytes.Compare(a[:], b[:]) }

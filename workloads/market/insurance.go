@@ -9,9 +9,9 @@ const (
 	// maxPrepaidMS bounds how far in advance a policy can be paid. It thus also bounds how long the insured sum stays
 	// locked after the insurer closes the policy.
 	maxPrepaidMS = 31 * day
-	// maxCoversPerDevice bounds the number of paid policies per device, because each reading is checked against all of
-	// them. The limit is doubled for a policy that insures the device's owner.
-	maxCoversPerDevice = 256
+	// maxPoliciesPerDevice bounds the number of paid policies per device, because each reading is checked against all
+	// of them. The limit is doubled for a policy that insures the device's owner.
+	maxPoliciesPerDevice = 256
 )
 
 // isLive reports whether the policy's insured sum is locked.
@@ -33,14 +33,14 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 		return ErrTermsChanged
 	case s.accounts.get(insurer).Balance < p.Sum:
 		return ErrFunds
-	case s.isAtOpenLimit(insurer):
+	case s.isAtOpenObjectLimit(insurer):
 		return ErrLimit
 	}
 	id := CoverID(s.config.chain, insurer, s.tx.Nonce)
 	s.lock(insurer, PotCovers, p.Sum)
-	s.covers.put(id, Cover{
+	s.insurancePolicies.put(id, Cover{
 		Insurer: insurer, Insured: p.Insured, Device: p.Device, Unit: p.Unit, Threshold: p.Threshold, Sum: p.Sum, MinutePrice: p.MinutePrice, State: CoverOpened,
-		Opened: s.positionIfFairRules(), Gateway: p.Gateway,
+		Opened: s.positionSinceV5(), Gateway: p.Gateway,
 	})
 	s.appendResultID(id)
 	return OK
@@ -48,16 +48,16 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 
 // coverPay pays the premium of a policy. It fails for a revoked device, which can no longer trigger a payout.
 func (s *State) coverPay(p *CoverPay) Code {
-	v := s.covers.get(p.Cover)
+	v := s.insurancePolicies.get(p.Cover)
 	if v == nil || v.State != CoverOpened {
 		return ErrCoverState
 	}
 	total, until := mulSat(uint64(p.Minutes), v.MinutePrice), addSat(max(v.PaidUntil, s.Now()), uint64(p.Minutes)*minuteMS)
-	d, places := s.devices.get(v.Device), maxCoversPerDevice
+	d, places := s.devices.get(v.Device), maxPoliciesPerDevice
 	var rent uint64
 	if d.Owner == v.Insured {
 		places *= 2
-	} else if v.Opened != 0 && s.hasManyPaidCovers(v.Device) {
+	} else if v.Opened != 0 && s.hasManyPaidPolicies(v.Device) {
 		rent = mulSat(until/hourMS-max(v.PaidUntil, s.Now())/hourMS, s.paramAt(HoldPrice, v.Opened))
 	}
 	switch {
@@ -71,7 +71,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 		return ErrUnits
 	case s.accounts.get(v.Insured).Balance < addSat(total, rent):
 		return ErrFunds
-	case !v.watchesReadings() && len(s.index.covers[v.Device]) >= places && !s.evictLapsedCover(v.Device):
+	case !v.watchesReadings() && len(s.index.policiesByDevice[v.Device]) >= places && !s.evictLapsedPolicy(v.Device):
 		return ErrLimit
 	}
 	s.debit(v.Insured, total+rent)
@@ -80,89 +80,89 @@ func (s *State) coverPay(p *CoverPay) Code {
 	next := *v
 	next.PaidUntil, next.Premiums = until, addSat(v.Premiums, total)
 	if v.watchesReadings() {
-		s.covers.put(p.Cover, next)
+		s.insurancePolicies.put(p.Cover, next)
 	} else {
-		s.covers.replace(p.Cover, next)
+		s.insurancePolicies.replace(p.Cover, next)
 	}
 	return OK
 }
 
-// hasManyPaidCovers reports whether at least maxCoversPerDevice/2 policies on the device are currently paid up.
-func (s *State) hasManyPaidCovers(device ID) bool {
+// hasManyPaidPolicies reports whether at least maxPoliciesPerDevice/2 policies on the device are currently paid up.
+func (s *State) hasManyPaidPolicies(device ID) bool {
 	paid := 0
-	for _, id := range s.index.covers[device] {
-		if s.covers.get(id).PaidUntil > s.Now() {
+	for _, id := range s.index.policiesByDevice[device] {
+		if s.insurancePolicies.get(id).PaidUntil > s.Now() {
 			paid++
 		}
 	}
-	return paid >= maxCoversPerDevice/2
+	return paid >= maxPoliciesPerDevice/2
 }
 
-// evictLapsedCover closes the device's first policy whose paid time is over, and reports whether there was one.
-func (s *State) evictLapsedCover(device ID) bool {
-	covers := s.index.covers[device]
-	i := slices.IndexFunc(covers, func(id ID) bool { return s.covers.get(id).PaidUntil <= s.Now() })
-	if i < 0 || !s.usesFairRules() {
+// evictLapsedPolicy closes the device's first policy whose paid time is over, and reports whether there was one.
+func (s *State) evictLapsedPolicy(device ID) bool {
+	covers := s.index.policiesByDevice[device]
+	i := slices.IndexFunc(covers, func(id ID) bool { return s.insurancePolicies.get(id).PaidUntil <= s.Now() })
+	if i < 0 || !s.usesRulesV5() {
 		return false
 	}
-	s.endCover(covers[i], 0)
+	s.endInsurancePolicy(covers[i], 0)
 	return true
 }
 
 func (s *State) coverClose(p *CoverClose) Code {
-	switch v := s.covers.get(p.Cover); {
+	switch v := s.insurancePolicies.get(p.Cover); {
 	case v == nil || v.State != CoverOpened:
 		return ErrCoverState
 	case v.Insurer != s.tx.Sender:
 		return ErrWrongParty
 	case s.Now() >= v.PaidUntil:
-		s.endCover(p.Cover, 0)
+		s.endInsurancePolicy(p.Cover, 0)
 		return OK
 	}
-	v := s.covers.mut(p.Cover)
+	v := s.insurancePolicies.mut(p.Cover)
 	v.State = CoverClosing
 	s.reschedule(&v.Due, v.PaidUntil, ExpireCover, p.Cover)
 	return OK
 }
 
-// triggerCovers pays out the policies whose threshold a reading reaches. It uses ledger time, not the reading's
+// payTriggeredPolicies pays out the policies whose threshold a reading reaches. It uses ledger time, not the reading's
 // timestamp. The reading must come from the device itself or from the gateway named in the policy. A policy from before
-// fairRules accepts any gateway, unless the device has an account.
-func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
-	covers := s.index.covers[p.Device]
+// rules version 5 accepts any gateway, unless the device has an account.
+func (s *State) payTriggeredPolicies(p *ReadingAppend, d *Device) {
+	covers := s.index.policiesByDevice[p.Device]
 	if len(covers) == 0 {
 		return
 	}
 	own := s.AccountOf(d.Key)
 	for _, id := range slices.Clone(covers) {
-		v := s.covers.get(id)
+		v := s.insurancePolicies.get(id)
 		trusted := s.tx.Sender == own && v.trustsKey(d) || s.tx.Sender == v.Gateway || v.Opened == 0 && own == 0
 		if trusted && v.Unit == p.Unit && p.Value >= v.Threshold && s.Now() < v.PaidUntil {
-			s.endCover(id, p.Seq)
+			s.endInsurancePolicy(id, p.Seq)
 		}
 	}
 }
 
-// endCover ends a policy. If the parameter reading is 0, the insured sum returns to the insurer. Otherwise the
-// parameter is the sequence number of the triggering reading, and the sum is paid to the insured.
-func (s *State) endCover(id ID, reading uint64) {
-	next, payout := *s.covers.get(id), uint64(0)
+// endInsurancePolicy ends a policy. If the parameter reading is 0, the insured sum returns to the insurer. Otherwise
+// the parameter is the sequence number of the triggering reading, and the sum is paid to the insured.
+func (s *State) endInsurancePolicy(id ID, reading uint64) {
+	next, payout := *s.insurancePolicies.get(id), uint64(0)
 	next.State, next.Reading = CoverClosed, reading
 	if reading != 0 {
 		next.State, payout = CoverPaidOut, next.Sum
 	}
-	v := s.covers.replace(id, next)
+	v := s.insurancePolicies.replace(id, next)
 	s.unlock(v.Insurer, PotCovers, v.Sum, v.Insured, payout)
 	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
 }
 
-// onCoverDeadline handles a policy's entry in the expiry queue: it ends a closing policy, or prunes an ended one.
-func (s *State) onCoverDeadline(id ID) {
-	switch v := s.covers.get(id); {
+// onPolicyDeadline handles a policy's entry in the expiry queue: it ends a closing policy, or prunes an ended one.
+func (s *State) onPolicyDeadline(id ID) {
+	switch v := s.insurancePolicies.get(id); {
 	case v == nil || v.State == CoverOpened:
 	case v.State == CoverClosing:
-		s.endCover(id, 0)
+		s.endInsurancePolicy(id, 0)
 	default:
-		s.covers.del(id)
+		s.insurancePolicies.del(id)
 	}
 }

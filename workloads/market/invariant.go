@@ -304,7 +304,7 @@ func (c *checker) checkDevices() {
 		}
 		chain = Ownership{Chain: s.registrationChainID(id, d), Device: id, OEM: d.OEM, Links: chain.Links[:0]}
 		for hop := range d.Hops {
-			l := s.links.get(linkKey{id, hop})
+			l := s.ownershipLinks.get(linkKey{id, hop})
 			if l == nil {
 				c.fail("ownership: device %x lacks hop %d of %d", id, hop, d.Hops)
 				break
@@ -319,8 +319,8 @@ func (c *checker) checkDevices() {
 			c.fail("ownership: device %x: chain leads to owner %d, the record says %d", id, owner, d.Owner)
 		}
 	}
-	if links != len(s.links.rows) {
-		c.fail("ownership: %d links, the devices account for %d", len(s.links.rows), links)
+	if links != len(s.ownershipLinks.rows) {
+		c.fail("ownership: %d links, the devices account for %d", len(s.ownershipLinks.rows), links)
 	}
 }
 
@@ -349,7 +349,7 @@ func (c *checker) checkServices() {
 		}
 		c.checkRoster(id, v)
 		active := uint64(0)
-		for _, p := range s.index.offerers[id] {
+		for _, p := range s.index.providersByService[id] {
 			o := s.offers.get(partyKey{id, p})
 			c.checkHiredDevice(id, v, p, o)
 			if o.State == OfferActive {

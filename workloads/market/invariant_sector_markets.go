@@ -25,7 +25,7 @@ func (c *checker) checkTier2() {
 	c.checkShipments()
 	c.checkSessions()
 	c.checkSlots()
-	c.checkCovers()
+	c.checkInsurancePolicies()
 	for k := range s.expiry.rows {
 		if due, isTier2 := s.deadlineOf(k.kind, k.id); isTier2 && due != k.deadline {
 			c.fail("deadlines: the queue has %d for %x at %d, which is due at %d", k.kind, k.id, k.deadline, due)
@@ -81,7 +81,8 @@ func (c *checker) checkParcels() {
 			}
 			events++
 			head = NextEvent(head, id, e)
-			packs := s.usesFairRules() && n > 0 && e.BizStep == Commissioning && (!known || e.Party == custodian && receiver == 0)
+			packs := s.usesRulesV5() && n > 0 && e.BizStep == Commissioning &&
+				(!known || e.Party == custodian && receiver == 0)
 			if (n == 0 || packs) != (e.BizStep == Commissioning) || known && (e.BizStep == Shipping && e.Party != custodian || e.BizStep == Receiving && e.Party != receiver) {
 				c.fail("custody: event %d of parcel %x is step %d by %d; it was with %d, on its way to %d", n, id, e.BizStep, e.Party, custodian, receiver)
 			}
@@ -215,8 +216,8 @@ func (c *checker) checkClearedSlot(id ID, v *Slot) {
 	}
 }
 
-func (c *checker) checkCovers() {
-	for id, r := range allRows(c.s.covers) {
+func (c *checker) checkInsurancePolicies() {
+	for id, r := range allRows(c.s.insurancePolicies) {
 		v := &r.val
 		c.requireAccount(v.Insurer, "cover")
 		c.requireAccount(v.Insured, "cover")

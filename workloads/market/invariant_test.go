@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// busyKit returns a test ledger with an awarded auction, a running vote, an open channel, a settling channel and an
-// access grant.
-func busyKit(t testing.TB) (k *kit, auction, service, channel, settling ID) {
+// kitWithOpenObjects returns a test ledger with an awarded auction, a running vote, an open channel, a settling channel
+// and an access grant.
+func kitWithOpenObjects(t testing.TB) (k *kit, auction, service, channel, settling ID) {
 	a := newAuctionFixture(t, AuctionOpen{})
 	k = a.kit
 	a.commit(OK, "bob", 2000, 3000)
@@ -42,7 +42,7 @@ func busyKit(t testing.TB) (k *kit, auction, service, channel, settling ID) {
 
 // Each case corrupts a valid state in one place. Check must name the violated invariant.
 func TestCheckFindsFaults(t *testing.T) {
-	k, auction, service, channel, settling := busyKit(t)
+	k, auction, service, channel, settling := kitWithOpenObjects(t)
 	require.NoError(t, Check(k.s))
 	d1 := k.deviceID("d1")
 	for _, c := range []struct {
@@ -67,8 +67,8 @@ func TestCheckFindsFaults(t *testing.T) {
 		{"reputation", "reputation: ", func(s *State) { s.accounts.mut(120).Rep = 10_001 }},
 		{"grant reference", "grants: ", func(s *State) { g := s.grants.sortedKeys()[0]; s.grants.mut(g).Ref = fill16(9) }},
 		{"ownership head", "ownership: ", func(s *State) { s.devices.mut(k.deviceID("d2")).Owner = 122 }},
-		{"ownership link", "ownership: ", func(s *State) { s.links.mut(linkKey{d1, 0}).Time = 4 }},
-		{"ownership hop", "ownership: ", func(s *State) { s.links.del(linkKey{d1, 0}) }},
+		{"ownership link", "ownership: ", func(s *State) { s.ownershipLinks.mut(linkKey{d1, 0}).Time = 4 }},
+		{"ownership hop", "ownership: ", func(s *State) { s.ownershipLinks.del(linkKey{d1, 0}) }},
 		{"vote of a stranger", "not in the panel", func(s *State) { s.votes.put(voteKey{service, 0, 120}, Vote{}) }},
 		{"key deadline", "deadlines: ", func(s *State) { s.unschedule(s.auctions.get(auction).Deadline, ExpireKey, auction) }},
 		{"settle deadline", "deadlines: ", func(s *State) { s.unschedule(s.channels.get(settling).Until, ExpireChannelSettle, settling) }},
@@ -99,7 +99,7 @@ func TestCheckFindsFaults(t *testing.T) {
 
 // Each amount is valid, but their sum wraps around to the genesis supply.
 func TestCheckFindsOverflow(t *testing.T) {
-	k, _, _, _, _ := busyKit(t)
+	k, _, _, _, _ := kitWithOpenObjects(t)
 	k.s.config.supply, k.s.clock.mut(0).NextAccount = 1<<62, 1<<20
 	have := uint64(0)
 	for _, a := range allRows(k.s.accounts) {
@@ -120,7 +120,7 @@ func TestCheckFindsOverflow(t *testing.T) {
 }
 
 func TestMonitorFindsFaults(t *testing.T) {
-	k, auction, service, channel, _ := busyKit(t)
+	k, auction, service, channel, _ := kitWithOpenObjects(t)
 	fail := func(s *State, slashed uint64) {
 		j := s.verdicts.mut(epochKey{service, 0})
 		j.State, j.Verdict, j.Slashed = JudgementSettled, Fail, slashed
@@ -170,7 +170,7 @@ func TestMonitorFindsFaults(t *testing.T) {
 }
 
 func TestSnapshotErrors(t *testing.T) {
-	k, _, _, _, _ := busyKit(t)
+	k, _, _, _, _ := kitWithOpenObjects(t)
 	var snap bytes.Buffer
 	require.NoError(t, k.s.Snapshot(&snap))
 	good := snap.Bytes()
@@ -229,7 +229,7 @@ func (f failingWriter) Write([]byte) (int, error) { return 0, f.err }
 var _ protocols.Application = (*State)(nil)
 
 func TestQueries(t *testing.T) {
-	k, auction, service, channel, _ := busyKit(t)
+	k, auction, service, channel, _ := kitWithOpenObjects(t)
 	d1, bob := k.deviceID("d1"), accountNamed("bob")
 	topic := k.s.topics.sortedKeys()[0]
 	root := Hash(k.s.Root())
@@ -331,7 +331,7 @@ func TestQueries(t *testing.T) {
 
 // An ordered read returns the same answer as a query at its position.
 func TestOrderedReads(t *testing.T) {
-	k, _, _, _, _ := busyKit(t)
+	k, _, _, _, _ := kitWithOpenObjects(t)
 	root, version := k.s.Root(), k.s.Version()
 	q := NewQuery(QueryAccount, accountNamed("bob"))
 	got := k.s.Apply(NewRead(q), k.verify)

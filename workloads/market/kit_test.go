@@ -92,7 +92,7 @@ func kitGenesis(scheme protocols.AppScheme, edit ...func(*Genesis)) *Genesis {
 	for _, e := range edit {
 		e(g)
 	}
-	if g.Rules >= soundRules { // see idleTickTo
+	if g.Rules >= rulesV6 { // see idleTickTo
 		g.Params = append([]GenesisParam{{IdleTickMS, Forever}}, g.Params...)
 	}
 	return g
@@ -261,7 +261,7 @@ func (k *kit) advanceTo(now uint64) {
 }
 
 // idleTickTo builds a tick that advances ledger time to the given time. The tick declares the gap as idle time, so that
-// the gap does not count as an outage. If the ledger was upgraded to soundRules, idleTickTo first has the
+// the gap does not count as an outage. If the ledger was upgraded to rules version 6, idleTickTo first has the
 // administrators allow such ticks.
 func (k *kit) idleTickTo(now uint64) []byte {
 	op, gap := k.tickTo(now, 0, 1, 2), k.s.msUntil(now)

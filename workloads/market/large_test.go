@@ -16,7 +16,7 @@ func TestLargeStateHashesAheadOfItsRoots(t *testing.T) {
 	}
 	plain, err := New(g)
 	require.NoError(t, err)
-	plain.skipHashAhead = true
+	plain.skipBackgroundHashing = true
 	c := newTxGenerator(testWithRules{t, maxRules}, 7)
 	c.s, err = New(g)
 	require.NoError(t, err)

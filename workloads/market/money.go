@@ -93,8 +93,8 @@ func (s *State) debit(acc, amount uint64) {
 func (s *State) addOpenObject(acc uint64)    { s.accounts.mut(acc).Open++ }
 func (s *State) removeOpenObject(acc uint64) { s.accounts.mut(acc).Open-- }
 
-// isAtOpenLimit reports whether the account may not open another object.
-func (s *State) isAtOpenLimit(acc uint64) bool {
+// isAtOpenObjectLimit reports whether the account may not open another object.
+func (s *State) isAtOpenObjectLimit(acc uint64) bool {
 	return uint64(s.accounts.get(acc).Open) >= s.param(OpenObjects)
 }
 

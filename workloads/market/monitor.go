@@ -15,19 +15,19 @@ type Monitor struct {
 	hasCaptured     bool
 	now, tick       uint64
 	pausedMS        uint64
-	kitty, fees     uint64
+	treasury, fees  uint64
 	accounts        map[uint64]Account
 	channels        map[ID]Channel
 	auctions        map[ID]Auction
 	grants          map[partyKey]uint64
-	owners          map[ID]tenure // of the devices and topics that have grants
+	owners          map[ID]ownershipPeriod // the owner of each device or topic that has access grants
 	settledVerdicts map[epochKey]verdictSummary
 	tier2           tier2Rows
 }
 
-// tenure identifies a period in which one account owns a device. head is the head of the device's ownership chain,
-// which changes with every sale, even a sale to the same owner.
-type tenure struct {
+// ownershipPeriod identifies a period in which one account owns a device. head is the head of the device's ownership
+// chain, which changes with every sale, even a sale to the same owner.
+type ownershipPeriod struct {
 	owner uint64
 	head  Hash
 }
@@ -59,11 +59,11 @@ func (m *Monitor) After(s *State) error {
 func (m *Monitor) capture(s *State) {
 	c := s.clock.get(0)
 	*m = Monitor{
-		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: c.Paused, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
+		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: c.Paused, treasury: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
 		settledVerdicts: make(map[epochKey]verdictSummary,
-			len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: captureTier2(s),
+			len(s.verdicts.rows)), owners: make(map[ID]ownershipPeriod), tier2: captureTier2(s),
 	}
 	for id, r := range allRows(s.accounts) {
 		m.accounts[id] = r.val
@@ -81,7 +81,7 @@ func (m *Monitor) capture(s *State) {
 			device = t.Device
 		}
 		if d := s.devices.get(device); d != nil {
-			m.owners[k.object] = tenure{d.Owner, d.Head}
+			m.owners[k.object] = ownershipPeriod{d.Owner, d.Head}
 		}
 	}
 	for k, r := range allRows(s.verdicts) {
@@ -209,11 +209,11 @@ func (m *Monitor) checkChannels(_ *State, old *Monitor) error {
 	return nil
 }
 
-// checkGrants checks that no grant shrinks, except that under fairRules a sale must end the seller's grants.
+// checkGrants checks that no grant shrinks, except that under rules version 5 a sale must end the seller's grants.
 func (m *Monitor) checkGrants(s *State, old *Monitor) error {
 	for k, end := range old.grants {
 		before := old.owners[k.object]
-		sold := s.usesFairRules() && k.party == before.owner && m.owners[k.object] != before
+		sold := s.usesRulesV5() && k.party == before.owner && m.owners[k.object] != before
 		if sold && m.grants[k] != min(end, m.now) {
 			return fmt.Errorf("grants: grant of seller %d on %x ends at %d after a sale at %d",
 				k.party, k.object, m.grants[k], m.now)
@@ -248,8 +248,8 @@ func (m *Monitor) checkVerdicts(s *State, old *Monitor) error {
 			passed = passed || v.verdict == Pass
 		}
 	}
-	if !passed && m.kitty+m.tier2.surplusPaidSince(&old.tier2) < old.kitty+slashed {
-		return fmt.Errorf("slashing: %d were slashed, KITTY went from %d to %d", slashed, old.kitty, m.kitty)
+	if !passed && m.treasury+m.tier2.surplusPaidSince(&old.tier2) < old.treasury+slashed {
+		return fmt.Errorf("slashing: %d were slashed, KITTY went from %d to %d", slashed, old.treasury, m.treasury)
 	}
 	return nil
 }

@@ -8,10 +8,10 @@ import "fmt"
 
 // tier2Rows is a Monitor's copy of the rows of tier 2.
 type tier2Rows struct {
-	shipments map[ID]Shipment
-	sessions  map[ID]Session
-	covers    map[ID]Cover
-	orders    map[partyKey]Order
+	shipments         map[ID]Shipment
+	sessions          map[ID]Session
+	insurancePolicies map[ID]Cover
+	orders            map[partyKey]Order
 }
 
 func copyRows[K comparable, V any](t *table[K, V]) map[K]V {
@@ -23,7 +23,7 @@ func copyRows[K comparable, V any](t *table[K, V]) map[K]V {
 }
 
 func captureTier2(s *State) tier2Rows {
-	return tier2Rows{copyRows(s.shipments), copyRows(s.sessions), copyRows(s.covers), copyRows(s.orders)}
+	return tier2Rows{copyRows(s.shipments), copyRows(s.sessions), copyRows(s.insurancePolicies), copyRows(s.orders)}
 }
 
 // surplusPaidSince returns the amount that the treasury has paid for surplus energy since the older rows were captured.
@@ -58,8 +58,8 @@ func (m *Monitor) checkTier2(_ *State, old *Monitor) error {
 			return fmt.Errorf("sessions: session %x went from state %d to %d at %d, due at %d", id, before.State, now.State, m.now, before.Due)
 		}
 	}
-	for id, before := range old.tier2.covers {
-		now, ok := m.tier2.covers[id]
+	for id, before := range old.tier2.insurancePolicies {
+		now, ok := m.tier2.insurancePolicies[id]
 		paidOut := before.isLive() && now.State == CoverPaidOut
 		if ok && (now.PaidUntil < before.PaidUntil || !before.isLive() && now != before) || paidOut && m.now >= before.PaidUntil || !ok && m.now < before.Due {
 			return fmt.Errorf("covers: cover %x went from state %d to %d at %d, paid until %d", id, before.State, now.State, m.now, before.PaidUntil)

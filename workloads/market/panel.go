@@ -14,9 +14,10 @@ const (
 	minQuorum = 2
 	// maxMissedVotes is the number of consecutive epochs without a revealed vote that cost a voter its seat.
 	maxMissedVotes = 3
-	// bucketTolerance is the largest difference between two voters' quality scores that counts as measurement error.
-	bucketTolerance = 1000
-	// maxVoterScan bounds the accounts that quorumFor examines under version 6.
+	// qualityScoreTolerance is the largest difference between two voters' quality scores that counts as measurement
+	// error.
+	qualityScoreTolerance = 1000
+	// maxVoterScan is the maximum number of accounts that quorumFor examines under version 6 of the rules.
 	maxVoterScan = 256
 )
 
@@ -29,11 +30,11 @@ func majority(seats int) uint8 { return uint8(seats/2 + 1) }
 // Since version 7, a requested quorum is clamped between that default and a majority of all these organisations. With a
 // lower quorum a minority could decide a verdict, and with a higher quorum a minority could block it.
 func (s *State) quorumFor(client uint64, p *ServicePost) uint8 {
-	if p.Quorum != 0 && s.rules() < queueRules || p.Mechanism != Voting || !s.usesSoundRules() {
+	if p.Quorum != 0 && s.rules() < offerQueueVersion || p.Mechanism != Voting || !s.usesRulesV6() {
 		return p.Quorum
 	}
 	seats := max(int(s.param(PanelSize)), 2*int(p.Quorum)-2)
-	if len(s.index.voters) <= maxVoterScan || s.rules() >= queueRules {
+	if len(s.index.voters) <= maxVoterScan || s.rules() >= offerQueueVersion {
 		orgs := []uint32{s.accounts.get(client).Org}
 		for _, acc := range s.index.voters {
 			if org := s.accounts.get(acc).Org; !slices.Contains(orgs, org) {
@@ -60,7 +61,8 @@ func (s *State) voterEnrol(p *VoterEnrol) Code {
 	voters, seated, departing := v.Voters(), 0, 0
 	for _, e := range voters {
 		switch own := s.accounts.get(e.Voter).Org == a.Org; {
-		case own && (e.Until == 0 || departing > 0): // otherwise a few organisations could fill the roster
+		case own && (e.Until == 0 || departing > 0):
+			// Allow each organisation one current and one departing voter, so that it cannot fill the roster.
 			return ErrSeatTaken
 		case own:
 			departing++
@@ -179,7 +181,7 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 	for _, verdict := range [...]Verdict{Pass, Fail} {
 		if count[verdict] >= j.Quorum {
 			s.recordAttendance(v, epoch, j.Panel, votes, false)
-			s.settle(id, v, epoch, s.rewardVoters(epochKey{id, epoch}, v, votes, verdict))
+			s.settleEpoch(id, v, epoch, s.rewardVoters(epochKey{id, epoch}, v, votes, verdict))
 			return true
 		}
 	}
@@ -201,7 +203,7 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 	}
 	s.credit(j.Provider, compensation)
 	s.creditPot(Kitty, fines-compensation)
-	s.settle(id, v, epoch, epochOutcome{cause: CauseNoQuorum, isProviderFined: fined})
+	s.settleEpoch(id, v, epoch, epochOutcome{cause: CauseNoQuorum, isProviderFined: fined})
 	return true
 }
 
@@ -225,7 +227,7 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 		}
 		// A vote only has to be near the quality score of any one majority voter. An average is not used, because
 		// colluders in the majority could move the average away from the honest scores.
-		near := func(q uint16) bool { return max(q, vote.QBucket)-min(q, vote.QBucket) <= bucketTolerance }
+		near := func(q uint16) bool { return max(q, vote.QBucket)-min(q, vote.QBucket) <= qualityScoreTolerance }
 		k := voteKey{e.service, e.epoch, j.Panel[i]}
 		// Since version 7, a revealed vote is never fined, because a provider can show different data to different
 		// voters.
@@ -250,16 +252,19 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 	f := epochOutcome{verdict: verdict, cause: Cause(slices.Index(causes[:], slices.Max(causes[:])))}
 	evidence.Sum(f.evidence[:0])
 	if s.paramAt(QMode, v.Opened) == 0 {
-		f.quality = min(buckets[j.Quorum-1], maxRep) // fewer voters than a quorum cannot lower the quality
+		// Use the quorum-th lowest score, so that fewer voters than a quorum cannot lower the quality.
+		f.quality = min(buckets[j.Quorum-1], maxRep)
 	} else if verdict == Pass {
 		f.quality = maxRep
 	}
 	return f
 }
 
-// recordAttendance counts missed votes, and removes voters that reach maxMissedVotes. The parameter blocked means that
-// the voters left the epoch without a verdict. Voters that sent nothing then lose their seats and bonds at once, and
-// the sum of these bonds is returned. A departing voter that sends nothing in its last epoch counts as abstaining.
+// recordAttendance counts missed votes, and removes voters that reach maxMissedVotes.
+//
+// The parameter blocked is true if the vote produced no verdict. In that case, voters that sent nothing are removed at
+// once and forfeit their bonds. A departing voter is exempt in its last epoch, and counts as abstaining. The result is
+// the sum of the forfeited bonds.
 func (s *State) recordAttendance(v *Service, epoch uint32, panel []uint64, votes []*Vote, blocked bool) (fines uint64) {
 	voters := slices.Clone(v.Voters())
 	for i := range voters {

@@ -114,7 +114,7 @@ const (
 	lastParam = IdleTickMS
 )
 
-const maxRules = bundleRules
+const maxRules = bundleRulesVersion
 
 // MaxRules returns the highest version of the rules that this release supports.
 func MaxRules() uint8 { return maxRules }
@@ -215,9 +215,9 @@ func (p Param) row() *paramRow {
 func (p Param) Since() uint64 {
 	switch {
 	case p > EscrowMS:
-		return soundRules
+		return rulesV6
 	case p >= HoldPrice:
-		return fairRules
+		return rulesV5
 	case p >= Tier:
 		return 4
 	case p > QMode:

@@ -104,7 +104,7 @@ func (v *Clock) checkPauses() error {
 // MaxAdvance returns how far the next tick may advance ledger time. The parameter idle is that tick's IdleMS. The
 // result is Forever for a ledger whose time does not stand still during outages.
 func (s *State) MaxAdvance(idle uint64) uint64 {
-	if !s.usesSoundRules() || s.param(MaxTickMS) == 0 {
+	if !s.usesRulesV6() || s.param(MaxTickMS) == 0 {
 		return Forever
 	}
 	step := max(s.param(MaxTickMS), 2*s.param(TickPeriod))
@@ -114,9 +114,9 @@ func (s *State) MaxAdvance(idle uint64) uint64 {
 // advanceClock moves ledger time toward the validators' clock reading, by at most MaxAdvance. It records the rest of
 // the gap as a pause.
 //
-// A faulty validator may have held the reading back by up to lag milliseconds. Up to that much of the unused MaxAdvance
-// carries over to the next tick. Otherwise a validator could fake an outage by reporting old times and then the correct
-// time.
+// A faulty validator could fake an outage by reporting old times and then the correct time. To prevent this, the unused
+// part of MaxAdvance carries over to the next tick. The carry-over is limited to the parameter lag, the number of ms by
+// which a faulty validator may have lowered the reading.
 func (s *State) advanceClock(reading, lag, idle uint64) {
 	allowed, c := s.MaxAdvance(idle), s.clock.mut(0)
 	gap := reading - c.wallTimeMS()

@@ -85,7 +85,7 @@ func TestOutageDoesNotConsumeDeadlines(t *testing.T) {
 				// a transaction before the tick must not hide the outage
 				k.mustSend("carol", &Transfer{To: accountNamed("dave")})
 				k.resumeAfter(day)
-				require.Equal(t, rules[1] >= soundRules, act())
+				require.Equal(t, rules[1] >= rulesV6, act())
 			})
 		}
 	}
@@ -105,12 +105,12 @@ func TestTickAllowance(t *testing.T) {
 		"outage while idle":  {GenesisParam{IdleTickMS, 20_000}, day, 5000, 7000},
 		"idle overstated":    {GenesisParam{IdleTickMS, 20_000}, day, math.MaxUint64, 22_000},
 	} {
-		k := newPauseKit(t, soundRules, withParam(c.param.Key, c.param.Value))
+		k := newPauseKit(t, rulesV6, withParam(c.param.Key, c.param.Value))
 		require.Equal(t, OK, k.apply(withIdle(t, k.tickTo(c.gap, 0, 1, 2), c.idle)), name)
 		require.Equal(t, []uint64{c.want, c.gap - c.want}, []uint64{k.s.Now(), k.s.Clock().Paused}, name)
 		require.Equal(t, ErrClockNotAhead, k.tickWith(c.gap, c.gap, c.gap), name)
 	}
-	k := newPauseKit(t, fairRules)
+	k := newPauseKit(t, rulesV5)
 	require.Equal(t, ErrEncoding, k.apply(withIdle(t, k.tickTo(10, 0, 1, 2), 1)))
 	k.mustReject(ErrLimit, "admin1", &ParamSet{MaxTickMS, 1, 99}, k.signer("admin2", RoleAdmin))
 }
@@ -118,7 +118,7 @@ func TestTickAllowance(t *testing.T) {
 // Every tick includes the report of the Byzantine validator, which changes its behaviour at random.
 func TestByzantineValidatorCannotFakeOutage(t *testing.T) {
 	for correct, k := range map[int]*ruleKit{
-		2: newPauseKit(t, soundRules), 1: newPauseKit(t, soundRules, withThreeValidators),
+		2: newPauseKit(t, rulesV6), 1: newPauseKit(t, rulesV6, withThreeValidators),
 	} {
 		dice, behaviour := rand.New(rand.NewPCG(1, 2)), 0
 		for wall := uint64(1000); wall < 200_000; wall += 1000 {
@@ -135,7 +135,7 @@ func TestByzantineValidatorCannotFakeOutage(t *testing.T) {
 
 // A validator that signed a tick before the outage repeats that report afterwards.
 func TestOutageWithStaleReport(t *testing.T) {
-	k := newPauseKit(t, soundRules, withThreeValidators)
+	k := newPauseKit(t, rulesV6, withThreeValidators)
 	for _, readings := range [][]uint64{{1000, 1000}, {2000, day}, {day + 1000, day + 1000}} {
 		require.Equal(t, OK, k.tickWith(readings...))
 	}
@@ -144,7 +144,7 @@ func TestOutageWithStaleReport(t *testing.T) {
 }
 
 func TestClockWall(t *testing.T) {
-	k := newPauseKit(t, soundRules)
+	k := newPauseKit(t, rulesV6)
 	dates := map[uint64]uint64{0: 0}
 	for i := range uint64(maxPauses + 10) {
 		k.resumeAfter(2001 + i%2*day)
@@ -160,7 +160,7 @@ func TestClockWall(t *testing.T) {
 }
 
 func TestReadingMayFollowWallClock(t *testing.T) {
-	k := newPauseKit(t, soundRules)
+	k := newPauseKit(t, rulesV6)
 	k.mustSend("alice", &GatewaySet{Device: k.d0, Gateway: accountNamed("gateway")})
 	k.resumeAfter(day)
 	k.mustSend("gateway", &ReadingAppend{Device: k.d0, Seq: 1, Time: k.s.Now()})

@@ -66,7 +66,7 @@ type SessionStop struct {
 	Session    ID
 	MeterWh    uint64
 	Time       uint64
-	RecordHash Hash // of the charge record, which stays off the ledger
+	RecordHash Hash // hash of the charging record, which is stored off the ledger
 }
 
 // Type implements Payload.
@@ -127,7 +127,7 @@ type Session struct {
 	Connector uint8
 	Driver    uint64
 	Operator  uint64 // the payee: the station's owner at the time of the reservation
-	Tariff    Tariff // at the time of the reservation
+	Tariff    Tariff // the tariff at the time of the reservation
 	Opened    uint64 // State.Position at the reservation; the parameter values from then apply
 	State     SessionState
 	MaxCost   uint64 // locked until the session is closed or has expired

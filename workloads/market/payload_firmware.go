@@ -62,7 +62,7 @@ type Firmware struct {
 	Version   uint32
 	ImageHash Hash
 	Size      uint32
-	Time      uint64 // when the ledger recorded it
+	Time      uint64 // the time at which the ledger recorded the event
 }
 
 func (v *Firmware) encodeOrDecode(c *codec) {

@@ -24,7 +24,7 @@ type ServicePost struct {
 	// IntervalMS (since version 5) is the agreed time between two readings, or 0. The auditor checks this requirement.
 	IntervalMS uint64
 
-	// The remaining fields need version 6.
+	// The remaining fields require version 6 of the rules.
 
 	// Hire requires every offer to name a device that its provider owns.
 	Hire bool
@@ -137,7 +137,7 @@ type VerdictReveal struct {
 	QBucket  uint16
 	Evidence Hash
 	Salt     Hash
-	Cause    Cause // as in SampleReport; the seal does not cover it
+	Cause    Cause // as in SampleReport; not included in the vote's commitment (VoteSeal)
 }
 
 // Type implements Payload.
@@ -258,7 +258,7 @@ func (*ServiceNotice) Type() Type { return TypeServiceNotice }
 
 func (p *ServiceNotice) encodeOrDecode(c *codec) { c.id(&p.Service) }
 
-// VoterEnrol locks a bond for a seat in a service's panel, from the next epoch on.
+// VoterEnrol makes the sender a voter of a service from the next epoch on, and locks the sender's bond.
 type VoterEnrol struct{ Service ID }
 
 // Type implements Payload.
@@ -266,7 +266,8 @@ func (*VoterEnrol) Type() Type { return TypeVoterEnrol }
 
 func (p *VoterEnrol) encodeOrDecode(c *codec) { c.id(&p.Service) }
 
-// VoterLeave gives up a seat after the running epoch. The bond returns when that epoch is settled.
+// VoterLeave removes the sender from a service's voters after the current epoch. The sender's bond is refunded when
+// that epoch is settled.
 type VoterLeave struct{ Service ID }
 
 // Type implements Payload.

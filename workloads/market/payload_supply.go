@@ -178,7 +178,7 @@ type Shipment struct {
 	PenaltyBps       uint16
 	State            ShipmentState
 	Excursions       uint32 // readings above MaxTemp
-	Paid             uint64 // to the shipper; the buyer got the rest back
+	Paid             uint64 // the amount paid to the shipper; the rest was refunded to the buyer
 	Due              uint64 // the deadline; after the escrow has ended, the time of pruning
 	// These fields exist since version 5. Opened is State.Position at the opening. Payee is 0 if the consignee will
 	// name the payee on receipt. Deposit is what the buyer locked in addition to Amount.

@@ -4,9 +4,13 @@ package market
 
 import "slices"
 
-// Since version 3 of the rules, a ledger prunes rows that are no longer needed for a transaction or a proof: bids a day
-// after their auction, votes when their epoch is settled, all but the latest verdicts of a service, and ended services
-// and anchors after the retention period. No payment depends on a pruned row.
+// Since version 3 of the rules, a ledger prunes rows that are no longer needed for a transaction or a proof:
+//   - bids, a day after their auction;
+//   - votes, when their epoch is settled;
+//   - all but the latest verdicts of a service;
+//   - ended services and anchors, after the retention period.
+//
+// No payment depends on a pruned row.
 
 const (
 	// bidRetentionMS is how long bids are retained after their auction, so that offline bidders can learn the outcome.
@@ -62,8 +66,8 @@ func (s *State) pruneEpochs(id ID, epoch, from, judged uint32) {
 // stakes are unlocked.
 func (s *State) retireService(id ID) {
 	at := addSat(s.Now(), s.param(TRetain))
-	for _, acc := range s.index.offerers[id] {
-		at = max(at, s.removalTime(id, s.offers.get(partyKey{id, acc})))
+	for _, acc := range s.index.providersByService[id] {
+		at = max(at, s.offerRemovalTime(id, s.offers.get(partyKey{id, acc})))
 	}
 	s.schedule(at, ExpirePrune, id)
 }
@@ -77,7 +81,7 @@ func (s *State) pruneService(id ID, v *Service) {
 		return
 	}
 	if len(s.index.anchoredSlots[site]) == 0 && len(s.index.servicesBySite[site]) == 1 {
-		s.sites.del(site)
+		s.lastSlotBySite.del(site)
 	}
 	for e := v.Judged - min(v.Judged, verdictsKept); ; e++ {
 		k := epochKey{id, e}

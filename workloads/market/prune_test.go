@@ -91,5 +91,5 @@ func TestAnchorsArePruned(t *testing.T) {
 	d.advanceTo(71_002 + day)
 	require.Empty(t, d.s.index.anchoredSlots[site])
 	require.Empty(t, d.s.services.rows)
-	require.Len(t, d.s.sites.rows, 1)
+	require.Len(t, d.s.lastSlotBySite.rows, 1)
 }

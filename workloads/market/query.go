@@ -174,7 +174,8 @@ func NewRead(query []byte) []byte { return append([]byte(domainRead), query...) 
 func (s *State) read(query []byte) []byte {
 	if len(query) > 0 {
 		kind := QueryKind(query[0])
-		if kind == QueryTotals || kind&^QueryProof > QuerySample && s.rules() < 2 || kind&^QueryProof > QueryAccountOf && s.rules() < tier2Rules {
+		if kind == QueryTotals || kind&^QueryProof > QuerySample && s.rules() < 2 ||
+			kind&^QueryProof > QueryAccountOf && s.rules() < tier2RulesVersion {
 			query = nil
 		}
 	}
@@ -412,7 +413,7 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 		table, val = find(s.orders, partyKey{id, a}, (*Order).encodeOrDecode)
 	case QueryCover:
 		in.id(&id)
-		table, val = find(s.covers, id, (*Cover).encodeOrDecode)
+		table, val = find(s.insurancePolicies, id, (*Cover).encodeOrDecode)
 	default:
 		return queryUnknown
 	}
@@ -518,7 +519,7 @@ func (s *State) OwnerChain(device ID) Ownership {
 	}
 	o.Chain, o.OEM = s.registrationChainID(device, d), d.OEM
 	for hop := range min(d.Hops, 1<<16-1) {
-		o.Links = append(o.Links, *s.links.get(linkKey{device, hop}))
+		o.Links = append(o.Links, *s.ownershipLinks.get(linkKey{device, hop}))
 	}
 	return o
 }

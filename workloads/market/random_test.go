@@ -187,10 +187,10 @@ func indices(s *State) map[string]any {
 	queue := append([]expiryKey{}, s.index.expiryQueue.Items()...)
 	return map[string]any{
 		"keys": s.index.accountByKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
-		"events": s.index.events, "occupied": s.index.sessionByConnector, "traders": s.index.traders, "covers": s.index.covers,
+		"events": s.index.events, "occupied": s.index.sessionByConnector, "traders": s.index.traders, "covers": s.index.policiesByDevice,
 		"auditors": append([]uint64{}, s.index.auditors...), "topics": s.index.topics, "grantees": s.index.grantees,
 		"operators": s.index.operators, "offered": s.index.servicesByDevice, "peers": append([]federation.Pair{}, s.index.peers...),
-		"offerers": s.index.offerers, "granted": s.index.grantsByConsumer, "sites": s.index.servicesBySite, "anchored": s.index.anchoredSlots, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.beaconEpochs...),
+		"offerers": s.index.providersByService, "granted": s.index.grantsByConsumer, "sites": s.index.servicesBySite, "anchored": s.index.anchoredSlots, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.beaconEpochs...),
 	}
 }
 

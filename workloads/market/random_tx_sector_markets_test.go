@@ -21,10 +21,10 @@ var tier2Accounts = []struct {
 
 // draftTier2Tx drafts a transaction of tier 2.
 func (c *txGenerator) draftTier2Tx() (sender uint64, p Payload, co []Signer) {
-	return []func() (uint64, Payload, []Signer){c.draftFirmwareTx, c.draftSupplyTx, c.draftSupplyTx, c.draftChargingTx, c.draftChargingTx, c.draftEnergyTx, c.draftEnergyTx, c.draftCoverTx}[c.intN(8)]()
+	return []func() (uint64, Payload, []Signer){c.draftFirmwareTx, c.draftSupplyTx, c.draftSupplyTx, c.draftChargingTx, c.draftChargingTx, c.draftEnergyTx, c.draftEnergyTx, c.draftInsuranceTx}[c.intN(8)]()
 }
 
-func (c *txGenerator) needsPartnerSignature(acc uint64) []Signer {
+func (c *txGenerator) counterpartySigners(acc uint64) []Signer {
 	return []Signer{{RoleCounterparty, acc, c.privateSeed(acc)}}
 }
 
@@ -49,7 +49,7 @@ func (c *txGenerator) draftFirmwareTx() (uint64, Payload, []Signer) {
 	if p.Price == 0 {
 		return parties[first], p, nil
 	}
-	return parties[first], p, c.needsPartnerSignature(parties[1-first])
+	return parties[first], p, c.counterpartySigners(parties[1-first])
 }
 
 func (c *txGenerator) draftSupplyTx() (uint64, Payload, []Signer) {
@@ -107,7 +107,7 @@ func (c *txGenerator) draftChargingTx() (uint64, Payload, []Signer) {
 	if c.intN(2) == 0 {
 		return station, p, nil
 	}
-	return station, p, c.needsPartnerSignature([]uint64{v.Driver, v.Driver, c.trader()}[c.intN(3)])
+	return station, p, c.counterpartySigners([]uint64{v.Driver, v.Driver, c.trader()}[c.intN(3)])
 }
 
 func (c *txGenerator) draftEnergyTx() (uint64, Payload, []Signer) {
@@ -125,9 +125,9 @@ func (c *txGenerator) draftEnergyTx() (uint64, Payload, []Signer) {
 	return c.pickAccount("alice", "bob", "carol", "dave", "household", "poor"), &EnergyOrder{market, slot, Side(1 + c.intN(2)), uint32(c.amount()), uint32(15 + c.intN(15))}, nil
 }
 
-func (c *txGenerator) draftCoverTx() (uint64, Payload, []Signer) {
+func (c *txGenerator) draftInsuranceTx() (uint64, Payload, []Signer) {
 	d, itself := c.randomStation()
-	id := pickPreferred(c, c.s.covers, (*Cover).isLive)
+	id := pickPreferred(c, c.s.insurancePolicies, (*Cover).isLive)
 	v, _ := c.s.Cover(id)
 	switch c.intN(6) {
 	case 0:

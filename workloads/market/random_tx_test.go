@@ -36,16 +36,16 @@ func generatorEdits(rules uint8) []func(*Genesis) {
 			// Give some verifiers a conflict of interest.
 			withOrgs(map[string]string{"p3": "auditor", "v5": "p1", "v4": "bob"})(g)
 		}
-		if rules >= tier2Rules {
+		if rules >= tier2RulesVersion {
 			g.Params = append(g.Params, GenesisParam{ReserveMS, 800}, GenesisParam{SessionMS, 600}, GenesisParam{EVDispute, 500}, GenesisParam{SlotWh, 2500})
 			withTier2(g)
 		}
-		if rules >= fairRules {
+		if rules >= rulesV5 {
 			g.Params = append(g.Params, GenesisParam{HoldPrice, 7}, GenesisParam{EscrowMS, 3600})
 			withGateway(g)
 			withRivals(g)
 		}
-		if rules >= soundRules {
+		if rules >= rulesV6 {
 			withCameras(g)
 		}
 		withTEE(g)
@@ -161,7 +161,7 @@ func (c *txGenerator) next() []byte {
 func (c *txGenerator) tick(now uint64) []byte {
 	n := c.s.Clock().Tick + 1
 	now += c.s.Clock().Paused
-	outage := c.s.usesSoundRules() && c.intN(40) == 0
+	outage := c.s.usesRulesV6() && c.intN(40) == 0
 	if outage {
 		now += c.uint64N(20_000)
 	}
@@ -198,10 +198,10 @@ func (c *txGenerator) newTransaction() []byte {
 	if c.s.rules() > 1 && c.intN(8) == 0 {
 		kind = 35
 	}
-	if c.s.rules() >= tier2Rules && c.intN(5) < 2 {
+	if c.s.rules() >= tier2RulesVersion && c.intN(5) < 2 {
 		kind = 36
 	}
-	if c.s.usesFairRules() && c.intN(12) == 0 {
+	if c.s.usesRulesV5() && c.intN(12) == 0 {
 		kind = 37
 	}
 	switch kind {
@@ -216,7 +216,7 @@ func (c *txGenerator) newTransaction() []byte {
 		if c.intN(30) == 0 {
 			step = 1500 // more actions fall due than one tick may process
 		}
-		if c.s.rules() >= tier2Rules && c.intN(150) == 0 {
+		if c.s.rules() >= tier2RulesVersion && c.intN(150) == 0 {
 			step = 2 * minuteMS // insurance is paid by the minute
 		}
 		return c.tick(now + 1 + c.uint64N(step))
@@ -239,7 +239,7 @@ func (c *txGenerator) newTransaction() []byte {
 		sender = uint64(r) + 1
 		epoch := c.s.Clock().Epoch
 		reveal := Hash{}
-		if sh := c.s.shares.get(r); sh != nil && sh.CommitEpoch == epoch && c.intN(5) > 0 {
+		if sh := c.s.beaconShares.get(r); sh != nil && sh.CommitEpoch == epoch && c.intN(5) > 0 {
 			reveal = fill32(byte(epoch) + 1)
 		}
 		p = &BeaconReveal{epoch, BeaconCommitment(kitChain, epoch+1, r, fill32(byte(epoch)+2)), reveal}
@@ -380,7 +380,7 @@ func (c *txGenerator) newTransaction() []byte {
 		case Uptime:
 			sender, p = accountNamed("auditor"), &UptimeReport{e.service, e.epoch, uint64(v.EpochMS) - c.uint64N(4), uint64(v.EpochMS), c.delay(), NoCause}
 		case TEE:
-			last := c.s.enclaves.get(Key(modelledScheme.Public(seedOf("enclave"))))
+			last := c.s.enclaveCounters.get(Key(modelledScheme.Public(seedOf("enclave"))))
 			a := attestation{AttestedVerdict{e.service, e.epoch, Verdict(1 + c.intN(5)/4), 9000, fill32(1), Key{}, uint64(c.intN(3)), Sig{}, Sig{}, c.delay(), NoCause}, "broker"}
 			if last != nil {
 				a.p.Counter += *last
@@ -419,20 +419,20 @@ func (c *txGenerator) newTransaction() []byte {
 		sender, p = c.pickAccount("admin1", "admin2", "alice"), &ParamSet{settableParams[c.intN(len(settableParams))], c.uint64N(50), c.s.Version() + c.uint64N(40)}
 		sign(RoleAdmin, accountNamed("admin3"))
 	}
-	if c.s.usesSoundRules() && c.intN(20) == 0 {
+	if c.s.usesRulesV6() && c.intN(20) == 0 {
 		sender, p, co = c.draftDeviceKeyTx()
 	}
-	if c.s.usesFairRules() { // the random sequence must not change for older versions of the rules
+	if c.s.usesRulesV5() { // the random sequence must not change for older versions of the rules
 		sender = c.adaptToVersion5(sender, p)
 	}
-	if c.s.usesSoundRules() {
+	if c.s.usesRulesV6() {
 		if c.intN(4) == 0 {
 			sender, p = c.draftServiceTx()
 			co = nil
 		}
 		c.adaptService(sender, p)
 	}
-	if c.s.rules() >= federationRules && c.intN(12) == 0 {
+	if c.s.rules() >= federationRulesVersion && c.intN(12) == 0 {
 		if op := c.randomRelayedOp(); op != nil && c.intN(3) == 0 {
 			return op
 		}

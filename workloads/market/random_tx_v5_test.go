@@ -5,7 +5,7 @@ package market
 // withGateway appoints the account "gateway" for every device already in the genesis. It does nothing under rules that
 // need no appointment.
 func withGateway(g *Genesis) {
-	if g.Rules < fairRules {
+	if g.Rules < rulesV5 {
 		return
 	}
 	for i := range g.Devices {
@@ -42,7 +42,7 @@ func (c *txGenerator) draftVersion5Tx() (uint64, Payload, []Signer) {
 		return owner, &GatewaySet{d, c.pickBiased(c.pickAccount("gateway", "gateway", "oem2"), 0, owner, 999)}, nil
 	case 2:
 		to := c.trader()
-		return owner, &OwnershipTransfer{d, c.headOf(d), to, c.uint64N(100), 0}, c.needsPartnerSignature(to)
+		return owner, &OwnershipTransfer{d, c.headOf(d), to, c.uint64N(100), 0}, c.counterpartySigners(to)
 	case 3, 4:
 		return owner, &DeviceCheckIn{Device: d, MinPrice: c.uint64N(1000)}, nil
 	case 5, 6:

@@ -7,21 +7,21 @@ package market
 // slot must then be the current epoch, because an anchor for another slot could block later providers.
 func (s *State) anchorReadings(p *AnchorReadings) Code {
 	a := s.accounts.get(s.tx.Sender)
-	if !a.Has(Gateway) || a.Org != p.Site || s.usesFairRules() && len(s.index.servicesBySite[p.Site]) > 0 {
-		switch provides, runs := s.providesSite(p.Site, p.Slot); {
+	if !a.Has(Gateway) || a.Org != p.Site || s.usesRulesV5() && len(s.index.servicesBySite[p.Site]) > 0 {
+		switch provides, runs := s.senderServesSite(p.Site, p.Slot); {
 		case !provides:
 			return ErrRole
 		case !runs:
 			return ErrSlotReplay
 		}
 	}
-	if last := s.sites.get(p.Site); last != nil && p.Slot <= *last {
+	if last := s.lastSlotBySite.get(p.Site); last != nil && p.Slot <= *last {
 		return ErrSlotReplay
 	}
 	s.anchors.put(anchorKey{p.Site, p.Slot}, Anchor{
 		Gateway: s.tx.Sender, SlotMS: p.SlotMS, Count: p.Count, Root: p.Root, Sum: p.Sum, Min: p.Min, Max: p.Max, Time: s.Now(), At: s.Position(),
 	})
-	s.sites.put(p.Site, p.Slot)
+	s.lastSlotBySite.put(p.Site, p.Slot)
 	if s.isPruningEnabled() {
 		s.pruneAnchors(p.Site)
 	}
@@ -34,9 +34,9 @@ func ServiceSite(service ID) uint32 {
 	return uint32(service[0])<<24 | uint32(service[1])<<16 | uint32(service[2])<<8 | uint32(service[3])
 }
 
-// providesSite reports whether the sender is the active provider of a service with this site number. The second result
-// reports whether slot is also that service's current epoch.
-func (s *State) providesSite(site uint32, slot uint64) (provides, runs bool) {
+// senderServesSite reports whether the sender is the active provider of a service with this site number. The second
+// result reports whether slot is also that service's current epoch.
+func (s *State) senderServesSite(site uint32, slot uint64) (provides, runs bool) {
 	for _, id := range s.index.servicesBySite[site] {
 		if v := s.services.get(id); v.State == ServiceActive && v.Active == s.tx.Sender {
 			provides = true
@@ -67,7 +67,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 		return ErrDeviceUnknown
 	}
 	a := s.accounts.get(s.tx.Sender)
-	if a.Key != d.Key && (!a.Has(Gateway) || s.usesFairRules() && d.Gateway != s.tx.Sender) {
+	if a.Key != d.Key && (!a.Has(Gateway) || s.usesRulesV5() && d.Gateway != s.tx.Sender) {
 		return ErrRole
 	}
 	if d.Revoked {
@@ -82,7 +82,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	if s.rules() >= 2 {
 		s.keepReading(p)
 	}
-	s.triggerCovers(p, d)
+	s.payTriggeredPolicies(p, d)
 	d = s.devices.mut(p.Device)
 	d.ReadSeq, d.ReadTime = p.Seq, p.Time
 	d.ReadHead = newPreimage(domainReading).bytes(p.Device[:]).bytes(d.ReadHead[:]).u64(p.Seq).u64(p.Time).u64(uint64(p.Value)).u16(p.Unit).hash()

@@ -284,15 +284,15 @@ type Service struct {
 	Resolution uint16
 	District   BBox
 	Quorum     uint8
-	Notice     bool    // the client gave notice, which has reduced Epochs
+	Notice     bool    // the client has terminated the service early, which has reduced Epochs
 	UnservedMS uint32  // part of the current epoch for which the active provider is not paid
 	Roster     *Roster // nil without voters
 	// These fields exist since version 7. The client owes HoldRate for each started hour since the time in Posted.
 	// Deposit is the amount locked to cover this cost.
 	HoldRate, Deposit, Posted uint64
 	Device                    ID // see ServicePost
-	// Setbacks counts the providers that did not pass one of their first eight epochs. It is capped at six. Each
-	// setback doubles the wait (CooldownEpochs) before a better offer can replace the active provider.
+	// Setbacks counts the providers that went unpaid in one of their first eight epochs, up to a maximum of six. Each
+	// increment doubles the wait (CooldownEpochs) before a better offer can replace the active provider.
 	Setbacks uint8
 }
 
@@ -345,11 +345,12 @@ type Offer struct {
 	Device ID
 	Notice bool
 	// Since version 7.
-	Queued    uint32 // place in the queue; the lowest is the front
-	Unpaid    uint8  // one bit for each of the last eight settled epochs, set unless it passed; bit 0 is the newest
-	Lost      uint64 // stake slashed; cleared once TUnbond has passed since the last loss
-	LostAt    uint64 // time of the last loss
-	Penalised bool   // the offer has ended, and only the equivalent of Lost is still locked
+	Queued uint32 // place in the queue; the lowest is the front
+	Unpaid uint8  // one bit for each of the last eight settled epochs, set unless it passed; bit 0 is the newest
+	Lost   uint64 // stake slashed; cleared once TUnbond has passed since the last loss
+	LostAt uint64 // time of the last loss
+	// Penalised is set if the offer has ended and its stake was unlocked, except for an amount equal to Lost.
+	Penalised bool
 }
 
 // Quality returns the integer mean of the recent quality scores. Before the first measurement, that is the promised
@@ -452,7 +453,7 @@ type Channel struct {
 	SettleMS     uint64
 	State        ChannelState
 	Until        uint64 // end of the settlement period
-	Paid         uint64 // to the payee, once closed
+	Paid         uint64 // the amount paid to the payee when the channel closed
 	// PayerKey is the payer's key at the opening of the channel, which must sign all promises. It is zero if the payer
 	// still had its original key then.
 	PayerKey Key

@@ -60,7 +60,7 @@ func (v *Service) setVoters(voters []Enrolment) {
 	}
 }
 
-// Enrolled reports whether an account has a seat in the service's next epoch.
+// Enrolled reports whether an account is a voter in the service's next epoch.
 func (v *Service) Enrolled(acc uint64) bool { return v.rosterIndexOf(acc) >= 0 }
 
 func (v *Service) rosterIndexOf(acc uint64) int {

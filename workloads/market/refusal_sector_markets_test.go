@@ -59,8 +59,8 @@ func event(number byte, step BizStep, readPoint uint64) *EpcisAnchor {
 }
 
 // attemptTier2 builds a transaction in a tier2Kit; the partner, if any, signs too.
-func attemptTier2(sender string, p func(*tier2Kit) Payload, partner ...string) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptTier2(sender string, p func(*tier2Kit) Payload, partner ...string) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		f := newTier2Kit(t)
 		var co []Signer
 		for _, name := range partner {
@@ -73,8 +73,8 @@ func attemptTier2(sender string, p func(*tier2Kit) Payload, partner ...string) f
 func fixedPayload(p Payload) func(*tier2Kit) Payload { return func(*tier2Kit) Payload { return p } }
 
 // attemptAtLimit is like attemptTier2, but the sender has reached its limit of open objects.
-func attemptAtLimit(sender string, p func(*tier2Kit) Payload) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptAtLimit(sender string, p func(*tier2Kit) Payload) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		f := newTier2Kit(t, withParam(OpenObjects, 3))
 		for f.account(sender).Open < 3 {
 			f.mustSend(sender, &ChannelOpen{Payee: 1, SettleMS: 100})
@@ -84,8 +84,8 @@ func attemptAtLimit(sender string, p func(*tier2Kit) Payload) func(testing.TB) a
 }
 
 // attemptWithBacklog builds a transaction at 1000 ms, while the expiry queue has a backlog.
-func attemptWithBacklog(p func(*tier2Kit) Payload) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptWithBacklog(p func(*tier2Kit) Payload) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		f := newTier2Kit(t, withParam(ExpiryBatch, 1))
 		f.mustSend("operator", &SlotOpen{9, 9, 999, 0, 0})
 		f.advanceTo(1000)
@@ -116,7 +116,7 @@ func editedEventPayload(edit func(*EpcisAnchor)) func(*tier2Kit) Payload {
 }
 
 // tier2Refusals has, for each transaction type of tier 2, a valid case and a case for each error code.
-var tier2Refusals = []refusal{
+var tier2Refusals = []rejectionCase{
 	{OK, attemptTier2("oem", fixedPayload(&FirmwareAnnounce{Model: fill16(0x4D), Version: 3}))},
 	{ErrRole, attemptTier2("alice", fixedPayload(&FirmwareAnnounce{Model: fill16(0x4D), Version: 3}))},
 	{ErrModel, attemptTier2("oem2", fixedPayload(&FirmwareAnnounce{Model: fill16(0x4D), Version: 3}))},
@@ -227,14 +227,14 @@ var tier2Refusals = []refusal{
 	{ErrRevoked, attemptTier2("bob", func(f *tier2Kit) Payload { return &CoverPay{f.revokedDeviceCover, 1} })},
 	{ErrUnits, attemptTier2("bob", func(f *tier2Kit) Payload { return &CoverPay{f.cover, 0} })},
 	{ErrUnits, attemptTier2("bob", func(f *tier2Kit) Payload { return &CoverPay{f.cover, maxPrepaidMS/minuteMS + 1} })},
-	{ErrFunds, func(t testing.TB) attempt {
+	{ErrFunds, func(t testing.TB) preparedTx {
 		f := newTier2Kit(t)
 		f.mustSend("carol", &CoverOpen{150, f.d1, 1, 100, 1, 11, 0})
 		return f.prepare("poor", &CoverPay{f.resultID(), 1})
 	}},
-	{ErrLimit, func(t testing.TB) attempt {
+	{ErrLimit, func(t testing.TB) preparedTx {
 		f := newTier2Kit(t)
-		f.addPolicies(maxCoversPerDevice)
+		f.addPolicies(maxPoliciesPerDevice)
 		return f.prepare("bob", &CoverPay{f.cover, 1})
 	}},
 

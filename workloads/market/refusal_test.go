@@ -15,50 +15,50 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// attempt is an unsent transaction and the ledger prepared for it.
-type attempt struct {
+// preparedTx is an unsent transaction and the ledger prepared for it.
+type preparedTx struct {
 	*kit
 	e       Envelope
 	p       Payload
 	signers []Signer
 }
 
-func (k *kit) prepare(name string, p Payload, co ...Signer) attempt {
-	return attempt{k, k.envelope(name), p, append([]Signer{k.signer(name, senderRole(p))}, co...)}
+func (k *kit) prepare(name string, p Payload, co ...Signer) preparedTx {
+	return preparedTx{k, k.envelope(name), p, append([]Signer{k.signer(name, senderRole(p))}, co...)}
 }
 
-func (a attempt) op() []byte {
+func (a preparedTx) op() []byte {
 	op, err := Sign(a.scheme, a.e, a.p, a.signers...)
 	require.NoError(a.t, err)
 	return op
 }
 
-// refusal is a transaction and its expected code.
-type refusal struct {
+// rejectionCase is a test case with a transaction and its expected result code.
+type rejectionCase struct {
 	code       Code
-	newAttempt func(testing.TB) attempt
+	newAttempt func(testing.TB) preparedTx
 }
 
 // refusalsUnder returns the cases that apply under a version of the rules.
-func refusalsUnder(version uint8) []refusal {
+func refusalsUnder(version uint8) []rejectionCase {
 	switch {
 	case version == 1:
 		return refusals
-	case version < tier2Rules:
+	case version < tier2RulesVersion:
 		return slices.Concat(refusals, version2Refusals)
-	case version < fairRules:
+	case version < rulesV5:
 		return slices.Concat(refusals, version2Refusals, tier2Refusals)
-	case version < soundRules:
+	case version < rulesV6:
 		return slices.Concat(refusals, version2Refusals, tier2Refusals, version5Refusals)
-	case version < federationRules:
+	case version < federationRulesVersion:
 		return slices.Concat(refusals, version2Refusals, tier2Refusals, version5Refusals, contractRefusals, deviceKeyRefusals)
 	}
-	return slices.Concat(refusalsUnder(federationRules-1), federationRefusals())
+	return slices.Concat(refusalsUnder(federationRulesVersion-1), federationRefusals())
 }
 
 // refusals has, for every transaction type, a valid case (OK) and a case for each error code. TestRefusals requires
 // this table and the tables of later versions to be complete.
-var refusals = []refusal{
+var refusals = []rejectionCase{
 	{OK, attemptAccountOpen("registrar", "new")},
 	{ErrRole, attemptAccountOpen("alice", "new")},
 	{ErrKeyInUse, attemptAccountOpen("registrar", "bob")},
@@ -116,7 +116,7 @@ var refusals = []refusal{
 
 	{OK, attemptBy("gateway", &AnchorReadings{Site: 44, Slot: 1})},
 	{ErrRole, attemptBy("gateway", &AnchorReadings{Site: 45, Slot: 1})},
-	{ErrSlotReplay, func(t testing.TB) attempt {
+	{ErrSlotReplay, func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		k.mustSend("gateway", &AnchorReadings{Site: 44, Slot: 1})
 		return k.prepare("gateway", &AnchorReadings{Site: 44, Slot: 1})
@@ -159,7 +159,7 @@ var refusals = []refusal{
 	{ErrReserve, attemptBidReveal("bob", 150, 999)},
 
 	{OK, attemptOpenBid("carol", 1010)},
-	{ErrPhase, func(t testing.TB) attempt {
+	{ErrPhase, func(t testing.TB) preparedTx {
 		a := attemptOpenBid("carol", 1010)(t)
 		a.advanceTo(150)
 		return a.withNextNonce()
@@ -169,29 +169,29 @@ var refusals = []refusal{
 	{ErrFunds, attemptOpenBid("carol", kitBalance+1)},
 	{ErrLimit, attemptOpenBid("carol", 1010, withParam(OpenObjects, 1))},
 
-	{OK, func(t testing.TB) attempt {
+	{OK, func(t testing.TB) preparedTx {
 		a := overdueAuction(t, 200) // the expiry queue has not closed the auction yet
 		return a.prepare("dave", &AuctionClose{a.id})
 	}},
-	{ErrPhase, func(t testing.TB) attempt {
+	{ErrPhase, func(t testing.TB) preparedTx {
 		a := auctionWithBid(t, 150)
 		return a.prepare("dave", &AuctionClose{a.id})
 	}},
 
 	{OK, attemptAwardPay("bob", 250, 2000)},
-	{ErrAlreadyAwarded, func(t testing.TB) attempt {
+	{ErrAlreadyAwarded, func(t testing.TB) preparedTx {
 		a := attemptAwardPay("bob", 250, 2000)(t)
 		a.apply(a.op())
 		return a.withNextNonce()
 	}},
 	{ErrPhase, attemptAwardPay("bob", 150, 2000)},
 	{ErrNotWinner, attemptAwardPay("carol", 250, 2000)},
-	{ErrPayLate, func(t testing.TB) attempt {
+	{ErrPayLate, func(t testing.TB) preparedTx {
 		a := overdueAuction(t, 300)
 		return a.prepare("bob", &AwardPay{a.id, 2000})
 	}},
 	{ErrEscrow, attemptAwardPay("bob", 250, 1999)},
-	{ErrFunds, func(t testing.TB) attempt {
+	{ErrFunds, func(t testing.TB) preparedTx {
 		a := attemptAwardPay("bob", 250, 2000)(t)
 		a.mustSend("bob", &Transfer{To: 122, Amount: a.balance("bob") - 1999})
 		return a.withNextNonce()
@@ -200,16 +200,16 @@ var refusals = []refusal{
 	{OK, attemptKeyDeliver("alice", 200)},
 	{ErrPhase, attemptKeyDeliver("alice", 150)},
 	{ErrNotOwner, attemptKeyDeliver("bob", 200)},
-	{ErrKeyLate, func(t testing.TB) attempt {
+	{ErrKeyLate, func(t testing.TB) preparedTx {
 		a := auctionWithOverdueKey(t)
 		return a.prepare("alice", &KeyDeliver{Auction: a.id})
 	}},
 
-	{OK, func(t testing.TB) attempt {
+	{OK, func(t testing.TB) preparedTx {
 		a := auctionWithOverdueKey(t)
 		return a.prepare("dave", &AwardCancel{a.id})
 	}},
-	{ErrPhase, func(t testing.TB) attempt {
+	{ErrPhase, func(t testing.TB) preparedTx {
 		a := auctionWithBid(t, 200)
 		return a.prepare("dave", &AwardCancel{a.id})
 	}},
@@ -221,7 +221,7 @@ var refusals = []refusal{
 
 	{OK, attemptAccessBuy(Live, 2, 1000)},
 	{ErrTopicKind, attemptAccessBuy(Public, 2, 1000)},
-	{ErrRevoked, func(t testing.TB) attempt {
+	{ErrRevoked, func(t testing.TB) preparedTx {
 		a := attemptAccessBuy(Live, 2, 1000)(t)
 		a.mustSend("oem", &DeviceRevoke{Device: a.deviceID("d1")})
 		return a.withNextNonce()
@@ -229,7 +229,7 @@ var refusals = []refusal{
 	{ErrUnits, attemptAccessBuy(Live, 1, 1000)},
 	{ErrMaximumTotal, attemptAccessBuy(Live, 2, 999)},
 	{ErrFunds, attemptAccessBuy(Live, 1000, 1<<40)},
-	{ErrOverflow, func(t testing.TB) attempt {
+	{ErrOverflow, func(t testing.TB) preparedTx {
 		a := attemptAccessBuy(Live, 2, 1000)(t)
 		a.mustSend("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitMS: 1 << 63})
 		return a.withNextNonce()
@@ -251,7 +251,7 @@ var refusals = []refusal{
 	{OK, attemptVoteCommit("v3", 2000)},
 	{ErrWindow, attemptVoteCommit("v3", 2700)},
 	{ErrNotInPanel, attemptVoteCommit("bob", 2000)},
-	{ErrVoterStake, func(t testing.TB) attempt {
+	{ErrVoterStake, func(t testing.TB) preparedTx {
 		a := attemptVoteCommit("v3", 2000)(t)
 		a.mustSend("v3", &StakeWithdraw{a.account("v3").FreeStake - 40})
 		return a.withNextNonce()
@@ -270,16 +270,16 @@ var refusals = []refusal{
 	{OK, attemptAttestation(func(*attestation) {})},
 	{ErrAttestation, attemptAttestation(func(a *attestation) { a.broker = "bob" })},
 	{ErrMeasurement, attemptAttestation(func(a *attestation) { a.p.Measurement = fill32(2) })},
-	{ErrCounterReplay, func(t testing.TB) attempt {
+	{ErrCounterReplay, func(t testing.TB) preparedTx {
 		a := attemptAttestation(func(*attestation) {})(t)
 		a.apply(a.op())
 		return a.withNextNonce()
 	}},
 	{ErrNotDue, attemptAttestation(func(a *attestation) { a.p.Epoch = 1 })},
 
-	{OK, func(t testing.TB) attempt {
+	{OK, func(t testing.TB) preparedTx {
 		d, voters := newVotingService(t, 0), kitVoters[:1]
-		if d.s.usesSoundRules() {
+		if d.s.usesRulesV6() {
 			voters = kitVoters[:3]
 		}
 		for _, v := range voters {
@@ -291,11 +291,11 @@ var refusals = []refusal{
 		}
 		return d.prepare("bob", &VerdictFinalize{d.id, 0})
 	}},
-	{ErrNotDue, func(t testing.TB) attempt {
+	{ErrNotDue, func(t testing.TB) preparedTx {
 		d := newVotingService(t, 0)
 		return d.prepare("bob", &VerdictFinalize{d.id, 1})
 	}},
-	{ErrWindow, func(t testing.TB) attempt {
+	{ErrWindow, func(t testing.TB) preparedTx {
 		d := newVotingService(t, 0)
 		return d.prepare("bob", &VerdictFinalize{d.id, 0})
 	}},
@@ -308,7 +308,7 @@ var refusals = []refusal{
 	{ErrFunds, attemptBy("alice", &StakeDeposit{kitBalance})},
 	{OK, attemptBy("v1", &StakeWithdraw{500})},
 	{ErrStakeLocked, attemptBy("v1", &StakeWithdraw{501})},
-	{ErrLimit, func(t testing.TB) attempt {
+	{ErrLimit, func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		for range maxUnbonding {
 			k.mustSend("v1", &StakeWithdraw{5})
@@ -319,7 +319,7 @@ var refusals = []refusal{
 	{OK, attemptBy("alice", &ChannelOpen{Payee: 121, Deposit: 5, SettleMS: 100})},
 	{ErrChannelParams, attemptBy("alice", &ChannelOpen{Payee: 120, Deposit: 5, SettleMS: 100})},
 	{ErrFunds, attemptBy("alice", &ChannelOpen{Payee: 121, Deposit: kitBalance, SettleMS: 100})},
-	{ErrLimit, func(t testing.TB) attempt {
+	{ErrLimit, func(t testing.TB) preparedTx {
 		k := kitWithDevices(t, withParam(OpenObjects, 1))
 		k.mustSend("bob", &ChannelOpen{Payee: 122, Deposit: 5, SettleMS: 100})
 		return k.prepare("bob", &ChannelOpen{Payee: 122, Deposit: 5, SettleMS: 100})
@@ -340,7 +340,7 @@ var refusals = []refusal{
 	{ErrChannelState, attemptOnChannel("alice", func(ID) Payload { return &ChannelStartSettle{} })},
 	{ErrWrongParty, attemptOnChannel("bob", func(c ID) Payload { return &ChannelStartSettle{c} })},
 
-	{OK, func(t testing.TB) attempt {
+	{OK, func(t testing.TB) preparedTx {
 		k := kitWithDevices(t, withParam(ExpiryBatch, 1))
 		k.mustSend("v1", &StakeWithdraw{5}) // this withdrawal precedes the channel in the expiry queue
 		k.advanceTo(51)
@@ -351,7 +351,7 @@ var refusals = []refusal{
 		return k.prepare("carol", &ChannelSettle{id})
 	}},
 	{ErrChannelState, attemptOnChannel("carol", func(c ID) Payload { return &ChannelSettle{c} })},
-	{ErrTooEarly, func(t testing.TB) attempt {
+	{ErrTooEarly, func(t testing.TB) preparedTx {
 		a := attemptOnChannel("alice", func(c ID) Payload { return &ChannelStartSettle{c} })(t)
 		a.apply(a.op())
 		return a.prepare("carol", &ChannelSettle{a.p.(*ChannelStartSettle).Channel})
@@ -359,7 +359,7 @@ var refusals = []refusal{
 }
 
 // withNextNonce returns the same transaction with the sender's next nonce.
-func (a attempt) withNextNonce() attempt {
+func (a preparedTx) withNextNonce() preparedTx {
 	acc, _ := a.s.Account(a.e.Sender)
 	a.e.Nonce = acc.Nonce + 1
 	return a
@@ -381,52 +381,52 @@ func kitWithDevices(t testing.TB, edit ...func(*Genesis)) *kit {
 	return k
 }
 
-func attemptBy(name string, p Payload) func(testing.TB) attempt {
-	return func(t testing.TB) attempt { return kitWithDevices(t).prepare(name, p) }
+func attemptBy(name string, p Payload) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx { return kitWithDevices(t).prepare(name, p) }
 }
 
-func attemptOnDevice(name, device string, p func(ID) Payload) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptOnDevice(name, device string, p func(ID) Payload) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		return k.prepare(name, p(k.deviceID(device)))
 	}
 }
 
-func attemptAccountOpen(registrar, name string, edit ...func(*Genesis)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptAccountOpen(registrar, name string, edit ...func(*Genesis)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t, edit...)
 		return k.prepare(registrar, &AccountOpen{Key: k.scheme.Public(seedOf(name)), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf(name)})
 	}
 }
 
-func attemptTick(now uint64, replicas ...uint16) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptTick(now uint64, replicas ...uint16) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		p := &ClockTick{}
 		for _, r := range replicas {
 			p.Reports = append(p.Reports, SignClock(k.scheme, seedOf(fmt.Sprint("replica", r)), kitChain, r, 2, now))
 		}
-		return attempt{k, Envelope{Chain: kitChain, Nonce: 2, ValidUntil: Forever}, p, nil}
+		return preparedTx{k, Envelope{Chain: kitChain, Nonce: 2, ValidUntil: Forever}, p, nil}
 	}
 }
 
-func attemptParamSet(second string, value, at uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptParamSet(second string, value, at uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		return k.prepare("admin1", &ParamSet{MarketFeeBps, value, at}, k.signer(second, RoleAdmin))
 	}
 }
 
-func attemptRegister(oem, device string, model byte) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptRegister(oem, device string, model byte) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		p := &DeviceRegister{DeviceKey: k.scheme.Public(seedOf(device)), Model: fill16(model), Attrs: []Attr{{1, 2}, {3, 4}}}
 		return k.prepare(oem, p, k.signer("bob", RoleOwner), Signer{Role: RoleDevice, Seed: seedOf(device)})
 	}
 }
 
-func attemptSale(name, device string, price uint64, stale bool) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptSale(name, device string, price uint64, stale bool) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		d, _ := k.s.Device(k.deviceID(device))
 		if stale {
@@ -436,8 +436,8 @@ func attemptSale(name, device string, price uint64, stale bool) func(testing.TB)
 	}
 }
 
-func attemptAuction(device string, edit func(*AuctionOpen)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptAuction(device string, edit func(*AuctionOpen)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		p := &AuctionOpen{Device: k.deviceID(device), Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 150, PayMS: 50}
 		edit(p)
@@ -445,8 +445,8 @@ func attemptAuction(device string, edit func(*AuctionOpen)) func(testing.TB) att
 	}
 }
 
-func attemptBatch(edit func(*AuctionBatchOpen)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptBatch(edit func(*AuctionBatchOpen)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		ids := []ID{k.deviceID("d1"), k.deviceID("d2")}
 		slices.SortFunc(ids, compareID)
@@ -474,8 +474,8 @@ func (a *auctionFixture) playUntil(now uint64) {
 	a.advanceTo(now)
 }
 
-func attemptBidCommit(name string, now, lock uint64, edit ...func(*Genesis)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptBidCommit(name string, now, lock uint64, edit ...func(*Genesis)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := auctionWithBid(t, now, edit...)
 		if len(edit) > 0 { // the edit allows only one open object, so use it up
 			a.mustSend(name, &ChannelOpen{Payee: 123, SettleMS: 100})
@@ -484,16 +484,16 @@ func attemptBidCommit(name string, now, lock uint64, edit ...func(*Genesis)) fun
 	}
 }
 
-func attemptBidReveal(name string, now, amount uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptBidReveal(name string, now, amount uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := auctionWithBid(t, now)
 		return a.prepare(name, &BidReveal{a.id, amount, fill32(3)})
 	}
 }
 
 // attemptOpenBid prepares a bid in an English auction in which bob has bid 1,000.
-func attemptOpenBid(name string, amount uint64, edit ...func(*Genesis)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptOpenBid(name string, amount uint64, edit ...func(*Genesis)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := newAuctionFixture(t, AuctionOpen{Kind: English, CommitUntil: 150, RevealUntil: 200}, append(edit, withParam(EnglishWindow, 0))...)
 		a.mustSend("bob", &BidOpen{a.id, 1000})
 		if len(edit) > 0 {
@@ -515,15 +515,16 @@ func auctionAwaitingPayment(t testing.TB, now uint64, edit ...func(*Genesis)) *a
 	return a
 }
 
-func attemptAwardPay(name string, now, amount uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptAwardPay(name string, now, amount uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := auctionAwaitingPayment(t, now)
 		return a.prepare(name, &AwardPay{a.id, amount})
 	}
 }
 
-// overdueAuction returns a bond-mode auction whose deadline, 200 or 300, has passed but is not processed yet. The
-// expiry queue is limited to one action per tick, and an older action comes first.
+// overdueAuction returns a bond-mode auction with a deadline that has passed but was not processed yet. The parameter
+// due selects the reveal deadline (200) or the payment deadline (300). To cause the delay, the expiry queue is limited
+// to one action per tick, and is given an older action first.
 func overdueAuction(t testing.TB, due uint64) *auctionFixture {
 	a := newAuctionFixture(t, AuctionOpen{Mode: Bond, Bond: 500, CommitUntil: 150, RevealUntil: 200, PayMS: 100}, withParam(ExpiryBatch, 1), withParam(TUnbond, due-1))
 	a.commit(OK, "bob", 2000, 500)
@@ -545,29 +546,29 @@ func auctionWithOverdueKey(t testing.TB) *auctionFixture {
 	return a
 }
 
-func attemptKeyDeliver(name string, now uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptKeyDeliver(name string, now uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := auctionWithBid(t, now)
 		return a.prepare(name, &KeyDeliver{Auction: a.id, SealedKey: make([]byte, 80)})
 	}
 }
 
-func attemptAccessBuy(kind TopicKind, units uint32, maxTotal uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptAccessBuy(kind TopicKind, units uint32, maxTotal uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		k.mustSend("alice", &TopicPut{Device: k.deviceID("d1"), Kind: kind, UnitPrice: 500, UnitMS: 1000, MinUnits: 2})
 		return k.prepare("bob", &AccessBuy{Topic: k.resultID(), Units: units, MaxTotal: maxTotal, Cred: make([]byte, 80)})
 	}
 }
 
-func attemptServicePost(edit func(*ServicePost)) func(testing.TB) attempt {
+func attemptServicePost(edit func(*ServicePost)) func(testing.TB) preparedTx {
 	p := &ServicePost{PriceMax: 90, PanelFee: 10, EpochMS: 10, Epochs: 5, Mechanism: Sampling, Budget: 500}
 	edit(p)
 	return attemptBy("alice", p)
 }
 
-func attemptOffer(name string, edit func(*ProviderOffer), more ...func(*Genesis)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptOffer(name string, edit func(*ProviderOffer), more ...func(*Genesis)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		d := postService(t, ServicePost{QMin: 5000, MinStake: 100}, more...)
 		if len(more) > 0 {
 			d.mustSend(name, &ChannelOpen{Payee: 123, SettleMS: 100})
@@ -579,8 +580,8 @@ func attemptOffer(name string, edit func(*ProviderOffer), more ...func(*Genesis)
 }
 
 // attemptVoteCommit builds a VerdictCommit after v1 has committed its vote.
-func attemptVoteCommit(name string, now uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptVoteCommit(name string, now uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		d := newVotingService(t, 0)
 		d.vote(OK, "v1", Pass, 9000)
 		if now > 2000 {
@@ -590,15 +591,15 @@ func attemptVoteCommit(name string, now uint64) func(testing.TB) attempt {
 	}
 }
 
-func attemptVoteReveal(name string, now uint64, v Verdict) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptVoteReveal(name string, now uint64, v Verdict) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := attemptVoteCommit(name, now)(t)
 		return a.prepare(name, &VerdictReveal{a.p.(*VerdictCommit).Service, 0, v, 9000, fill32(9), fill32(3), NoCause})
 	}
 }
 
-func attemptSampleReport(name string, k uint16, epoch uint32) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptSampleReport(name string, k uint16, epoch uint32) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		d := postService(t, ServicePost{SampleK: 10})
 		d.offer(OK, "p1", 1000, 100, 9000)
 		d.advanceTo(1000)
@@ -607,8 +608,8 @@ func attemptSampleReport(name string, k uint16, epoch uint32) func(testing.TB) a
 	}
 }
 
-func attemptUptimeReport(name string, total uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptUptimeReport(name string, total uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		d := postService(t, ServicePost{Mechanism: Uptime, UptimeBps: 9900})
 		d.offer(OK, "p1", 1000, 100, 9000)
 		d.advanceTo(1000)
@@ -643,8 +644,8 @@ func (a *attestation) report(scheme protocols.AppScheme, reporter uint64) *Attes
 	return &p
 }
 
-func attemptAttestation(edit func(*attestation)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptAttestation(edit func(*attestation)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := newKit(t, withTEE)
 		k.advanceTo(100)
 		a := attestation{AttestedVerdict{Service: fill16(0x33), Verdict: Pass, QBucket: 9000, Measurement: fill32(1), Counter: 1}, "broker"}
@@ -654,8 +655,8 @@ func attemptAttestation(edit func(*attestation)) func(testing.TB) attempt {
 }
 
 // attemptOnChannel prepares a transaction on a payment channel from alice to bob.
-func attemptOnChannel(name string, p func(ID) Payload) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptOnChannel(name string, p func(ID) Payload) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		k.mustSend("alice", &ChannelOpen{Payee: 121, Deposit: 600, SettleMS: 100})
 		return k.prepare(name, p(k.resultID()))
@@ -720,7 +721,7 @@ func testRefusedEnvelopes(t testing.TB) {
 			t.Helper()
 			require.Equal(t, want, a.apply(op), "%s: %s", typ, what)
 		}
-		edited := func(edit func(*attempt)) []byte {
+		edited := func(edit func(*preparedTx)) []byte {
 			b := a
 			b.signers = slices.Clone(a.signers)
 			edit(&b)
@@ -740,23 +741,23 @@ func testRefusedEnvelopes(t testing.TB) {
 		refused(ErrEncoding, "a payload one byte short", resized(-1))
 		refused(ErrEncoding, "a payload one byte long", resized(1))
 		refused(ErrEncoding, "one byte over MaxTx", append(slices.Clone(good), make([]byte, MaxTx+1-len(good))...))
-		refused(ErrVersion, "version", edited(func(a *attempt) { a.e.Version = 2 }))
-		refused(ErrChain, "chain", edited(func(a *attempt) { a.e.Chain++ }))
-		refused(ErrUnknownSigner, "sender", edited(func(a *attempt) { a.e.Sender = 999 }))
+		refused(ErrVersion, "version", edited(func(a *preparedTx) { a.e.Version = 2 }))
+		refused(ErrChain, "chain", edited(func(a *preparedTx) { a.e.Chain++ }))
+		refused(ErrUnknownSigner, "sender", edited(func(a *preparedTx) { a.e.Sender = 999 }))
 		stranger := a.signer("p3", RoleCounterparty)
 		if may, must := Partner(a.p); may && !must { // the handler checks the partner's identity
 			stranger.Role = RoleOwner
 		}
-		refused(ErrCoSignature, "an extra signature", edited(func(a *attempt) { a.signers = append(a.signers, stranger) }))
+		refused(ErrCoSignature, "an extra signature", edited(func(a *preparedTx) { a.signers = append(a.signers, stranger) }))
 		for i := range a.signers {
-			refused(ErrCoSignature, "a signature is missing", edited(func(a *attempt) { a.signers = slices.Delete(a.signers, i, i+1) }))
-			refused(ErrCoSignature, "a signature is there twice", edited(func(a *attempt) { a.signers = append(a.signers, a.signers[i]) }))
-			refused(ErrSignature, "signed with another key", edited(func(a *attempt) { a.signers[i].Seed = seedOf("nobody") }))
+			refused(ErrCoSignature, "a signature is missing", edited(func(a *preparedTx) { a.signers = slices.Delete(a.signers, i, i+1) }))
+			refused(ErrCoSignature, "a signature is there twice", edited(func(a *preparedTx) { a.signers = append(a.signers, a.signers[i]) }))
+			refused(ErrSignature, "signed with another key", edited(func(a *preparedTx) { a.signers[i].Seed = seedOf("nobody") }))
 		}
-		refused(ErrNonceReplay, "nonce", edited(func(a *attempt) { a.e.Nonce-- }))
-		refused(ErrNonceGap, "nonce", edited(func(a *attempt) { a.e.Nonce++ }))
-		refused(ErrExpired, "time", edited(func(a *attempt) { a.e.ValidUntil = a.s.Now() }))
-		refused(ErrFee, "fee", edited(func(a *attempt) { a.e.Fee = math.MaxUint32 }))
+		refused(ErrNonceReplay, "nonce", edited(func(a *preparedTx) { a.e.Nonce-- }))
+		refused(ErrNonceGap, "nonce", edited(func(a *preparedTx) { a.e.Nonce++ }))
+		refused(ErrExpired, "time", edited(func(a *preparedTx) { a.e.ValidUntil = a.s.Now() }))
+		refused(ErrFee, "fee", edited(func(a *preparedTx) { a.e.Fee = math.MaxUint32 }))
 		require.Equal(t, OK, a.apply(good), "%s", typ)
 		if p, ok := a.p.(*AccountRekey); ok && p.Account == a.e.Sender {
 			refused(ErrSignature, "a replay signed with the replaced key", good)
@@ -786,7 +787,7 @@ func TestBoundedCost(t *testing.T) {
 		}
 		return out
 	}
-	for _, a := range []attempt{
+	for _, a := range []preparedTx{
 		{k, k.envelope("admin1"), &ParamSet{}, many(RoleAdmin)},
 		{k, k.envelope("admin1"), &Transfer{}, many(RoleOwner)},
 	} {
@@ -798,10 +799,10 @@ func TestBoundedCost(t *testing.T) {
 	for i := range p.Reports {
 		p.Reports[i].Replica = uint16(i)
 	}
-	named, asked := count(attempt{k, Envelope{Chain: kitChain, Nonce: 2, ValidUntil: Forever}, p, nil}.op())
+	named, asked := count(preparedTx{k, Envelope{Chain: kitChain, Nonce: 2, ValidUntil: Forever}, p, nil}.op())
 	require.Equal(t, 4, named)
 	require.Equal(t, 4, asked)
-	named, _ = count(attempt{k, Envelope{Chain: kitChain, Nonce: 1, ValidUntil: Forever}, p, nil}.op())
+	named, _ = count(preparedTx{k, Envelope{Chain: kitChain, Nonce: 1, ValidUntil: Forever}, p, nil}.op())
 	require.Zero(t, named, "a duplicate tick")
 
 	for _, typ := range Types() {

@@ -5,13 +5,13 @@ package market
 import "testing"
 
 // version2Refusals has the transaction types and the rejections that version 2 of the rules added.
-var version2Refusals = []refusal{
-	{ErrSealed, func(t testing.TB) attempt {
+var version2Refusals = []rejectionCase{
+	{ErrSealed, func(t testing.TB) preparedTx {
 		a := attemptKeyDeliver("alice", 200)(t)
 		a.p = &KeyDeliver{Auction: a.p.(*KeyDeliver).Auction} // an empty key earns no payment
 		return a
 	}},
-	{ErrSealed, func(t testing.TB) attempt {
+	{ErrSealed, func(t testing.TB) preparedTx {
 		a := attemptAccessBuy(Live, 2, 1000)(t)
 		a.p.(*AccessBuy).Cred = make([]byte, SealedSize+1)
 		return a
@@ -45,7 +45,7 @@ var version2Refusals = []refusal{
 	{ErrQoS, withDelayBound(attemptSampleReport("auditor", 10, 0))},
 	{ErrQoS, withDelayBound(attemptUptimeReport("auditor", 1000))},
 	{ErrQoS, withDelayBound(attemptAttestation(func(*attestation) {}))},
-	{ErrRole, func(t testing.TB) attempt {
+	{ErrRole, func(t testing.TB) preparedTx {
 		a := attemptAttestation(func(*attestation) {})(t)
 		a.s.accounts.mut(accountNamed("carol")).Org = a.account("p1").Org
 		return a
@@ -53,16 +53,16 @@ var version2Refusals = []refusal{
 }
 
 // attemptRekey prepares an AccountRekey. The parameter key is the name from which the new key is derived.
-func attemptRekey(sender string, account uint64, key string) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptRekey(sender string, account uint64, key string) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		return k.prepare(sender, &AccountRekey{account, k.scheme.Public(seedOf(key)), SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf(key)})
 	}
 }
 
 // attemptObjection builds alice's objection after a registrar has requested the key "new" for her.
-func attemptObjection(key string) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptObjection(key string) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := attemptRekey("registrar", 120, "new")(t)
 		a.apply(a.op())
 		return a.prepare("alice", &RekeyObject{a.scheme.Public(seedOf(key))})
@@ -70,8 +70,8 @@ func attemptObjection(key string) func(testing.TB) attempt {
 }
 
 // withDelayBound wraps the attempt of a report, so that the service allows a delay of at most 100 ms.
-func withDelayBound(report func(testing.TB) attempt) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func withDelayBound(report func(testing.TB) preparedTx) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := report(t)
 		for _, id := range a.s.services.sortedKeys() {
 			a.s.services.mut(id).DelayMS = 100

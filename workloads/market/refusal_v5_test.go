@@ -5,7 +5,7 @@ package market
 import "testing"
 
 // version5Refusals has the transaction type and the rejections that version 5 of the rules added.
-var version5Refusals = []refusal{
+var version5Refusals = []rejectionCase{
 	{OK, attemptDeviceClaim("oem", "fresh", 0x4D)},
 	{ErrModel, attemptDeviceClaim("oem", "fresh", 0x77)},
 	{ErrOEMMismatch, attemptDeviceClaim("oem2", "fresh", 0x4D)},
@@ -19,7 +19,7 @@ var version5Refusals = []refusal{
 
 	{ErrRole, attemptOnDevice("registrar", "d1", func(d ID) Payload { return &DeviceRevoke{Device: d} })},
 	{ErrBusy, attemptOnDevice("alice", "busy", func(d ID) Payload { return &DeviceRevoke{Device: d} })},
-	{ErrTermsChanged, func(t testing.TB) attempt {
+	{ErrTermsChanged, func(t testing.TB) preparedTx {
 		a := attemptSale("alice", "d1", 500, false)(t)
 		a.mustSend("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitMS: 30*day + 1})
 		a.mustSend("bob", &AccessBuy{Topic: a.resultID(), Units: 1})
@@ -29,13 +29,13 @@ var version5Refusals = []refusal{
 	{ErrWindowShort, attemptAuction("d1", func(p *AuctionOpen) { p.CommitUntil = 99 })},
 	{ErrWindowShort, attemptAuction("d1", func(p *AuctionOpen) { p.Mode, p.Bond, p.PayMS = Bond, 1000, 49 })},
 	{ErrEscrow, attemptAuction("d1", func(p *AuctionOpen) { p.Mode, p.Bond, p.Reserve = Bond, 1001, 2000 })},
-	{ErrFunds, func(t testing.TB) attempt {
+	{ErrFunds, func(t testing.TB) preparedTx {
 		a := attemptAuction("d1", func(p *AuctionOpen) { p.CommitUntil, p.RevealUntil = day, day+50 })(t)
 		return a.prepare("poor", a.p)
 	}},
 
 	{ErrUnits, attemptOnDevice("alice", "d1", func(d ID) Payload { return &TopicPut{Device: d, Kind: Live} })},
-	{ErrLimit, func(t testing.TB) attempt {
+	{ErrLimit, func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
 		for i := range 257 { // the last replaces the first
 			k.mustSend("alice", &TopicPut{Device: k.deviceID("d1"), Topic: Hash{byte(i)}, Kind: Public})
@@ -52,7 +52,7 @@ var version5Refusals = []refusal{
 	{ErrRole, attemptOffer("p2", func(*ProviderOffer) {}, withOrgs(map[string]string{"p2": "auditor"}))},
 
 	{ErrFunds, attemptBy("replica0", event(1, Commissioning, 0))},
-	{ErrTermsChanged, func(t testing.TB) attempt {
+	{ErrTermsChanged, func(t testing.TB) preparedTx {
 		f := newTier2Kit(t)
 		f.mustSend("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 		return f.prepare("bob", event(3, Receiving, 122))
@@ -64,7 +64,7 @@ var version5Refusals = []refusal{
 	{ErrFunds, attemptTier2("bob", fixedPayload(&ShipmentEscrow{kitParcel, 121, 1<<64 - 1, 1000, 80, 0, 120}))},
 
 	{ErrTermsChanged, attemptOnDevice("carol", "d1", func(d ID) Payload { return &CoverOpen{Insured: 121, Device: d, Gateway: 111} })},
-	{ErrTermsChanged, func(t testing.TB) attempt {
+	{ErrTermsChanged, func(t testing.TB) preparedTx {
 		f := newTier2Kit(t)
 		f.mustSend("carol", &CoverOpen{Insured: 121, Device: f.d1, Gateway: 112})
 		id := f.resultID()
@@ -73,12 +73,12 @@ var version5Refusals = []refusal{
 	}},
 }
 
-func attemptGatewaySet(sender, device string, gateway uint64) func(testing.TB) attempt {
+func attemptGatewaySet(sender, device string, gateway uint64) func(testing.TB) preparedTx {
 	return attemptOnDevice(sender, device, func(d ID) Payload { return &GatewaySet{d, gateway} })
 }
 
-func attemptBuyOnTerms(unitMS, payee uint64) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptBuyOnTerms(unitMS, payee uint64) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		a := attemptAccessBuy(Live, 2, 1000)(t)
 		p := a.p.(*AccessBuy)
 		p.UnitMS, p.Payee = unitMS, payee

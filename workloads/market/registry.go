@@ -53,7 +53,7 @@ func (s *State) storeDevice(p *DeviceRegister, m *Model, owner uint64) Code {
 func (s *State) addLink(id ID, d *Device, to, price uint64) {
 	now := s.Now()
 	l := Link{From: d.Owner, To: to, Price: price, Time: now, Hash: NextLink(d.Head, d.Owner, to, now)}
-	s.links.put(linkKey{id, d.Hops}, l)
+	s.ownershipLinks.put(linkKey{id, d.Hops}, l)
 	d.Head = l.Hash
 	d.Hops++
 	d.Owner = to
@@ -127,17 +127,18 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 		return ErrRevoked
 	case d.LiveAuction != ID{}, len(s.servicesServedBy(p.Device)) > 0:
 		return ErrBusy
-	case d.Key == s.accounts.get(d.Owner).Key && s.usesSoundRules():
-		// The buyer's DeviceRekey would take the seller's account.
+	case d.Key == s.accounts.get(d.Owner).Key && s.usesRulesV6():
+		// The seller's account has the same key as the device. The buyer could take over that account with a
+		// DeviceRekey.
 		return ErrBusy
 	case s.accounts.get(p.To).Balance < p.Price:
 		return ErrFunds
-	case s.usesFairRules() && s.GrantsUntil(p.Device, p.To) > cmp.Or(p.GrantsUntil,
+	case s.usesRulesV5() && s.GrantsUntil(p.Device, p.To) > cmp.Or(p.GrantsUntil,
 		addSat(s.Now(), s.param(GrantTerm))):
 		return ErrTermsChanged
 	}
-	if s.usesFairRules() {
-		s.endTenure(p.Device)
+	if s.usesRulesV5() {
+		s.endSellerRights(p.Device)
 	}
 	s.debit(p.To, p.Price)
 	s.credit(s.tx.Sender, p.Price)
@@ -145,9 +146,9 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 	return OK
 }
 
-// endTenure prepares a device for its sale. It ends the seller's access grants, removes the gateway and suspends the
-// seller's prices. Third parties keep the access that they paid for.
-func (s *State) endTenure(device ID) {
+// endSellerRights prepares a device for its sale. It ends the seller's access grants, removes the gateway and suspends
+// the seller's prices. Third parties keep the access that they paid for.
+func (s *State) endSellerRights(device ID) {
 	d := s.devices.mut(device)
 	d.Gateway = 0
 	s.endGrant(device, d.Owner)
@@ -157,7 +158,8 @@ func (s *State) endTenure(device ID) {
 			s.topics.mut(topic).Suspended = s.Position()
 		}
 	}
-	if t := s.tariffs.mut(device); t != nil { // drivers accepted the current revision with the seller as payee
+	if t := s.tariffs.mut(device); t != nil {
+		// Invalidate the tariff revision, because drivers accepted it with the seller as payee.
 		t.Revision++
 	}
 }
@@ -172,9 +174,9 @@ func (s *State) deviceRevoke(p *DeviceRevoke) Code {
 	case d.Owner == s.tx.Sender && len(s.servicesServedBy(p.Device)) > 0:
 		return ErrBusy
 	case d.OEM == s.tx.Sender:
-	case s.usesFairRules() && d.Owner != s.tx.Sender, !s.usesFairRules() && !s.accounts.get(s.tx.Sender).Has(Registrar):
+	case s.usesRulesV5() && d.Owner != s.tx.Sender, !s.usesRulesV5() && !s.accounts.get(s.tx.Sender).Has(Registrar):
 		return ErrRole
-	case s.usesFairRules() && d.LiveAuction != ID{}: // revoking must not let the owner cancel bids
+	case s.usesRulesV5() && d.LiveAuction != ID{}: // revoking must not let the owner cancel bids
 		return ErrBusy
 	}
 	if d.Revoked {

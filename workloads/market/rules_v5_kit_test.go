@@ -31,7 +31,7 @@ type ruleKit struct {
 func (c ruleCase) run(t testing.TB, rules uint8) *ruleKit {
 	k := &ruleKit{upgradeIndex: -1}
 	k.kit = newKit(testWithRules{t, rules}, withDevice("d0"), withDevice("d1"), withTier2, withRivals, func(g *Genesis) {
-		if k.genesis, g.Kitty = g, 10_000; rules >= fairRules {
+		if k.genesis, g.Kitty = g, 10_000; rules >= rulesV5 {
 			withParam(HoldPrice, 10)(g)
 		}
 	})
@@ -72,7 +72,7 @@ func (k *ruleKit) create(name string, p Payload) ID {
 	return k.resultID()
 }
 
-// requestAuction opens an auction of d1 that lasts just over two hours, so its hold cost is for three hours.
+// requestAuction opens an auction of d1 that lasts just over two hours, so the requester pays for three started hours.
 func (k *ruleKit) requestAuction(name string) *auctionFixture {
 	end := k.s.Now() + 2*hourMS
 	return &auctionFixture{k.kit, k.create(name, &AuctionOpen{k.d1, FirstPrice, Full, 1500, 0, day, end, end + 100, 0})}

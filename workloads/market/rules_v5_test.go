@@ -108,7 +108,7 @@ var fairnessCases = []ruleCase{
 		seed := seedOf("new")
 		k.mustSend("registrar", &AccountOpen{modelledScheme.Public(seed), SchemeEd25519, Gateway, p.Site}, Signer{RoleNewKey, 0, seed})
 		e := Envelope{Chain: kitChain, Sender: 1000, Nonce: 1, ValidUntil: Forever}
-		require.Equal(k.t, ErrRole, k.apply(attempt{k.kit, e, p, []Signer{{RoleSender, 1000, seed}}}.op()))
+		require.Equal(k.t, ErrRole, k.apply(preparedTx{k.kit, e, p, []Signer{{RoleSender, 1000, seed}}}.op()))
 		k.mustSend("p1", p)
 	}},
 	{"the oldest auditor is the default", gains{"alice": -321, "p1": 100, "auditor": 7}, func(k *ruleKit) {
@@ -246,16 +246,16 @@ var fairnessCases = []ruleCase{
 	}},
 	{"a lapsed policy makes room and causes no rent", gains{"bob": -120, "carol": -380}, func(k *ruleKit) {
 		k.addFreePolicies(256)
-		lowest := k.s.covers.sortedKeys()[0]
+		lowest := k.s.insurancePolicies.sortedKeys()[0]
 		p := &CoverPay{k.openPolicy("bob", k.d1, 0), 60}
 		k.mustReject(ErrLimit, "bob", p)
 		k.advanceTo(minuteMS)
 		k.mustSend("bob", p)
-		require.Equal(k.t, CoverClosed, k.s.covers.get(lowest).State)
+		require.Equal(k.t, CoverClosed, k.s.insurancePolicies.get(lowest).State)
 	}},
 }
 
-func TestFairnessRules(t *testing.T) { testRuleCases(t, fairRules, fairnessCases) }
+func TestFairnessRules(t *testing.T) { testRuleCases(t, rulesV5, fairnessCases) }
 
 // testRuleCases runs the cases. It also checks that each final state survives a snapshot and can be rolled back.
 func testRuleCases(t *testing.T, rules uint8, cases []ruleCase) {
@@ -290,6 +290,6 @@ func TestMonitorLetsOnlyTheSellersGrantsEnd(t *testing.T) {
 			k.sell(OK, 0)
 			k.s.grants.mut(partyKey{p.Topic, c.consumer}).End = c.end
 			require.ErrorContains(t, before.After(k.s), "grants: ", name)
-		}}.run(t, fairRules)
+		}}.run(t, rulesV5)
 	}
 }

@@ -84,4 +84,4 @@ var upgradeCases = []ruleCase{
 	}},
 }
 
-func TestUpgradeToVersion5(t *testing.T) { testRuleCases(t, tier2Rules, upgradeCases) }
+func TestUpgradeToVersion5(t *testing.T) { testRuleCases(t, tier2RulesVersion, upgradeCases) }

@@ -12,13 +12,13 @@ import (
 )
 
 func newV4Tier2Kit(t testing.TB, edit ...func(*Genesis)) *tier2Kit {
-	return newTier2Kit(testWithRules{t, tier2Rules}, edit...)
+	return newTier2Kit(testWithRules{t, tier2RulesVersion}, edit...)
 }
 
 // An upgraded ledger accepts tier 2 from the position that its administrators set, and can still restore its older
 // snapshot.
 func TestTier2BeginsAtAPosition(t *testing.T) {
-	for version := uint8(1); version < tier2Rules; version++ {
+	for version := uint8(1); version < tier2RulesVersion; version++ {
 		k := newKit(testWithRules{t, version}, withDevice("d1"))
 		tariff, admin := &TariffPut{Station: k.deviceID("d1"), KwhPrice: 25}, k.signer("admin2", RoleAdmin)
 		query := NewRead(NewQuery(QueryTariff, tariff.Station))
@@ -31,7 +31,7 @@ func TestTier2BeginsAtAPosition(t *testing.T) {
 		root := k.s.Root()
 
 		c := committeeOf(1, 1, 0, 1, 2, 3)
-		c.Rules = tier2Rules
+		c.Rules = tier2RulesVersion
 		k.installCommittee(c)
 		k.mustReject(ErrEncoding, "alice", tariff)
 		k.mustSend("admin1", &ParamSet{Tier, 2, k.s.Version() + 3}, admin)
@@ -187,8 +187,8 @@ func TestARevokedMeterStaysRevoked(t *testing.T) {
 // payout for a device that has its own account.
 func TestThirdPartyPoliciesCannotExcludeOwner(t *testing.T) {
 	f := newV4Tier2Kit(t)
-	f.addPolicies(maxCoversPerDevice + 1)
-	require.Len(t, f.s.index.covers[f.d1], maxCoversPerDevice)
+	f.addPolicies(maxPoliciesPerDevice + 1)
+	require.Len(t, f.s.index.policiesByDevice[f.d1], maxPoliciesPerDevice)
 	f.mustSend("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0, 0})
 	f.mustSend("alice", &CoverPay{f.resultID(), 1})
 	before := f.balance("alice")
@@ -268,7 +268,7 @@ func TestTier2IsPruned(t *testing.T) {
 	f.advanceTo(5 * day)
 	f.advanceTo(6 * day)
 	require.Equal(t, []int{0, 0, 0, 0, 0, 1}, []int{
-		len(f.s.sessions.rows), len(f.s.slots.rows), len(f.s.orders.rows), len(f.s.events.rows), len(f.s.shipments.rows), len(f.s.covers.rows),
+		len(f.s.sessions.rows), len(f.s.slots.rows), len(f.s.orders.rows), len(f.s.events.rows), len(f.s.shipments.rows), len(f.s.insurancePolicies.rows),
 	})
 	after, _ := f.s.Parcel(kitParcel)
 	require.Equal(t, []Hash{before.Head, before.Head}, []Hash{after.Before, after.Head})
@@ -333,8 +333,8 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 		{"energy: ", func(s *State) { s.slots.mut(slot).Residue++ }},
 		{"energy: ", func(s *State) { s.slots.mut(slot).MatchedWh++ }},
 		{"energy: ", func(s *State) { s.orders.mut(partyKey{slot, 122}).Sell.Price = 30 }},
-		{"covers: ", func(s *State) { s.covers.mut(f.cover).Reading = 1 }},
-		{"pots: ", func(s *State) { s.covers.mut(f.cover).Sum-- }},
+		{"covers: ", func(s *State) { s.insurancePolicies.mut(f.cover).Reading = 1 }},
+		{"pots: ", func(s *State) { s.insurancePolicies.mut(f.cover).Sum-- }},
 	} {
 		v := f.s.Version()
 		f.s.version, f.s.journalStep = v+1, firstStep(v+1)

@@ -14,15 +14,16 @@ func (s *State) servicePost(p *ServicePost) Code {
 		return ErrBudget
 	}
 	client := s.tx.Sender
-	rate, deposit := s.holdTerms(p)
+	rate, deposit := s.hourlyFeeAndDeposit(p)
 	if balance := s.accounts.get(client).Balance; balance < p.Budget || balance-p.Budget < deposit {
 		return ErrFunds
 	}
 	// Voting windows are measured in tenths of an epoch, so an epoch must last at least 10 ms. Quality and uptime range
 	// from 0 to 10,000.
 	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || !p.hasValidRequirements() ||
-		s.rules() >= queueRules && (p.Hire || p.Mechanism == Voting) && uint64(p.EpochMS) > s.maxOpenEpochMS() ||
-		s.isAtOpenLimit(client) {
+		s.rules() >= offerQueueVersion && (p.Hire || p.Mechanism == Voting) &&
+			uint64(p.EpochMS) > s.maxServiceEpochMS() ||
+		s.isAtOpenObjectLimit(client) {
 		return ErrLimit
 	}
 	auditor, ok := s.auditorFor(client, p)
@@ -59,7 +60,7 @@ func (s *State) auditorFor(client uint64, p *ServicePost) (auditor uint64, ok bo
 		return a != nil && (a.Has(Auditor) || p.Mechanism == TEE) && a.Org != s.accounts.get(client).Org
 	}
 	switch {
-	case !s.usesFairRules(), p.Mechanism == Voting:
+	case !s.usesRulesV5(), p.Mechanism == Voting:
 		return 0, p.Auditor == 0
 	case p.Auditor != 0:
 		return p.Auditor, eligible(p.Auditor)
@@ -72,7 +73,8 @@ func (s *State) auditorFor(client uint64, p *ServicePost) (auditor uint64, ok bo
 	return 0, false
 }
 
-// acceptsReporter reports whether an account may report on the service. Services from before fairRules name no auditor.
+// acceptsReporter reports whether an account may report on the service. Services from before rules version 5 name no
+// auditor.
 func (v *Service) acceptsReporter(reporter uint64) bool {
 	return v.Auditor == 0 || v.Auditor == reporter
 }
@@ -113,7 +115,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if p.Stake < v.MinStake || p.Stake < locked || p.Stake-locked > a.FreeStake {
 		return ErrStake
 	}
-	if old == nil && s.isAtOpenLimit(provider) {
+	if old == nil && s.isAtOpenObjectLimit(provider) {
 		return ErrLimit
 	}
 	till := uint64(p.TTLEpochs)
@@ -125,7 +127,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if old != nil {
 		o := s.offers.mut(k)
 		if o.State == OfferLeaving {
-			v.renew(o, p)
+			v.renewOffer(o, p)
 		}
 		o.Stake, o.LastTill = p.Stake, uint32(min(till, 1<<32-1))
 		o.Repriced, o.NextPrice, o.Notice = false, 0, false
@@ -140,7 +142,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 		Qs: 1, Q: [maxQualitySamples]uint16{p.Q}, Device: p.Device,
 	}
 	if s.usesOfferQueue(v) {
-		v.enqueue(&o)
+		v.enqueueOffer(&o)
 	}
 	s.offers.put(k, o)
 	return OK
@@ -162,7 +164,7 @@ func (v *Service) exceedsHysteresis(value, current uint64) bool {
 // position, then by higher value, then by lower account. The parameter excluded names a provider to skip.
 func (s *State) bestOffer(id ID, v *Service, excluded uint64) (provider, value uint64) {
 	var front *Offer
-	for _, acc := range s.index.offerers[id] {
+	for _, acc := range s.index.providersByService[id] {
 		o := s.offers.get(partyKey{id, acc})
 		x := s.offerValue(v, acc, o)
 		ahead := front == nil || cmp.Or(v.compareQueuePositions(o, front), cmp.Compare(value, x)) < 0
@@ -179,9 +181,9 @@ func (s *State) isSelectable(id ID, v *Service, provider uint64, o *Offer) bool 
 		s.checkDevice(v, provider, o.Device) == OK && s.canReachQuorum(id, v, provider)
 }
 
-// activate makes a candidate the active provider, and ends the previous provider's offer. Since version 7, a previous
-// provider that has not failed becomes a candidate again instead.
-func (s *State) activate(id ID, v *Service, provider uint64) {
+// activateProvider makes a candidate the active provider, and ends the previous provider's offer. Since version 7, a
+// previous provider that has not failed becomes a candidate again instead.
+func (s *State) activateProvider(id ID, v *Service, provider uint64) {
 	if o := s.offers.mut(partyKey{id, v.Active}); o != nil && s.usesOfferQueue(v) && !o.hasFailed(v) {
 		o.State = OfferCandidate
 	} else if o != nil {
@@ -197,7 +199,8 @@ func (s *State) activate(id ID, v *Service, provider uint64) {
 func (s *State) endOffer(id ID, v *Service, provider uint64) {
 	o := s.offers.mut(partyKey{id, provider})
 	wait := s.paramAt(TUnbond, v.Opened)
-	if o.State == OfferActive || v.Quorum != 0 && v.Pending > 0 { // a candidate may be a suspended provider
+	if o.State == OfferActive || v.Quorum != 0 && v.Pending > 0 {
+		// A suspended provider is no longer active, but may still await a verdict.
 		wait = max(wait, s.windowMS(v, FinalTenths))
 	}
 	o.State = OfferLeaving
@@ -214,9 +217,9 @@ func (s *State) endOffer(id ID, v *Service, provider uint64) {
 func (s *State) unlockOffers(id ID, deadline uint64) {
 	now := s.Now()
 	if v := s.services.get(id); v != nil && s.usesOfferQueue(v) {
-		now = deadline // a later verdict may still be in the expiry queue
+		now = deadline // do not unlock beyond this deadline, because a later verdict may still be in the expiry queue
 	}
-	for _, acc := range slices.Clone(s.index.offerers[id]) {
+	for _, acc := range slices.Clone(s.index.providersByService[id]) {
 		k := partyKey{id, acc}
 		o := s.offers.get(k)
 		if o.State != OfferLeaving || o.UnlockAt > now {
@@ -260,19 +263,19 @@ func (s *State) advanceServiceEpoch(id ID, at uint64) {
 			return
 		}
 	}
-	s.reprice(id)
+	s.applyPriceChanges(id)
 	s.endLapsedOffers(id, v)
 	if s.usesOfferQueue(v) {
 		s.clearOldLosses(id, v)
 		s.chooseProvider(id, v)
-	} else if v.Active == 0 || s.usesSoundRulesAt(v.Opened) && s.reviewProvider(id, v) {
+	} else if v.Active == 0 || s.usesRulesV6At(v.Opened) && s.reviewProvider(id, v) {
 		if p, _ := s.bestOffer(id, v, v.Active); p != 0 {
-			s.activate(id, v, p)
+			s.activateProvider(id, v, p)
 		}
 	} else if uint64(v.Epoch-v.LastSwitch) >= s.paramAt(CooldownEpochs, v.Opened) {
 		mine := s.offerValue(v, v.Active, s.offers.get(partyKey{id, v.Active}))
 		if p, x := s.bestOffer(id, v, v.Active); p != 0 && v.exceedsHysteresis(x, mine) {
-			s.activate(id, v, p)
+			s.activateProvider(id, v, p)
 		}
 	}
 	if v.State == ServiceOpen {
@@ -291,9 +294,9 @@ func (s *State) advanceServiceEpoch(id ID, at uint64) {
 	s.schedule(v.NextEdge, ExpireServiceEpoch, id)
 }
 
-// reprice applies the price changes that providers have requested since the last epoch boundary.
-func (s *State) reprice(id ID) {
-	for _, acc := range s.index.offerers[id] {
+// applyPriceChanges applies the price changes that providers have requested since the last epoch boundary.
+func (s *State) applyPriceChanges(id ID) {
+	for _, acc := range s.index.providersByService[id] {
 		if k := (partyKey{id, acc}); s.offers.get(k).Repriced {
 			o := s.offers.mut(k)
 			o.Price, o.Repriced, o.NextPrice = o.NextPrice, false, 0
@@ -303,10 +306,10 @@ func (s *State) reprice(id ID) {
 
 // endLapsedOffers ends the offers that have expired, keep failing, or no longer name a suitable device.
 func (s *State) endLapsedOffers(id ID, v *Service) {
-	for _, acc := range s.index.offerers[id] {
+	for _, acc := range s.index.providersByService[id] {
 		o := s.offers.get(partyKey{id, acc})
 		if o.State != OfferLeaving &&
-			(o.LastTill <= v.Epoch || s.keepsFailing(v, o) || s.checkDevice(v, acc, o.Device) != OK) {
+			(o.LastTill <= v.Epoch || s.hasRepeatedFailures(v, o) || s.checkDevice(v, acc, o.Device) != OK) {
 			s.endOffer(id, v, acc)
 		}
 	}
@@ -319,14 +322,15 @@ func (s *State) openJudgement(id ID, v *Service, at uint64) {
 	j := Judgement{Due: at, State: JudgementOpen, Provider: v.Active}
 	if planned := cmp.Or(s.verdicts.get(k), s.config.standingPanels[id]); planned != nil {
 		j.Panel = planned.Panel
-		if s.rules() >= 2 && v.Active != 0 { // the panel was planned before the provider was known
+		if s.rules() >= 2 && v.Active != 0 {
+			// Remove voters with a conflict of interest, because the panel was fixed before the provider was known.
 			j.Panel = slices.DeleteFunc(slices.Clone(j.Panel), func(voter uint64) bool { return s.hasConflictOfInterest(voter, v, v.Active) })
 		}
 	}
 	v.Pending++
 	if v.Active == 0 {
 		s.verdicts.put(k, j)
-		s.settle(id, v, v.Epoch, epochOutcome{})
+		s.settleEpoch(id, v, v.Epoch, epochOutcome{})
 		return
 	}
 	s.recordServedTime(v, s.offers.get(partyKey{id, v.Active}), &j)
@@ -348,14 +352,14 @@ type epochOutcome struct {
 	isProviderFined bool // there is no verdict, but the verifiers reported that they saw no delivery
 }
 
-// settle pays or slashes the provider and closes the judgement on an epoch. After a Pass or Fail, the panel fee has
-// been taken from the budget, and the caller must distribute it.
-func (s *State) settle(id ID, v *Service, epoch uint32, f epochOutcome) {
+// settleEpoch pays or slashes the provider and closes the judgement on an epoch. After a Pass or Fail, the panel fee
+// has been taken from the budget, and the caller must distribute it.
+func (s *State) settleEpoch(id ID, v *Service, epoch uint32, f epochOutcome) {
 	j := s.verdicts.mut(epochKey{id, epoch})
 	refund := v.PriceMax + v.PanelFee
 	s.debitPot(PotBudgets, refund)
 	v.Budget -= refund
-	if s.usesSoundRulesAt(v.Opened) {
+	if s.usesRulesV6At(v.Opened) {
 		j.Cause = cmp.Or(j.Cause, f.cause)
 	}
 	if f.verdict != Fail && (f.isProviderFined || j.Cause == CauseRevoked) {
@@ -370,7 +374,7 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f epochOutcome) {
 		a.Rep += uint16((maxRep - uint64(a.Rep)) / s.paramAt(RepGainDivisor, v.Opened))
 		kitty := s.Pot(Kitty)
 		bonus := min(max(applyBasisPoints(kitty, s.paramAt(KittyBps, v.Opened)), s.paramAt(KittyMin, v.Opened)), kitty)
-		if s.usesFairRulesAt(v.Opened) { // without this cap, a sham service could drain the treasury
+		if s.usesRulesV5At(v.Opened) { // without this cap, a sham service could drain the treasury
 			bonus = min(bonus, v.BonusPool)
 			v.BonusPool -= bonus
 		}
@@ -414,9 +418,10 @@ func (s *State) slash(id ID, v *Service, j *Judgement, shareBps uint64) {
 	o.Stake -= j.Slashed
 	s.debitPot(PotOffers, j.Slashed)
 	s.creditPot(Kitty, j.Slashed)
-	// Slashed stake funds later bonuses, except for the fine, which the provider's accomplice could otherwise earn
-	// back. A service tied to one device funds no bonuses, because the slashed owner would receive all of them.
-	if s.usesFairRulesAt(v.Opened) && v.Device == (ID{}) {
+	// Add the slashed stake to the pool that pays later bonuses. Exclude the fine, so that the provider's accomplice
+	// cannot earn it back. Add nothing if the service is tied to one device, because all bonuses would go to the owner
+	// who was just slashed.
+	if s.usesRulesV5At(v.Opened) && v.Device == (ID{}) {
 		v.BonusPool = addSat(v.BonusPool, j.Slashed-min(j.Slashed, v.finePerEpoch()))
 	}
 	if s.usesOfferQueue(v) {
@@ -444,7 +449,7 @@ func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, 
 	}
 	o.Q[o.Qs] = min(q, maxRep)
 	o.Qs++
-	if s.usesSoundRulesAt(v.Opened) {
+	if s.usesRulesV6At(v.Opened) {
 		if verdict == Fail {
 			s.replaceFailedProvider(id, v, j.Provider, o.Stake+j.Slashed < v.MinStake)
 		}
@@ -455,7 +460,7 @@ func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, 
 	}
 	if verdict == Fail || o.Quality() < v.QMin {
 		if p, _ := s.bestOffer(id, v, v.Active); p != 0 {
-			s.activate(id, v, p)
+			s.activateProvider(id, v, p)
 		}
 	}
 }
@@ -474,11 +479,11 @@ func (s *State) endService(id ID, v *Service) {
 	s.credit(v.Client, v.Budget)
 	v.Budget = 0
 	if s.usesOfferQueue(v) {
-		s.settleHold(v)
+		s.settleHourlyFee(v)
 	}
 	s.removeOpenObject(v.Client)
 	s.releaseSeats(v)
-	for _, acc := range s.index.offerers[id] {
+	for _, acc := range s.index.providersByService[id] {
 		if o := s.offers.get(partyKey{id, acc}); o.State != OfferLeaving || s.usesOfferQueue(v) && !o.Penalised {
 			s.endOffer(id, v, acc)
 		}
@@ -497,7 +502,7 @@ func (s *State) expireVerdict(id ID, deadline uint64) {
 	due := deadline - s.windowMS(v, FinalTenths)
 	epoch := uint32((due-v.Start)/uint64(v.EpochMS)) - 1
 	if j := s.verdicts.get(epochKey{id, epoch}); j != nil && j.State == JudgementOpen {
-		s.finalize(id, s.services.mut(id), epoch, true)
+		s.finalizeEpoch(id, s.services.mut(id), epoch, true)
 	}
 }
 

@@ -4,7 +4,8 @@ package market
 
 import "slices"
 
-// This file has the rules of version 6 on hired devices, notice and the change of providers.
+// This file implements three features of services in version 6 of the rules: offers that name a device, notices of
+// termination, and the replacement of providers.
 
 // hasValidRequirements reports whether the fields District, Quorum and Device are valid.
 func (p *ServicePost) hasValidRequirements() bool {
@@ -36,7 +37,7 @@ func (s *State) servicesServedBy(device ID) (services []ID) {
 			services = append(services, id)
 		}
 	}
-	return slices.Compact(services) // a former owner's offer may name the device too
+	return slices.Compact(services) // a service may be listed twice, if a former owner also offered the device
 }
 
 // stopServing is called when a device's maker revokes the device. It marks the rest of the current epoch as unpaid in
@@ -55,7 +56,7 @@ func (v *Service) hasNoEpochsLeft() bool { return v.State == ServiceEnded || v.E
 // verdict and the client cannot avoid the payment.
 func (s *State) serviceNotice(p *ServiceNotice) Code {
 	v, k := s.services.get(p.Service), partyKey{p.Service, s.tx.Sender}
-	if v == nil || v.hasNoEpochsLeft() || !s.usesSoundRulesAt(v.Opened) {
+	if v == nil || v.hasNoEpochsLeft() || !s.usesRulesV6At(v.Opened) {
 		return ErrWindow
 	}
 	if s.tx.Sender == v.Client {
@@ -88,14 +89,14 @@ func (s *State) clientNotice(id ID, v *Service) Code {
 	return OK
 }
 
-// keepsFailing reports whether an offer must end because its last three verdicts were failures. Since version 7,
+// hasRepeatedFailures reports whether an offer must end because its last three verdicts were failures. Since version 7,
 // hasTooManyUnpaidEpochs decides instead. Services from the genesis are exempt, because generated workloads have no
 // replacement providers.
-func (s *State) keepsFailing(v *Service, o *Offer) bool {
+func (s *State) hasRepeatedFailures(v *Service, o *Offer) bool {
 	if s.usesOfferQueue(v) {
 		return o.hasTooManyUnpaidEpochs()
 	}
-	return o.Verdicts&0b111111 == uint32(Fail<<4|Fail<<2|Fail) && v.Opened != 0 && s.usesSoundRulesAt(v.Opened)
+	return o.Verdicts&0b111111 == uint32(Fail<<4|Fail<<2|Fail) && v.Opened != 0 && s.usesRulesV6At(v.Opened)
 }
 
 // replaceFailedProvider looks for a successor after a Fail verdict. Since version 7, it also runs after an epoch
@@ -116,16 +117,16 @@ func (s *State) replaceFailedProvider(id ID, v *Service, provider uint64, underS
 		return
 	}
 	if p, _ := s.bestOffer(id, v, provider); p != 0 {
-		s.activate(id, v, p)
+		s.activateProvider(id, v, p)
 		v.UnservedMS = uint32(elapsed)
-	} else if underStaked || s.keepsFailing(v, o) {
+	} else if underStaked || s.hasRepeatedFailures(v, o) {
 		s.endOffer(id, v, provider)
 	}
 }
 
-// reviewProvider runs at the start of an epoch, and reports whether any other offer should replace the active provider.
-// That is the case if the provider has failed. If too few voters could judge the provider, reviewProvider suspends the
-// provider and also returns true.
+// reviewProvider reports, at the start of an epoch, whether the active provider should be replaced by any available
+// offer. It returns true if the provider has failed. It also returns true, and suspends the provider, if too few voters
+// are eligible to evaluate the provider.
 func (s *State) reviewProvider(id ID, v *Service) (yields bool) {
 	k := partyKey{id, v.Active}
 	if !s.canReachQuorum(id, v, v.Active) {

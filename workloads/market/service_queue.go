@@ -19,8 +19,8 @@ const (
 
 func (o *Offer) hasTooManyUnpaidEpochs() bool { return bits.OnesCount8(o.Unpaid) >= maxUnpaidEpochs }
 
-// enqueue moves an offer to the back of the queue. Offers that are enqueued in the same epoch share a position.
-func (v *Service) enqueue(o *Offer) {
+// enqueueOffer moves an offer to the back of the queue. Offers that are enqueued in the same epoch share a position.
+func (v *Service) enqueueOffer(o *Offer) {
 	if o.Queued = 0; v.State == ServiceActive {
 		o.Queued = max(v.Epoch, v.Epoch+1)
 	}
@@ -48,7 +48,7 @@ func (s *State) recordOutcome(id ID, v *Service, j *Judgement) {
 		return
 	}
 	o.Unpaid |= 1
-	v.enqueue(o)
+	v.enqueueOffer(o)
 	if setback {
 		v.Setbacks = min(v.Setbacks+1, maxSetbacks)
 	}
@@ -57,7 +57,8 @@ func (s *State) recordOutcome(id ID, v *Service, j *Judgement) {
 	}
 }
 
-// chooseProvider selects the provider of the epoch that begins. A provider stays until its first epoch is settled.
+// chooseProvider selects the provider for the epoch that is starting. A provider is not replaced until its first epoch
+// has been settled.
 func (s *State) chooseProvider(id ID, v *Service) {
 	var next uint64
 	yields := v.Active == 0 || s.reviewProvider(id, v)
@@ -66,20 +67,20 @@ func (s *State) chooseProvider(id ID, v *Service) {
 	case yields || o.Unpaid&1 != 0:
 		next, _ = s.bestOffer(id, v, v.Active)
 	case uint64(v.Epoch-v.LastSwitch) >= s.paramAt(CooldownEpochs, v.Opened)<<v.Setbacks:
-		next = s.challenger(id, v)
+		next = s.findBetterProvider(id, v)
 	}
 	if next != 0 {
-		s.activate(id, v, next)
+		s.activateProvider(id, v, next)
 	}
 }
 
-// challenger returns the provider whose offer is so much better that it replaces an active provider that has not
-// failed. It returns 0 if there is no such offer.
-func (s *State) challenger(id ID, v *Service) (provider uint64) {
+// findBetterProvider returns the provider whose offer is so much better that it replaces an active provider that has
+// not failed. It returns 0 if there is no such offer.
+func (s *State) findBetterProvider(id ID, v *Service) (provider uint64) {
 	incumbent := s.offers.get(partyKey{id, v.Active})
 	current := s.offerValue(v, v.Active, incumbent)
 	best := current
-	for _, acc := range s.index.offerers[id] {
+	for _, acc := range s.index.providersByService[id] {
 		o := s.offers.get(partyKey{id, acc})
 		x, backed := s.offerValue(v, acc, o), v.canPayFines(o) || !v.canPayFines(incumbent)
 		if x > best && v.exceedsHysteresis(x, current) && o.Unpaid&1 == 0 && backed && s.isSelectable(id, v, acc, o) {
@@ -89,9 +90,10 @@ func (s *State) challenger(id ID, v *Service) (provider uint64) {
 	return provider
 }
 
-// renew puts an offer that has ended back into the queue. Its losses and its two latest outcomes still count.
-func (v *Service) renew(o *Offer, p *ProviderOffer) {
+// renewOffer puts an offer that has ended back into the queue. The offer keeps its record of slashed stake, and of
+// whether its last two epochs were paid.
+func (v *Service) renewOffer(o *Offer, p *ProviderOffer) {
 	o.Qs, o.Q = 1, [maxQualitySamples]uint16{p.Q}
 	o.State, o.Price, o.UnlockAt, o.Penalised, o.Unpaid = OfferCandidate, p.Price, 0, false, o.Unpaid&0b11
-	v.enqueue(o)
+	v.enqueueOffer(o)
 }

@@ -229,7 +229,7 @@ func newVotingService(t testing.TB, trust uint32, edit ...func(*Genesis)) *servi
 		g.Params = append(g.Params, GenesisParam{PanelSize, 5})
 	}
 	d := postService(t, ServicePost{Mechanism: Voting, PanelFee: 100, Epochs: 1, Trust: trust}, append([]func(*Genesis){caps}, edit...)...)
-	if d.s.usesSoundRules() {
+	if d.s.usesRulesV6() {
 		for _, voter := range kitVoters {
 			d.mustSend(voter, &VoterEnrol{d.id})
 		}

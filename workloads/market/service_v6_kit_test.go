@@ -34,7 +34,7 @@ func withCameras(g *Genesis) {
 // newContract posts a service with 20 epochs of 1 s and a panel fee of 60. PanelSize and Trust have the values that the
 // command-line tools use.
 func newContract(t testing.TB, m Mechanism, edit ...func(*Genesis)) contract {
-	return newContractUnder(t, soundRules, m, edit...)
+	return newContractUnder(t, rulesV6, m, edit...)
 }
 
 func newContractUnder(t testing.TB, rules uint8, m Mechanism, edit ...func(*Genesis)) contract {
@@ -51,8 +51,8 @@ func (c contract) offerOf(provider string) *ProviderOffer {
 	return &ProviderOffer{c.id, 100, 1000, 9000, 20, cameraOf(provider)}
 }
 
-// begin enrols voters, makes p1's offer and advances to the first epoch boundary.
-func (c contract) begin(voters ...string) {
+// startFirstEpoch enrols voters, makes p1's offer and advances to the first epoch boundary.
+func (c contract) startFirstEpoch(voters ...string) {
 	for _, v := range voters {
 		c.mustSend(v, &VoterEnrol{c.id})
 	}
@@ -135,22 +135,22 @@ func (c contract) sellCamera(provider string) Code {
 }
 
 // attemptInContract prepares a transaction at the end of p1's first epoch, when v1 to v3 may vote on that epoch.
-func attemptInContract(sender string, p func(contract) Payload, edit ...func(*Genesis)) func(testing.TB) attempt {
-	return func(t testing.TB) attempt {
+func attemptInContract(sender string, p func(contract) Payload, edit ...func(*Genesis)) func(testing.TB) preparedTx {
+	return func(t testing.TB) preparedTx {
 		c := newContract(t, Voting, edit...)
-		c.begin("v1", "v2", "v3")
+		c.startFirstEpoch("v1", "v2", "v3")
 		c.advancePastEpoch(0, 0)
 		return c.prepare(sender, p(c))
 	}
 }
 
-func (c contract) notice() Payload     { return &ServiceNotice{c.id} }
-func (c contract) enrolment() Payload  { return &VoterEnrol{c.id} }
-func (c contract) departure() Payload  { return &VoterLeave{c.id} }
-func (c contract) abstention() Payload { return &VerdictAbstain{c.id, 0} }
+func (c contract) notice() Payload            { return &ServiceNotice{c.id} }
+func (c contract) enrolment() Payload         { return &VoterEnrol{c.id} }
+func (c contract) voterLeavePayload() Payload { return &VoterLeave{c.id} }
+func (c contract) abstention() Payload        { return &VerdictAbstain{c.id, 0} }
 
 // attemptCameraOffer prepares an offer by p2 of the named owner's camera. Before that, p2 sends the given payloads.
-func attemptCameraOffer(owner string, first ...Payload) func(testing.TB) attempt {
+func attemptCameraOffer(owner string, first ...Payload) func(testing.TB) preparedTx {
 	return attemptInContract("p2", func(c contract) Payload {
 		for _, p := range first {
 			c.mustSend("p2", p)
@@ -159,7 +159,7 @@ func attemptCameraOffer(owner string, first ...Payload) func(testing.TB) attempt
 	})
 }
 
-var contractRefusals = []refusal{
+var contractRefusals = []rejectionCase{
 	{ErrLimit, attemptServicePost(func(p *ServicePost) { p.District = kitDistrict })},
 	{ErrLimit, attemptServicePost(func(p *ServicePost) { p.Hire, p.District = true, BBox{MinLon: 1} })},
 	{ErrLimit, attemptServicePost(func(p *ServicePost) { p.Quorum = 2 })},
@@ -190,7 +190,7 @@ var contractRefusals = []refusal{
 		for i := range uint64(maxPanel - 3) {
 			e := Envelope{Chain: kitChain, Sender: 500 + i, Nonce: 1, ValidUntil: Forever}
 			signer := Signer{RoleSender, e.Sender, seedOf(fmt.Sprint("voter", i))}
-			require.Equal(c.t, OK, c.apply(attempt{c.kit, e, c.enrolment(), []Signer{signer}}.op()))
+			require.Equal(c.t, OK, c.apply(preparedTx{c.kit, e, c.enrolment(), []Signer{signer}}.op()))
 		}
 		return c.enrolment()
 	}, func(g *Genesis) {
@@ -203,8 +203,8 @@ var contractRefusals = []refusal{
 		}
 	})},
 
-	{OK, attemptInContract("v1", contract.departure)},
-	{ErrNotInPanel, attemptInContract("v4", contract.departure)},
+	{OK, attemptInContract("v1", contract.voterLeavePayload)},
+	{ErrNotInPanel, attemptInContract("v4", contract.voterLeavePayload)},
 
 	{OK, attemptInContract("v1", contract.abstention)},
 	{ErrWindow, attemptBy("v1", &VerdictAbstain{})},
@@ -252,7 +252,7 @@ func (c *txGenerator) adaptService(sender uint64, p Payload) {
 		if p.Hire = c.intN(2) == 0; p.Hire != (c.intN(8) == 0) {
 			p.District, p.Resolution = kitDistrict, 720
 		}
-		if c.s.rules() >= queueRules && c.intN(8) == 0 {
+		if c.s.rules() >= offerQueueVersion && c.intN(8) == 0 {
 			p.Device = pickPreferred(c, c.s.devices,
 				func(d *Device) bool { return c.s.accounts.get(d.Owner).Has(Provider) })
 		}
@@ -276,7 +276,7 @@ func (c *txGenerator) adaptService(sender uint64, p Payload) {
 
 // EachContractCase calls replay with the history of each of contractCases and queueCases.
 func EachContractCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]byte)) {
-	for rules, cases := range [][]contractCase{soundRules: contractCases, queueRules: queueCases} {
+	for rules, cases := range [][]contractCase{rulesV6: contractCases, offerQueueVersion: queueCases} {
 		for _, x := range cases {
 			t.Run(x.name, func(t *testing.T) {
 				c := newContractUnder(t, uint8(rules), x.mechanism)

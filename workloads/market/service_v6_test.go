@@ -16,7 +16,7 @@ type contractCase struct {
 
 var contractCases = []contractCase{
 	{"one vote slashes nobody, and silent voters compensate the provider", Voting, func(c contract) {
-		c.begin(kitVoters...)
+		c.startFirstEpoch(kitVoters...)
 		j := c.runVote(0, 0, voterWithholds, voterAbstains)
 		require.Equal(c.t, CauseNoQuorum, j.Cause)
 		require.Zero(c.t, j.Slashed)
@@ -26,7 +26,7 @@ var contractCases = []contractCase{
 		require.Len(c.t, c.serviceRow().Voters(), 3)
 	}},
 	{"an absent minority blocks nothing and loses its seats", Voting, func(c contract) {
-		c.begin(kitVoters...)
+		c.startFirstEpoch(kitVoters...)
 		for epoch := range uint32(4) {
 			require.Equal(c.t, epoch < 3, c.serviceRow().Enrolled(accountNamed("v4")))
 			c.runVote(epoch, maxRep, maxRep, maxRep, voterAbstains)
@@ -36,14 +36,14 @@ var contractCases = []contractCase{
 	}},
 	{"two of five decide nothing, whatever they stake", Voting, func(c contract) {
 		c.mustSend("v1", &StakeDeposit{90_000})
-		c.begin(kitVoters...)
+		c.startFirstEpoch(kitVoters...)
 		for epoch := range uint32(9) {
 			require.Equal(c.t, Pass, c.runVote(epoch, 0, 0, maxRep, maxRep, maxRep).Verdict)
 		}
 		c.requireStakes(90_000, 0, 450, 450, 450)
 	}},
 	{"enrolling first captures no panel", Voting, func(c contract) {
-		c.begin("v1", "v2")
+		c.startFirstEpoch("v1", "v2")
 		c.requireActive("")
 		c.mustSend("v3", c.enrolment())
 		c.advanceTo(2000)
@@ -54,7 +54,7 @@ var contractCases = []contractCase{
 		require.Len(c.t, c.verdict(1).Panel, 4)
 	}},
 	{"measurement errors cost no stake", Voting, func(c contract) {
-		c.begin(kitVoters...)
+		c.startFirstEpoch(kitVoters...)
 		require.EqualValues(c.t, 9960, c.runVote(0, 9900, 9950, 9960, maxRep, 8900).QBucket)
 		c.requireEarned("v1", 15)
 		require.Equal(c.t, CauseLate, c.runVote(1, 0, 0, 9800, 9900, maxRep).Cause)
@@ -63,10 +63,10 @@ var contractCases = []contractCase{
 		c.requireStakes(450, 450, 450, 400, 400)
 	}},
 	{"leaving excuses only the running epoch, and too few voters suspend the provider", Voting, func(c contract) {
-		c.begin("v1", "v2", "v3", "v4")
-		c.mustSend("v3", c.departure())
+		c.startFirstEpoch("v1", "v2", "v3", "v4")
+		c.mustSend("v3", c.voterLeavePayload())
 		c.advancePastEpoch(0, 0)
-		c.mustSend("v4", c.departure())
+		c.mustSend("v4", c.voterLeavePayload())
 		c.runVote(0, maxRep, maxRep)
 		c.requireActive("")
 		c.mustSend("v5", c.enrolment())
@@ -75,7 +75,7 @@ var contractCases = []contractCase{
 		c.requireActive("p1")
 	}},
 	{"a late failure changes the provider at the boundary", Voting, func(c contract) {
-		c.begin(kitVoters...)
+		c.startFirstEpoch(kitVoters...)
 		c.mustSend("p2", c.offerOf("p2"))
 		c.runVote(0, 0, 0, 0)
 		c.requireActive("p2")
@@ -84,7 +84,7 @@ var contractCases = []contractCase{
 		c.requireEarned("p2", 0)
 	}},
 	{"a successor is paid for the time served", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		c.mustSend("p2", c.offerOf("p2"))
 		c.advancePastEpoch(0, 250)
 		require.Equal(c.t, CauseResolution, c.audit(0, 0).Cause)
@@ -93,7 +93,7 @@ var contractCases = []contractCase{
 		c.requireEarned("p2", 175)
 	}},
 	{"a sole provider below the minimum stake is removed, unless it tops up", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		c.audit(0, 0)
 		c.mustSend("p1", c.offerOf("p1"))
 		c.audit(1, 1000)
@@ -105,7 +105,7 @@ var contractCases = []contractCase{
 		c.requireGains(gains{"bob": -340, "p1": 100, "auditor": 240, "treasury": 560})
 	}},
 	{"three failures in a row remove a provider, whatever it offers", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		for epoch := range uint32(3) {
 			c.advancePastEpoch(epoch, 251)
 			c.audit(epoch, 0)
@@ -116,7 +116,7 @@ var contractCases = []contractCase{
 		c.requireActive("")
 	}},
 	{"the client's notice escapes no payment", Voting, func(c contract) {
-		c.begin("v1", "v2", "v3")
+		c.startFirstEpoch("v1", "v2", "v3")
 		c.advancePastEpoch(0, 1)
 		c.mustSend("bob", c.notice())
 		c.mustReject(ErrWindow, "bob", c.notice())
@@ -132,7 +132,7 @@ var contractCases = []contractCase{
 		c.requireStakes(500)
 	}},
 	{"a provider escapes no verdict by notice, sale or revocation", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		c.mustSend("p1", c.notice())
 		require.Equal(c.t, ErrBusy, c.sellCamera("p1"))
 		c.mustReject(ErrBusy, "p1", &DeviceRevoke{Device: cameraOf("p1")})
@@ -142,7 +142,7 @@ var contractCases = []contractCase{
 		require.EqualValues(c.t, 200, c.audit(0, 0).Slashed)
 	}},
 	{"sold and moved cameras are not selected", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		c.mustSend("p2", c.offerOf("p2"))
 		c.advancePastEpoch(0, 0)
 		require.Equal(c.t, OK, c.sellCamera("p2"))
@@ -155,7 +155,7 @@ var contractCases = []contractCase{
 		require.Equal(c.t, CauseUnverified, c.verdict(1).Cause)
 	}},
 	{"the maker's revocation ends the paid time but excuses no failure", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		c.mustSend("p2", c.offerOf("p2"))
 		c.advanceTo(1400)
 		c.mustSend("oem", &DeviceRevoke{Device: cameraOf("p1")})
@@ -173,16 +173,16 @@ func TestVerdictNeedsAMajorityOfThePanel(t *testing.T) {
 	c.id = c.create("bob", &ServicePost{
 		PriceMax: 100, EpochMS: 1000, Epochs: 1, Budget: 100, Mechanism: Voting, Hire: true, Quorum: 2,
 	})
-	c.begin(kitVoters...)
+	c.startFirstEpoch(kitVoters...)
 	j := c.runVote(0, 0, 0)
 	require.Len(t, j.Panel, 4, "the provider's organisation has no seat")
 	require.Equal(t, None, j.Verdict)
 }
 
 func TestOlderServiceSettlesAfterTheUpgrade(t *testing.T) {
-	d := newVotingService(testWithRules{t, fairRules}, 2)
+	d := newVotingService(testWithRules{t, rulesV5}, 2)
 	committee := committeeOf(1, 1, 0, 1, 2, 3)
-	committee.Rules = soundRules
+	committee.Rules = rulesV6
 	d.s.SetCommittee(committee)
 	d.vote(OK, "v1", Pass, 9000)
 	for _, p := range []Payload{&VoterEnrol{d.id}, &VerdictAbstain{d.id, 0}, &ServiceNotice{d.id}} {
@@ -195,7 +195,7 @@ func TestOlderServiceSettlesAfterTheUpgrade(t *testing.T) {
 }
 
 func TestServiceFieldsOfVersion6(t *testing.T) {
-	old := newKit(testWithRules{t, fairRules})
+	old := newKit(testWithRules{t, rulesV5})
 	for _, p := range []Payload{
 		&ServicePost{Mechanism: Voting, Quorum: 2}, &ProviderOffer{Device: ID{15: 1}}, &SampleReport{Cause: CauseLate},
 		&UptimeReport{DelayMS: 1, Cause: CauseLate}, &VerdictReveal{Verdict: Fail, Cause: CauseLate},

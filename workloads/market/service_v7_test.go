@@ -50,7 +50,7 @@ var queueCases = []contractCase{
 	}},
 	{"an epoch without a verdict yields to the next offer, and a low price does not win it back", Uptime, func(c contract) {
 		c.offerAt("p2", 1, 1000)
-		c.begin()
+		c.startFirstEpoch()
 		c.advancePastEpoch(1, 0)
 		for epoch := uint32(2); epoch < 9; epoch++ {
 			c.requireActive("p1")
@@ -60,7 +60,7 @@ var queueCases = []contractCase{
 	}},
 	{"an unreachable provider is fined and replaced at once", Uptime, func(c contract) {
 		c.offerAt("p2", 1, 1000)
-		c.begin()
+		c.startFirstEpoch()
 		c.mustReject(ErrWindow, "auditor", c.abstention())
 		c.advancePastEpoch(0, 100)
 		c.mustReject(ErrNotInPanel, "bob", c.abstention())
@@ -70,12 +70,12 @@ var queueCases = []contractCase{
 		c.requireLockedStake("p2", 999)
 	}},
 	{"only a quorum of voters can have a provider fined", Voting, func(c contract) {
-		c.begin("v1", "v2", "v3")
+		c.startFirstEpoch("v1", "v2", "v3")
 		require.Zero(c.t, c.runVote(0, voterAbstains, 0, maxRep).Slashed)
 		require.EqualValues(c.t, 1, c.runVote(1, voterAbstains, 0, voterAbstains).Slashed)
 	}},
 	{"three unpaid epochs of eight end an offer", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		for _, epoch := range []uint32{1, 2, 4, 5, 6} {
 			c.audit(epoch, 1000)
 		}
@@ -86,7 +86,7 @@ var queueCases = []contractCase{
 		c.requireLockedStake("p1", 0)
 	}},
 	{"a slashed offer keeps its loss locked, and can be renewed", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		c.audit(0, 0)
 		c.audit(1, 0)
 		c.advancePastEpoch(1, 1)
@@ -101,8 +101,8 @@ var queueCases = []contractCase{
 		c.requireLockedStake("p1", 0)
 	}},
 	{"a vacancy goes to the earlier offer, which a cheaper one replaces after a verdict", Voting, func(c contract) {
-		c.begin("v1", "v2", "v3")
-		c.mustSend("v3", c.departure())
+		c.startFirstEpoch("v1", "v2", "v3")
+		c.mustSend("v3", c.voterLeavePayload())
 		c.offerAt("p2", 1, 1000)
 		c.runVote(0, maxRep, maxRep, maxRep)
 		c.requireActive("")
@@ -142,18 +142,18 @@ var queueCases = []contractCase{
 		c.requireActive("p1") // a renewed offer starts with its promised quality
 	}},
 	{"a revoked device pays for the epoch that it held", Uptime, func(c contract) {
-		c.begin()
+		c.startFirstEpoch()
 		c.mustSend("oem", &DeviceRevoke{Device: cameraOf("p1")})
 		require.EqualValues(c.t, 1, c.audit(0, 1000).Slashed)
 	}},
 	{"an outvoted voter loses only its fee", Voting, func(c contract) {
-		c.begin(kitVoters...)
+		c.startFirstEpoch(kitVoters...)
 		c.runVote(0, 0, voterWithholds, maxRep, maxRep, maxRep)
 		c.requireStakes(450, 400)
 		c.requireEarned("v1", 0)
 	}},
 	{"a backlog in the expiry queue costs its author, and no voter", Voting, func(c contract) {
-		c.begin("v1", "v2", "v3")
+		c.startFirstEpoch("v1", "v2", "v3")
 		for range 3 {
 			c.mustSend("carol", &ServicePost{EpochMS: 10, Epochs: 100, Mechanism: Uptime})
 		}
@@ -175,7 +175,7 @@ var queueCases = []contractCase{
 		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Uptime, Device: cameraOf("p1")})
 		c = c.postSecondService(func(p *ServicePost) { p.Device = cameraOf("p1") })
 		c.mustReject(ErrTermsChanged, "p2", c.offerOf("p2"))
-		c.begin()
+		c.startFirstEpoch()
 		require.EqualValues(c.t, 200, c.audit(0, 0).Slashed)
 		require.Zero(c.t, c.serviceRow().BonusPool)
 	}},
@@ -185,7 +185,7 @@ func TestQuorumIsAMajorityOfTheVoters(t *testing.T) {
 	for _, x := range []struct{ panelSize, asked, want uint8 }{
 		{9, 0, 3}, {9, 2, 3}, {9, 5, 3}, {9, 33, 3}, {3, 0, 2}, {3, 3, 3}, {3, 4, 3},
 	} {
-		k := newKit(testWithRules{t, queueRules}, withParam(PanelSize, uint64(x.panelSize)))
+		k := newKit(testWithRules{t, offerQueueVersion}, withParam(PanelSize, uint64(x.panelSize)))
 		k.mustSend("bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Voting, Quorum: x.asked})
 		require.Equal(t, x.want, k.s.services.get(k.resultID()).Quorum, "%+v", x)
 	}
@@ -194,9 +194,9 @@ func TestQuorumIsAMajorityOfTheVoters(t *testing.T) {
 func TestServiceOfVersion6KeepsItsTermsAfterTheUpgrade(t *testing.T) {
 	c := newContract(t, Uptime)
 	c.mustReject(ErrEncoding, "bob", &ServicePost{Mechanism: Uptime, Hire: true, Device: ID{1}})
-	c.begin()
+	c.startFirstEpoch()
 	committee := committeeOf(1, 1, 0, 1, 2, 3)
-	committee.Rules = queueRules
+	committee.Rules = offerQueueVersion
 	c.s.SetCommittee(committee)
 	c.advancePastEpoch(0, 0)
 	c.mustReject(ErrWindow, "auditor", c.abstention())

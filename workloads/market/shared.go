@@ -58,7 +58,9 @@ func (r *sharedReplica) Query(q []byte) []byte { return r.exec.checkOut(r.curren
 func (r *sharedReplica) Audit() error { return r.exec.checkOut(r.current()).Audit() }
 
 // CoalescesBlocks is like [State.CoalescesBlocks], for the replica's current state.
-func (r *sharedReplica) CoalescesBlocks() bool { return r.current().signingContext.rules >= batchRules }
+func (r *sharedReplica) CoalescesBlocks() bool {
+	return r.current().signingContext.rules >= batchVerificationVersion
+}
 
 // LastTick is like [State.LastTick], for the replica's current state.
 func (r *sharedReplica) LastTick() LastTick { return r.current().lastTick }

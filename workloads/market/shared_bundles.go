@@ -8,24 +8,24 @@ import (
 	"github.com/edgebft/edgebft/internal/app/wrapper"
 )
 
-// bundleBytesPerOperation is the number of bundle bytes that count as one operation toward the limits of a
-// sharedExecution. The value exceeds the size of a transaction, so that a working copy's undo journal is long enough
-// for the bundles that a portal has in flight.
+// bundleBytesPerOperation converts the size of a transaction bundle to a number of operations, the unit in which a
+// sharedExecution limits its history. The value is deliberately larger than a transaction. A working copy thus retains
+// enough history to roll back all bundles that a portal has in flight.
 const bundleBytesPerOperation = 512
 
 func (n *historyNode) bundleSizeInOps() int {
 	return wrapper.BundleSize(n.op) / bundleBytesPerOperation
 }
 
-// historySegment is a stretch of history that ends once its bundles exceed a total size. Users of this type bound their
-// memory by retaining only the current and the previous segment.
+// historySegment is a run of consecutive operations. It ends when the total size of its transaction bundles exceeds a
+// limit. Callers bound their memory by retaining only the current and the previous segment.
 type historySegment struct {
 	start           uint64
 	bundleSizeInOps int
 }
 
-// add adds the size of n's bundle to the segment. If the total then exceeds maxWeight, add returns the start of the
-// completed segment and true. The parameter at then becomes the start of the next segment.
+// add adds the size of n's transaction bundle to the segment. If the total exceeds maxWeight, the segment is complete:
+// add returns its start and true, and begins a new segment at the position given by the parameter at.
 func (g *historySegment) add(n *historyNode, at uint64, maxWeight int) (start uint64, complete bool) {
 	if g.bundleSizeInOps += n.bundleSizeInOps(); g.bundleSizeInOps <= maxWeight {
 		return 0, false

@@ -14,7 +14,7 @@ import (
 
 func TestSharedExecutionLimitsBundlesInBytes(t *testing.T) {
 	const window, windowBytes, size = 128, 128 * bundleBytesPerOperation, 8 << 10
-	x, c := newGeneratorExecution(t, bundleRules, window), newTxGenerator(testWithRules{t, bundleRules}, 1)
+	x, c := newGeneratorExecution(t, bundleRulesVersion, window), newTxGenerator(testWithRules{t, bundleRulesVersion}, 1)
 	replicas := []protocols.Application{x.newReplica(), x.newReplica()}
 	var ops [][]byte
 	for range 100 {

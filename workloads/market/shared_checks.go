@@ -27,7 +27,7 @@ func (x *sharedExecution) checksCacheEntry(op []byte) **cachedChecks {
 // checks returns the result of State.Checks in the state of the given node. It avoids rolling the working copy back
 // where possible, because most replicas lag behind that copy.
 func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op []byte) []protocols.SigCheck {
-	if transactions, ok := DecodeBundle(op); ok && at.signingContext.rules >= bundleRules {
+	if transactions, ok := DecodeBundle(op); ok && at.signingContext.rules >= bundleRulesVersion {
 		for _, tx := range transactions {
 			dst = x.checks(dst, at, tx)
 		}

@@ -18,7 +18,7 @@ type workingCopy struct {
 	// newly executed transaction.
 	rolledBackTxs  int
 	lastUsed       uint64         // sharedExecution.executedOps at the last use
-	currentSegment historySegment // its start is a version
+	currentSegment historySegment // currentSegment.start is a state version
 }
 
 // rowCopiesPerOperation is roughly how many rows can be copied in the time of one operation.
@@ -32,7 +32,8 @@ func (w *workingCopy) canRollBackTo(id stateID) bool {
 	return w.releasedVersion <= id.version && id.version <= w.version && w.path[id.version-w.releasedVersion] == id
 }
 
-// push records the state after an operation, and bounds the journal.
+// push records that the working copy has advanced to node n. It also releases old versions, to bound the size of the
+// undo journal.
 func (w *workingCopy) push(n *historyNode, keep int) {
 	if w.path = append(w.path, n.stateID); len(w.path) > 2*keep {
 		w.path = slices.Delete(w.path, 0, keep)
@@ -60,7 +61,8 @@ func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 		w = x.addCopy(fork.base, []stateID{fork.stateID})
 	case w.rolledBackTxs > copyCost:
 		w.rolledBackTxs = 0
-		// Keep some undo history from before the fork, because speculative replicas roll back further when they abort.
+		// Let the new copy roll back beyond the fork. A speculative replica needs such a rollback when its protocol
+		// aborts.
 		w = x.addCopy(w.State, slices.Clone(w.path[max(int(fork.version-w.releasedVersion)-x.journalLength()/4, 0):]))
 	default:
 		position := w.Position()
@@ -81,9 +83,11 @@ func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 	return w
 }
 
-// nearestCopy returns the copy that is cheapest to move to n, and the ancestor of n to which the copy must roll back. A
-// copy's earlier rollbacks add to its cost, so that idle copies are preferred. If no copy can reach n, the copy is nil
-// and the ancestor is the node that holds a full state (historyNode.base).
+// nearestCopy returns the working copy that is cheapest to bring into the state of node n. It also returns fork, the
+// ancestor of n to which that copy must first roll back. A copy's earlier rollbacks add to its cost, so that idle
+// copies are preferred.
+//
+// If no copy can reach n, best is nil, and fork is the ancestor that holds a full state (historyNode.base).
 func (x *sharedExecution) nearestCopy(n *historyNode, copyCost int) (best *workingCopy, fork *historyNode) {
 	minCost := math.MaxInt
 	for replays := 0; replays < minCost && n != nil; replays, n = replays+1, n.parent {
@@ -128,8 +132,8 @@ func (s *State) clone(floor uint64) *State {
 		t.copyTo(c.tables[i])
 		t.copyJournalTo(c.tables[i], floor)
 	}
-	c.skipHashAhead = true
-	c.unshare()
+	c.skipBackgroundHashing = true
+	c.detachFromSharedTree()
 	return c
 }
 

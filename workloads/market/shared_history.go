@@ -19,7 +19,7 @@ type sharedExecution struct {
 	// executedOps counts the operations that were executed rather than reused. The age of idle copies is measured by
 	// this count.
 	executedOps    uint64
-	currentSegment historySegment // its start is a value of executedOps
+	currentSegment historySegment // currentSegment.start is a value of executedOps
 	hasher         rowHasher
 	// checksCache caches the results of Checks, indexed by a checksum of the operation.
 	checksCache []*cachedChecks
@@ -28,7 +28,7 @@ type sharedExecution struct {
 	snapshotID stateID
 	zeros      []byte
 
-	verdicts []bool // results of the signature checks in the current call of apply
+	signatureResults []bool // results of the signature checks in the current call of apply
 }
 
 // maxBranches is the maximum number of cached nodes per version. It is also the maximum number of working copies.
@@ -72,10 +72,10 @@ func (x *sharedExecution) baseNode(s *State) *historyNode {
 // apply returns the node that results from applying op to the given node. It calls verify exactly as State.Apply would,
 // because the simulation charges for each call.
 func (x *sharedExecution) apply(at *historyNode, op []byte, verify protocols.Verify) *historyNode {
-	x.verdicts = x.verdicts[:0]
+	x.signatureResults = x.signatureResults[:0]
 	branches := &x.recentNodes[(at.version+1)%uint64(len(x.recentNodes))]
 	for _, n := range *branches {
-		if n.parentID == at.stateID && bytes.Equal(n.op, op) && x.hasSameVerdicts(n, verify) {
+		if n.parentID == at.stateID && bytes.Equal(n.op, op) && x.hasSameSignatureResults(n, verify) {
 			return n
 		}
 	}
@@ -90,22 +90,22 @@ func (x *sharedExecution) apply(at *historyNode, op []byte, verify protocols.Ver
 	return n
 }
 
-func (x *sharedExecution) hasSameVerdicts(n *historyNode, verify protocols.Verify) bool {
+func (x *sharedExecution) hasSameSignatureResults(n *historyNode, verify protocols.Verify) bool {
 	for i := range n.checks {
-		if x.verdict(i, &n.checks[i], verify) == slices.Contains(n.failedChecks, i) {
+		if x.signatureResult(i, &n.checks[i], verify) == slices.Contains(n.failedChecks, i) {
 			return false
 		}
 	}
 	return true
 }
 
-// verdict returns the result of the current operation's i-th signature check, and calls verify at most once for each i.
-// Caching by index is safe because execution is deterministic: the earlier results determine the i-th check.
-func (x *sharedExecution) verdict(i int, c *protocols.SigCheck, verify protocols.Verify) bool {
-	if i == len(x.verdicts) {
-		x.verdicts = append(x.verdicts, verify(*c))
+// signatureResult returns the result of the current operation's i-th signature check, and calls verify at most once for
+// each i. Caching by index is safe because execution is deterministic: the earlier results determine the i-th check.
+func (x *sharedExecution) signatureResult(i int, c *protocols.SigCheck, verify protocols.Verify) bool {
+	if i == len(x.signatureResults) {
+		x.signatureResults = append(x.signatureResults, verify(*c))
 	}
-	return x.verdicts[i]
+	return x.signatureResults[i]
 }
 
 // execute applies an operation to a working copy and records the outcome.
@@ -128,7 +128,7 @@ func (x *sharedExecution) execute(at *historyNode, op []byte, verify protocols.V
 			c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // both may alias scratch space
 			n.checks, announced = append(n.checks, c), nil
 		}
-		ok := x.verdict(i, &c, verify)
+		ok := x.signatureResult(i, &c, verify)
 		if !ok {
 			n.failedChecks = append(n.failedChecks, i)
 		}

@@ -72,7 +72,7 @@ func (h *rowHasher) summarize(s *State) stateSummary {
 func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
 	h.sum = before
 	for _, t := range s.tables {
-		t.sumChanges(h, s.version)
+		t.hashChangedRows(h, s.version)
 	}
 	return h.finish(s)
 }
@@ -90,9 +90,9 @@ func (t *tableStore[K, V]) sumRows(h *rowHasher) {
 	}
 }
 
-// sumChanges updates h for the rows that the last operation changed: it subtracts their old values and adds their
+// hashChangedRows updates h for the rows that the last operation changed: it subtracts their old values and adds their
 // current values.
-func (t *tableStore[K, V]) sumChanges(h *rowHasher, version uint64) {
+func (t *tableStore[K, V]) hashChangedRows(h *rowHasher, version uint64) {
 	first := len(t.undo)
 	for first > t.undoStart && t.undo[first-1].step >= firstStep(version) {
 		first--

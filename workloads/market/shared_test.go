@@ -31,7 +31,7 @@ func randomHistory(t *testing.T, rules uint8, seed uint64, n int) (ops [][]byte,
 	c := newTxGenerator(testWithRules{t, rules}, seed)
 	for i := range n {
 		transactions := make([][]byte, 1)
-		if rules >= bundleRules && i%5 == 0 {
+		if rules >= bundleRulesVersion && i%5 == 0 {
 			transactions = make([][]byte, 2+i%3)
 		}
 		for j := range transactions {

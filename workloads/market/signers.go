@@ -32,7 +32,7 @@ func (t Type) Roles() []Role {
 
 // Tier returns 2 for a type that the parameter Tier switches on, and 1 for any other.
 func (t Type) Tier() int {
-	if r := rules[t]; r != nil && r.sinceVersion == tier2Rules {
+	if r := rules[t]; r != nil && r.sinceVersion == tier2RulesVersion {
 		return 2
 	}
 	return 1

@@ -63,32 +63,32 @@ type State struct {
 	journalStep     uint64
 	restoreErr      error // set by a failed Restore
 
-	tables       []anyTable
-	accounts     *table[uint64, Account]
-	models       *table[ID, Model]
-	devices      *table[ID, Device]
-	links        *table[linkKey, Link]
-	auctions     *table[ID, Auction]
-	bids         *table[partyKey, Bid]
-	grants       *table[partyKey, Grant]
-	topics       *table[ID, Topic]
-	services     *table[ID, Service]
-	offers       *table[partyKey, Offer]
-	verdicts     *table[epochKey, Judgement]
-	votes        *table[voteKey, Vote]
-	channels     *table[ID, Channel]
-	anchors      *table[anchorKey, Anchor]
-	sites        *table[uint32, uint64]
-	pots         *table[Pot, uint64]
-	expiry       *table[expiryKey, struct{}]
-	shares       *table[uint16, Share]
-	beacons      *table[uint32, Beacon]
-	params       *table[paramKey, uint64]
-	brokers      *table[uint64, Broker]
-	measurements *table[measureKey, struct{}]
-	enclaves     *table[Key, uint64]
-	clock        *table[uint8, Clock]
-	readings     *table[ID, Readings]
+	tables          []anyTable
+	accounts        *table[uint64, Account]
+	models          *table[ID, Model]
+	devices         *table[ID, Device]
+	ownershipLinks  *table[linkKey, Link]
+	auctions        *table[ID, Auction]
+	bids            *table[partyKey, Bid]
+	grants          *table[partyKey, Grant]
+	topics          *table[ID, Topic]
+	services        *table[ID, Service]
+	offers          *table[partyKey, Offer]
+	verdicts        *table[epochKey, Judgement]
+	votes           *table[voteKey, Vote]
+	channels        *table[ID, Channel]
+	anchors         *table[anchorKey, Anchor]
+	lastSlotBySite  *table[uint32, uint64]
+	pots            *table[Pot, uint64]
+	expiry          *table[expiryKey, struct{}]
+	beaconShares    *table[uint16, Share]
+	beacons         *table[uint32, Beacon]
+	params          *table[paramKey, uint64]
+	brokers         *table[uint64, Broker]
+	measurements    *table[measureKey, struct{}]
+	enclaveCounters *table[Key, uint64]
+	clock           *table[uint8, Clock]
+	readings        *table[ID, Readings]
 
 	announcedFirmware *table[ID, Firmware]
 	installedFirmware *table[ID, Firmware]
@@ -100,10 +100,10 @@ type State struct {
 	sessions          *table[ID, Session]
 	slots             *table[ID, Slot]
 	orders            *table[partyKey, Order]
-	covers            *table[ID, Cover]
+	insurancePolicies *table[ID, Cover]
 
 	committeeHeader *table[uint8, committeeHeader]
-	seats           *table[uint16, Seat]
+	validatorSeats  *table[uint16, Seat]
 	// bundledTxCount has a single row, which the first bundle creates. The row counts all bundled transactions except
 	// the first of each bundle, so it equals Position minus Version.
 	bundledTxCount *table[uint8, uint64]
@@ -117,10 +117,10 @@ type State struct {
 	// A state copied from a Template uses sharedTree instead of its own tree. root is then the last computed root.
 	sharedTree *sharedTree
 	root       Hash
-	// unflushedTxs counts the transactions since the last flush. skipHashAhead is set for a workingCopy, which rarely
-	// needs a root.
-	unflushedTxs  uint64
-	skipHashAhead bool
+	// unflushedTxs counts the transactions whose changes have not been passed to the Merkle tree. skipBackgroundHashing
+	// is set for a workingCopy, which rarely needs a state root.
+	unflushedTxs          uint64
+	skipBackgroundHashing bool
 
 	// Scratch space, meaningless between calls.
 	tx         Tx
@@ -143,8 +143,8 @@ type config struct {
 	supply            uint64
 	brokers           []uint64 // ascending
 	digest            Hash
-	// cofactored is Genesis.Cofactored.
-	cofactored bool
+	// usesCofactoredVerification is Genesis.Cofactored.
+	usesCofactoredVerification bool
 	// standingPanels holds Genesis.StandingPanels, by service.
 	standingPanels map[ID]*Judgement
 	// For a ledger restored from a backup: its earlier chain ids, newest first, and their genesis digests.
@@ -164,7 +164,7 @@ func newState(cfg config) *State {
 	s.accounts = newTable(s, 0x01, u64Key, func(c *codec, v *Account) { v.encodeOrDecode(c) })
 	s.models = newTable(s, 0x02, idKey, func(c *codec, v *Model) { v.encodeOrDecode(c) })
 	s.devices = newTable(s, 0x03, idKey, func(c *codec, v *Device) { v.encodeOrDecode(c) })
-	s.links = newTable(s, 0x04, func(c *codec, k *linkKey) {
+	s.ownershipLinks = newTable(s, 0x04, func(c *codec, k *linkKey) {
 		c.id(&k.device)
 		c.u32(&k.hop)
 	}, func(c *codec, v *Link) { v.encodeOrDecode(c) })
@@ -189,14 +189,14 @@ func newState(cfg config) *State {
 		c.u64(&k.slot)
 	}, func(c *codec, v *Anchor) { v.encodeOrDecode(c) })
 	// Two tables may share a table number, because their keys differ in length and so cannot collide.
-	s.sites = newTable(s, 0x0E, func(c *codec, k *uint32) { c.u32(k) }, func(c *codec, v *uint64) { c.u64(v) })
+	s.lastSlotBySite = newTable(s, 0x0E, func(c *codec, k *uint32) { c.u32(k) }, func(c *codec, v *uint64) { c.u64(v) })
 	s.pots = newTable(s, 0x15, func(c *codec, k *Pot) { potKey(c, k) }, func(c *codec, v *uint64) { c.u64(v) })
 	s.expiry = newTable(s, 0x16, func(c *codec, k *expiryKey) {
 		c.u64(&k.deadline)
 		enum8(c, &k.kind, ExpireAuctionClose, ExpireCover)
 		c.id(&k.id)
 	}, nothing)
-	s.shares = newTable(s, 0x17, func(c *codec, k *uint16) { c.u16(k) },
+	s.beaconShares = newTable(s, 0x17, func(c *codec, k *uint16) { c.u16(k) },
 		func(c *codec, v *Share) { v.encodeOrDecode(c) })
 	s.beacons = newTable(s, 0x17, func(c *codec, k *uint32) { c.u32(k) },
 		func(c *codec, v *Beacon) { v.encodeOrDecode(c) })
@@ -214,7 +214,7 @@ func newState(cfg config) *State {
 		c.id(&k.service)
 		c.hash(&k.measurement)
 	}, nothing)
-	s.enclaves = newTable(s, 0x18, func(c *codec, k *Key) { c.key(k) }, func(c *codec, v *uint64) { c.u64(v) })
+	s.enclaveCounters = newTable(s, 0x18, func(c *codec, k *Key) { c.key(k) }, func(c *codec, v *uint64) { c.u64(v) })
 	s.clock = newTable(s, 0x19, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *Clock) { v.encodeOrDecode(c) })
 	// Since version 2 of the rules; see requiredTables.
 	s.readings = newTable(s, 0x1A, idKey, func(c *codec, v *Readings) { v.encodeOrDecode(c) })
@@ -229,10 +229,10 @@ func newState(cfg config) *State {
 	s.sessions = newTable(s, 0x12, idKey, func(c *codec, v *Session) { v.encodeOrDecode(c) })
 	s.slots = newTable(s, 0x13, idKey, func(c *codec, v *Slot) { v.encodeOrDecode(c) })
 	s.orders = newTable(s, 0x14, party, func(c *codec, v *Order) { v.encodeOrDecode(c) })
-	s.covers = newTable(s, 0x1E, idKey, func(c *codec, v *Cover) { v.encodeOrDecode(c) })
+	s.insurancePolicies = newTable(s, 0x1E, idKey, func(c *codec, v *Cover) { v.encodeOrDecode(c) })
 	// In all versions.
 	s.committeeHeader = newTable(s, 0x1B, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *committeeHeader) { v.encodeOrDecode(c) })
-	s.seats = newTable(s, 0x1B, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Seat) { v.encodeOrDecode(c) })
+	s.validatorSeats = newTable(s, 0x1B, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Seat) { v.encodeOrDecode(c) })
 	// Since version 7.
 	s.bundledTxCount = newTable(s, 0x1F, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, u64Key)
 	s.addFederationTables()
@@ -331,9 +331,9 @@ func (s *State) Root() protocols.Digest {
 // A large state passes its changes to the Merkle tree every flushInterval transactions.
 const flushInterval = 256
 
-// hashAhead lets the tree of a large state prepare the next root in the background.
-func (s *State) hashAhead() {
-	if s.unflushedTxs >= flushInterval && !s.skipHashAhead && s.tree.Large() {
+// startBackgroundHashing lets the tree of a large state prepare the next root in the background.
+func (s *State) startBackgroundHashing() {
+	if s.unflushedTxs >= flushInterval && !s.skipBackgroundHashing && s.tree.Large() {
 		s.flush()
 		s.tree.Advance()
 	}

@@ -53,7 +53,7 @@ func (s *State) registrationChainID(id ID, d *Device) uint32 {
 	if len(s.config.formerChainIDs) == 0 {
 		return s.config.chain
 	}
-	first := s.links.get(linkKey{id, 0})
+	first := s.ownershipLinks.get(linkKey{id, 0})
 	chain, _ := s.findChainID(func(chain uint32) bool {
 		head := LinkGenesis(chain, id, d.OEM)
 		if first == nil {

@@ -24,7 +24,7 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 		return ErrUnknownRecipient
 	}
 	if s.parcels.get(id) == nil {
-		fee := s.holdCost(hourMS, s.Position())
+		fee := s.occupancyCost(hourMS, s.Position())
 		if s.accounts.get(s.tx.Sender).Balance < fee {
 			return ErrFunds
 		}
@@ -67,7 +67,7 @@ func (s *State) mayRecordEvent(p *EpcisAnchor) bool {
 	}
 	if p.BizStep == Commissioning { // the first packing of an empty parcel sets its contents
 		packs := p.EventType == AggregationEvent && p.Action == ActionAdd && p.EpcCount != 0
-		return s.usesFairRules() && packs && sender == v.Custodian && v.Receiver == 0 && v.EpcCount == 0 &&
+		return s.usesRulesV5() && packs && sender == v.Custodian && v.Receiver == 0 && v.EpcCount == 0 &&
 			v.EpcRoot == Hash{}
 	}
 	listed := p.EpcCount != 0 || p.EpcRoot != Hash{}
@@ -125,10 +125,10 @@ func (v *Shipment) shipperPayment() uint64 {
 func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 	buyer, parcel := s.tx.Sender, s.parcels.get(p.Parcel)
 	old, exists := read(s.shipments, p.Parcel)
-	deposit := s.holdCost(s.msUntil(p.Deadline), s.Position())
+	deposit := s.occupancyCost(s.msUntil(p.Deadline), s.Position())
 	switch {
-	case exists && (old.State == ShipmentLocked || !s.usesFairRules()), p.Deadline <= s.Now(), p.PenaltyBps > 10_000,
-		s.usesFairRules() && s.msUntil(p.Deadline) > s.param(EscrowMS):
+	case exists && (old.State == ShipmentLocked || !s.usesRulesV5()), p.Deadline <= s.Now(), p.PenaltyBps > 10_000,
+		s.usesRulesV5() && s.msUntil(p.Deadline) > s.param(EscrowMS):
 		return ErrPurchaseOrder
 	case s.accounts.get(p.Consignee) == nil, p.Payee != 0 && s.accounts.get(p.Payee) == nil:
 		return ErrUnknownRecipient
@@ -136,13 +136,13 @@ func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 		return ErrTermsChanged
 	case s.accounts.get(buyer).Balance < addSat(p.Amount, deposit):
 		return ErrFunds
-	case s.isAtOpenLimit(buyer):
+	case s.isAtOpenObjectLimit(buyer):
 		return ErrLimit
 	}
 	s.lock(buyer, PotShipments, p.Amount+deposit)
 	v := s.shipments.put(p.Parcel, Shipment{
 		Buyer: buyer, Consignee: p.Consignee, Amount: p.Amount, Deadline: p.Deadline, MaxTemp: p.MaxTemp, PenaltyBps: p.PenaltyBps, State: ShipmentLocked,
-		Due: old.Due, Opened: s.positionIfFairRules(), Payee: p.Payee, Deposit: deposit,
+		Due: old.Due, Opened: s.positionSinceV5(), Payee: p.Payee, Deposit: deposit,
 	})
 	if parcel != nil && parcel.Receiver != 0 {
 		v.Shipper = parcel.Custodian

@@ -353,11 +353,11 @@ type anyTable interface {
 	view() (v *tableView, size int64)
 	read(r *bufio.Reader, tree *merkle.Tree, buf []byte) error
 	appendChanges(dst []byte) []byte
-	markAll()
+	markAllDirty()
 	copyTo(empty anyTable)
 	copyJournalTo(other anyTable, floor uint64)
 	sumRows(h *rowHasher)
-	sumChanges(h *rowHasher, version uint64)
+	hashChangedRows(h *rowHasher, version uint64)
 	clear()
 	unreleasedEntries() int
 	trim()

@@ -16,7 +16,7 @@ const maxRowBytes = 4096
 type rowReader struct {
 	r     *bufio.Reader
 	table byte
-	buf   []byte // of at least maxRowBytes bytes
+	buf   []byte // scratch buffer of at least maxRowBytes bytes
 
 	row             codec
 	count, rowsRead uint64

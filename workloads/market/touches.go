@@ -12,32 +12,32 @@ import (
 
 // Kinds of objects that transactions touch.
 const (
-	spaceNow uint8 = iota // ledger time
-	spaceNonce
-	spaceNewKey
-	spaceHandle // the next account handle
-	spaceBeacon
-	spaceParam
-	spaceModel
-	spaceDevice
-	spaceSeries // a device's series of readings
-	spaceFirmware
-	spaceSite
-	spaceAuction
-	spaceTopic
-	spaceService
-	spaceChannel
-	spaceOrder
-	spaceConnector
-	spaceSession
-	spaceSlot
-	spaceCover
-	spaceStreams // the payment streams to and from all other ledgers
+	keyspaceLedgerTime uint8 = iota // ledger time
+	keyspaceNonce
+	keyspaceNewKey
+	keyspaceNextAccount // the next account handle
+	keyspaceBeacon
+	keyspaceParam
+	keyspaceModel
+	keyspaceDevice
+	keyspaceReadings // a device's series of readings
+	keyspaceFirmware
+	keyspaceSite
+	keyspaceAuction
+	keyspaceTopic
+	keyspaceService
+	keyspaceChannel
+	keyspaceOrder
+	keyspaceConnector
+	keyspaceSession
+	keyspaceSlot
+	keyspaceInsurance
+	keyspacePaymentStreams // the payment streams to and from all other ledgers
 )
 
 // objectAccess describes an object that a transaction type touches. off and len locate its id in the payload.
 type objectAccess struct {
-	space    uint8
+	keyspace uint8
 	off, len int
 	mode     commute.Mode
 }
@@ -62,9 +62,9 @@ type objectAccess struct {
 //   - an auditor's VerdictAbstain, and the service's offers
 //   - a delivered payment, and a change of its recipient's key
 var accessesByType = func() (t [256][]objectAccess) {
-	now := objectAccess{space: spaceNow, mode: commute.Read}
+	now := objectAccess{keyspace: keyspaceLedgerTime, mode: commute.Read}
 	object := func(space uint8, length int, mode commute.Mode) objectAccess {
-		return objectAccess{space: space, len: length, mode: mode}
+		return objectAccess{keyspace: space, len: length, mode: mode}
 	}
 	at := func(off int, a objectAccess) objectAccess { a.off = off; return a }
 	add := func(a objectAccess, types ...Type) {
@@ -72,41 +72,41 @@ var accessesByType = func() (t [256][]objectAccess) {
 			t[x] = append(t[x], a)
 		}
 	}
-	add(object(spaceNewKey, 32, commute.Exclusive), TypeAccountOpen, TypeDeviceRegister, TypeDeviceClaim)
-	add(at(8, object(spaceNewKey, 32, commute.Exclusive)), TypeAccountRekey)
-	add(at(16, object(spaceNewKey, 32, commute.Exclusive)), TypeDeviceRekey)
-	for _, space := range []uint8{spaceDevice, spaceSeries, spaceFirmware} {
+	add(object(keyspaceNewKey, 32, commute.Exclusive), TypeAccountOpen, TypeDeviceRegister, TypeDeviceClaim)
+	add(at(8, object(keyspaceNewKey, 32, commute.Exclusive)), TypeAccountRekey)
+	add(at(16, object(keyspaceNewKey, 32, commute.Exclusive)), TypeDeviceRekey)
+	for _, space := range []uint8{keyspaceDevice, keyspaceReadings, keyspaceFirmware} {
 		add(object(space, 16, commute.Exclusive), TypeDeviceRekey)
 	}
-	add(objectAccess{space: spaceHandle}, TypeAccountOpen)
-	add(objectAccess{space: spaceStreams}, TypeSiteOpen, TypeRemoteTransfer, TypePeerFreeze, TypeUnclaimedPay)
-	add(objectAccess{space: spaceNow}, TypeClockTick)
-	add(objectAccess{space: spaceBeacon}, TypeBeaconReveal)
-	add(object(spaceParam, 2, commute.Exclusive), TypeParamSet)
-	add(object(spaceModel, 16, commute.Exclusive), TypeModelPut, TypeFirmwareAnnounce)
-	add(at(32, object(spaceModel, 16, commute.Read)), TypeDeviceRegister, TypeDeviceClaim)
-	add(object(spaceDevice, 16, commute.Exclusive), TypeDeviceCheckIn, TypeDeviceCheckOut, TypeOwnershipTransfer, TypeDeviceRevoke, TypeDeviceDescribe, TypeAuctionOpen, TypeFeatureUnlock, TypeTariffPut, TypeGatewaySet)
-	add(object(spaceFirmware, 16, commute.Exclusive), TypeFirmwareAck)
-	add(object(spaceSeries, 16, commute.Exclusive), TypeReadingAppend, TypeGatewaySet, TypeOwnershipTransfer)
-	add(object(spaceSite, 4, commute.Exclusive), TypeAnchorReadings)
-	add(object(spaceAuction, 16, commute.Add), TypeBidCommit, TypeBidReveal)
-	add(object(spaceAuction, 16, commute.Exclusive), TypeBidOpen, TypeAuctionClose, TypeAwardPay, TypeKeyDeliver, TypeAwardCancel)
-	add(object(spaceTopic, 16, commute.Add), TypeAccessBuy)
-	add(object(spaceService, 16, commute.Add), TypeProviderOffer, TypeVerdictCommit, TypeVerdictReveal)
-	add(object(spaceService, 16, commute.Exclusive), TypeSampleReport, TypeAttestedVerdict, TypeVerdictFinalize, TypeUptimeReport)
-	add(object(spaceService, 16, commute.Add), TypeVerdictAbstain)
-	add(object(spaceService, 16, commute.Exclusive), TypeServiceNotice, TypeVoterEnrol, TypeVoterLeave)
-	add(at(38, object(spaceDevice, 16, commute.Read)), TypeProviderOffer)
+	add(objectAccess{keyspace: keyspaceNextAccount}, TypeAccountOpen)
+	add(objectAccess{keyspace: keyspacePaymentStreams}, TypeSiteOpen, TypeRemoteTransfer, TypePeerFreeze, TypeUnclaimedPay)
+	add(objectAccess{keyspace: keyspaceLedgerTime}, TypeClockTick)
+	add(objectAccess{keyspace: keyspaceBeacon}, TypeBeaconReveal)
+	add(object(keyspaceParam, 2, commute.Exclusive), TypeParamSet)
+	add(object(keyspaceModel, 16, commute.Exclusive), TypeModelPut, TypeFirmwareAnnounce)
+	add(at(32, object(keyspaceModel, 16, commute.Read)), TypeDeviceRegister, TypeDeviceClaim)
+	add(object(keyspaceDevice, 16, commute.Exclusive), TypeDeviceCheckIn, TypeDeviceCheckOut, TypeOwnershipTransfer, TypeDeviceRevoke, TypeDeviceDescribe, TypeAuctionOpen, TypeFeatureUnlock, TypeTariffPut, TypeGatewaySet)
+	add(object(keyspaceFirmware, 16, commute.Exclusive), TypeFirmwareAck)
+	add(object(keyspaceReadings, 16, commute.Exclusive), TypeReadingAppend, TypeGatewaySet, TypeOwnershipTransfer)
+	add(object(keyspaceSite, 4, commute.Exclusive), TypeAnchorReadings)
+	add(object(keyspaceAuction, 16, commute.Add), TypeBidCommit, TypeBidReveal)
+	add(object(keyspaceAuction, 16, commute.Exclusive), TypeBidOpen, TypeAuctionClose, TypeAwardPay, TypeKeyDeliver, TypeAwardCancel)
+	add(object(keyspaceTopic, 16, commute.Add), TypeAccessBuy)
+	add(object(keyspaceService, 16, commute.Add), TypeProviderOffer, TypeVerdictCommit, TypeVerdictReveal)
+	add(object(keyspaceService, 16, commute.Exclusive), TypeSampleReport, TypeAttestedVerdict, TypeVerdictFinalize, TypeUptimeReport)
+	add(object(keyspaceService, 16, commute.Add), TypeVerdictAbstain)
+	add(object(keyspaceService, 16, commute.Exclusive), TypeServiceNotice, TypeVoterEnrol, TypeVoterLeave)
+	add(at(38, object(keyspaceDevice, 16, commute.Read)), TypeProviderOffer)
 	add(now, TypeServiceNotice, TypeVoterEnrol, TypeVoterLeave, TypeVerdictAbstain)
-	add(object(spaceChannel, 16, commute.Exclusive), TypeChannelDeposit, TypeChannelClaim, TypeChannelStartSettle, TypeChannelSettle)
-	add(at(72, object(spaceOrder, 16, commute.Exclusive)), TypeEpcisAnchor) // the parcel's id is the field Parent
-	add(object(spaceOrder, 16, commute.Exclusive), TypeShipmentEscrow)
-	add(object(spaceConnector, 17, commute.Exclusive), TypeSessionReserve)
-	add(object(spaceSession, 16, commute.Exclusive), TypeSessionStart, TypeSessionStop, TypeSessionExpire)
-	add(object(spaceSlot, 12, commute.Add), TypeEnergyOrder, TypeMeterDeliver)
-	add(object(spaceSlot, 12, commute.Exclusive), TypeSlotOpen, TypeSlotClear)
-	add(object(spaceDevice, 16, commute.Read), TypeSessionReserve)
-	add(object(spaceCover, 16, commute.Exclusive), TypeCoverPay, TypeCoverClose)
+	add(object(keyspaceChannel, 16, commute.Exclusive), TypeChannelDeposit, TypeChannelClaim, TypeChannelStartSettle, TypeChannelSettle)
+	add(at(72, object(keyspaceOrder, 16, commute.Exclusive)), TypeEpcisAnchor) // the parcel's id is the field Parent
+	add(object(keyspaceOrder, 16, commute.Exclusive), TypeShipmentEscrow)
+	add(object(keyspaceConnector, 17, commute.Exclusive), TypeSessionReserve)
+	add(object(keyspaceSession, 16, commute.Exclusive), TypeSessionStart, TypeSessionStop, TypeSessionExpire)
+	add(object(keyspaceSlot, 12, commute.Add), TypeEnergyOrder, TypeMeterDeliver)
+	add(object(keyspaceSlot, 12, commute.Exclusive), TypeSlotOpen, TypeSlotClear)
+	add(object(keyspaceDevice, 16, commute.Read), TypeSessionReserve)
+	add(object(keyspaceInsurance, 16, commute.Exclusive), TypeCoverPay, TypeCoverClose)
 	add(now, TypeDeviceClaim, TypeFirmwareAnnounce, TypeFirmwareAck, TypeEpcisAnchor, TypeMeterDeliver, TypeCoverPay, TypeCoverClose)
 	add(now, TypeAccountRekey, TypeRekeyObject, TypeDeviceRegister, TypeOwnershipTransfer, TypeReadingAppend, TypeAuctionOpen, TypeAuctionBatchOpen, TypeBidCommit, TypeBidReveal, TypeBidOpen,
 		TypeAuctionClose, TypeAwardPay, TypeKeyDeliver, TypeAwardCancel, TypeAccessBuy, TypeProviderOffer, TypeVerdictCommit, TypeVerdictReveal,
@@ -128,31 +128,31 @@ func Touches(dst []commute.Touch, op []byte) []commute.Touch {
 		return dst
 	}
 	if federation.IsOperation(op) {
-		return append(dst, commute.Touch{Key: commute.Key(spaceStreams, nil)})
+		return append(dst, commute.Touch{Key: commute.Key(keyspacePaymentStreams, nil)})
 	}
 	if len(op) <= EnvelopeSize {
 		return dst
 	}
 	typ, payload := Type(op[5]), op[EnvelopeSize:]
 	if typ != TypeClockTick { // transactions of one sender conflict, because nonces are sequential
-		dst = append(dst, commute.Touch{Key: commute.Key(spaceNonce, op[6:14])})
+		dst = append(dst, commute.Touch{Key: commute.Key(keyspaceNonce, op[6:14])})
 	}
 	for _, a := range accessesByType[typ] {
 		if end := a.off + a.len; end <= len(payload) {
-			dst = append(dst, commute.Touch{Key: commute.Key(a.space, payload[a.off:end]), Mode: a.mode})
+			dst = append(dst, commute.Touch{Key: commute.Key(a.keyspace, payload[a.off:end]), Mode: a.mode})
 		}
 	}
 	switch {
 	// a registrar changes another account
 	case typ == TypeAccountRekey && len(payload) >= 8 && !bytes.Equal(payload[:8], op[6:14]):
-		dst = append(dst, commute.Touch{Key: commute.Key(spaceNonce, payload[:8])})
+		dst = append(dst, commute.Touch{Key: commute.Key(keyspaceNonce, payload[:8])})
 	case typ == TypeTopicPut && len(payload) >= 48:
 		id := TopicID(binary.BigEndian.Uint32(op[1:]), ID(payload[:16]), Hash(payload[16:48]))
-		dst = append(dst, commute.Touch{Key: commute.Key(spaceTopic, id[:])})
+		dst = append(dst, commute.Touch{Key: commute.Key(keyspaceTopic, id[:])})
 	case typ == TypeAuctionBatchOpen && len(payload) >= batchDevicesOffset+2:
 		list := payload[batchDevicesOffset+2:]
 		for n := int(binary.BigEndian.Uint16(payload[batchDevicesOffset:])); n > 0 && len(list) >= 16; n-- {
-			dst = append(dst, commute.Touch{Key: commute.Key(spaceDevice, list[:16])})
+			dst = append(dst, commute.Touch{Key: commute.Key(keyspaceDevice, list[:16])})
 			list = list[16:]
 		}
 	}

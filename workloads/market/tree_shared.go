@@ -166,7 +166,7 @@ func (s *State) updateSharedRoot() (ok bool) {
 		s.buf = t.appendChanges(s.buf)
 	}
 	if s.root, ok = s.sharedTree.advance(s.root, s.buf); !ok {
-		s.unshare()
+		s.detachFromSharedTree()
 	}
 	return ok
 }
@@ -178,21 +178,22 @@ func (s *State) currentTree() *merkle.Tree {
 		if s.sharedTree.checkOut(s.root) {
 			return s.sharedTree.tree
 		}
-		s.unshare()
+		s.detachFromSharedTree()
 	}
 	s.flush()
 	return s.tree
 }
 
-// unshare gives the state its own empty tree, which the next flush fills. The state must have no unflushed changes.
-func (s *State) unshare() {
+// detachFromSharedTree gives the state its own empty tree, which the next flush fills. The state must have no unflushed
+// changes.
+func (s *State) detachFromSharedTree() {
 	s.sharedTree, s.tree = nil, new(merkle.Tree)
 	for _, t := range s.tables {
-		t.markAll()
+		t.markAllDirty()
 	}
 }
 
-func (t *tableStore[K, V]) markAll() {
+func (t *tableStore[K, V]) markAllDirty() {
 	t.dirty = slices.Grow(t.dirty, len(t.rows))
 	for _, r := range allRows(&t.table) {
 		r.inTree = false

@@ -4,18 +4,18 @@ package market
 
 import "github.com/stretchr/testify/require"
 
-// hazards is a bit set of adverse conditions in a trial. They come on top of the random transactions of the adversarial
-// accounts (the strangers).
-type hazards uint8
+// adverseConditions is a bit set of adverse conditions in a trial. They come on top of the random transactions of the
+// adversarial accounts (the strangers).
+type adverseConditions uint8
 
 const (
-	outages        hazards = 1 << iota // an outage may precede any honest transaction
-	colluders                          // two of five voters vote together against the truth
-	counterparties                     // a stranger is the other party of the deal
-	formerKeys                         // the strangers have the key of an honest owner's device
-	otherLedgers                       // the ledger is a site of a federation
-	smallWindows                       // a few payments fill a stream between ledgers
-	allHazards     = 1<<iota - 1
+	outages                 adverseConditions = 1 << iota // an outage may precede any honest transaction
+	colludingVoters                                       // two of five voters vote together against the truth
+	dishonestCounterparties                               // the adversary is the other party of a trade
+	leakedDeviceKeys                                      // the adversary has the key of an honest owner's device
+	federatedLedgers                                      // the ledger is a site of a federation
+	smallStreamWindows                                    // a few payments fill a stream between ledgers
+	allHazards              = 1<<iota - 1
 )
 
 // outageMarginMS is how far ledger time still advances during an outage, which at first looks like a slow tick. Honest
@@ -35,7 +35,7 @@ func (x *trial) maybeInjectOutage() {
 // sendAsStranger sends a transaction from the first adversarial account, and reports whether it succeeded.
 func (x *trial) sendAsStranger(p Payload) bool { return x.strangers.send(firstStranger, p) == OK }
 
-// Bob bids for a stranger's device. He must get either access for the full term or his money back.
+// Bob bids for an attacker's device. He must get either access for the full term or his money back.
 func (x *trial) playDishonestSeller() {
 	device, bob, end := x.deviceID("theirs"), accountNamed("bob"), x.s.Now()+minuteMS
 	x.sendAsStranger(&AuctionOpen{
@@ -48,7 +48,7 @@ func (x *trial) playDishonestSeller() {
 	x.advance(end)
 	x.sendAfterStrangers("bob", &BidReveal{Auction: id, Amount: 8000})
 	x.advance(end + 61_000)
-	x.interfere()
+	x.runAdversary()
 	start := x.s.Now()
 	x.advance(start + KeyMS.Default())
 	if x.s.hasGrant(device, bob, start+day-1) {
@@ -56,11 +56,11 @@ func (x *trial) playDishonestSeller() {
 	}
 }
 
-// A stranger promises alice 400 through a channel, and bob promises a stranger 300.
+// An attacker promises alice 400 through a payment channel, and bob promises an attacker 300.
 func (x *trial) playDishonestChannels() {
 	if x.sendAsStranger(&ChannelOpen{Payee: accountNamed("alice"), Deposit: 1000, SettleMS: hour}) {
 		promise := SignPromise(modelledScheme, strangerSigner(RoleSender, firstStranger).Seed, kitChain, x.strangers.resultID(), 400)
-		x.interfere()
+		x.runAdversary()
 		x.advance(x.s.Now() + hour - outageMarginMS - 1)
 		x.mustSucceed("alice", promise.Claim())
 		x.expectPayment("", "alice", 400)
@@ -99,7 +99,7 @@ func (x *trial) playDishonestShipper() {
 	}
 }
 
-// A stranger insures bob, and must not be able to cancel the insurance for minutes that bob has paid for.
+// An attacker insures bob, and must not be able to cancel the insurance for minutes that bob has paid for.
 func (x *trial) playDishonestInsurer() {
 	device, gateway := x.deviceID("d1"), accountNamed("gateway")
 	x.mustSucceed("alice", &GatewaySet{device, gateway})
@@ -116,7 +116,7 @@ func (x *trial) playDishonestInsurer() {
 // deviceAccount has the key of the device "theirs".
 const deviceAccount = firstStranger + numStrangers - 1
 
-// withSecondHandDevice makes alice the owner of the strangers' device. The strangers still have the device's key.
+// withSecondHandDevice makes alice the owner of the adversary's device. The adversary still has the device's key.
 func withSecondHandDevice(g *Genesis) {
 	g.Devices[1].Owner = accountNamed("alice")
 	g.Accounts[len(g.Accounts)-1].Roles &= Meter
@@ -141,9 +141,9 @@ func (x *trial) playCopiedKey() {
 	x.mustSucceed("bob", &CoverPay{x.resultID(), 30})
 	x.expectPayment("bob", "carol", 60)
 	readings := x.s.devices.get(device).ReadSeq
-	x.interfere()
+	x.runAdversary()
 	x.check(x.s.devices.get(device).ReadSeq == readings, "a replaced key reported a reading")
-	for _, cover := range x.s.covers.sortedKeys() {
+	for _, cover := range x.s.insurancePolicies.sortedKeys() {
 		x.send("carol", &CoverClose{cover})
 	}
 }

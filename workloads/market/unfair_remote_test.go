@@ -21,9 +21,9 @@ type remoteTrial struct {
 	clusters map[*trial]*fedtest.Cluster
 	window   uint32
 	pending  map[paymentID]honestPayment
-	// unclaimed lists honest payments that could not be returned, because the return stream already held twice its
-	// window of packets.
-	unclaimed []unclaimedReturn
+	// unclaimedReturns lists honest payments that could not be returned, because the return stream already held twice
+	// its window of packets.
+	unclaimedReturns []unclaimedReturn
 }
 
 type paymentID struct {
@@ -68,7 +68,7 @@ func (x *trial) playRemotePayments() {
 		}
 	}
 	r.relayUntilIdle()
-	for _, u := range r.unclaimed {
+	for _, u := range r.unclaimedReturns {
 		r.refund(u)
 	}
 	x.check(len(r.pending) == 0, "a payment never ended")
@@ -82,11 +82,11 @@ func newRemoteTrial(x *trial) *remoteTrial {
 		trial: x, ledgers: []*trial{x}, window: federation.MaxWindow, pending: make(map[paymentID]honestPayment),
 		clusters: map[*trial]*fedtest.Cluster{x: clusterOf(kitChain, 0)},
 	}
-	if x.hazards&smallWindows != 0 {
+	if x.hazards&smallStreamWindows != 0 {
 		r.window = drawOne[uint32](x.strangers, 1, 2, 8, federation.MaxWindow)
 	}
 	for i, sponsorFunds := range []uint64{0, 10 * trialTreasury} {
-		l := newTrial(x.t, x.hazards, newStrangers(x.strangers.Uint64(), remoteTypes), func(g *Genesis) {
+		l := newTrial(x.t, x.hazards, newAdversary(x.strangers.Uint64(), remoteTypes), func(g *Genesis) {
 			g.Chain += uint32(i) + 1
 			sponsor := slices.IndexFunc(g.Accounts, func(a GenesisAccount) bool { return a.ID == accountNamed("admin1") })
 			g.Accounts[sponsor].Balance += sponsorFunds
@@ -196,7 +196,7 @@ func (r *remoteTrial) onReceipt(at *trial, x *federation.Receipt) {
 		return
 	}
 	if x.Account >= firstStranger {
-		if x.Outcome == federation.Credited { // a stranger's gift must not hide a loss
+		if x.Outcome == federation.Credited { // an attacker's voluntary payment must not hide an honest account's loss
 			at.minWealth[at.s.AccountOf(x.Key)] += int64(x.Amount)
 		}
 		return
@@ -220,7 +220,7 @@ func (r *remoteTrial) onReceipt(at *trial, x *federation.Receipt) {
 		}
 		peer := at.s.peers.get(k)
 		r.check(peer != nil && peer.Backlog() == 2*uint64(r.window), "a return became unclaimed money")
-		r.unclaimed = append(r.unclaimed, unclaimedReturn{at, k.Remote, x.Packet})
+		r.unclaimedReturns = append(r.unclaimedReturns, unclaimedReturn{at, k.Remote, x.Packet})
 	}
 }
 
@@ -236,7 +236,7 @@ func (r *remoteTrial) mayReturn(p *honestPayment, reason federation.Kind) bool {
 func (r *remoteTrial) refund(u unclaimedReturn) {
 	home, admin := r.ledgers[u.From-kitChain], accountNamed("admin1")
 	p := honestPayment{u.ledger, home, u.Account, RemoteTransfer{u.From, home.s.accounts.get(u.Account).Key, u.Amount}}
-	u.ledger.interfere()
+	u.ledger.runAdversary()
 	r.relayUntilIdle()
 	u.ledger.sendAsAdmins(&UnclaimedPay{u.peer, admin, u.Amount})
 	u.ledger.sendAsAdmins(&p.RemoteTransfer)

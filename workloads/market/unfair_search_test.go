@@ -18,16 +18,16 @@ import (
 // accounts (the strangers) send random transactions.
 type trial struct {
 	*kit
-	strangers      *strangers
-	hazards        hazards
+	strangers      *adversary
+	hazards        adverseConditions
 	seed           uint64
 	suppressOutage bool // see maybeInjectOutage
 	// minWealth is the minimum wealth that each honest account must end with. It is the account's initial wealth,
 	// adjusted by the payments that the story expects.
 	minWealth map[uint64]int64
-	// gifts is the total that strangers paid voluntarily to honest accounts. Gifts do not count as compensation for a
-	// loss or for blocking a resource.
-	gifts               int64
+	// voluntaryPayments is the total that the adversary chose to pay to honest accounts. These payments do not count as
+	// compensation for a loss or for blocking a resource.
+	voluntaryPayments   int64
 	initialHonestWealth int64 // honestWealth at the start
 	findings            []string
 	paymentOutcomes     []federation.Outcome // outcomes of honest payments between ledgers
@@ -47,7 +47,7 @@ func (x *trial) check(holds bool, finding string) {
 
 // zeroBeforeV5 returns v, or 0 before version 5 of the rules. It is for payload fields that version 5 added.
 func (x *trial) zeroBeforeV5(v uint64) uint64 {
-	if !x.s.usesFairRules() {
+	if !x.s.usesRulesV5() {
 		return 0
 	}
 	return v
@@ -65,7 +65,7 @@ func (x *trial) send(name string, p Payload, co ...Signer) Code {
 // thus built from a state that may be out of date.
 func (x *trial) sendAfterStrangers(name string, p Payload, co ...Signer) Code {
 	x.maybeInjectOutage()
-	x.interfere()
+	x.runAdversary()
 	return x.send(name, p, co...)
 }
 
@@ -74,14 +74,14 @@ func (x *trial) mustSucceed(name string, p Payload, co ...Signer) {
 	x.check(x.sendAfterStrangers(name, p, co...) == OK, p.Type().String()+" was hindered")
 }
 
-func (x *trial) interfere() {
+func (x *trial) runAdversary() {
 	for range x.strangers.IntN(x.strangers.maxBurstTxs + 1) {
 		typ := drawOne(x.strangers, x.strangers.types...)
 		gift := typ == TypeTransfer || typ == TypeAccessBuy || typ == TypeChannelClaim && len(x.strangers.promises) == 0
 		account := func(sign int64) {
 			for _, a := range kitAccounts {
 				x.minWealth[a.id] += sign * x.wealth(a.id)
-				x.gifts += sign * x.wealth(a.id)
+				x.voluntaryPayments += sign * x.wealth(a.id)
 			}
 		}
 		if gift {
@@ -106,18 +106,18 @@ func (x *trial) advance(to uint64) {
 	}
 }
 
-// advancePastDeadlines advances the clock past all deadlines, while the strangers send nothing.
+// advancePastDeadlines advances the clock past all deadlines, while the adversary sends nothing.
 func (x *trial) advancePastDeadlines() {
 	for range 5 { // an auction in bond mode has up to five consecutive deadlines
 		x.advance(x.s.Now() + 20*day)
 	}
 }
 
-// checkBlockingPaidAndEnds is called when strangers occupy a resource that an honest party needs. After all deadlines,
-// the strangers must have paid for the occupation, and retry must succeed.
-func (x *trial) checkBlockingPaidAndEnds(what string, retry func() Code) {
+// checkBlockingIsPaidAndTemporary is called when the adversary occupies a resource that an honest party needs. After
+// all deadlines, the adversary must have paid for the occupation, and the callback retry must succeed.
+func (x *trial) checkBlockingIsPaidAndTemporary(what string, retry func() Code) {
 	x.advancePastDeadlines()
-	x.check(x.honestWealth()-x.gifts > x.initialHonestWealth, what+" was blocked for free")
+	x.check(x.honestWealth()-x.voluntaryPayments > x.initialHonestWealth, what+" was blocked for free")
 	x.check(retry() == OK, what+" stays blocked")
 	x.strangers.maxBurstTxs = 0
 }
@@ -141,7 +141,7 @@ func (x *trial) honestWealth() int64 {
 	return sum
 }
 
-// trialParties are the honest accounts that strangers name in their transactions.
+// trialParties lists the honest accounts that the adversary names in its transactions.
 var trialParties = func() map[uint64]string {
 	m := make(map[uint64]string)
 	for _, name := range []string{"alice", "bob", "carol", "p1", "auditor", "gateway"} {
@@ -152,9 +152,9 @@ var trialParties = func() map[uint64]string {
 
 // runTrial plays the story that a seed selects. It checks that every honest account ends with at least its minWealth
 // and that the treasury loses nothing. Money is conserved, so the strangers can then have gained only agreed payments.
-func runTrial(t testing.TB, rules uint8, h hazards, seed uint64) (x *trial) {
+func runTrial(t testing.TB, rules uint8, h adverseConditions, seed uint64) (x *trial) {
 	story := storyFor(h, seed)
-	x = newTrial(testWithRules{t, rules}, h, newStrangers(seed, story.preferredTypes), story.setup)
+	x = newTrial(testWithRules{t, rules}, h, newAdversary(seed, story.preferredTypes), story.setup)
 	x.seed = seed
 	defer func() {
 		if r := recover(); r != nil && r != (trialAborted{}) {
@@ -166,7 +166,7 @@ func runTrial(t testing.TB, rules uint8, h hazards, seed uint64) (x *trial) {
 	return x
 }
 
-func newTrial(t testing.TB, h hazards, gang *strangers, setup func(*Genesis)) *trial {
+func newTrial(t testing.TB, h adverseConditions, gang *adversary, setup func(*Genesis)) *trial {
 	k := newKit(t, withDevice("d1"), withDevice("theirs"), gang.addToGenesis, func(g *Genesis) {
 		g.Kitty, g.Params, g.Devices[1].Owner = trialTreasury, nil, firstStranger
 		for i := range g.Accounts {
@@ -188,8 +188,8 @@ func newTrial(t testing.TB, h hazards, gang *strangers, setup func(*Genesis)) *t
 
 // finish advances the clock past all deadlines, and checks that no honest account has lost money.
 func (x *trial) finish() {
-	for range 4 { // give the strangers time for attacks with several steps
-		x.interfere()
+	for range 4 { // give the adversary time for attacks with several steps
+		x.runAdversary()
 		x.advance(x.s.Now() + hour)
 	}
 	require.NoError(x.t, Check(x.s), "seed %d", x.seed)
@@ -246,15 +246,15 @@ func TestSearchFindsUnfairOutcomesOfVersion5(t *testing.T) {
 	requireFindings(t, 5, outages,
 		"auction: BidReveal was hindered", "auction: AwardPay was hindered", "service: VerdictReveal was hindered",
 		"charging: SessionStart was hindered", "channel: ChannelClaim was hindered", "parcel: alice lost money")
-	requireFindings(t, 5, colluders, "collusion: a stranger decided the verdict", "collusion: an epoch got no verdict")
-	requireFindings(t, 5, counterparties,
+	requireFindings(t, 5, colludingVoters, "collusion: a stranger decided the verdict", "collusion: an epoch got no verdict")
+	requireFindings(t, 5, dishonestCounterparties,
 		"provider: a stopped provider stays selected", "provider: the payment does not follow the time served")
-	requireFindings(t, 5, formerKeys, "key: the owner did not get the device's earnings")
+	requireFindings(t, 5, leakedDeviceKeys, "key: the owner did not get the device's earnings")
 }
 
 // requireFindings runs trials until each of the given unfair outcomes has occurred. Each is written as "story:
 // finding".
-func requireFindings(t *testing.T, rules uint8, h hazards, missing ...string) {
+func requireFindings(t *testing.T, rules uint8, h adverseConditions, missing ...string) {
 	for seed := uint64(0); seed < 20_000 && len(missing) > 0; seed++ {
 		story := storyFor(h, seed).name + ": "
 		if !slices.ContainsFunc(missing, func(m string) bool { return strings.HasPrefix(m, story) }) {

@@ -10,7 +10,7 @@ type serviceTrial struct {
 	*trial
 	id     ID
 	post   *ServicePost
-	client string   // "" for a stranger
+	client string   // the client's name, or "" if the client is an adversarial account
 	voters []string // names of the honest voters
 	// deliveringProviders maps the account of each provider that actually delivers to its name. Strangers never
 	// deliver.
@@ -34,7 +34,7 @@ func withMarketplaceDefaults(g *Genesis) {
 	}
 }
 
-// withTwoColludingVoters sets up five voters: three honest accounts and two strangers.
+// withTwoColludingVoters sets up five voters: three honest accounts and two adversarial accounts.
 func withTwoColludingVoters(g *Genesis) {
 	withMarketplaceDefaults(g)
 	for i := range g.Accounts {
@@ -54,7 +54,7 @@ func (x *trial) newService(client string, epochs uint32, mechanisms ...Mechanism
 	post := &ServicePost{
 		UptimeBps: 9900, PriceMax: 1000, EpochMS: drawOne[uint32](g, 20_000, minuteMS, hour), Epochs: epochs,
 		Mechanism: drawOne(g, mechanisms...), MinStake: drawOne[uint64](g, 0, 100, 1000), PanelFee: 50,
-		HystBps: uint16(DefaultHystBps.Default()), Budget: 1050 * uint64(epochs), Hire: x.s.usesSoundRules() &&
+		HystBps: uint16(DefaultHystBps.Default()), Budget: 1050 * uint64(epochs), Hire: x.s.usesRulesV6() &&
 			g.IntN(2) == 0,
 	}
 	v := &serviceTrial{trial: x, post: post, client: client, deliveringProviders: map[uint64]string{accountNamed("p1"): "p1"}}
@@ -72,7 +72,7 @@ func (x *trial) playService() { x.newService("alice", 2, Uptime, Sampling, Votin
 
 func (x *trial) playCollusion() { x.newService("alice", 4, Voting).play("p1") }
 
-// A stranger hires p1, and tries not to pay.
+// An attacker orders a service from provider p1, and tries not to pay.
 func (x *trial) playDishonestClient() { x.newService("", 3, Uptime, Sampling, Voting).play("p1") }
 
 // Provider p2 delivers nothing. In some runs, p1 is available as a replacement.
@@ -84,8 +84,9 @@ func (v *serviceTrial) play(providers ...string) {
 	if v.client != "" {
 		v.mustSucceed(v.client, v.post)
 		v.id = v.resultID()
-		if v.s.rules() >= queueRules {
-			// The client pays the hold cost, with one extra epoch each at the start and the end.
+		if v.s.rules() >= offerQueueVersion {
+			// The client pays the hourly fee for keeping the service open. Allow for one extra epoch at the start and
+			// one at the end.
 			v.expectPayment(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hour))
 		}
 	} else if v.sendAsStranger(v.post) {
@@ -96,7 +97,7 @@ func (v *serviceTrial) play(providers ...string) {
 	for _, name := range providers {
 		v.offer(name)
 	}
-	if v.s.usesSoundRules() {
+	if v.s.usesRulesV6() {
 		v.collude(func(uint64) Payload { return &VoterEnrol{v.id} })
 		for _, name := range v.voters {
 			v.join(name, &VoterEnrol{v.id})
@@ -141,7 +142,7 @@ func (v *serviceTrial) trackActiveProvider() {
 // playEpoch advances to the end of the current epoch and has the epoch judged. It returns the epoch's provider.
 func (v *serviceTrial) playEpoch(epoch uint32) uint64 {
 	v.trackActiveProvider()
-	v.interfere()
+	v.runAdversary()
 	length := uint64(v.post.EpochMS)
 	end := v.s.services.get(v.id).Start + uint64(epoch+1)*length
 	provider, served := v.activeProvider, min(end-min(v.activeSince, end), length)
@@ -179,7 +180,7 @@ func (v *serviceTrial) playEpoch(epoch uint32) uint64 {
 
 // collude sends a transaction from each colluding voter, but skips some voters at random.
 func (v *serviceTrial) collude(payload func(voter uint64) Payload) {
-	for voter := uint64(firstStranger); v.hazards&colluders != 0 && voter < firstStranger+2; voter++ {
+	for voter := uint64(firstStranger); v.hazards&colludingVoters != 0 && voter < firstStranger+2; voter++ {
 		if v.strangers.IntN(5) != 0 {
 			v.strangers.send(voter, payload(voter))
 		}
@@ -194,7 +195,7 @@ func (v *serviceTrial) vote(epoch uint32, due uint64, truth Verdict) {
 		if voter >= firstStranger {
 			p.Verdict = Pass + Fail - truth
 		}
-		if p.Verdict == Pass && v.s.usesSoundRules() {
+		if p.Verdict == Pass && v.s.usesRulesV6() {
 			p.QBucket = maxRep - uint16(voter%50)
 		}
 		return p

@@ -12,8 +12,8 @@ import (
 type trialStory struct {
 	name            string
 	play            func(*trial)
-	preferredTypes  *regexp.Regexp // the transaction types that strangers prefer
-	requiredHazards hazards
+	preferredTypes  *regexp.Regexp // the transaction types that the adversary prefers
+	requiredHazards adverseConditions
 	setup           func(*Genesis) // may be nil
 }
 
@@ -32,20 +32,20 @@ var trialStories = []trialStory{
 	{"energy", (*trial).playEnergy, regexp.MustCompile("Slot|Energy|Meter"), 0, nil},
 	{"parcel", (*trial).playParcel, regexp.MustCompile("Epcis|Shipment"), 0, nil},
 	{"insurance", (*trial).playInsurance, regexp.MustCompile("Cover|Reading|Gateway"), 0, nil},
-	{"collusion", (*trial).playCollusion, serviceTypes, colluders, withTwoColludingVoters},
-	{"client", (*trial).playDishonestClient, serviceTypes, counterparties, withMarketplaceDefaults},
-	{"provider", (*trial).playStoppedProvider, serviceTypes, counterparties, withMarketplaceDefaults},
-	{"seller", (*trial).playDishonestSeller, regexp.MustCompile("Auction|Bid|Award|Key|Device|Ownership"), counterparties, nil},
-	{"payer", (*trial).playDishonestChannels, regexp.MustCompile("Channel|Rekey"), counterparties, nil},
-	{"station", (*trial).playDishonestCharging, regexp.MustCompile("Session|Tariff"), counterparties, nil},
-	{"shipper", (*trial).playDishonestShipper, regexp.MustCompile("Epcis|Shipment"), counterparties, nil},
-	{"insurer", (*trial).playDishonestInsurer, regexp.MustCompile("Cover|Reading"), counterparties, nil},
-	{"key", (*trial).playCopiedKey, regexp.MustCompile("Channel|Reading|Device|Rekey|Transfer"), formerKeys, withSecondHandDevice},
-	{"remote", (*trial).playRemotePayments, remoteTypes, otherLedgers, nil},
+	{"collusion", (*trial).playCollusion, serviceTypes, colludingVoters, withTwoColludingVoters},
+	{"client", (*trial).playDishonestClient, serviceTypes, dishonestCounterparties, withMarketplaceDefaults},
+	{"provider", (*trial).playStoppedProvider, serviceTypes, dishonestCounterparties, withMarketplaceDefaults},
+	{"seller", (*trial).playDishonestSeller, regexp.MustCompile("Auction|Bid|Award|Key|Device|Ownership"), dishonestCounterparties, nil},
+	{"payer", (*trial).playDishonestChannels, regexp.MustCompile("Channel|Rekey"), dishonestCounterparties, nil},
+	{"station", (*trial).playDishonestCharging, regexp.MustCompile("Session|Tariff"), dishonestCounterparties, nil},
+	{"shipper", (*trial).playDishonestShipper, regexp.MustCompile("Epcis|Shipment"), dishonestCounterparties, nil},
+	{"insurer", (*trial).playDishonestInsurer, regexp.MustCompile("Cover|Reading"), dishonestCounterparties, nil},
+	{"key", (*trial).playCopiedKey, regexp.MustCompile("Channel|Reading|Device|Rekey|Transfer"), leakedDeviceKeys, withSecondHandDevice},
+	{"remote", (*trial).playRemotePayments, remoteTypes, federatedLedgers, nil},
 }
 
 // storyFor returns the story that a seed selects. It considers only stories whose required hazards are all in h.
-func storyFor(h hazards, seed uint64) trialStory {
+func storyFor(h adverseConditions, seed uint64) trialStory {
 	stories := slices.DeleteFunc(slices.Clone(trialStories),
 		func(s trialStory) bool { return s.requiredHazards&^h != 0 })
 	return stories[seed%uint64(len(stories))]
@@ -80,15 +80,15 @@ func (x *trial) playAuction() {
 		}
 		return x.send("bob", &BidCommit{id, BidCommitment(kitChain, id, bob, amount, Hash{}), lock})
 	}
-	x.interfere()
+	x.runAdversary()
 	x.advance(x.s.Now() + minuteMS/2)
 	if a, _ = x.s.Auction(x.s.devices.get(device).LiveAuction); a.Bids == 0 && x.strangers.IntN(2) == 0 {
 		x.advance(a.CommitUntil) // sometimes bob misses the bidding of an auction without bids
 	}
 	if bid() != OK && a.Price < amount {
-		x.checkBlockingPaidAndEnds("the device", bid)
+		x.checkBlockingIsPaidAndTemporary("the device", bid)
 	}
-	x.interfere()
+	x.runAdversary()
 	x.advance(a.CommitUntil)
 	if a.Kind != English {
 		x.mustSucceed("bob", &BidReveal{Auction: id, Amount: amount})
@@ -97,7 +97,7 @@ func (x *trial) playAuction() {
 	for a, _ = x.s.Auction(id); a.Phase == PhasePay; a, _ = x.s.Auction(id) {
 		if a.Candidate == bob {
 			x.mustSucceed("bob", &AwardPay{id, amount})
-		} else if x.interfere(); x.s.PhaseOf(id) == PhasePay {
+		} else if x.runAdversary(); x.s.PhaseOf(id) == PhasePay {
 			x.advance(a.Deadline)
 		}
 	}
@@ -108,18 +108,18 @@ func (x *trial) playAuction() {
 	}
 	x.check(a.Price >= 1000 && a.Price <= amount, "the price is outside the signed range")
 	x.expectPayment("bob", "alice", a.Price)
-	x.interfere()
+	x.runAdversary()
 	x.check(x.s.hasGrant(device, bob, x.s.Now()+30*day-1), "the term is shorter than the owner's")
 }
 
-// offerTopic puts a topic of the strangers' device on sale.
+// offerTopic offers a data topic of the adversary's device for sale.
 func (x *trial) offerTopic() (device, topic ID) {
 	device = x.deviceID("theirs")
 	require.Equal(x.t, OK, x.strangers.send(firstStranger, &TopicPut{Device: device, Kind: Live, UnitPrice: 500, UnitMS: hour}))
 	return device, TopicID(kitChain, device, Hash{})
 }
 
-// Bob buys two hours from a stranger, who may change the offer meanwhile.
+// Bob buys two hours of data access from an attacker, who may change the offer meanwhile.
 func (x *trial) playAccess() {
 	device, topic := x.offerTopic()
 	p := &AccessBuy{Topic: topic, Units: 2, MaxTotal: 1000}
@@ -131,7 +131,7 @@ func (x *trial) playAccess() {
 	}
 	x.check(p.Payee == 0 || x.s.devices.get(device).Owner == p.Payee, "another payee was paid")
 	x.expectPayment("bob", "", 1000)
-	x.interfere()
+	x.runAdversary()
 	x.check(x.s.AccessCheck(topic, accountNamed("bob"), x.s.Now()+2*hour-1), "the time is shorter than quoted")
 }
 
@@ -141,7 +141,7 @@ func (x *trial) playSale() {
 	device, topic := x.offerTopic()
 	end := x.s.Now() + day
 	p := &OwnershipTransfer{device, x.s.devices.get(device).Head, accountNamed("bob"), 3000, x.zeroBeforeV5(end)}
-	x.interfere()
+	x.runAdversary()
 	if x.strangers.send(firstStranger, p, x.signer("bob", RoleCounterparty)) != OK {
 		return
 	}
@@ -153,7 +153,7 @@ func (x *trial) playSale() {
 	}
 	x.mustSucceed("bob", &FeatureUnlock{device, 1, end, 70}, x.signer("oem", RoleCounterparty))
 	x.expectPayment("bob", "oem", 70)
-	x.interfere()
+	x.runAdversary()
 	f, _ := x.s.Feature(device, 1)
 	x.check(min(f.Until, f.Granted) >= end, "a paid feature was cut short")
 }
@@ -173,8 +173,8 @@ func (x *trial) playCharging() {
 	station := x.deviceID("d1")
 	x.mustSucceed("alice", &TariffPut{Station: station, KwhPrice: 25, HourPrice: drawOne[uint64](x.strangers, 0, 60)})
 	reserve := func() Code { return x.send("bob", &SessionReserve{station, 1, 1, 2000, x.s.Now() + hour}) }
-	if x.interfere(); reserve() != OK {
-		x.checkBlockingPaidAndEnds("the connector", reserve)
+	if x.runAdversary(); reserve() != OK {
+		x.checkBlockingIsPaidAndTemporary("the connector", reserve)
 	}
 	id := x.resultID()
 	x.mustSucceed("alice", &SessionStart{Session: id})
@@ -222,8 +222,8 @@ func (x *trial) playParcel() {
 		}
 		return x.send("bob", &ShipmentEscrow{id, bob, 10_000, x.s.Now() + 2*day, 80, 1500, x.zeroBeforeV5(accountNamed("alice"))})
 	}
-	if x.interfere(); taken() || order() != OK {
-		x.checkBlockingPaidAndEnds("the parcel", order)
+	if x.runAdversary(); taken() || order() != OK {
+		x.checkBlockingIsPaidAndTemporary("the parcel", order)
 	}
 	if !exists {
 		x.mustSucceed("alice", event(Commissioning, 0))
@@ -245,8 +245,8 @@ func (x *trial) playInsurance() {
 	id := x.resultID()
 	x.mustSucceed("bob", &CoverPay{id, 30})
 	x.expectPayment("bob", "carol", 60)
-	x.interfere()
-	x.check(x.s.covers.get(id).isLive(), "a false reading paid out")
+	x.runAdversary()
+	x.check(x.s.insurancePolicies.get(id).isLive(), "a false reading paid out")
 	x.mustSucceed("carol", &CoverClose{id})
 	value := drawOne[int64](x.strangers, 20, 120)
 	x.mustSucceed("gateway", &ReadingAppend{device, x.s.devices.get(device).ReadSeq + 1, x.s.Now(), value, 1})

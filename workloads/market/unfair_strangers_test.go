@@ -13,10 +13,10 @@ import (
 	"strings"
 )
 
-// strangers are the adversary of a trial: colluding accounts of different organisations, with any roles except
-// validator and administrator. They fill payloads by reflection, so the search covers new transaction types and fields
-// automatically.
-type strangers struct {
+// adversary controls the attacking accounts of a trial, which are called strangers. They collude, belong to different
+// organisations, and may have any roles except validator and administrator. The adversary fills payloads by reflection,
+// so the search covers new transaction types and fields automatically.
+type adversary struct {
 	*rand.Rand
 	kit *kit
 	// types is the random subset of transaction types used in this trial. With few types, an attack of several steps is
@@ -33,8 +33,8 @@ const (
 	numStrangers  = 3
 )
 
-func newStrangers(seed uint64, focus *regexp.Regexp) *strangers {
-	g := &strangers{Rand: rand.New(rand.NewPCG(seed, 0))}
+func newAdversary(seed uint64, focus *regexp.Regexp) *adversary {
+	g := &adversary{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.maxBurstTxs = drawOne(g, 2, 8, 32)
 	rare, common := drawOne(g, 0, 2, 16), drawOne(g, 8, 12, 16)
 	g.types = []Type{drawOne(g, Types()...)}
@@ -48,7 +48,7 @@ func newStrangers(seed uint64, focus *regexp.Regexp) *strangers {
 	return g
 }
 
-func drawOne[T any](g *strangers, values ...T) T { return values[g.IntN(len(values))] }
+func drawOne[T any](g *adversary, values ...T) T { return values[g.IntN(len(values))] }
 
 func strangerSigner(role Role, id uint64) Signer {
 	if id == firstStranger+numStrangers-1 { // the last stranger has the key of the device "theirs"
@@ -57,7 +57,7 @@ func strangerSigner(role Role, id uint64) Signer {
 	return Signer{role, id, [32]byte{byte(id)}}
 }
 
-func (g *strangers) addToGenesis(genesis *Genesis) {
+func (g *adversary) addToGenesis(genesis *Genesis) {
 	for id := uint64(firstStranger); id < firstStranger+numStrangers; id++ {
 		genesis.Accounts = append(genesis.Accounts, GenesisAccount{
 			ID: id, Key: modelledScheme.Public(strangerSigner(RoleSender, id).Seed), Org: uint32(id),
@@ -67,9 +67,9 @@ func (g *strangers) addToGenesis(genesis *Genesis) {
 	}
 }
 
-func (g *strangers) randomMember() uint64 { return firstStranger + g.Uint64N(numStrangers) }
+func (g *adversary) randomMember() uint64 { return firstStranger + g.Uint64N(numStrangers) }
 
-func (g *strangers) String() string {
+func (g *adversary) String() string {
 	var b strings.Builder
 	for _, p := range g.accepted {
 		fmt.Fprintf(&b, "%s %+v\n", p.Type(), p)
@@ -79,7 +79,7 @@ func (g *strangers) String() string {
 
 // sendRandomTx sends random transactions of type t until the ledger accepts one, and returns the accepted payload. It
 // returns nil after six rejections.
-func (g *strangers) sendRandomTx(t Type) Payload {
+func (g *adversary) sendRandomTx(t Type) Payload {
 	for range 6 {
 		p, sender := NewPayload(t), g.randomMember()
 		v := reflect.ValueOf(p).Elem()
@@ -94,7 +94,7 @@ func (g *strangers) sendRandomTx(t Type) Payload {
 	return nil
 }
 
-func (g *strangers) send(sender uint64, p Payload, co ...Signer) Code {
+func (g *adversary) send(sender uint64, p Payload, co ...Signer) Code {
 	s := g.kit.s
 	e := Envelope{Chain: s.Chain(), Sender: sender, Nonce: s.accounts.get(sender).Nonce + 1, ValidUntil: Forever}
 	op, err := Sign(modelledScheme, e, p, append(co, strangerSigner(senderRole(p), sender))...)
@@ -105,9 +105,9 @@ func (g *strangers) send(sender uint64, p Payload, co ...Signer) Code {
 	return CodeOf(g.lastResult)
 }
 
-func (g *strangers) resultID() ID { return ID(g.lastResult[2:]) }
+func (g *adversary) resultID() ID { return ID(g.lastResult[2:]) }
 
-func (g *strangers) fill(f reflect.Value, name string) {
+func (g *adversary) fill(f reflect.Value, name string) {
 	switch v := f.Addr().Interface().(type) {
 	case *ID:
 		*v = g.randomID(name)
@@ -126,14 +126,14 @@ func (g *strangers) fill(f reflect.Value, name string) {
 	}
 }
 
-func anyRow[V any](g *strangers, t *table[ID, V]) ID {
+func anyRow[V any](g *adversary, t *table[ID, V]) ID {
 	if len(t.rows) == 0 {
 		return ID{}
 	}
 	return drawOne(g, slices.SortedFunc(maps.Keys(t.rows), compareID)...)
 }
 
-func (g *strangers) randomID(field string) ID {
+func (g *adversary) randomID(field string) ID {
 	switch s := g.kit.s; field {
 	case "Device", "Station":
 		return anyRow(g, s.devices)
@@ -148,7 +148,7 @@ func (g *strangers) randomID(field string) ID {
 	case "Session":
 		return anyRow(g, s.sessions)
 	case "Cover":
-		return anyRow(g, s.covers)
+		return anyRow(g, s.insurancePolicies)
 	case "Model":
 		return drawOne(g, anyRow(g, s.models), ID{2})
 	}
@@ -156,7 +156,7 @@ func (g *strangers) randomID(field string) ID {
 }
 
 // randomNumber draws a value that is plausible for a field, and sometimes an extreme one.
-func (g *strangers) randomNumber(field string) uint64 {
+func (g *adversary) randomNumber(field string) uint64 {
 	one := func(values ...uint64) uint64 { return drawOne(g, values...) }
 	account := func() uint64 {
 		if g.IntN(2) == 0 {
@@ -206,7 +206,7 @@ func (g *strangers) randomNumber(field string) uint64 {
 
 // completePayload sets the fields for which random values would never be valid, such as keys and commitments. It
 // returns the co-signers that the transaction needs.
-func (g *strangers) completePayload(sender uint64, p Payload) []Signer {
+func (g *adversary) completePayload(sender uint64, p Payload) []Signer {
 	s, fresh := g.kit.s, [32]byte{0, byte(g.Uint32()), byte(g.Uint32())}
 	bid := (sender-firstStranger)*3000 + 1000
 	switch p := p.(type) {
@@ -233,7 +233,7 @@ func (g *strangers) completePayload(sender uint64, p Payload) []Signer {
 	case *ReadingAppend:
 		p.Seq = s.devices.get(p.Device).ReadSeq + 1
 	case *ServicePost:
-		p.Hire = s.usesSoundRules() && g.IntN(2) == 0
+		p.Hire = s.usesRulesV6() && g.IntN(2) == 0
 	case *ProviderOffer:
 		if v := s.services.get(p.Service); v == nil || !v.Hire {
 			p.Device = ID{}

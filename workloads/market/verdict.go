@@ -93,15 +93,15 @@ func (s *State) verdictFinalize(p *VerdictFinalize) Code {
 			return ErrWindow
 		}
 	}
-	if !s.finalize(p.Service, s.services.mut(p.Service), p.Epoch, final) {
+	if !s.finalizeEpoch(p.Service, s.services.mut(p.Service), p.Epoch, final) {
 		return ErrWindow
 	}
 	return OK
 }
 
-// finalize tallies an epoch. If the final window ends without a result, the verdict is None and all stakes are
+// finalizeEpoch tallies an epoch. If the final window ends without a result, the verdict is None and all stakes are
 // refunded. It returns false if the epoch remains open.
-func (s *State) finalize(id ID, v *Service, epoch uint32, final bool) bool {
+func (s *State) finalizeEpoch(id ID, v *Service, epoch uint32, final bool) bool {
 	if v.Quorum != 0 {
 		return s.tally(id, v, epoch, final)
 	}
@@ -114,7 +114,7 @@ func (s *State) finalize(id ID, v *Service, epoch uint32, final bool) bool {
 	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
 		s.returnStake(voteKey{id, epoch, voter})
 	}
-	s.settle(id, v, epoch, epochOutcome{cause: CauseUnverified})
+	s.settleEpoch(id, v, epoch, epochOutcome{cause: CauseUnverified})
 	return true
 }
 
@@ -145,7 +145,7 @@ func (s *State) forfeitStake(k voteKey) uint64 {
 // voteGroup aggregates the votes that agree on one result.
 type voteGroup struct {
 	verdict      Verdict
-	bucket       uint16
+	qualityScore uint16
 	weight       big.Int // product of the voters' weights; see weightOf
 	logWeightSum uint64  // sum of ⌊log₂ weight⌋ over the voters
 }
@@ -192,10 +192,12 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 			continue
 		}
 		verdict, bucket := groupKey(vote)
-		i := slices.IndexFunc(groups, func(g *voteGroup) bool { return g.verdict == verdict && g.bucket == bucket })
+		i := slices.IndexFunc(groups, func(g *voteGroup) bool {
+			return g.verdict == verdict && g.qualityScore == bucket
+		})
 		if i < 0 {
 			i = len(groups)
-			g := &voteGroup{verdict: verdict, bucket: bucket}
+			g := &voteGroup{verdict: verdict, qualityScore: bucket}
 			g.weight.SetInt64(1)
 			groups = append(groups, g)
 		}
@@ -223,7 +225,7 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 		}
 		a := s.accounts.mut(voter)
 		verdict, bucket := groupKey(vote)
-		if vote.Revealed && verdict == won.verdict && bucket == won.bucket {
+		if vote.Revealed && verdict == won.verdict && bucket == won.qualityScore {
 			evidence.Write(vote.Evidence[:])
 			winners = append(winners, winner{voter, uint64(bits.Len64(weightOf(a.Score)) - 1)})
 			s.returnStake(k)
@@ -234,14 +236,14 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 		}
 		pool += s.forfeitStake(k)
 	}
-	q := won.bucket
+	q := won.qualityScore
 	if bitMode {
 		q = 0
 		if won.verdict == Pass {
 			q = maxRep
 		}
 	}
-	s.settle(id, v, epoch, epochOutcome{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
+	s.settleEpoch(id, v, epoch, epochOutcome{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
 	rest := pool
 	for _, w := range winners {
 		reward := mulDiv(pool, w.log, won.logWeightSum)
@@ -323,7 +325,7 @@ func (s *State) settleByReport(id ID, epoch uint32, delay uint16, f epochOutcome
 	if v.DelayMS != 0 && delay > v.DelayMS && f.cause == NoCause {
 		f.cause = CauseLate
 	}
-	s.settle(id, v, epoch, f)
+	s.settleEpoch(id, v, epoch, f)
 	s.credit(s.tx.Sender, v.PanelFee)
 }
 
@@ -397,12 +399,12 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	if !vouched || !s.verifyInnerSignature(p.Enclave, p.message(), p.EnclaveSig) {
 		return ErrAttestation
 	}
-	// The client chose this measurement.
-	chosen := v != nil && s.usesFairRulesAt(v.Opened) && p.Measurement == v.SpecHash
+	// Since version 5, a client can approve an enclave's code measurement by using it as the service's SpecHash.
+	chosen := v != nil && s.usesRulesV5At(v.Opened) && p.Measurement == v.SpecHash
 	if !chosen && s.measurements.get(measureKey{p.Service, p.Measurement}) == nil {
 		return ErrMeasurement
 	}
-	if last := s.enclaves.get(p.Enclave); last != nil && p.Counter <= *last {
+	if last := s.enclaveCounters.get(p.Enclave); last != nil && p.Counter <= *last {
 		return ErrCounterReplay
 	}
 	if _, j := s.pendingJudgement(p.Service, p.Epoch, TEE); j == nil {
@@ -412,7 +414,7 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	if code != OK {
 		return code
 	}
-	s.enclaves.put(p.Enclave, p.Counter)
+	s.enclaveCounters.put(p.Enclave, p.Counter)
 	s.settleByReport(p.Service, p.Epoch, p.DelayMS,
 		epochOutcome{verdict, p.QBucket, sha256.Sum256(p.message()), p.Cause, false})
 	return OK

@@ -135,7 +135,7 @@ func (s *State) Order(slot ID, account uint64) (Order, bool) {
 }
 
 // Cover returns an insurance policy.
-func (s *State) Cover(id ID) (Cover, bool) { return read(s.covers, id) }
+func (s *State) Cover(id ID) (Cover, bool) { return read(s.insurancePolicies, id) }
 
 // AllowsNotice reports whether a service was posted under rules that have ServiceNotice.
-func (s *State) AllowsNotice(v *Service) bool { return s.usesSoundRulesAt(v.Opened) }
+func (s *State) AllowsNotice(v *Service) bool { return s.usesRulesV6At(v.Opened) }

@@ -79,8 +79,8 @@ const (
 	k3 = 0x9b05688c2b3e6c1f
 )
 
-// fold computes the 128-bit product of x and y, and combines its two halves into 64 bits.
-func fold(x, y uint64) uint64 {
+// multiplyAndFold computes the 128-bit product of x and y, and combines its two halves into 64 bits.
+func multiplyAndFold(x, y uint64) uint64 {
 	hi, lo := bits.Mul64(x, y)
 	return hi ^ lo
 }
@@ -90,14 +90,14 @@ func (s *hashState) absorb(op []byte) {
 	a, b := s.a^n*k0, s.b+n
 	for len(op) >= 16 {
 		x, y := binary.LittleEndian.Uint64(op), binary.LittleEndian.Uint64(op[8:])
-		a, b = fold(a^x, k1^b)+y, fold(b+y, k2^a)^x
+		a, b = multiplyAndFold(a^x, k1^b)+y, multiplyAndFold(b+y, k2^a)^x
 		op = op[16:]
 	}
 	var tail [16]byte
 	copy(tail[:], op)
 	x, y := binary.LittleEndian.Uint64(tail[:]), binary.LittleEndian.Uint64(tail[8:])
-	a, b = fold(a^x, k1^b)+y, fold(b+y, k2^a)^x
-	s.a, s.b = fold(a^k3, b|1)+b, fold(b^k0, a|1)^a
+	a, b = multiplyAndFold(a^x, k1^b)+y, multiplyAndFold(b+y, k2^a)^x
+	s.a, s.b = multiplyAndFold(a^k3, b|1)+b, multiplyAndFold(b^k0, a|1)^a
 }
 
 // Query implements protocols.Application. It ignores the query and returns the counter and the running hash.

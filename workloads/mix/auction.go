@@ -49,13 +49,13 @@ const (
 	stepClose
 	stepPay
 	stepForceDefault
-	stepKey
+	stepDeliverKey
 )
 
 // newAuction draws a device by popularity, reserves it, and returns an auction for it. It returns nil if it finds no
 // device whose last auction is over.
 func (g *Generator) newAuction() *auction {
-	if len(g.devices) == 0 || !g.canPlan() {
+	if len(g.devices) == 0 || !g.canPlanDeadlines() {
 		return nil
 	}
 	d, old := 0, len(g.shard.devices)
@@ -99,23 +99,24 @@ func (g *Generator) startAuction() bool {
 func (s *auction) planDeadlines(g *Generator) {
 	// The bids are sent after the result of the opening, and queue behind the bids of earlier auctions.
 	g.unsentBids += g.cfg.Bidders
-	s.commitUntil = g.clockMS() + g.measuredLatency.mean/1000 + g.deliveryMS(g.unsentBids)
+	s.commitUntil = g.clockMS() + g.measuredLatency.mean/1000 + g.deliveryTimeMS(g.unsentBids)
 	s.payWindowMS = g.windowMS()
 	if g.hasTimetable() {
 		s.commitUntil = g.clockMS() + g.windowMS()
 	}
-	s.revealFrom = g.auctionCalendar.book(g, Auction, g.whenLedgerPasses(s.commitUntil))
-	s.revealUntil = s.revealFrom + g.deliveryMS(g.cfg.Bidders)
+	s.revealFrom = g.auctionPacer.reserveTime(g, Auction, g.whenLedgerPasses(s.commitUntil))
+	s.revealUntil = s.revealFrom + g.deliveryTimeMS(g.cfg.Bidders)
 	if g.hasTimetable() {
 		s.revealUntil += g.windowMS() / 2
 	}
-	if s.winnerDefaults { // the runner-up's window opens after two waits for ledger time
-		slack := g.deliveryMS(g.cfg.Bidders)
-		if s.runnerUpDelay = 2 * g.whenLedgerPasses(0); !g.cfg.isSteady() { // the latency may rise during so long a session
+	if s.winnerDefaults { // the runner-up can pay only after ledger time has passed two deadlines
+		slack := g.deliveryTimeMS(g.cfg.Bidders)
+		// Add a margin, because the latency may rise during this long session.
+		if s.runnerUpDelay = 2 * g.whenLedgerPasses(0); !g.cfg.isSteady() {
 			s.runnerUpDelay += slack
 		}
 		s.payWindowMS = s.runnerUpDelay + slack
-	} else if g.cfg.DefaultPermille == 0 { // no session waits for the end of this window
+	} else if g.cfg.DefaultPermille == 0 { // no bidder defaults, so a long payment window delays no session
 		s.payWindowMS *= 16
 	}
 }
@@ -143,7 +144,7 @@ func (s *auction) buildPayload(g *Generator, step uint8, arg int) (market.Payloa
 		return &market.BidReveal{Auction: s.id, Amount: s.bids[arg].amount, Salt: s.bids[arg].salt}, nil
 	case stepPay:
 		return &market.AwardPay{Auction: s.id, Amount: s.bids[arg].amount}, nil
-	case stepKey:
+	case stepDeliverKey:
 		key := deriveSalt(s.owner.wallet.Seed, s.id, 1<<40)
 		sealed := make([]byte, 80)
 		copy(sealed, key[:])
@@ -191,14 +192,14 @@ func (s *auction) onResult(g *Generator, j *job, code market.Code, result []byte
 			if j.arg != s.rankedBids[0] {
 				g.confirmEvent(winnerDefaulted)
 			}
-			g.schedule(0, s, s.owner, stepKey, 0)
+			g.schedule(0, s, s.owner, stepDeliverKey, 0)
 		case (code == market.ErrPhase || code == market.ErrNotWinner) && g.retry(j):
 		default:
 			s.giveUp(g, now)
 		}
 	case stepForceDefault:
 		s.schedulePayment(g, now)
-	case stepKey:
+	case stepDeliverKey:
 		switch {
 		case code == market.OK:
 			g.stats.Delivered++
@@ -214,7 +215,7 @@ func (s *auction) onResult(g *Generator, j *job, code market.Code, result []byte
 func (s *auction) onOpened(g *Generator, accepted bool) {
 	g.unsentBids -= g.cfg.Bidders
 	if !accepted {
-		g.auctionCalendar.pendingSessions--
+		g.auctionPacer.pendingSessions--
 		s.releaseDevice(g, g.clockMS()+20*g.tickMS)
 		g.stats.GivenUp++
 		return
@@ -250,7 +251,7 @@ func (s *auction) placeBids(g *Generator, now int64) {
 			due = now + s.bidDelay
 		}
 		if g.hasTimetable() && span > 0 {
-			before := g.w.sniper.Before(g.r.Uint64(), time.Duration(span)*time.Millisecond)
+			before := g.w.lateBidSampler.Before(g.r.Uint64(), time.Duration(span)*time.Millisecond)
 			due = s.commitUntil - guard - before.Milliseconds()
 		}
 		g.scheduleBetween(due, s.commitUntil, s, acc, stepCommit, i)
@@ -263,8 +264,8 @@ func (s *auction) scheduleReveal(g *Generator, i int) {
 		s.onBidFinished(g)
 		return
 	}
-	spread := max((s.revealUntil-s.revealFrom-g.deliveryMS(g.cfg.Bidders))/2, 0)
-	if s.buyer != nil { // the rest of the window is for the later lots
+	spread := max((s.revealUntil-s.revealFrom-g.deliveryTimeMS(g.cfg.Bidders))/2, 0)
+	if s.buyer != nil { // reveal at once, to leave time for the later auctions of the same batch
 		spread = 0
 	}
 	g.scheduleBetween(s.revealFrom+int64(g.uniform(int(min(spread, 1<<30))+1)), s.revealUntil, s, s.bids[i].acc,
@@ -277,7 +278,7 @@ func (s *auction) onBidFinished(g *Generator) {
 	if s.pendingReveals--; s.pendingReveals > 0 {
 		return
 	}
-	g.auctionCalendar.pendingSessions--
+	g.auctionPacer.pendingSessions--
 	for i := range s.bids {
 		if s.bids[i].revealed {
 			s.rankedBids = append(s.rankedBids, i)
@@ -298,7 +299,7 @@ func (s *auction) onBidFinished(g *Generator) {
 	case len(s.rankedBids) == 0:
 		s.releaseDevice(g, due)
 	case s.mode == market.Full:
-		g.schedule(due, s, s.owner, stepKey, 0)
+		g.schedule(due, s, s.owner, stepDeliverKey, 0)
 	default:
 		s.schedulePayment(g, due)
 	}
@@ -310,7 +311,7 @@ func (s *auction) onClosed(g *Generator, now int64) {
 	case len(s.rankedBids) == 0:
 		s.releaseDevice(g, now+g.ledgerLagMS())
 	case s.mode == market.Full:
-		g.schedule(0, s, s.owner, stepKey, 0)
+		g.schedule(0, s, s.owner, stepDeliverKey, 0)
 	default:
 		s.schedulePayment(g, now)
 	}
@@ -326,7 +327,8 @@ func (s *auction) schedulePayment(g *Generator, from int64) {
 		return
 	}
 	cascade, margin := g.cfg.param(market.Cascade), g.ledgerLagMS()
-	if g.cfg.isSteady() { // the margins add up, and must stay within the last candidate's window
+	if g.cfg.isSteady() {
+		// Each candidate adds one margin, so shrink the margin to keep the last payment within its window.
 		margin /= 2 * int64(cascade)
 	}
 	for ; s.nextCandidate < len(s.rankedBids) && uint64(s.nextCandidate) < cascade; from += s.payWindowMS + margin {

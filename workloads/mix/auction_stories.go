@@ -73,12 +73,12 @@ func (s *batchRequest) buildPayload(g *Generator, _ uint8, _ int) (market.Payloa
 		spacing = g.cfg.stepMS()
 	}
 	g.unsentBids += len(s.lots) * g.cfg.Bidders
-	commitUntil := g.clockMS() + g.measuredLatency.mean/1000 + int64(len(s.lots)-1)*spacing + g.deliveryMS(g.unsentBids)
+	commitUntil := g.clockMS() + g.measuredLatency.mean/1000 + int64(len(s.lots)-1)*spacing + g.deliveryTimeMS(g.unsentBids)
 	var revealUntil int64
 	for i, lot := range s.lots {
 		lot.bidDelay = int64(i) * spacing
-		lot.revealFrom = g.auctionCalendar.book(g, Auction, g.whenLedgerPasses(commitUntil)) + lot.bidDelay
-		revealUntil = max(revealUntil, lot.revealFrom+g.deliveryMS(len(s.lots)*g.cfg.Bidders))
+		lot.revealFrom = g.auctionPacer.reserveTime(g, Auction, g.whenLedgerPasses(commitUntil)) + lot.bidDelay
+		revealUntil = max(revealUntil, lot.revealFrom+g.deliveryTimeMS(len(s.lots)*g.cfg.Bidders))
 	}
 	p := &market.AuctionBatchOpen{
 		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.accessTerm(),

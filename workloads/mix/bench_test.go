@@ -21,7 +21,7 @@ import (
 // PBFT takes a checkpoint under load), or never (0). It reports transactions per CPU second, including garbage
 // collection.
 func BenchmarkCity(b *testing.B) {
-	cfg := tableConfig("whole city")
+	cfg := singleFamilyConfig("whole city")
 	cfg.Devices, cfg.Clients, cfg.Tick, cfg.Services, cfg.Epochs, cfg.Params = 10_000, 64, 100*time.Millisecond, 400, 11, retentionParams(5000)
 	s := newTestHost(b, cfg, modelledScheme())
 	var ops [][]byte

@@ -10,15 +10,15 @@ type channel struct {
 	payer, payee           *account
 	deposit, promisedTotal uint64
 	settleMS               uint64 // how long the payee can still claim after the payer has started to settle
-	ending                 uint8
+	closeMethod            uint8
 	lifetimeMS             int64
-	// payeeAccount is the account that the channel pays. With Config.Stories it belongs to a device, and the field payee
-	// is the sender of the claim: normally the device's owner, or the device itself if the deposit is used up. In both
-	// cases, the ledger pays the owner at once.
+	// payeeAccount is the account that the channel pays. With Config.Stories, this is a device's account, and the
+	// ledger passes the payment to the device's owner at once. The field payee then names the sender of the claim. That
+	// sender is the device if the deposit is used up, and otherwise the owner.
 	payeeAccount uint64
 }
 
-// The ways in which a channel ends. The shares follow the workload table. Of every 48 channels:
+// The ways in which a payment channel ends. Of every 48 channels:
 //   - 44 are claimed by the payee;
 //   - two get a second deposit before the claim;
 //   - one is claimed after the payer has started to settle;
@@ -64,11 +64,11 @@ func (g *Generator) startChannel() bool {
 	}
 	switch g.channelCount % 48 {
 	case 12, 36:
-		s.ending = endAfterDeposit
+		s.closeMethod = endAfterDeposit
 	case 24:
-		s.ending = endByClaimWhileSettling
+		s.closeMethod = endByClaimWhileSettling
 	case 47:
-		s.ending = endBySettle
+		s.closeMethod = endBySettle
 	}
 	if g.cfg.Stories {
 		s.payeeAccount = g.shard.account(g.shard.sensors, to)
@@ -88,8 +88,8 @@ func (s *channel) buildPayload(g *Generator, step uint8, _ int) (market.Payload,
 	case stepDeposit:
 		return &market.ChannelDeposit{Channel: s.id, Amount: 1_000}, nil
 	case stepClaim:
-		if s.ending == endByClaim {
-			g.claimCalendar.pendingSessions--
+		if s.closeMethod == endByClaim {
+			g.claimPacer.pendingSessions--
 		}
 		return g.signLastPromise(s).Claim(), nil
 	case stepStartSettle:
@@ -133,9 +133,9 @@ func (s *channel) onResult(g *Generator, j *job, code market.Code, result []byte
 		s.promisedTotal = s.paymentCount(g) * promisePrice
 		g.stats.Promises += s.paymentCount(g)
 		end := now + s.lifetimeMS
-		switch s.ending {
+		switch s.closeMethod {
 		case endByClaim:
-			g.schedule(g.claimCalendar.bookWithoutDeadline(g, Channel, end), s, s.payee, stepClaim, 0)
+			g.schedule(g.claimPacer.reserveTimeWithoutDeadline(g, Channel, end), s, s.payee, stepClaim, 0)
 		case endAfterDeposit:
 			g.schedule(now+s.lifetimeMS/2, s, s.payer, stepDeposit, 0)
 		default:
@@ -148,7 +148,7 @@ func (s *channel) onResult(g *Generator, j *job, code market.Code, result []byte
 		g.schedule(now+s.lifetimeMS/2, s, s.payee, stepClaim, 0)
 	case stepStartSettle:
 		switch {
-		case s.ending == endByClaimWhileSettling:
+		case s.closeMethod == endByClaimWhileSettling:
 			g.schedule(0, s, s.payee, stepClaim, 0)
 		case g.cfg.Explicit:
 			g.schedule(now+int64(s.settleMS)+g.ledgerLagMS(), s, s.payer, stepSettle, 0)

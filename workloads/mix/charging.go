@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// As in the workload table, three of every chargingSessionsPerRound sessions change a tariff, two are no-show
-// reservations, and the others charge a car.
+// chargingSessionsPerRound is the length of the repeating cycle of charging sessions. In each cycle, three sessions
+// change a tariff, two reserve a connector without using it, and the others charge a car.
 const chargingSessionsPerRound = 36
 
 const (
@@ -69,8 +69,8 @@ func (g *Generator) startCharging() bool {
 	}
 	turn := *g.stats.sessionCounter(Charging) % chargingSessionsPerRound
 	s := &chargingSession{driver: g.account(g.shard.users, driver), noShow: turn%18 == 7}
-	// An earlier load may have left connectors occupied. That load made the same random draws but had other nonces, so
-	// adding the nonce selects a different connector.
+	// An earlier run on this ledger made the same random draws, and may have left the drawn connector occupied. Add the
+	// driver's nonce, which differs between runs, to select another connector.
 	s.connector = uint8(uint64(g.uniform(256)) + s.driver.wallet.Nonce)
 	tariff, first := turn%12 == 5, g.shard.stationZipf.Key(g.r.Uint64())
 	for i := range 64 {
@@ -111,7 +111,8 @@ func (s *chargingSession) buildPayload(g *Generator, step uint8, _ int) (market.
 			return nil, nil
 		}
 		s.startedAt, s.duration = now, g.randomDelayMS()
-		if slot := min(g.cfg.slotMS(), int64(15*time.Minute/time.Millisecond)); slot > 0 { // half an hour on average
+		if slot := min(g.cfg.slotMS(), int64(15*time.Minute/time.Millisecond)); slot > 0 {
+			// Charge for one to three 15-minute slots.
 			s.duration = slot + int64(g.uniform(int(2*slot)))
 		}
 		return &market.SessionStart{Session: s.id, Time: uint64(now)}, nil

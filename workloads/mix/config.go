@@ -135,8 +135,8 @@ type Config struct {
 	// CommitTenths and RevealTenths are the windows of a vote in tenths of an epoch, each 1..MaxTenths, default 7 and
 	// 2. They may be longer than an epoch.
 	CommitTenths, RevealTenths int
-	// NoSampling leaves out the services that are posted during the run and verified by sampling. With SampleSurplus
-	// they are posted when the generator has nothing else to send.
+	// These fields control the services that are posted during the run and verified by sampling. NoSampling removes
+	// such services from the mix. SampleSurplus posts them whenever the generator has nothing else to send.
 	NoSampling, SampleSurplus bool
 	// ExpiryBatch, if not 0, is the number of entries of its expiry queue that the ledger processes per tick, up to 2^20.
 	ExpiryBatch int
@@ -149,16 +149,19 @@ type Config struct {
 	// Shard is this process's index among the Shards processes that share a ledger. Each simulates a different part of
 	// the population. Shards is 1..ShardLimit, default 1.
 	Shard, Shards int
-	// Horizon, if not 0, selects a steady mix, whose time is counted in transactions; see the package comment. It is the
-	// number of transactions that may be sent while one request or one clock tick is in flight, MinHorizon..MaxHorizon.
-	// It overrides Tick, TickDelay, Explicit, ExpiryBatch, the shards, and the number and periods of services.
+	// Horizon, if not 0, selects a steady mix. Such a mix runs on a virtual clock that advances with each transaction;
+	// see the package comment.
+	//
+	// The value is the number of transactions that may be sent while one request or clock tick is in flight,
+	// MinHorizon..MaxHorizon. Setting it overrides Tick, TickDelay, Explicit, ExpiryBatch, the shards, and the number
+	// and periods of services.
 	Horizon int
 	// Stories adds fixed shares of the less common use cases, such as device sales, unpaid auctions and provider
 	// replacements; see the package comment. It needs version 6 of the ledger's rules. FailPermille then applies only to
 	// the family Uptime.
 	Stories bool
 
-	hasHirings bool // the mix includes hirings; NewWorld sets it
+	hasHirings bool // the mix includes sessions of type hiringSession; set by NewWorld
 }
 
 // Bounds of a configuration.
@@ -225,8 +228,8 @@ func (c *Config) totalWeight() (sum uint64) {
 	return sum
 }
 
-// accessTerm returns the duration of device access that auctions request. It is 0 for tier 2 mixes: their ledger rules
-// reject a term above the owner's maximum, and interpret 0 as that maximum.
+// accessTerm returns the duration of device access that auctions request. For tier 2 mixes it returns 0, which selects
+// the owner's maximum. These mixes use newer ledger rules, which would reject a longer duration.
 func (c *Config) accessTerm() uint64 {
 	if c.hasTier2() {
 		return 0
@@ -359,7 +362,7 @@ func (c Config) Check() error {
 	return nil
 }
 
-// hasServices reports whether the mix has services whose epochs need verdicts.
+// hasServices reports whether the mix includes votes or uptime reports on services.
 func (c *Config) hasServices() bool { return c.Weights[Service] > 0 || c.Weights[Uptime] > 0 }
 
 // verdictDeadlineTenths returns how long after the end of an epoch the ledger stops waiting for a verdict, in tenths of
@@ -421,12 +424,13 @@ func (c *Config) milliOpsPerSession(f Family) uint64 {
 	switch f {
 	case Register:
 		if c.Stories {
-			return 2000 + 1000/uint64(len(registrationRoutes)) // one device per round is also sold
+			// One device in each cycle of registrationRoutes also needs a sale transaction.
+			return 2000 + 1000/uint64(len(registrationRoutes))
 		}
 		return 2000
 	case Auction: // opening, commits, reveals, key delivery, and a payment in bond mode
 		n := 2000 + 2000*c.Bidders + c.BondPermille
-		if c.Stories { // per auction: the lots of a batch share one opening, and the runner-up of a default pays
+		if c.Stories { // average over a cycle: a batch shares one opening, and a default adds the runner-up's payment
 			n += (plainAuctions*c.BondPermille+1000-(lotsPerBatch-1)*1000)/auctionsInRound - c.BondPermille
 		}
 		if c.Explicit {

@@ -27,7 +27,7 @@
 // generator reads its own wall clock, and plans each session by the mean and the deviation of the latency that it
 // measures, so windows grow under overload. (The clocks of clients have to agree with those of replicas to within a
 // tick.) Auctions and services start once the latency is known; until then a mix that has nothing else sends payments.
-// A calendar spaces the later steps of sessions, which would otherwise come in waves. Edge benchmarks compress time;
+// A stepPacer spaces the later steps of sessions, which would otherwise come in waves. Edge benchmarks compress time;
 // here everything scales with [Config.Tick].
 //
 // Services verified by vote start at staggered times before the load, so that verdicts are due throughout the run; see

@@ -17,8 +17,8 @@ const (
 	slotMS         = 900_000
 )
 
-// anchor is a session that submits the Merkle root of a site's readings for one time slot.
-type anchor struct {
+// anchorSession is a session that submits the Merkle root of a site's readings for one time slot.
+type anchorSession struct {
 	site int
 	slot uint64
 }
@@ -29,11 +29,11 @@ func (g *Generator) startAnchor() bool {
 		return false
 	}
 	g.lastAnchorSlots[site]++
-	g.schedule(0, &anchor{site, g.lastAnchorSlots[site]}, g.account(g.shard.gateways, site), 0, 0)
+	g.schedule(0, &anchorSession{site, g.lastAnchorSlots[site]}, g.account(g.shard.gateways, site), 0, 0)
 	return true
 }
 
-func (s *anchor) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
+func (s *anchorSession) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
 	low := int32(10 + g.uniform(20))
 	return &market.AnchorReadings{
 		Site: g.shard.firstSite + uint32(s.site), Slot: s.slot, SlotMS: slotMS, Count: devicesPerSite,
@@ -41,10 +41,10 @@ func (s *anchor) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []m
 	}, nil
 }
 
-func (*anchor) onResult(*Generator, *job, market.Code, []byte) {}
+func (*anchorSession) onResult(*Generator, *job, market.Code, []byte) {}
 
-// reading is a session in which a gateway submits one measured value on behalf of a device.
-type reading struct {
+// readingSession is a session in which a gateway submits one measured value on behalf of a device.
+type readingSession struct {
 	device int
 	seq    uint64
 }
@@ -52,7 +52,8 @@ type reading struct {
 func (g *Generator) startReading() bool {
 	gateway := g.findIdle(g.shard.gateways, g.uniform(g.shard.gateways.n))
 	d := g.drawIdleDevice()
-	if g.w.hasRulesV5() && gateway >= 0 && d >= 0 { // use the device of that gateway whose index is near d
+	if g.w.hasRulesV5() && gateway >= 0 && d >= 0 {
+		// A gateway may report only for its own devices, so move d to a nearby device of this gateway.
 		if d += gateway - d%g.shard.gateways.n; d >= len(g.readingCursors) {
 			d = gateway % len(g.readingCursors)
 		}
@@ -64,7 +65,7 @@ func (g *Generator) startReading() bool {
 		return false
 	}
 	g.readingCursors[d].busy = true
-	g.schedule(0, &reading{d, g.readingCursors[d].seq + 1}, g.account(g.shard.gateways, gateway), 0, 0)
+	g.schedule(0, &readingSession{d, g.readingCursors[d].seq + 1}, g.account(g.shard.gateways, gateway), 0, 0)
 	return true
 }
 
@@ -80,13 +81,13 @@ func (g *Generator) drawIdleDevice() int {
 	return -1
 }
 
-func (s *reading) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
+func (s *readingSession) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
 	x := &g.readingCursors[s.device]
 	x.time = max(x.time+1, uint64(max(g.clockMS(), 0)))
 	return &market.ReadingAppend{Device: g.shard.devices[s.device].id, Seq: s.seq, Time: x.time, Value: int64(g.uniform(10_000)), Unit: 1}, nil
 }
 
-func (s *reading) onResult(g *Generator, _ *job, code market.Code, _ []byte) {
+func (s *readingSession) onResult(g *Generator, _ *job, code market.Code, _ []byte) {
 	x := &g.readingCursors[s.device]
 	x.busy = false
 	if code == market.OK {
@@ -113,7 +114,7 @@ var topicName = market.Hash(sha256.Sum256([]byte("live")))
 // accessPurchase is a session that buys one hour of a popular device's live data.
 type accessPurchase struct{ topic market.ID }
 
-func (g *Generator) startAccess() bool {
+func (g *Generator) startAccessPurchase() bool {
 	user := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
 	if user < 0 || len(g.shard.devices) == 0 {
 		return false
@@ -147,9 +148,9 @@ type uptimeReport struct {
 	uptimeMS uint64
 }
 
-// startUptime reports on the next finished epoch that has no report yet. As with votes, the services' epochs end in
-// sequence.
-func (g *Generator) startUptime() bool {
+// startUptimeReport reports on the next finished epoch that has no report yet. As with votes, the services' epochs end
+// in sequence.
+func (g *Generator) startUptimeReport() bool {
 	n, ms, now := len(g.shard.auditedServices), int64(g.w.epochMS()), g.clockMS()
 	for n > 0 && g.uptimeReportCount/n < g.cfg.Epochs {
 		service, epoch := g.uptimeReportCount%n, g.uptimeReportCount/n
@@ -190,13 +191,13 @@ func (s *uptimeReport) onResult(g *Generator, j *job, code market.Code, _ []byte
 
 // englishAuction is an auction with open, ascending bids. Most bids arrive shortly before its end.
 type englishAuction struct {
-	id          market.ID
-	device      int
-	owner       *account
-	ticks       int64 // duration in ticks
-	latestEnd   int64 // the end including the maximum extension
-	highestBid  uint64
-	pendingBids int // bids without a result yet
+	id            market.ID
+	device        int
+	owner         *account
+	durationTicks int64 // duration in ticks
+	latestEnd     int64 // the end including the maximum extension
+	highestBid    uint64
+	pendingBids   int // bids without a result yet
 }
 
 // The duration of an English auction and its maximum extension, in ticks.
@@ -208,10 +209,10 @@ const (
 const (
 	stepEnglishOpen uint8 = iota
 	stepBid
-	stepEnglishKey
+	stepDeliverEnglishKey
 )
 
-func (g *Generator) startEnglish() bool {
+func (g *Generator) startEnglishAuction() bool {
 	now := g.clockMS()
 	// The first auctions are shortened as if they had started at staggered times before the load, so that some auction is
 	// always nearing its end.
@@ -221,7 +222,7 @@ func (g *Generator) startEnglish() bool {
 		concurrent = min(concurrent, int(1000*englishAuctionTicks*g.tickMS/pace)+1)
 	}
 	early := int(g.stats.Sessions[English]) < concurrent
-	if g.openEnglishAuctions >= g.cfg.Hot || len(g.shard.devices) == 0 || !early && now*1000 < g.nextEnglishAt {
+	if g.openEnglishAuctions >= g.cfg.Hot || len(g.shard.devices) == 0 || !early && now*1000 < g.nextEnglishAuctionAt {
 		return false
 	}
 	for d := range min(len(g.shard.devices), 2*g.cfg.Hot) {
@@ -231,10 +232,10 @@ func (g *Generator) startEnglish() bool {
 		}
 		x.busy = true
 		g.openEnglishAuctions++
-		g.nextEnglishAt = max(g.nextEnglishAt, (now-4*g.tickMS)*1000) + pace
-		s := &englishAuction{device: d, owner: g.account(g.shard.users, x.owner), highestBid: floorPrice, ticks: englishAuctionTicks}
+		g.nextEnglishAuctionAt = max(g.nextEnglishAuctionAt, (now-4*g.tickMS)*1000) + pace
+		s := &englishAuction{device: d, owner: g.account(g.shard.users, x.owner), highestBid: floorPrice, durationTicks: englishAuctionTicks}
 		if early {
-			s.ticks = max(4, englishAuctionTicks*int64(g.stats.Sessions[English]+1)/int64(concurrent))
+			s.durationTicks = max(4, englishAuctionTicks*int64(g.stats.Sessions[English]+1)/int64(concurrent))
 		}
 		g.schedule(0, s, s.owner, stepEnglishOpen, 0)
 		return true
@@ -257,7 +258,7 @@ func (g *Generator) englishAuctionInterval() int64 {
 func (s *englishAuction) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	switch step {
 	case stepEnglishOpen:
-		end := g.clockMS() + s.ticks*g.tickMS
+		end := g.clockMS() + s.durationTicks*g.tickMS
 		s.latestEnd = end + englishOvertimeTicks*g.tickMS
 		return &market.AuctionOpen{
 			Device: g.devices[s.device].id, Kind: market.English, Mode: market.Full, Reserve: floorPrice,
@@ -288,9 +289,9 @@ func (s *englishAuction) onResult(g *Generator, j *job, code market.Code, result
 		s.scheduleLateBids(g, now)
 	case stepBid: // a bid that was too late or too low is not repeated
 		if s.pendingBids--; s.pendingBids == 0 {
-			g.schedule(s.latestEnd+g.ledgerLagMS(), s, s.owner, stepEnglishKey, 0)
+			g.schedule(s.latestEnd+g.ledgerLagMS(), s, s.owner, stepDeliverEnglishKey, 0)
 		}
-	case stepEnglishKey:
+	case stepDeliverEnglishKey:
 		if code == market.ErrPhase && g.retry(j) {
 			return
 		}
@@ -319,7 +320,7 @@ func (s *englishAuction) scheduleLateBids(g *Generator, now int64) {
 		}
 		due := now
 		if end > now {
-			due = end - g.w.sniper.Before(g.r.Uint64(), time.Duration(end-now)*time.Millisecond).Milliseconds()
+			due = end - g.w.lateBidSampler.Before(g.r.Uint64(), time.Duration(end-now)*time.Millisecond).Milliseconds()
 		}
 		s.pendingBids++
 		g.scheduleBetween(due, s.latestEnd-englishOvertimeTicks*g.tickMS, s, g.account(g.shard.users, u), stepBid, 0)
@@ -363,7 +364,7 @@ func (g *Generator) startBatch() bool {
 }
 
 func (s *auctionBatch) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
-	window := 4*g.tickMS + 6*g.latencyMS() // it may end without a bid
+	window := 4*g.tickMS + 6*g.latencyMS() // a short window suffices, because these auctions need no bids
 	commit := g.clockMS() + window
 	s.revealUntil = commit + window
 	p := &market.AuctionBatchOpen{

@@ -4,8 +4,8 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// tradersPerMarket is the number of households in a neighbourhood. As in the workload table, each sends one order and
-// one meter report per slot.
+// tradersPerMarket is the number of households in a neighbourhood's energy market. Each household sends one order and
+// one meter report per trading period.
 const tradersPerMarket = 24
 
 // The minimum and maximum price of an order, per kWh.
@@ -18,7 +18,7 @@ const (
 type tradingSlot struct {
 	neighbourhood   int
 	number          uint64
-	gateClosure     int64
+	orderDeadline   int64
 	scheduledOrders int                     // households whose order has been scheduled or sent
 	offeredWh       [tradersPerMarket]int32 // energy that each household offers to feed in; negative to draw
 }
@@ -27,21 +27,22 @@ const (
 	stepSlotOpen uint8 = iota
 	stepOrder
 	stepClear
-	stepMeter
+	stepReportMeter
 )
 
 // maxMeterDelayMS returns the maximum time from gate closure (the deadline for orders) to a meter's report, excluding
 // queueing.
 func (c *Config) maxMeterDelayMS() int64 { return 4*c.Tick.Milliseconds() + c.slotMS()/15 }
 
-// startEnergy opens a trading slot if the mix has a timetable. Otherwise it schedules the next household's order in an
-// open slot. It opens slots ahead of demand, so that a client always has a transaction to send and no order misses its
-// slot's deadline.
-func (g *Generator) startEnergy() bool {
+// startEnergySession opens a trading slot if the mix has a timetable. Otherwise it schedules the next household's order
+// in an open slot. It opens slots ahead of demand, so that a client always has a transaction to send and no order
+// misses its slot's deadline.
+func (g *Generator) startEnergySession() bool {
 	if g.cfg.Day != 0 {
 		return g.openSlot()
 	}
-	// Opening a slot takes one latency, during which each active user needs a transaction.
+	// Open the next slot before the open slots are full. Opening takes one request latency, and the active users need
+	// room for their orders in the meantime.
 	lat := abs(g.latencyMicros) + 1
 	if want := tradersPerMarket + int(2*int64(len(g.inFlight))*lat/(lat+abs(g.idleMicros))); g.orderCapacity < want &&
 		g.openSlot() {
@@ -79,9 +80,9 @@ func (s *tradingSlot) household(g *Generator, i int) *account {
 	return g.account(g.shard.households, s.neighbourhood*tradersPerMarket+i)
 }
 
-// acceptsOrders reports whether an order sent now arrives before the gate closes.
+// acceptsOrders reports whether an order sent now arrives before the slot's order deadline.
 func (s *tradingSlot) acceptsOrders(g *Generator) bool {
-	return g.clockMS()+2*g.latencyMS() < s.gateClosure
+	return g.clockMS()+2*g.latencyMS() < s.orderDeadline
 }
 
 func (s *tradingSlot) buildPayload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
@@ -89,14 +90,14 @@ func (s *tradingSlot) buildPayload(g *Generator, step uint8, arg int) (market.Pa
 	place := uint32(operator.Account)
 	switch step {
 	case stepSlotOpen:
-		// The nonce makes the slot number unique, even after an earlier load. The gate stays open long enough for the load
-		// to send two slots' worth of this family's transactions.
+		// Use the nonce as the slot number, which is then unique across runs. Set the order deadline late enough that
+		// the clients could send the transactions of two slots before it.
 		s.number = operator.Nonce
-		s.gateClosure = g.clockMS() + g.windowMS() + 2*g.sendTimeMicros(2000*tradersPerMarket*g.cfg.totalWeight()/uint64(*g.cfg.Weight(Energy)))/1000
+		s.orderDeadline = g.clockMS() + g.windowMS() + 2*g.sendTimeMicros(2000*tradersPerMarket*g.cfg.totalWeight()/uint64(*g.cfg.Weight(Energy)))/1000
 		if length := g.cfg.slotMS(); length > 0 {
-			s.gateClosure = g.midnightMS + ((s.gateClosure-g.midnightMS)/length+1)*length
+			s.orderDeadline = g.midnightMS + ((s.orderDeadline-g.midnightMS)/length+1)*length
 		}
-		return &market.SlotOpen{Market: place, Slot: s.number, Gate: uint64(s.gateClosure), Floor: minKwhPrice, Cap: maxKwhPrice}, nil
+		return &market.SlotOpen{Market: place, Slot: s.number, Gate: uint64(s.orderDeadline), Floor: minKwhPrice, Cap: maxKwhPrice}, nil
 	case stepOrder:
 		if !s.acceptsOrders(g) {
 			g.stats.GivenUp++
@@ -110,7 +111,7 @@ func (s *tradingSlot) buildPayload(g *Generator, step uint8, arg int) (market.Pa
 	case stepClear:
 		return &market.SlotClear{Market: place, Slot: s.number}, nil
 	}
-	if g.clockMS()+2*g.latencyMS() >= s.gateClosure+g.cfg.retentionMS() { // the ledger will have pruned the orders
+	if g.clockMS()+2*g.latencyMS() >= s.orderDeadline+g.cfg.retentionMS() { // the ledger will have pruned the orders
 		g.stats.GivenUp++
 		return nil, nil
 	}
@@ -120,7 +121,7 @@ func (s *tradingSlot) buildPayload(g *Generator, step uint8, arg int) (market.Pa
 func (s *tradingSlot) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	switch {
 	case code == market.ErrCleared: // the ledger's queue cleared the slot first
-	case code != market.OK && j.step >= stepClear: // ledger time has not reached the gate yet
+	case code != market.OK && j.step >= stepClear: // retry, because ledger time has not reached the order deadline yet
 		g.retry(j)
 	case code != market.OK:
 		g.stats.GivenUp++
@@ -130,11 +131,11 @@ func (s *tradingSlot) onResult(g *Generator, j *job, code market.Code, _ []byte)
 	case j.step == stepSlotOpen:
 		s.onOpened(g)
 	case j.step == stepOrder:
-		due := s.gateClosure + g.ledgerLagMS() + int64(g.uniform(int(g.tickMS+g.cfg.slotMS()/15)))
+		due := s.orderDeadline + g.ledgerLagMS() + int64(g.uniform(int(g.tickMS+g.cfg.slotMS()/15)))
 		if g.cfg.Explicit {
 			due += 2 * g.latencyMS()
 		}
-		g.schedule(due, s, j.acc, stepMeter, j.arg)
+		g.schedule(due, s, j.acc, stepReportMeter, j.arg)
 	}
 }
 
@@ -142,14 +143,14 @@ func (s *tradingSlot) onResult(g *Generator, j *job, code market.Code, _ []byte)
 // slot, which is 30 s of a 15-minute slot.
 func (s *tradingSlot) onOpened(g *Generator) {
 	if g.cfg.Explicit {
-		g.schedule(s.gateClosure+g.ledgerLagMS(), s, g.account(g.shard.operators, s.neighbourhood), stepClear, 0)
+		g.schedule(s.orderDeadline+g.ledgerLagMS(), s, g.account(g.shard.operators, s.neighbourhood), stepClear, 0)
 	}
 	if g.cfg.Day == 0 {
 		g.slotsOpen = append(g.slotsOpen, s)
 		return
 	}
 	now := g.clockMS()
-	last := max(s.gateClosure-4*g.latencyMS()-g.sendDelayMS, now)
+	last := max(s.orderDeadline-4*g.latencyMS()-g.sendDelayMS, now)
 	rush := max(last-g.cfg.slotMS()/30, now)
 	for i := range tradersPerMarket {
 		from, to := now, rush

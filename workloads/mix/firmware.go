@@ -7,9 +7,9 @@ import "github.com/edgebft/edgebft/workloads/market"
 // rolloutDevices is the number of devices per model that have accounts and acknowledge new firmware.
 const rolloutDevices = 8
 
-// rollout is a session that releases new firmware for a device model. The maker announces the firmware, and the devices
-// install it. The owner of the last device then buys a feature.
-type rollout struct {
+// firmwareRollout is a session that releases new firmware for a device model. The maker announces the firmware, and the
+// devices install it. The owner of the last device then buys a feature.
+type firmwareRollout struct {
 	model       int
 	version     uint32
 	image       market.Hash
@@ -28,17 +28,17 @@ func (g *Generator) startRollout() bool {
 	for i := range min(n, 32) {
 		if m := (from + i) % n; !g.rolloutActive[m] {
 			g.rolloutActive[m] = true
-			g.schedule(0, &rollout{model: m}, g.account(g.shard.oems, m), stepAnnounce, 0)
+			g.schedule(0, &firmwareRollout{model: m}, g.account(g.shard.oems, m), stepAnnounce, 0)
 			return true
 		}
 	}
 	return false
 }
 
-func (s *rollout) buildPayload(g *Generator, step uint8, device int) (market.Payload, []market.Signer) {
+func (s *firmwareRollout) buildPayload(g *Generator, step uint8, device int) (market.Payload, []market.Signer) {
 	maker, model := &g.account(g.shard.oems, s.model).wallet, modelID(g.cfg.Shard, s.model)
 	switch step {
-	case stepAnnounce: // the nonce keeps versions increasing, even after an earlier load
+	case stepAnnounce: // derive the version from the nonce, so that it exceeds the versions of earlier runs
 		s.version, s.image = uint32(maker.Nonce+1), deriveSalt(maker.Seed, model, maker.Nonce)
 		return &market.FirmwareAnnounce{Model: model, Version: s.version, ImageHash: s.image, Size: 1 << 20}, nil
 	case stepAck:
@@ -48,7 +48,7 @@ func (s *rollout) buildPayload(g *Generator, step uint8, device int) (market.Pay
 		[]market.Signer{maker.Signer(market.RoleCounterparty)}
 }
 
-func (s *rollout) onResult(g *Generator, j *job, code market.Code, _ []byte) {
+func (s *firmwareRollout) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	if code != market.OK {
 		g.stats.GivenUp++
 	}

@@ -14,17 +14,17 @@ import (
 
 // Classes names the operation classes: one per transaction type that tier 1 mixes send, then one for unsent operations.
 func Classes() []string {
-	names := make([]string, 0, len(classTypes)+1)
-	for _, t := range classTypes {
+	names := make([]string, 0, len(txTypeByClass)+1)
+	for _, t := range txTypeByClass {
 		names = append(names, t.String())
 	}
 	return append(names, "unsent")
 }
 
 // Unsent is the class of arrivals that never became a transaction.
-const Unsent = uint8(len(classTypes))
+const Unsent = uint8(len(txTypeByClass))
 
-var classTypes = [...]market.Type{
+var txTypeByClass = [...]market.Type{
 	market.TypeTransfer, market.TypeDeviceRegister, market.TypeDeviceCheckIn,
 	market.TypeAuctionOpen, market.TypeBidCommit, market.TypeBidReveal, market.TypeAuctionClose, market.TypeAwardPay, market.TypeKeyDeliver,
 	market.TypeServicePost, market.TypeProviderOffer, market.TypeAnchorReadings, market.TypeSampleReport,
@@ -33,7 +33,7 @@ var classTypes = [...]market.Type{
 	market.TypeReadingAppend, market.TypeAccessBuy, market.TypeBidOpen, market.TypeAuctionBatchOpen, market.TypeUptimeReport,
 }
 
-// buildClassTables fills the tables that label samples: classOfType, classOfFamily, workOfType and bitOfEvent.
+// buildClassTables fills the tables that label samples: classOfType, classOfFamily, workKindByTxType and bitOfEvent.
 func (g *Generator) buildClassTables() {
 	names := g.cfg.Classes
 	place := func(name string) uint8 {
@@ -45,8 +45,8 @@ func (g *Generator) buildClassTables() {
 	for t := range g.classOfType {
 		g.classOfType[t] = place(market.Type(t).String())
 	}
-	// New classes would change the released constant Unsent, so newer transaction types share the class of a similar
-	// type.
+	// Newer transaction types share the class of a similar type. Adding classes would change the value of the exported
+	// constant Unsent.
 	g.classOfType[market.TypeServiceNotice] = g.classOfType[market.TypeServicePost]
 	g.classOfType[market.TypeVoterEnrol] = g.classOfType[market.TypeProviderOffer]
 	g.classOfType[market.TypeDeviceClaim] = g.classOfType[market.TypeDeviceRegister]
@@ -59,7 +59,7 @@ func (g *Generator) buildClassTables() {
 	}
 	for i, o := range g.cfg.outcomes() {
 		for _, t := range o.types {
-			g.workOfType[t] = uint8(i + 1)
+			g.workKindByTxType[t] = uint8(i + 1)
 		}
 	}
 }
@@ -144,50 +144,50 @@ type Generator struct {
 	seed1, seed2  uint64
 	family        Family // the family of the current session
 
-	classOfType   [256]uint8
-	classOfFamily [numAllFamilies]uint8
-	workOfType    [256]uint8
-	bitOfEvent    [numEvents]uint16 // 0 if the mix does not count the event
+	classOfType      [256]uint8
+	classOfFamily    [numAllFamilies]uint8
+	workKindByTxType [256]uint8
+	bitOfEvent       [numEvents]uint16 // 0 if the mix does not count the event
 
 	confirmedEvents uint16   // bit set of the story events that the current result confirms
 	eventsOfUser    []uint16 // confirmedEvents of each user's last result
 
-	accounts            []account
-	devices             []device
-	readyJobs           []*job
-	readyHead           int     // index of the next job in readyJobs
-	deadlineJobs        jobHeap // ready jobs that have a deadline, by deadline
-	futureJobs          jobHeap // jobs that are not due yet, by due time
-	seq                 uint64
-	inFlight            []*job        // by user
-	lastTypes           []market.Type // the type of each user's last transaction
-	sentAt              []protocols.Time
-	idleSince           []protocols.Time // when each user got its last result; 0 after its next request
-	voteCount           int              // votes opened or skipped so far
-	channelCount        int              // channels opened so far
-	registrationCount   int              // devices registered so far
-	earlierDevices      uint64           // upper bound on the devices that earlier loads registered
-	uptimeReportCount   int              // uptime reports sent or skipped so far
-	openEnglishAuctions int              // English auctions under way
-	lastAnchorSlots     []uint64         // the last slot of each gateway
-	readingCursors      []readingCursor  // indexed by device
-	channelSettling     []bool           // by channel: settlement has started
-	tickMS              int64            // the tick period
+	accounts               []account
+	devices                []device
+	readyJobs              []*job
+	readyHead              int     // index of the next job in readyJobs
+	deadlineJobs           jobHeap // ready jobs that have a deadline, by deadline
+	futureJobs             jobHeap // jobs that are not due yet, by due time
+	seq                    uint64
+	inFlight               []*job        // by user
+	lastTypes              []market.Type // the type of each user's last transaction
+	sentAt                 []protocols.Time
+	idleSince              []protocols.Time // when each user got its last result; 0 after its next request
+	voteCount              int              // votes opened or skipped so far
+	channelCount           int              // channels opened so far
+	registrationCount      int              // devices registered so far
+	devicesFromEarlierRuns uint64           // upper bound on the number of devices that earlier runs registered
+	uptimeReportCount      int              // uptime reports sent or skipped so far
+	openEnglishAuctions    int              // English auctions under way
+	lastAnchorSlots        []uint64         // the last slot of each gateway
+	readingCursors         []readingCursor  // indexed by device
+	channelSettling        []bool           // by channel: settlement has started
+	tickMS                 int64            // the tick period
 	// latencyMicros is the smoothed latency, and idleMicros the smoothed time from a user's result to its next request. A
 	// negative value is the negated initial estimate, before the first sample.
 	latencyMicros, idleMicros int64
 	sendDelayMS               int64 // how late recent transactions were sent, in ms
-	nextEnglishAt             int64 // when the next English auction may open, in microseconds of wall clock
+	nextEnglishAuctionAt      int64 // when the next English auction may open, in microseconds of wall clock
 	serviceMilliOps           int64 // mean transactions per service session, in thousandths
 	stats                     Stats
 
-	measuredLatency                latencyStats
-	auctionCalendar, voteCalendar  calendar
-	checkInCalendar, claimCalendar calendar
-	votesSinceHiring               int // votes opened since the last hiring session
-	replacementCount               int // replacement sessions opened so far
-	unsentBids                     int // bids that open auctions have yet to send
-	nextUser, nextDevice           int // round-robin cursors, used when the popular users or devices are busy
+	measuredLatency          latencyStats
+	auctionPacer, votePacer  stepPacer
+	checkInPacer, claimPacer stepPacer
+	votesSinceHiring         int // votes opened since the last hiring session
+	replacementCount         int // replacement sessions opened so far
+	unsentBids               int // bids that open auctions have yet to send
+	nextUser, nextDevice     int // round-robin cursors, used when the popular users or devices are busy
 
 	stations          []station
 	pallets           []pallet
@@ -287,7 +287,8 @@ const familyChoiceStream Family = 0xff
 // stream returns the random stream of a session.
 func (g *Generator) stream(f Family, session uint64) *rand.PCG {
 	const golden = 0x9e3779b97f4a7c15 // spreads the numbers over all bits
-	// The stream that selects families has number 5, so the families after Transfer are shifted up by one.
+	// Map the family to a stream number. Number 5 is reserved for the stream that selects families, so each family
+	// after Transfer uses its own number plus one.
 	if f == familyChoiceStream {
 		f = Transfer + 1
 	} else if f > Transfer {
@@ -309,13 +310,13 @@ func (g *Generator) clockMS() int64 {
 	return int64(g.env.Clock()-g.cfg.Origin) / int64(time.Millisecond)
 }
 
-// smooth adds a sample to a moving average. The first sample replaces the initial estimate.
-func smooth(v *int64, d time.Duration) {
+// updateMovingAverage adds a sample to a moving average. The first sample replaces the initial estimate.
+func updateMovingAverage(v *int64, d time.Duration) {
 	us := d.Microseconds()
 	if *v < 0 {
 		*v = us
 	}
-	if us < *v/4 { // an outage has ended: adapt faster, because samples are scarce
+	if us < *v/4 { // such a sharp drop means that an outage has ended; samples are scarce then, so adapt faster
 		*v -= (*v - us) / 4
 	} else {
 		*v += (us - *v) / 16
@@ -345,7 +346,7 @@ func (g *Generator) windowMS() int64 {
 
 // sendTimeMicros returns about 90 % of the time that the users need to send ops/1000 transactions.
 func (g *Generator) sendTimeMicros(ops uint64) int64 {
-	if g.hasTimetable() { // steps are sent when they are due, and wait for no arrival
+	if g.hasTimetable() { // with a timetable, each transaction is sent as soon as it is due
 		return 0
 	}
 	return int64(ops) * max(abs(g.latencyMicros)+abs(g.idleMicros), 100) / int64(len(g.inFlight)) / 1100
@@ -377,7 +378,7 @@ func (g *Generator) scheduleBetween(due, deadline int64, s session, acc *account
 
 func (g *Generator) push(j *job) {
 	j.queuedAt = g.now
-	if g.cfg.isSteady() { // script.onResult has set the clock to the earliest time for this step
+	if g.cfg.isSteady() { // do not send the step before the current virtual time, which script.onResult has set
 		j.due = max(j.due, g.clockMS())
 	}
 	if j.due == 0 {
@@ -417,7 +418,7 @@ func (g *Generator) retry(j *job) bool {
 func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	clock := g.clockMS()
 	if at := g.idleSince[user]; at != 0 {
-		smooth(&g.idleMicros, now.Sub(at))
+		updateMovingAverage(&g.idleMicros, now.Sub(at))
 		g.idleSince[user] = 0
 	}
 	for !g.hasTimetable() && len(g.futureJobs) > 0 && g.futureJobs[0].due <= clock {
@@ -438,13 +439,13 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		g.r, g.family, g.now = j.r, j.family, now
 		if j.deadline != 0 && clock >= j.deadline {
 			g.stats.Expired++
-			g.release(j.acc)
+			g.releaseAccount(j.acc)
 			j.session.onResult(g, j, codeExpired, nil)
 			continue
 		}
 		p, co := j.session.buildPayload(g, j.step, j.arg)
 		if p == nil {
-			g.release(j.acc)
+			g.releaseAccount(j.acc)
 			continue
 		}
 		op, err := j.acc.wallet.Tx(p, co...)
@@ -468,8 +469,8 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 // sent.
 const maxStartsPerCall = 32
 
-// release frees an account and makes its next waiting job ready.
-func (g *Generator) release(a *account) {
+// releaseAccount frees an account and makes its next waiting job ready.
+func (g *Generator) releaseAccount(a *account) {
 	a.busy = false
 	if n := len(a.waitingJobs); n > 0 {
 		a.waitingJobs[0].queuedAt = g.now
@@ -509,12 +510,12 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 	}
 	g.inFlight[user] = nil
 	g.idleSince[user] = max(now, 1)
-	smooth(&g.latencyMicros, now.Sub(g.sentAt[user]))
+	updateMovingAverage(&g.latencyMicros, now.Sub(g.sentAt[user]))
 	g.measuredLatency.add(now.Sub(g.sentAt[user]), len(g.inFlight))
 	code := market.CodeOf(result)
 	j.acc.wallet.Answered(code)
 	g.r, g.family, g.now = j.r, j.family, now
-	g.release(j.acc)
+	g.releaseAccount(j.acc)
 	j.session.onResult(g, j, code, result)
 	g.eventsOfUser[user], g.confirmedEvents = g.confirmedEvents, 0
 	if code != market.OK {
@@ -565,12 +566,12 @@ func (g *Generator) startAnySession() bool {
 	}
 }
 
-// startFallback opens a fallback session when no family can open one. While auctions and services wait for a latency
-// estimate, it sends payments to measure the latency. If the load runs out of epochs to vote on, it may start a sampled
-// service.
+// startFallback starts a substitute session when no regular session can start. Auctions and services need a latency
+// estimate, so it sends payments until the latency has been measured. Later, if no epoch is left to vote on, it may
+// post a service that is verified by sampling.
 func (g *Generator) startFallback() bool {
 	switch {
-	case !g.canPlan():
+	case !g.canPlanDeadlines():
 		return (g.cfg.hasFamily(Auction) || g.cfg.hasFamily(Service)) && g.startSession(Transfer)
 	case g.cfg.SampleSurplus && g.cfg.hasFamily(Service):
 		g.r = g.stream(Service, g.stats.Sessions[Service])
@@ -617,21 +618,21 @@ func (g *Generator) startFamily(f Family) bool {
 	case Reading:
 		return g.startReading()
 	case Access:
-		return g.startAccess()
+		return g.startAccessPurchase()
 	case English:
-		return g.startEnglish()
+		return g.startEnglishAuction()
 	case Batch:
 		return g.startBatch()
 	case Uptime:
-		return g.startUptime()
+		return g.startUptimeReport()
 	case Crash:
 		return g.startDepositReclaim()
 	case Charging:
 		return g.startCharging()
 	case Supply:
-		return g.startSupply()
+		return g.startSupplyChainSession()
 	case Energy:
-		return g.startEnergy()
+		return g.startEnergySession()
 	case Cover:
 		return g.startInsurance()
 	case Firmware:

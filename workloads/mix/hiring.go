@@ -10,7 +10,7 @@ import (
 
 // votesPerHiring returns how many votes on genesis services are opened between two hiring sessions.
 func (c *Config) votesPerHiring() int {
-	if c.Stories { // replacements are longer than hirings
+	if c.Stories { // a provider replacement is a longer session, so start it less often
 		return 12
 	}
 	return 9
@@ -19,10 +19,10 @@ func (c *Config) votesPerHiring() int {
 // district is the geographic area that contains the cameras of all providers.
 var district = market.BBox{MinLat: 48_100, MaxLat: 48_200, MinLon: 11_500, MaxLon: 11_600}
 
-// hiring is a session that covers the full lifecycle of a service under version 6 of the ledger's rules. A client posts
-// its requirements, two providers offer their cameras, and voters enrol. The client gives notice of termination during
-// the first epoch. The voters then vote on that epoch.
-type hiring struct {
+// hiringSession is a session that covers the full lifecycle of a service under version 6 of the ledger's rules. A
+// client posts its requirements, two providers offer their cameras, and voters enrol. The client gives notice of
+// termination during the first epoch. The voters then vote on that epoch.
+type hiringSession struct {
 	id                        market.ID
 	client                    *account
 	firstProvider, firstVoter int // indexes of the first provider and the first voter
@@ -49,7 +49,8 @@ func (c *Config) milliOpsPerHiring() uint64 {
 	return uint64(4000+1000*c.Panel) + c.milliOpsPerVote()
 }
 
-// startHiring opens a hiring session or, with Config.Stories, a replacement session.
+// startHiring starts a session in which a client posts a service and providers compete for it. With Config.Stories, the
+// first provider also fails and is replaced.
 func (g *Generator) startHiring() bool {
 	if g.cfg.Stories {
 		return g.startReplacement(replacementMechanisms[g.indexInRound(g.replacementCount, len(replacementMechanisms))])
@@ -58,23 +59,23 @@ func (g *Generator) startHiring() bool {
 	if client < 0 {
 		return false
 	}
-	s := &hiring{client: g.account(g.shard.users, client), firstProvider: g.uniform(g.shard.providers.n), firstVoter: g.uniform(g.shard.voters.n)}
+	s := &hiringSession{client: g.account(g.shard.users, client), firstProvider: g.uniform(g.shard.providers.n), firstVoter: g.uniform(g.shard.voters.n)}
 	g.schedule(0, s, s.client, stepPostRequirements, 0)
 	return true
 }
 
-// hiringEpochMS returns the epoch length for a newly posted service. The service's shortest window, of shortestTenths
-// of an epoch, must leave all parties time to send. The length includes a margin, because the ledger time of the post
-// is uncertain.
+// hiringEpochMS returns the epoch length for a newly posted service. The epoch is long enough for all parties to send a
+// transaction within the service's shortest window. shortestTenths is the length of that window, in tenths of an epoch.
+// The result includes a margin, because the ledger time of the posting is uncertain.
 func (g *Generator) hiringEpochMS(shortestTenths, parties int) int64 {
 	if g.cfg.isSteady() {
 		return g.cfg.steadyHiringEpochMS()
 	}
-	window := 2 * (g.whenLedgerPasses(0) + g.deliveryMS(parties))
+	window := 2 * (g.whenLedgerPasses(0) + g.deliveryTimeMS(parties))
 	return min(window*10/int64(min(shortestTenths, 10)), 1<<31)
 }
 
-func (s *hiring) buildPayload(g *Generator, step uint8, provider int) (market.Payload, []market.Signer) {
+func (s *hiringSession) buildPayload(g *Generator, step uint8, provider int) (market.Payload, []market.Signer) {
 	const epochs = 24
 	switch step {
 	case stepPostRequirements:
@@ -96,7 +97,7 @@ func (s *hiring) buildPayload(g *Generator, step uint8, provider int) (market.Pa
 	return &market.ServiceNotice{Service: s.id}, nil
 }
 
-func (s *hiring) onResult(g *Generator, j *job, code market.Code, result []byte) {
+func (s *hiringSession) onResult(g *Generator, j *job, code market.Code, result []byte) {
 	switch {
 	case j.step == stepNotice:
 	case j.step != stepPostRequirements:
@@ -119,9 +120,9 @@ func (s *hiring) onResult(g *Generator, j *job, code market.Code, result []byte)
 	}
 }
 
-// scheduleNoticeAndVote schedules the notice and the vote. If a party may have missed the first epoch, the client only
-// gives notice.
-func (s *hiring) scheduleNoticeAndVote(g *Generator) {
+// scheduleNoticeAndVote schedules the client's notice of termination and the vote on the first epoch. It skips the vote
+// if a provider or voter may have joined too late for that epoch.
+func (s *hiringSession) scheduleNoticeAndVote(g *Generator) {
 	if s.signUpFailed {
 		g.stats.GivenUp++
 		g.schedule(0, s, s.client, stepNotice, 0)

@@ -16,11 +16,11 @@ const (
 	stepCoverOpen uint8 = iota
 	stepCoverPay
 	stepCoverClose
-	stepDamage
+	stepReportDamage
 )
 
-// damageUnit is the unit of the readings that trigger a payout.
-const damageUnit = 2
+// damageReadingUnit is the unit of the readings that trigger a payout.
+const damageReadingUnit = 2
 
 func (g *Generator) startInsurance() bool {
 	insurer := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
@@ -39,8 +39,8 @@ func (s *insurancePolicy) buildPayload(g *Generator, step uint8, _ int) (market.
 	switch step {
 	case stepCoverOpen:
 		return &market.CoverOpen{
-			Insured: g.shard.account(g.shard.users, d.owner), Device: d.id, Unit: damageUnit, Threshold: 1, Sum: 1_000, MinutePrice: 10,
-			Gateway: g.w.ifRulesV5(g.shard.gatewayOf(s.device)),
+			Insured: g.shard.account(g.shard.users, d.owner), Device: d.id, Unit: damageReadingUnit, Threshold: 1, Sum: 1_000, MinutePrice: 10,
+			Gateway: g.w.zeroBeforeV5(g.shard.gatewayOf(s.device)),
 		}, nil
 	case stepCoverPay:
 		return &market.CoverPay{Cover: s.id, Minutes: uint32(1 + 4*g.windowMS()/60_000)}, nil
@@ -49,7 +49,7 @@ func (s *insurancePolicy) buildPayload(g *Generator, step uint8, _ int) (market.
 	}
 	x := &g.readingCursors[s.device]
 	x.time = max(x.time+1, uint64(max(g.clockMS()-g.ledgerLagMS(), 0)))
-	return &market.ReadingAppend{Device: d.id, Seq: x.seq + 1, Time: x.time, Value: 1, Unit: damageUnit}, nil
+	return &market.ReadingAppend{Device: d.id, Seq: x.seq + 1, Time: x.time, Value: 1, Unit: damageReadingUnit}, nil
 }
 
 func (s *insurancePolicy) onResult(g *Generator, j *job, code market.Code, result []byte) {
@@ -64,11 +64,11 @@ func (s *insurancePolicy) onResult(g *Generator, j *job, code market.Code, resul
 	case j.step == stepCoverPay:
 		acc, step := s.insurer, stepCoverClose
 		if g.chance(100) {
-			acc, step = g.account(g.shard.gateways, s.device%g.shard.gateways.n), stepDamage
+			acc, step = g.account(g.shard.gateways, s.device%g.shard.gateways.n), stepReportDamage
 		}
 		g.schedule(g.clockMS()+g.randomDelayMS(), s, acc, step, 0)
 		return
-	case j.step == stepDamage:
+	case j.step == stepReportDamage:
 		x.seq++
 	}
 	x.busy = false

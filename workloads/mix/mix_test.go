@@ -66,8 +66,8 @@ func TestMarketDrivesAllFamilies(t *testing.T) {
 	require.NoError(t, market.Check(s.state))
 }
 
-// tableConfig returns a mix that has one family of transactions only.
-func tableConfig(id string) Config {
+// singleFamilyConfig returns a mix that has one family of transactions only.
+func singleFamilyConfig(id string) Config {
 	switch id {
 	case "w1":
 		return Config{Weights: Weights{Register: 1}, Clients: 16}
@@ -118,7 +118,7 @@ func TestMeanWireBytes(t *testing.T) {
 			if id != "w2" && id != "w4" && id != "w8" {
 				testenv.Campaign(t)
 			}
-			s := newTestHost(t, tableConfig(id), modelledScheme())
+			s := newTestHost(t, singleFamilyConfig(id), modelledScheme())
 			var g *Generator
 			bytes, count, total := 0, 0, map[market.Type]int{}
 			s.onApplied = func(op, _ []byte) {
@@ -166,12 +166,12 @@ func TestWeightsAreShares(t *testing.T) {
 	family := map[market.Type]Family{}
 	for f, types := range [numTier1Families][]int{Register: {1, 2}, Auction: {3, 4, 5, 6, 7, 8}, Service: {9, 10, 11, 12, 13, 14, 15}, Channel: {16, 17, 18, 19, 20}, Transfer: {0}} {
 		for _, i := range types {
-			family[classTypes[i]] = Family(f)
+			family[txTypeByClass[i]] = Family(f)
 		}
 	}
 	var count [numTier1Families]int
 	for _, x := range s.samples {
-		count[family[classTypes[x.Class]]]++
+		count[family[txTypeByClass[x.Class]]]++
 	}
 	for f, n := range count[:Transfer+1] {
 		require.InDelta(t, 0.2, float64(n)/float64(len(s.samples)), 0.02, "%v", Family(f))
@@ -375,7 +375,7 @@ func TestWorldIsChecked(t *testing.T) {
 
 // There is something to vote on from the start of the load to its end.
 func TestServicesLastAsLongAsTheLoad(t *testing.T) {
-	cfg := tableConfig("w4")
+	cfg := singleFamilyConfig("w4")
 	cfg.Epochs = 0
 	const load = 24 * time.Second
 	require.Equal(t, 5*time.Second, cfg.Lead())
@@ -397,7 +397,7 @@ func TestServicesLastAsLongAsTheLoad(t *testing.T) {
 	require.ErrorContains(t, cfg.ResolveEpochs(load), "4 epochs of 5s for a load of 24s; the load needs 5 and at most 4096 are allowed: leave epochs out")
 	cfg.Epochs = 0
 	require.ErrorContains(t, cfg.ResolveEpochs(24*time.Hour), "the load needs 17280 and at most 4096 are allowed")
-	cfg = tableConfig("w3")
+	cfg = singleFamilyConfig("w3")
 	require.NoError(t, cfg.ResolveEpochs(24*time.Hour), "no services")
 	require.Zero(t, cfg.Lead())
 }
@@ -405,7 +405,7 @@ func TestServicesLastAsLongAsTheLoad(t *testing.T) {
 // In an open loop with a low rate, the generator opens only as many votes as it can finish.
 func TestVotesCompleteInAnOpenLoop(t *testing.T) {
 	for _, perSecond := range []arrival.Rate{50, 200} {
-		cfg := tableConfig("w4")
+		cfg := singleFamilyConfig("w4")
 		cfg.Tick, cfg.Rate = 100*time.Millisecond, perSecond*arrival.PerSecond
 		s := newTestHost(t, cfg, modelledScheme())
 		var g *Generator

@@ -16,8 +16,9 @@ import (
 // The results and balances of all families' sessions match the reference model of the marketplace.
 func TestSessionsMatchTheModel(t *testing.T) {
 	configs := map[string]Config{"all": marketConfig()}
-	for _, id := range []string{"w3b", "w4u", "w5x", "w6", "w7", "w8", "w9", "whole city"} { // which "all" does not have
-		configs[id] = tableConfig(id)
+	for _, id := range []string{"w3b", "w4u", "w5x", "w6", "w7", "w8", "w9", "whole city"} {
+		// These workloads have families that the mix "all" lacks.
+		configs[id] = singleFamilyConfig(id)
 	}
 	for name, cfg := range configs {
 		t.Run(name, func(t *testing.T) {
@@ -38,7 +39,7 @@ func TestSessionsMatchTheModel(t *testing.T) {
 			var g *Generator
 			s.load, err = load.NewClosed(load.ClosedConfig{Config: s.loadConfig(&g)})
 			require.NoError(t, err)
-			if cfg.hasTier2() { // these clients always have something to send
+			if cfg.hasTier2() { // use fewer clients, because tier 2 clients are never idle
 				s.runLoad(2, time.Second)
 			} else {
 				s.runLoad(16, time.Second)

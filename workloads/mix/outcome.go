@@ -36,4 +36,4 @@ func (w *World) Outcomes() (names []string) {
 }
 
 // Work implements load.Worker.
-func (g *Generator) Work(user int) uint8 { return g.workOfType[g.lastTypes[user]] }
+func (g *Generator) Work(user int) uint8 { return g.workKindByTxType[g.lastTypes[user]] }

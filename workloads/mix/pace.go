@@ -4,33 +4,33 @@ package mix
 
 import "time"
 
-// latencyStats holds moving averages of a shard's transaction latency, over about two transactions per user. The
-// deadlines of sessions are planned from these values, so no session with deadlines starts until the field known is
+// latencyStats holds moving averages of a shard's transaction latency. The averages span about two transactions per
+// user. Sessions compute their deadlines from these values, so no session with deadlines starts until hasEstimate is
 // true.
 type latencyStats struct {
 	mean, deviation int64 // in microseconds
 	resultCount     int64
-	// firstRoundSize counts the transactions that were sent before the first result.
-	firstRoundSize int64
-	known          bool
+	// sentBeforeFirstResult counts the transactions that were sent before the first result.
+	sentBeforeFirstResult int64
+	hasEstimate           bool
 }
 
 func (l *latencyStats) recordSend() {
 	if l.resultCount == 0 {
-		l.firstRoundSize++
+		l.sentBeforeFirstResult++
 	}
 }
 
 func (l *latencyStats) add(d time.Duration, users int) {
 	us := d.Microseconds()
 	l.resultCount++
-	if !l.known {
+	if !l.hasEstimate {
 		// The first transactions are sent together and queue behind each other, so give later results more weight.
 		l.mean += (us - l.mean) * 3 / (l.resultCount + 2)
 		l.deviation = l.mean / 4
 		// The first few results may reflect only the protocol's startup. With few users, therefore wait for more than one
 		// result per user.
-		l.known = l.resultCount >= max(l.firstRoundSize*3/4, min(2*l.firstRoundSize+1, 9))
+		l.hasEstimate = l.resultCount >= max(l.sentBeforeFirstResult*3/4, min(2*l.sentBeforeFirstResult+1, 9))
 		return
 	}
 	weight := min(int64(max(16, 2*users)), l.resultCount)
@@ -42,8 +42,8 @@ func (l *latencyStats) add(d time.Duration, users int) {
 // waits for an open-loop arrival or for an idle closed-loop client.
 func (g *Generator) hasTimetable() bool { return g.cfg.Day != 0 }
 
-// canPlan reports whether sessions with deadlines may start. That requires a latency estimate or a timetable.
-func (g *Generator) canPlan() bool { return g.measuredLatency.known || g.hasTimetable() }
+// canPlanDeadlines reports whether sessions with deadlines may start. That requires a latency estimate or a timetable.
+func (g *Generator) canPlanDeadlines() bool { return g.measuredLatency.hasEstimate || g.hasTimetable() }
 
 // sendGapMicros returns the mean time between two transactions of the shard. It is 0 with a timetable and in a steady
 // mix.
@@ -54,9 +54,9 @@ func (g *Generator) sendGapMicros() int64 {
 	return (g.measuredLatency.mean + abs(g.idleMicros)) / int64(len(g.inFlight))
 }
 
-// deliveryMS returns the time within which the given number of ready transactions very likely reach the ledger. It
+// deliveryTimeMS returns the time within which the given number of ready transactions very likely reach the ledger. It
 // allows for each transaction to wait for a client, and for an earlier transaction of the same account.
-func (g *Generator) deliveryMS(transactions int) int64 {
+func (g *Generator) deliveryTimeMS(transactions int) int64 {
 	if g.cfg.isSteady() {
 		return g.cfg.horizonMS()
 	}
@@ -68,45 +68,46 @@ func (g *Generator) whenLedgerPasses(t int64) int64 {
 	if g.cfg.isSteady() {
 		return t + g.cfg.horizonMS()
 	}
-	// A tick is sent only after the reply to the previous tick, and has the latency of any other request.
+	// The time between two ticks is at least the request latency, because each tick waits for the reply to the previous
+	// tick.
 	period := max(1000*g.tickMS, g.measuredLatency.mean)
 	delay := max(g.cfg.TickDelay.Microseconds(), g.measuredLatency.mean+2*g.measuredLatency.deviation)
 	return t + (period+delay)/1000 + 10
 }
 
-// calendar spreads the later steps of one family's sessions evenly over time.
+// stepPacer spreads the later transactions (steps) of one family's sessions evenly over time.
 //
 // A generator opens a session whenever it has nothing else to send, so it opens too many sessions at the start. If all
-// of them took equally long, their later steps would come in waves and miss their deadlines. The calendar makes the
+// of them took equally long, their later steps would come in waves and miss their deadlines. The stepPacer makes the
 // surplus sessions take longer. The transaction mix is then stationary once the first session has ended.
-type calendar struct {
+type stepPacer struct {
 	lastBookedMicros int64 // the last booked time, in microseconds of wall clock
-	pendingSessions  int64 // sessions that are booked and have not taken the step yet
+	pendingSessions  int64 // sessions that have reserved a time but not yet sent their step
 }
 
-// peek returns the next free time for a step, in ms of wall clock, without reserving it. The parameter earliest is a
-// lower bound on the result.
-func (c *calendar) peek(g *Generator, f Family, earliest int64) int64 {
+// peekFreeTime returns the next free time for a step, in ms of wall clock, without reserving it. The parameter earliest
+// is a lower bound on the result.
+func (c *stepPacer) peekFreeTime(g *Generator, f Family, earliest int64) int64 {
 	return max(c.nextFreeMicros(g, f, earliest)/1000, earliest)
 }
 
-// book is like [calendar.peek], but reserves the time for a session that is starting.
-func (c *calendar) book(g *Generator, f Family, earliest int64) int64 {
+// reserveTime is like [stepPacer.peekFreeTime], but reserves the time for a session that is starting.
+func (c *stepPacer) reserveTime(g *Generator, f Family, earliest int64) int64 {
 	c.lastBookedMicros = c.nextFreeMicros(g, f, earliest)
 	c.pendingSessions++
 	return max(c.lastBookedMicros/1000, earliest)
 }
 
-// bookWithoutDeadline is like [calendar.book], but for a step that has no deadline. It delays the step only in a closed
-// loop. Open-loop arrivals do not come in waves, and their bursts should not delay the step.
-func (c *calendar) bookWithoutDeadline(g *Generator, f Family, earliest int64) int64 {
-	if due := c.book(g, f, earliest); g.cfg.Rate == 0 {
+// reserveTimeWithoutDeadline is like [stepPacer.reserveTime], but for a step that has no deadline. It delays the step
+// only in a closed loop. An open loop needs no pacing, because its sessions do not start in synchronized waves.
+func (c *stepPacer) reserveTimeWithoutDeadline(g *Generator, f Family, earliest int64) int64 {
+	if due := c.reserveTime(g, f, earliest); g.cfg.Rate == 0 {
 		return due
 	}
 	return earliest
 }
 
-func (c *calendar) nextFreeMicros(g *Generator, f Family, earliest int64) int64 {
+func (c *stepPacer) nextFreeMicros(g *Generator, f Family, earliest int64) int64 {
 	if c.pendingSessions == 0 {
 		return 1000 * earliest
 	}
@@ -114,11 +115,12 @@ func (c *calendar) nextFreeMicros(g *Generator, f Family, earliest int64) int64 
 	if f == Service {
 		ops = g.cfg.milliOpsPerVote()
 	}
-	// Let sessions end 5 % faster than the users can replace them, so that a surplus of sessions shrinks. The result is
-	// capped in proportion to pendingSessions, which discards long spacings that were measured during an outage.
+	// Space the steps so that sessions end 5 % faster than new sessions can start. A surplus of open sessions then
+	// shrinks. The total delay is capped at pendingSessions times the current spacing, so that long spacings from an
+	// outage have no lasting effect.
 	spacing := int64(ops) * g.sendGapMicros() / 1050
-	// The parameter earliest is a noisy estimate. Go only halfway from now to it, so that one high value does not delay
-	// all later sessions.
+	// The parameter earliest is a noisy estimate. Use the midpoint between now and earliest as the lower bound, so that
+	// one outlier does not delay all later sessions.
 	return min(max(500*(g.clockMS()+earliest), c.lastBookedMicros+spacing), 1000*earliest+c.pendingSessions*spacing)
 }
 

@@ -41,7 +41,7 @@ type testHost struct {
 }
 
 type pendingOp struct {
-	applyAt, doneAt protocols.Time // when it is ordered, and when the client gets the result
+	applyAt, doneAt protocols.Time // when the operation is ordered, and when the client gets the result
 	serial          int
 	client          int
 	id              uint64

@@ -30,8 +30,8 @@ const (
 type registrationRoute uint8
 
 const (
-	byMaker       registrationRoute = iota // the maker registers it for the owner
-	byCertificate                          // the owner registers it with the maker's certificate
+	byMaker       registrationRoute = iota // the maker registers the device for the owner
+	byCertificate                          // the owner registers the device with the maker's certificate
 	// With bySale, the maker registers the device for itself and then sells it. Only this first sale is generated. A
 	// later sale must name the previous link in the ownership chain, and that link depends on ledger time, which a
 	// generator cannot read.
@@ -47,8 +47,8 @@ func (g *Generator) startRegistration() bool {
 		return false
 	}
 	kind := "new"
-	if g.earlierDevices > 0 { // earlier loads have already used these device numbers
-		kind += " after " + strconv.FormatUint(g.earlierDevices, 10)
+	if g.devicesFromEarlierRuns > 0 { // earlier runs on this ledger have already used these device numbers
+		kind += " after " + strconv.FormatUint(g.devicesFromEarlierRuns, 10)
 	}
 	s := &registration{owner: g.uniform(g.shard.users.n), seed: seedOf(g.w.cluster.Chain, kind, g.cfg.Shard, g.registrationCount), model: modelID(g.cfg.Shard, oem)}
 	s.maker = g.account(g.shard.oems, oem)
@@ -70,7 +70,7 @@ func (g *Generator) startRegistration() bool {
 
 func (s *registration) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	if step == stepCheckIn {
-		g.checkInCalendar.pendingSessions--
+		g.checkInPacer.pendingSessions--
 		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, Term: g.cfg.accessTerm()}, nil
 	}
 	owner, maker := &g.account(g.shard.users, s.owner).wallet, &s.maker.wallet
@@ -113,7 +113,7 @@ func (s *registration) onResult(g *Generator, j *job, code market.Code, _ []byte
 		case bySale:
 			g.confirmEvent(deviceSale)
 		}
-		g.schedule(g.checkInCalendar.bookWithoutDeadline(g, Register, g.clockMS()), s, g.account(g.shard.users, s.owner),
+		g.schedule(g.checkInPacer.reserveTimeWithoutDeadline(g, Register, g.clockMS()), s, g.account(g.shard.users, s.owner),
 			stepCheckIn, 0)
 	case len(g.devices) < MaxDevices:
 		g.devices = append(g.devices, device{id: market.DeviceID(s.key), owner: s.owner})

@@ -8,14 +8,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// replacement is a session in which a service's provider fails and is replaced. A client posts the service, and two
-// providers offer their cameras. The ledger selects the cheaper provider (the incumbent). The incumbent fails the first
-// epoch, is slashed, and loses the service to the other provider (the successor). Every epoch gets a verdict. The
+// providerReplacement is a session in which a service's provider fails and is replaced. A client posts the service, and
+// two providers offer their cameras. The ledger selects the cheaper provider (the incumbent). The incumbent fails the
+// first epoch, is slashed, and loses the service to the other provider (the successor). Every epoch gets a verdict. The
 // service ends after the first epoch that the successor is certain to serve.
 //
 // The ledger accepts an epoch's anchor (the Merkle root of its data) only from the active provider, so accepted anchors
 // confirm the change.
-type replacement struct {
+type providerReplacement struct {
 	id              market.ID
 	mechanism       market.Mechanism
 	client, auditor *account
@@ -58,7 +58,7 @@ func (c *Config) successorEpoch(m market.Mechanism) int {
 	return 1 + (c.CommitTenths+13+9)/10
 }
 
-// milliOpsPerReplacement returns the mean number of transactions, in thousandths.
+// milliOpsPerReplacement returns the mean number of transactions in a providerReplacement session, in thousandths.
 func (c *Config) milliOpsPerReplacement() (ops uint64) {
 	for _, m := range replacementMechanisms {
 		ops += 5000 // the post, two offers and two anchors
@@ -80,7 +80,7 @@ func (g *Generator) startReplacement(m market.Mechanism) bool {
 		return false
 	}
 	first := g.uniform(g.shard.providers.n)
-	s := &replacement{
+	s := &providerReplacement{
 		mechanism: m, client: g.account(g.shard.users, client),
 		auditor:   g.account(g.shard.auditors, g.uniform(g.shard.auditors.n)),
 		providers: [2]int{first, (first + 1) % g.shard.providers.n}, firstVoter: g.uniform(g.shard.voters.n),
@@ -91,11 +91,11 @@ func (g *Generator) startReplacement(m market.Mechanism) bool {
 	return true
 }
 
-func (s *replacement) buildPayload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
+func (s *providerReplacement) buildPayload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
 	switch step {
 	case stepPostRequirements:
 		return s.buildPost(g), nil
-	case stepOfferCamera: // half the price outweighs any difference in reputation
+	case stepOfferCamera: // the first provider asks half the price, so it wins regardless of reputation
 		return &market.ProviderOffer{
 			Service: s.id, Price: servicePrice / 2 * uint64(1+arg), Stake: replacementStake, Q: 9000,
 			TTLEpochs: uint32(s.lastEpoch + 1), Device: g.shard.camera(s.providers[arg]),
@@ -110,9 +110,10 @@ func (s *replacement) buildPayload(g *Generator, step uint8, arg int) (market.Pa
 	return &market.ServiceNotice{Service: s.id}, nil
 }
 
-func (s *replacement) buildPost(g *Generator) *market.ServicePost {
+func (s *providerReplacement) buildPost(g *Generator) *market.ServicePost {
 	epochs := uint32(s.lastEpoch + 1)
-	// With this QMin, later votes in favour of the incumbent cannot make up for its failure.
+	// QMin is so high that the first provider's mean quality stays below it after one failure, even if later epochs
+	// pass.
 	p := &market.ServicePost{
 		SpecHash: sha256.Sum256([]byte("camera/720p")), QMin: 8500, DelayMS: 200, PriceMax: servicePrice, Epochs: epochs,
 		Mechanism: s.mechanism, MinStake: minStake, PanelFee: panelFee, Budget: uint64(epochs) * (servicePrice + panelFee),
@@ -131,7 +132,7 @@ func (s *replacement) buildPost(g *Generator) *market.ServicePost {
 	return g.w.addCameraRequirements(p)
 }
 
-func (s *replacement) buildReport(g *Generator, epoch int) market.Payload {
+func (s *providerReplacement) buildReport(g *Generator, epoch int) market.Payload {
 	if s.mechanism == market.Sampling {
 		return g.w.sampleReport(s.id, epoch, s.auditor, epoch == 0)
 	}
@@ -143,7 +144,7 @@ func (s *replacement) buildReport(g *Generator, epoch int) market.Payload {
 	return p
 }
 
-func (s *replacement) onResult(g *Generator, j *job, code market.Code, result []byte) {
+func (s *providerReplacement) onResult(g *Generator, j *job, code market.Code, result []byte) {
 	switch j.step {
 	case stepPostRequirements:
 		if code != market.OK || len(result) < 18 {
@@ -172,7 +173,7 @@ func (s *replacement) onResult(g *Generator, j *job, code market.Code, result []
 }
 
 // scheduleSignUps schedules the offers and enrolments, which must precede the first epoch.
-func (s *replacement) scheduleSignUps(g *Generator) {
+func (s *providerReplacement) scheduleSignUps(g *Generator) {
 	for i, provider := range s.providers {
 		s.pendingSignUps++
 		g.scheduleBetween(0, s.earliestPost+s.epochMS, s, g.account(g.shard.providers, provider), stepOfferCamera, i)
@@ -185,7 +186,7 @@ func (s *replacement) scheduleSignUps(g *Generator) {
 
 // scheduleFirstEpoch schedules the steps of the first epoch. If an offer or enrolment may have been too late for that
 // epoch, it schedules the client's notice of termination instead.
-func (s *replacement) scheduleFirstEpoch(g *Generator) {
+func (s *providerReplacement) scheduleFirstEpoch(g *Generator) {
 	if s.signUpFailed {
 		g.stats.GivenUp++
 		g.schedule(0, s, s.client, stepNotice, 0)
@@ -201,7 +202,7 @@ func (s *replacement) scheduleFirstEpoch(g *Generator) {
 			}
 			g.openVote(v, s.firstVoter)
 		}
-	case market.Sampling: // anchor epoch 1 before the report on epoch 0, which may remove the incumbent at once
+	case market.Sampling: // send epoch 1's anchor first, because the report on epoch 0 may remove the provider at once
 		s.scheduleAnchor(g, 1, s.providers[0])
 	default:
 		s.scheduleReport(g, 0)
@@ -209,14 +210,16 @@ func (s *replacement) scheduleFirstEpoch(g *Generator) {
 }
 
 // epochStart returns the ledger time by which an epoch has begun.
-func (s *replacement) epochStart(epoch int) int64 { return s.latestPost + int64(epoch+1)*s.epochMS }
+func (s *providerReplacement) epochStart(epoch int) int64 {
+	return s.latestPost + int64(epoch+1)*s.epochMS
+}
 
-func (s *replacement) scheduleAnchor(g *Generator, epoch, provider int) {
+func (s *providerReplacement) scheduleAnchor(g *Generator, epoch, provider int) {
 	g.scheduleBetween(g.whenLedgerPasses(s.epochStart(epoch)), s.epochStart(epoch+1), s,
 		g.account(g.shard.providers, provider), stepServe, epoch)
 }
 
-func (s *replacement) onAnchorResult(g *Generator, epoch int, accepted bool) {
+func (s *providerReplacement) onAnchorResult(g *Generator, epoch int, accepted bool) {
 	switch {
 	case epoch == 0:
 		s.incumbentServed = accepted
@@ -227,13 +230,13 @@ func (s *replacement) onAnchorResult(g *Generator, epoch int, accepted bool) {
 	}
 }
 
-func (s *replacement) scheduleReport(g *Generator, epoch int) {
+func (s *providerReplacement) scheduleReport(g *Generator, epoch int) {
 	end := s.epochStart(epoch + 1)
 	g.scheduleBetween(g.whenLedgerPasses(end), end+s.epochMS*int64(g.cfg.verdictDeadlineTenths())/10, s, s.auditor,
 		stepVerify, epoch)
 }
 
-func (s *replacement) onReportAccepted(g *Generator, epoch int) {
+func (s *providerReplacement) onReportAccepted(g *Generator, epoch int) {
 	g.stats.Judged++
 	if s.mechanism == market.Sampling {
 		g.confirmEvent(epochSampled)
@@ -250,9 +253,10 @@ func (s *replacement) onReportAccepted(g *Generator, epoch int) {
 
 // onFirstEpochFailed is called when the ledger has settled the first epoch as a failure. It schedules the successor's
 // anchor.
-func (s *replacement) onFirstEpochFailed(g *Generator) {
+func (s *providerReplacement) onFirstEpochFailed(g *Generator) {
 	g.confirmEvent(providerSlashed)
-	if g.clockMS() >= s.epochStart(s.lastEpoch) { // the incumbent may have kept the last epoch
+	if g.clockMS() >= s.epochStart(s.lastEpoch) {
+		// The verdict came too late to be sure that the successor serves the last epoch.
 		g.stats.GivenUp++
 		return
 	}

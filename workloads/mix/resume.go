@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// resumeState is a shard's ledger state after earlier loads. The zero value is genesis.
+// resumeState is the ledger state that earlier runs of the workload left behind for one shard's accounts and devices.
+// The zero value is the genesis state.
 type resumeState struct {
 	nonces         []uint64        // by account of the population
 	readingCursors []readingCursor // by device
@@ -136,8 +137,8 @@ func allowMissing(q market.Question) market.Question {
 	}}
 }
 
-// hasLingeringAuctions reports whether auctions that a load leaves unfinished block their devices far into the next
-// load. In other mixes, such auctions end within the first ticks, or are too few to matter.
+// hasLingeringAuctions reports whether this mix can leave unfinished auctions that block their devices far into the
+// next run. If it returns false, unfinished auctions end within a few ticks, or are too few to matter.
 func (c *Config) hasLingeringAuctions() bool {
 	return c.Weights[English] > 0 || c.Weights[Auction] > 0 && c.Explicit
 }
@@ -150,7 +151,7 @@ func (k *population) accountCount() (n int) {
 	return n
 }
 
-// resume lets a new generator continue from the state of an earlier load.
+// resume lets a new generator continue from the ledger state that an earlier run left behind.
 func (g *Generator) resume(p *resumeState) {
 	for i := range g.accounts {
 		g.accounts[i].wallet.Nonce = p.nonces[i]
@@ -162,23 +163,23 @@ func (g *Generator) resume(p *resumeState) {
 	copy(g.channelSettling, p.channelSettled)
 	copy(g.stations, p.stations)
 	copy(g.pallets, p.pallets)
-	// Numbers that the generator chooses itself must start above any that earlier loads used. They are derived from
-	// nonces, because using a number has raised the account's nonce. A load uses fewer than slotsOfLoad slots per site.
+	// New slot and device numbers must exceed all numbers that earlier runs used. Derive them from the account's nonce,
+	// which increased whenever a number was used. One run uses fewer than slotsOfLoad slots per site.
 	const slotsOfLoad = 1 << 20
 	for i := range g.lastAnchorSlots {
 		g.lastAnchorSlots[i] = g.account(g.shard.gateways, i).wallet.Nonce * slotsOfLoad
 	}
 	for i := range g.shard.oems.n {
-		g.earlierDevices += g.account(g.shard.oems, i).wallet.Nonce
+		g.devicesFromEarlierRuns += g.account(g.shard.oems, i).wallet.Nonce
 	}
 	for i := 0; g.cfg.Stories && i < g.shard.users.n; i++ { // owners register devices too
-		g.earlierDevices += g.account(g.shard.users, i).wallet.Nonce
+		g.devicesFromEarlierRuns += g.account(g.shard.users, i).wallet.Nonce
 	}
 }
 
-// excludeAuctionedDevices marks the devices with an open auction as unavailable, and spreads them evenly over the
-// popularity ranks. Otherwise they would fill the top ranks, and the search for a free device, which tries only a few
-// neighbours, would fail.
+// excludeAuctionedDevices marks the devices with an open auction as unavailable. It also spreads these devices evenly
+// over the popularity ranks, because they would otherwise fill the top ranks. The search for a free device tries only a
+// few neighbouring ranks, and would then fail.
 func (g *Generator) excludeAuctionedDevices(live []bool) {
 	var taken, free []device
 	for i, d := range g.devices {
@@ -186,7 +187,7 @@ func (g *Generator) excludeAuctionedDevices(live []bool) {
 		case !live[i]:
 			free = append(free, d)
 			continue
-		case g.cfg.Explicit: // the generator that would have closed the auction is gone
+		case g.cfg.Explicit: // the device stays busy, because the run that would have closed its auction has ended
 			d.busy = true
 		default:
 			d.freeAt = g.clockMS() + (englishAuctionTicks+englishOvertimeTicks)*g.tickMS + g.ledgerLagMS()

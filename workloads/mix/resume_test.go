@@ -47,12 +47,12 @@ func (s *testHost) restartClients(cfg Config, after time.Duration) {
 	}
 }
 
-// Each workload loads one ledger three times: from genesis, immediately afterwards, and much later. The ledger accepts
-// the transactions of the later loads, as long as work remains.
+// Each workload runs three times on one ledger: from genesis, immediately afterwards, and much later. The ledger
+// accepts the transactions of the later runs, as long as work remains.
 func TestLoadsResumeOnAUsedLedger(t *testing.T) {
 	for _, id := range testenv.Sample([]string{"market", "w1", "w2", "w2d", "w3", "w3b", "w4u", "w5", "w5x", "w6", "w7", "w8", "w9", "whole city"}, 2) {
 		t.Run(id, func(t *testing.T) {
-			cfg := tableConfig(id)
+			cfg := singleFamilyConfig(id)
 			if id == "market" {
 				cfg = marketConfig()
 			}
@@ -71,7 +71,8 @@ func TestLoadsResumeOnAUsedLedger(t *testing.T) {
 				logStats(t, g)
 				st := g.Stats()
 				switch {
-				case id == "w5x" || id == "w4u" && i == 1: // every channel is settled, every epoch is over
+				case id == "w5x" || id == "w4u" && i == 1:
+					// The earlier run used up all channels or epochs, so nothing is left to send.
 					require.Zero(t, st.Sent)
 					continue
 				case id == "w3b": // a bid may be outbid on its way
@@ -86,8 +87,8 @@ func TestLoadsResumeOnAUsedLedger(t *testing.T) {
 	}
 }
 
-// TestLoadWaitsForTheLedger loads a ledger whose queue holds the ends of a thousand epochs of each
-// service.
+// After a long pause, the ledger has a backlog of a thousand epoch ends per service. A new run must wait until the
+// ledger has processed this backlog.
 func TestLoadWaitsForTheLedger(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Tick, cfg.Epochs = 100*time.Millisecond, 2000

@@ -17,7 +17,7 @@ import (
 func TestSessionsFollowTheLedgersRules(t *testing.T) {
 	for _, id := range []string{"w4u", "w7", "w8", "w9", "whole city"} {
 		for _, rules := range []uint8{0, market.MaxRules()} {
-			cfg, c := tableConfig(id), testCluster()
+			cfg, c := singleFamilyConfig(id), testCluster()
 			cfg.Devices, cfg.Services, cfg.Users, cfg.Hot, c.Rules = 20, min(cfg.Services, 4), 20, 0, rules
 			s := newTestHostOn(t, cfg, c, modelledScheme())
 			require.Equal(t, rules != 0, s.world.Genesis().Rules == market.MaxRules())

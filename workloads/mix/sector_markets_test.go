@@ -77,7 +77,7 @@ func TestTier2Mixes(t *testing.T) {
 			if c.closing != 0 {
 				testenv.Campaign(t)
 			}
-			cfg := tableConfig(c.id)
+			cfg := singleFamilyConfig(c.id)
 			cfg.Explicit, cfg.Devices = c.closing != 0, 200
 			s := newTestHost(t, cfg, modelledScheme())
 			var bytes, count float64
@@ -131,7 +131,7 @@ func TestTier2InAnOpenLoop(t *testing.T) {
 			"slow":   {"poisson", 100, 300 * time.Millisecond},
 		} {
 			t.Run(id+", "+name, func(t *testing.T) {
-				cfg := tableConfig(id)
+				cfg := singleFamilyConfig(id)
 				cfg.Rate, cfg.Clients, cfg.Tick, cfg.Devices, cfg.Params = c.rate*arrival.PerSecond, 100, 100*time.Millisecond, 200, nil
 				s := newTestHost(t, cfg, modelledScheme())
 				s.latency = func() time.Duration { return c.latency }
@@ -148,7 +148,7 @@ func TestTier2InAnOpenLoop(t *testing.T) {
 // With a timetable, each family gets its share of the rate and has its own arrival pattern over the day.
 func TestTimetable(t *testing.T) {
 	const slot = 3 * time.Second
-	cfg := tableConfig("whole city")
+	cfg := singleFamilyConfig("whole city")
 	cfg.Day, cfg.Rate, cfg.Devices = slotsPerDay*slot, 80*arrival.PerSecond, 200
 	cfg.Services, cfg.Epochs, cfg.EpochTicks = 4, slotsPerDay, 60
 	s := newTestHost(t, cfg, modelledScheme())
@@ -192,7 +192,7 @@ func TestTimetable(t *testing.T) {
 
 // A timetable continues even with too few clients, and the latency of a queued transaction counts from its due time.
 func TestTimetableDoesNotWaitForClients(t *testing.T) {
-	cfg := tableConfig("w7")
+	cfg := singleFamilyConfig("w7")
 	cfg.Day, cfg.Rate = 24*time.Minute, 400*arrival.PerSecond
 	s := newTestHost(t, cfg, modelledScheme())
 	s.latency = func() time.Duration { return 20 * time.Millisecond }
@@ -212,7 +212,7 @@ func TestTier2IsChecked(t *testing.T) {
 		"a day of 960 ticks or more, which is 48s":   func(c *Config) { c.Rate, c.Day = arrival.PerSecond, time.Second },
 		"before meters have reported on them; give ": func(c *Config) { c.Params = retentionParams(10) },
 	} {
-		c := tableConfig("w9")
+		c := singleFamilyConfig("w9")
 		change(&c)
 		require.ErrorContains(t, c.Check(), want)
 	}

@@ -18,11 +18,12 @@ type vote struct {
 	pendingVoters                        int // voters whose commit or reveal is under way
 	revealCount                          int
 	commitFrom                           int64 // when the voters start to commit, in ms of wall clock
-	partOfHiring                         bool  // such a vote is not booked in Generator.voteCalendar
-	revealMissing                        bool  // some voter has committed and failed to reveal
+	// The vote belongs to a service posted during the run, and bypasses Generator.votePacer.
+	partOfHiring  bool
+	revealMissing bool // some voter has committed and failed to reveal
 	// failingService is set if the vote is on the failed epoch of a replacement session. failVotes counts the accepted
 	// reveals with the verdict Fail.
-	failingService *replacement
+	failingService *providerReplacement
 	failVotes      int
 }
 
@@ -40,7 +41,7 @@ const (
 
 // startService starts a vote or a sampled service, with equal probability while epochs to vote on remain.
 func (g *Generator) startService() bool {
-	if !g.canPlan() {
+	if !g.canPlanDeadlines() {
 		return false
 	}
 	if g.cfg.hasHirings && g.votesSinceHiring >= g.cfg.votesPerHiring() && g.startHiring() {
@@ -66,12 +67,12 @@ func (g *Generator) startService() bool {
 // services' epochs end in round-robin order. With long commit windows, many epochs are open at once, so this choice
 // adapts the length of a vote to the measured latency.
 func (g *Generator) startVote() bool {
-	n, now, allowance := len(g.shard.services), g.clockMS(), g.deliveryMS(g.cfg.Panel)
+	n, now, allowance := len(g.shard.services), g.clockMS(), g.deliveryTimeMS(g.cfg.Panel)
 	for ; n > 0 && g.voteCount/n < g.cfg.Epochs; g.voteCount++ {
 		service, epoch := g.voteCount%n, g.voteCount/n
 		due := g.w.serviceStart(g.cfg.Shard, service) + int64(epoch+1)*int64(g.w.epochMS())
 		if now < due+g.ledgerLagMS() {
-			return false // ledger time may be behind
+			return false // the epoch may not have ended in ledger time yet
 		}
 		s := vote{id: g.shard.services[service], epoch: uint32(epoch), commitUntil: due + g.w.epochTenthsMS(g.cfg.CommitTenths)}
 		if now+allowance > s.commitUntil {
@@ -79,10 +80,10 @@ func (g *Generator) startVote() bool {
 		}
 		s.revealUntil = s.commitUntil + g.w.epochTenthsMS(g.cfg.RevealTenths)
 		// Reveals are sent before all other transactions, so half of the usual delivery time is enough for them.
-		if g.voteCalendar.peek(g, Service, g.whenLedgerPasses(s.commitUntil))+allowance/2 > s.revealUntil {
+		if g.votePacer.peekFreeTime(g, Service, g.whenLedgerPasses(s.commitUntil))+allowance/2 > s.revealUntil {
 			return false
 		}
-		s.revealFrom = g.voteCalendar.book(g, Service, g.whenLedgerPasses(s.commitUntil))
+		s.revealFrom = g.votePacer.reserveTime(g, Service, g.whenLedgerPasses(s.commitUntil))
 		g.voteCount++
 		g.votesSinceHiring++
 		g.openVote(s, g.w.voterInSeat(g.shard, service, epoch, 0))
@@ -103,9 +104,9 @@ func (g *Generator) openVote(s vote, firstVoter int) {
 	for j := range g.cfg.Panel {
 		acc := g.voter(firstVoter + j)
 		v := verdict
-		// Several wrong votes can leave a panel of five without a verdict, and the ledger then rejects the finalization.
-		// Only tier 1 mixes with a cold start and without Config.Stories allow that; in other mixes, only the fifth voter
-		// can err.
+		// A voter occasionally votes wrongly. Several wrong votes can leave a panel of five without a verdict, and the
+		// ledger then rejects the finalization. To prevent this, only the fifth voter can err in tier 2 mixes, in
+		// steady mixes and with Config.Stories.
 		if g.chance(20) && (j == 4 || !g.cfg.hasTier2() && !g.cfg.isSteady() && !g.cfg.Stories) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
@@ -170,7 +171,7 @@ func (s *vote) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 // ledger's expiry queue.
 func (s *vote) finish(g *Generator) {
 	if !s.partOfHiring {
-		g.voteCalendar.pendingSessions--
+		g.votePacer.pendingSessions--
 	}
 	if 2*s.revealCount <= len(s.seats) || s.partOfHiring && s.revealMissing {
 		g.stats.GivenUp++
@@ -199,7 +200,8 @@ type sampledService struct {
 	epochFails        bool
 }
 
-// sampledEpochs is the number of epochs of a sampledService. The epochs are short, because no session waits in them.
+// sampledEpochs is the number of epochs of a sampledService. The epochs can be short, because the session has nothing
+// to wait for within an epoch.
 const sampledEpochs = 2
 
 const (
@@ -224,7 +226,8 @@ func (g *Generator) startSampling() bool {
 		client: g.account(g.shard.users, client), auditor: g.account(g.shard.auditors, g.uniform(g.shard.auditors.n)), providers: [2]int{first, second},
 		epochMS: max(g.windowMS(), 2*(g.whenLedgerPasses(0)+g.latencyMS())),
 	}
-	if g.cfg.Stories { // count this as a vote, so that replacements continue when no epoch is left to vote on
+	if g.cfg.Stories {
+		// Votes trigger provider replacements; count this session too, in case no epoch is left to vote on.
 		g.votesSinceHiring++
 	}
 	g.schedule(0, s, s.client, stepPost, 0)
@@ -238,7 +241,7 @@ func (s *sampledService) buildPayload(g *Generator, step uint8, arg int) (market
 			SpecHash: sha256.Sum256([]byte("2K, 200 ms")), QMin: 5000, DelayMS: 200, UptimeBps: 9900, PriceMax: servicePrice,
 			EpochMS: uint32(min(s.epochMS, 1<<31)), Epochs: sampledEpochs, Mechanism: market.Sampling, SampleK: sampleSize, MinStake: minStake,
 			HystBps: uint16(g.cfg.param(market.DefaultHystBps)), PanelFee: panelFee, Budget: sampledEpochs * (servicePrice + panelFee),
-			Auditor: g.w.ifRulesV5(s.auditor.wallet.Account),
+			Auditor: g.w.zeroBeforeV5(s.auditor.wallet.Account),
 		}), nil
 	case stepOffer:
 		// The first provider is so much cheaper that it is chosen whatever the
@@ -312,7 +315,8 @@ func (s *sampledService) onResult(g *Generator, j *job, code market.Code, result
 		case code == market.OK:
 			g.stats.Judged++
 			g.confirmEvent(epochSampled)
-			// A provider that failed may be replaced at once. The current epoch's data then belongs to no provider.
+			// Stop after a failed epoch. The provider may be replaced at once, and the current epoch's data then
+			// belongs to no provider.
 			if j.arg+1 < sampledEpochs && !s.epochFails {
 				s.startEpoch(g, j.arg+1)
 			}

@@ -10,12 +10,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// leakySigner makes valid Ed25519 signatures at the cost of one hash, by using a fixed nonce. Each signature therefore
-// REVEALS ITS PRIVATE KEY. That is harmless only for the generated accounts, whose keys anybody can derive (seedOf).
+// insecureFastSigner makes valid Ed25519 signatures at the cost of one hash, by using a fixed nonce. Each signature
+// therefore REVEALS ITS PRIVATE KEY. That is harmless only for the generated accounts, whose keys anybody can derive
+// (seedOf).
 //
 // One generator stands for thousands of devices, which would each sign on their own processor. With ordinary signing it
 // limits the load, and takes CPU time from replicas on the same host. Verification costs the same for any nonce.
-type leakySigner struct {
+type insecureFastSigner struct {
 	protocols.AppScheme
 	nonce      *edwards25519.Scalar
 	commitment [32]byte // R
@@ -30,12 +31,12 @@ func generatorScheme(host protocols.AppScheme) protocols.AppScheme {
 	digest := sha512.Sum512([]byte("edgebft/mix/nonce"))
 	// the scalar setters fail only on a wrong input length
 	nonce, _ := edwards25519.NewScalar().SetUniformBytes(digest[:])
-	return &leakySigner{AppScheme: host, nonce: nonce, commitment: [32]byte(new(edwards25519.Point).ScalarBaseMult(nonce).Bytes())}
+	return &insecureFastSigner{AppScheme: host, nonce: nonce, commitment: [32]byte(new(edwards25519.Point).ScalarBaseMult(nonce).Bytes())}
 }
 
 // Verify implements protocols.AppScheme. A generator verifies only signatures that it has just created, so Verify first
 // tries the cheap way: it signs again with the last key and compares.
-func (s *leakySigner) Verify(key [32]byte, message, signature []byte) bool {
+func (s *insecureFastSigner) Verify(key [32]byte, message, signature []byte) bool {
 	if key == s.Public(s.lastSeed) {
 		if own := s.Sign(s.lastSeed, message); string(own[:]) == string(signature) {
 			return true
@@ -45,7 +46,7 @@ func (s *leakySigner) Verify(key [32]byte, message, signature []byte) bool {
 }
 
 // Sign implements protocols.AppScheme.
-func (s *leakySigner) Sign(seed [32]byte, message []byte) (signature [64]byte) {
+func (s *insecureFastSigner) Sign(seed [32]byte, message []byte) (signature [64]byte) {
 	s.lastSeed = seed
 	var private, k edwards25519.Scalar
 	expanded, public := sha512.Sum512(seed[:]), s.Public(seed)

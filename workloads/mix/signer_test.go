@@ -13,7 +13,7 @@ import (
 
 func TestGeneratorSignaturesAreValid(t *testing.T) {
 	scheme := generatorScheme(auth.RealApp())
-	require.IsType(t, &leakySigner{}, scheme)
+	require.IsType(t, &insecureFastSigner{}, scheme)
 	for i := range 20 {
 		seed, message := seedOf(1, "user", 0, i), make([]byte, 30*i)
 		key, signature := scheme.Public(seed), scheme.Sign(seed, message)

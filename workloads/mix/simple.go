@@ -31,7 +31,8 @@ func (t *transfer) onResult(*Generator, *job, market.Code, []byte) {}
 // index.
 func (g *Generator) drawShardPayee(from int) int {
 	n := g.shard.users.n
-	to := (g.shard.payeeZipf.Key(g.r.Uint64()) + n/3) % n // the hottest payees are not the hottest bidders
+	// The offset makes the most popular payees differ from the most popular bidders.
+	to := (g.shard.payeeZipf.Key(g.r.Uint64()) + n/3) % n
 	if to == from {
 		to = (to + 1) % n
 	}

@@ -42,7 +42,7 @@ type sessionSource struct {
 	start               func(*Generator) bool
 	nextStart, interval int64
 	sessionMS           int64 // time from the first to the last transaction of a session
-	lots                int   // the number of devices that a session auctions
+	devicesPerSession   int   // the number of devices that a session auctions
 }
 
 func (s *script) Clock() protocols.Time {
@@ -55,7 +55,7 @@ func newScript(w *World) *script {
 	s := &script{w: w, sources: w.cfg.sessionSources()}
 	s.g = w.NewGenerator(s, max(w.cfg.Clients, 1))
 	s.g.latencyMicros = 1000 * w.cfg.stepMS()
-	s.g.measuredLatency = latencyStats{mean: s.g.latencyMicros, known: true}
+	s.g.measuredLatency = latencyStats{mean: s.g.latencyMicros, hasEstimate: true}
 	return s
 }
 
@@ -138,9 +138,9 @@ func (s *script) onResult(user int, result []byte) protocols.Outcome {
 	return outcome
 }
 
-// SteadyTime returns the time in ms that the clocks of a steady mix report to the ledger. Even before the first
-// request, this time is later than that of the genesis state, because the ledger rejects a tick that does not advance
-// its time.
+// SteadyTime returns the virtual time, in ms, that the clocks report to the ledger if Config.Horizon is set. The result
+// is always later than the time in the genesis state, because the ledger rejects a tick that does not advance ledger
+// time.
 func (w *World) SteadyTime() uint64 {
 	w.script.mu.Lock()
 	defer w.script.mu.Unlock()

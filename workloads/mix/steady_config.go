@@ -22,9 +22,9 @@ const (
 	// horizonTicks is the length of Config.Horizon. stepTicks is the time from a transaction to the next transaction that
 	// needs its result. steadyEpochTicks is the length of a service epoch.
 	horizonTicks, stepTicks, steadyEpochTicks = 20, 4, 10
-	// The commit and reveal windows of a vote, in tenths of an epoch. Voters wait for one horizon (two epochs) after the
-	// epoch ends, and then have another horizon to commit. The extra half epoch makes a voter's reveals fall between its
-	// commits.
+	// The lengths of a vote's commit and reveal windows, in tenths of an epoch. The commit window has three parts.
+	// Voters wait for two epochs (one Config.Horizon), and then have two epochs to commit. A further half epoch keeps a
+	// voter's reveals from coinciding with its commits for later epochs.
 	steadyCommitTenths, steadyRevealTenths = 45, 100
 )
 
@@ -44,9 +44,10 @@ func (c *Config) lastRevealMS() int64 {
 	return c.steadyHiringEpochMS() * int64(tenths) / 10
 }
 
-// hiringLeadMS returns the delay before the genesis services start. The prelude (see script.runPrelude) lasts as long
-// as a hiring session, and without this delay it would vote on the genesis services for all that time.
-func (c *Config) hiringLeadMS() int64 {
+// genesisServiceDelayMS returns the delay before the services in the genesis start. A steady mix builds its initial
+// state by executing transactions for the length of a hiringSession (see script.runPrelude). The delay avoids having to
+// vote on the genesis services for all that time.
+func (c *Config) genesisServiceDelayMS() int64 {
 	if !c.isSteady() || !c.hasHirings {
 		return 0
 	}
@@ -68,14 +69,15 @@ func (c *Config) checkSteady() error {
 	return nil
 }
 
-// sizeForHorizon sets the periods of a steady mix, and provides accounts, devices and services for its open sessions.
-func (c *Config) sizeForHorizon() {
+// configureSteadyMix sets the periods of a steady mix, and provides accounts, devices and services for its open
+// sessions.
+func (c *Config) configureSteadyMix() {
 	c.Shard, c.Shards, c.Origin, c.Rate = 0, 1, 0, 0
 	c.Explicit, c.ExpiryBatch = false, 1<<20
 	tick := int64(c.Horizon) * msPerTransaction / horizonTicks
-	if c.hasFamily(Service) { // create enough services that one epoch ends for each vote
+	if c.hasFamily(Service) { // each vote needs a finished epoch, so create enough services to supply them
 		c.Services = int(steadyEpochTicks*tick/c.sessionIntervalMS(Service)) + 1
-		if c.Services > 1 { // otherwise votes are so rare that they skip epochs
+		if c.Services > 1 { // align the epochs with the votes; a single service has more epochs than votes anyway
 			tick = int64(c.Services) * c.sessionIntervalMS(Service) / steadyEpochTicks
 		}
 		c.Epochs, c.EpochTicks = math.MaxInt32, steadyEpochTicks
@@ -89,7 +91,7 @@ func (c *Config) sizeForHorizon() {
 		case Register:
 			c.Makers = max(c.Makers, 2*int(c.stepMS()/src.interval))
 		case Auction:
-			c.Devices = min(c.Devices+src.lots*int(src.sessionMS/src.interval)*5/4, MaxDevices)
+			c.Devices = min(c.Devices+src.devicesPerSession*int(src.sessionMS/src.interval)*5/4, MaxDevices)
 		}
 	}
 }
@@ -107,31 +109,32 @@ func (c *Config) sessionIntervalMS(f Family) int64 {
 		}
 	}
 	ms := int64(ops * msPerTransaction / 1000 * c.totalWeight() / uint64(*c.Weight(f)))
-	return ms - ms%steadyEpochTicks // so that any number of intervals makes an epoch of whole ticks
+	// Round down, so that any multiple of this interval divides evenly into the ticks of an epoch.
+	return ms - ms%steadyEpochTicks
 }
 
 // sessionSources returns one source for each kind of session in a steady mix.
 func (c *Config) sessionSources() (list []sessionSource) {
 	horizon, step := c.horizonMS(), c.stepMS()
-	// add appends a source that starts one in n sessions of its family. The parameter every is n.
+	// add appends a session source. The source starts every n-th session of its family, where n is the first argument.
 	add := func(every int64, src sessionSource) {
 		if c.hasFamily(src.family) {
 			src.interval = every * c.sessionIntervalMS(src.family)
 			list = append(list, src)
 		}
 	}
-	bidding := 4*horizon + 2*step // two windows, and a wait for ledger time after each
-	auction := sessionSource{family: Auction, start: (*Generator).startAuction, sessionMS: bidding, lots: 1}
+	bidding := 4*horizon + 2*step // the commit and reveal windows, each followed by a wait for ledger time to catch up
+	auction := sessionSource{family: Auction, start: (*Generator).startAuction, sessionMS: bidding, devicesPerSession: 1}
 	if c.BondPermille > 0 && c.DefaultPermille > 0 {
 		auction.sessionMS += 3 * horizon * (min(int64(c.param(market.Cascade)), int64(c.Bidders)) - 1)
 	}
 	if c.Stories {
 		add(1, sessionSource{family: Register, start: (*Generator).startRegistration, sessionMS: 2 * step})
 		add(auctionsInRound/plainAuctions, auction)
-		add(auctionsInRound, sessionSource{family: Auction, start: (*Generator).startUnpaidAuction, sessionMS: bidding + 4*horizon, lots: 1})
+		add(auctionsInRound, sessionSource{family: Auction, start: (*Generator).startUnpaidAuction, sessionMS: bidding + 4*horizon, devicesPerSession: 1})
 		add(auctionsInRound, sessionSource{
 			family: Auction, start: (*Generator).startBatchRequest, sessionMS: bidding + 2*(lotsPerBatch-1)*step,
-			lots: lotsPerBatch,
+			devicesPerSession: lotsPerBatch,
 		})
 	} else {
 		add(1, sessionSource{family: Register, start: (*Generator).startRegistration, sessionMS: step})
@@ -142,7 +145,7 @@ func (c *Config) sessionSources() (list []sessionSource) {
 	epoch := c.epochLength().Milliseconds()
 	add(1, sessionSource{
 		family: Service, start: (*Generator).startVote,
-		nextStart: c.hiringLeadMS() + epoch + horizon, sessionMS: epoch*steadyCommitTenths/10 + step,
+		nextStart: c.genesisServiceDelayMS() + epoch + horizon, sessionMS: epoch*steadyCommitTenths/10 + step,
 	})
 	if !c.NoSampling {
 		add(1, sessionSource{family: Service, start: (*Generator).startSampling, sessionMS: (2*sampledEpochs + 3) * (horizon + step)})

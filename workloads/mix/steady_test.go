@@ -78,9 +78,9 @@ func TestSteadyStartHasTheLongRunMix(t *testing.T) {
 		}, market.TypeVerdictFinalize, 0.25 * 10 / 182},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// 400 latencies outlast all sessions of the prelude.
+			// After 400 request latencies, all sessions that were open at genesis have ended.
 			long := runSteadyMix(t, c.cfg, 64, 20*time.Millisecond, testenv.Size(80, 2000))
-			require.InEpsilon(t, c.share, long[slices.Index(classTypes[:], c.outcome)], 0.02)
+			require.InEpsilon(t, c.share, long[slices.Index(txTypeByClass[:], c.outcome)], 0.02)
 			require.InDeltaSlice(t, long, runSteadyMix(t, c.cfg, 32, 10*time.Second, 10), 0.025, "few slow clients")
 			require.InDeltaSlice(t, long, runSteadyMix(t, c.cfg, MinHorizon/6, time.Second, 10), 0.01, "many clients")
 		})
@@ -98,7 +98,7 @@ func TestStandingPanelsEqualListedPanels(t *testing.T) {
 	listed.StandingPanels = nil
 	for _, p := range w.Genesis().StandingPanels {
 		q := market.Ask(market.QueryService, func(v *market.Service) error {
-			for p.Epoch = range v.Epoch { // the epochs that ended in the prelude
+			for p.Epoch = range v.Epoch { // the epochs that ended while the initial state was built
 				listed.Panels = append(listed.Panels, p)
 			}
 			return nil
@@ -114,7 +114,8 @@ func TestSteadyStartRefusals(t *testing.T) {
 	require.ErrorContains(t, Config{Weights: Weights{Uptime: 1}, Horizon: MinHorizon}.Check(), "uptime has no steady start")
 }
 
-// With this horizon, the epoch of a posted service lasts more than a day of script time.
+// A large Config.Horizon makes a service's epochs last more than a day of virtual time. The ledger must still accept
+// such a service.
 func TestSteadyStartPostsServicesWithALongHorizon(t *testing.T) {
 	testenv.Campaign(t)
 	cfg := Config{Weights: Weights{Service: 1, Transfer: 50}, NoSampling: true, Services: 1, Horizon: 40_000}

@@ -16,7 +16,8 @@ import (
 
 type eventCounts map[string]int
 
-// storyRounds has the documented rounds of the four workloads.
+// storyRounds holds, for each of the four workloads, the documented numbers of transactions and events in one cycle of
+// its sessions.
 var storyRounds = map[string]struct {
 	cfg          Config
 	transactions int

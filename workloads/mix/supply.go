@@ -4,8 +4,9 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// As in the workload table, one of every supplySessionsPerRound sessions is a paid shipment with an escrow and three
-// events. The others have one event each. The paid shipment's shipping and receiving events fire the escrow's triggers.
+// supplySessionsPerRound is the length of the repeating cycle of supply chain sessions. One session per cycle is a paid
+// shipment with an escrow and three events; its shipping and receiving events update the escrow. Each other session
+// records a single event.
 const supplySessionsPerRound = 97
 
 // maxTemp is the temperature limit of a paid shipment, in tenths of °C.
@@ -15,25 +16,28 @@ const maxTemp = 80
 // Pallet i has the ID of device i.
 type pallet struct {
 	custodian, receiver uint64 // accounts; both are 0 before commissioning, and receiver is 0 unless in transit
-	prunedAt            int64  // ledger time by which its escrow has been pruned
+	prunedAt            int64  // ledger time by which the pallet's last escrow has been pruned
 	busy                bool
 }
 
 // shipment is a pallet's next event or, with an escrow, its whole trip to the next site.
 type shipment struct {
-	pallet   int
-	paid     bool
-	nextSite uint64 // the next site
+	pallet    int
+	hasEscrow bool
+	nextSite  uint64 // the next site
 }
 
 // stepEscrow creates a shipment's escrow. All other steps of a shipment are market.BizStep values.
 const stepEscrow uint8 = 0
 
-// site returns the user with this account.
-func (g *Generator) site(account uint64) *account { return &g.accounts[account-g.shard.firstAccount] }
+// siteAccount returns the user with this account.
+func (g *Generator) siteAccount(account uint64) *account {
+	return &g.accounts[account-g.shard.firstAccount]
+}
 
-// startSupply starts a session on a popular pallet or, if that pallet is unavailable, on one of the next few.
-func (g *Generator) startSupply() bool {
+// startSupplyChainSession starts a session on a popular pallet or, if that pallet is unavailable, on one of the next
+// few.
+func (g *Generator) startSupplyChainSession() bool {
 	if len(g.pallets) == 0 {
 		return false
 	}
@@ -41,13 +45,14 @@ func (g *Generator) startSupply() bool {
 	paid, first := *g.stats.sessionCounter(Supply)%supplySessionsPerRound == supplySessionsPerRound-1, g.shard.stationZipf.Key(g.r.Uint64())
 	site := g.uniform(users.n)
 	for i := range 256 {
-		s := shipment{pallet: (first + i) % len(g.pallets), paid: paid && i < 192, nextSite: g.shard.account(users, (site+i)%users.n)}
+		s := shipment{pallet: (first + i) % len(g.pallets), hasEscrow: paid &&
+			i < 192, nextSite: g.shard.account(users, (site+i)%users.n)}
 		x := &g.pallets[s.pallet]
 		step, sender := market.Shipping, x.custodian
 		switch {
 		case x.busy || s.nextSite == x.custodian:
 			continue
-		case s.paid:
+		case s.hasEscrow:
 			if x.custodian == 0 || x.receiver != 0 || x.prunedAt > max(past, 0) {
 				continue
 			}
@@ -59,7 +64,7 @@ func (g *Generator) startSupply() bool {
 		case x.receiver != 0:
 			step, sender = market.Receiving, x.receiver
 		}
-		if a := g.site(sender); len(a.waitingJobs) == 0 {
+		if a := g.siteAccount(sender); len(a.waitingJobs) == 0 {
 			x.busy = true
 			g.schedule(0, new(s), a, uint8(step), 0)
 			return true
@@ -75,7 +80,7 @@ func (s *shipment) buildPayload(g *Generator, step uint8, _ int) (market.Payload
 		x.prunedAt = deadline + g.cfg.retentionMS() + g.ledgerLagMS()
 		return &market.ShipmentEscrow{
 			Parcel: id, Consignee: s.nextSite, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000,
-			Payee: g.w.ifRulesV5(x.custodian),
+			Payee: g.w.zeroBeforeV5(x.custodian),
 		}, nil
 	}
 	p := &market.EpcisAnchor{
@@ -93,8 +98,8 @@ func (s *shipment) buildPayload(g *Generator, step uint8, _ int) (market.Payload
 	default:
 		sender = x.receiver
 	}
-	w := &g.site(sender).wallet
-	p.EventHash = deriveSalt(w.Seed, id, w.Nonce) // unique, even after an earlier load
+	w := &g.siteAccount(sender).wallet
+	p.EventHash = deriveSalt(w.Seed, id, w.Nonce) // the nonce makes the hash unique across runs
 	return p, nil
 }
 
@@ -115,13 +120,13 @@ func (s *shipment) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 		x.custodian, x.receiver = x.receiver, 0
 	}
 	switch {
-	case !s.paid:
+	case !s.hasEscrow:
 		x.busy = false
 	case step == market.Receiving:
 		x.busy, x.prunedAt = false, g.clockMS()+g.cfg.retentionMS()
 	case step == market.SensorReporting:
-		g.schedule(0, s, g.site(x.receiver), uint8(market.Receiving), 0)
+		g.schedule(0, s, g.siteAccount(x.receiver), uint8(market.Receiving), 0)
 	default:
-		g.schedule(0, s, g.site(x.custodian), uint8(max(step+1, market.Shipping)), 0)
+		g.schedule(0, s, g.siteAccount(x.custodian), uint8(max(step+1, market.Shipping)), 0)
 	}
 }

@@ -50,7 +50,7 @@ func (c *Config) arrivalConfig(f Family) arrival.Config {
 	switch f {
 	case Register: // two storms of 10 s in an hour
 		a.Kind, a.Every, a.Over, a.Start = arrival.Beta, 2*slot, slot/90, slot/2
-	case Anchor, Reading, Energy: // in the first minute of a slot
+	case Anchor, Reading, Energy: // sessions start in the first minute of each 15-minute slot
 		a.Kind, a.Period, a.Jitter = arrival.Aligned, slot, slot/15
 	case Auction, Access, Cover:
 		a.Kind, a.Day = arrival.Diurnal, c.Day
@@ -58,7 +58,7 @@ func (c *Config) arrivalConfig(f Family) arrival.Config {
 		a.Kind, a.Day = arrival.Workday, c.Day
 	case Channel, Supply: // 110 s of quiet and 10 s of burst
 		a.Kind, a.Quiet, a.Burst, a.Background = arrival.MMPP, slot/90*11, slot/90, c.Seed<<8|uint64(f)
-	case Service, Uptime: // their epochs end at constant intervals
+	case Service, Uptime: // service epochs end at constant intervals
 		a.Kind = arrival.Constant
 	}
 	return a
@@ -68,7 +68,7 @@ func (g *Generator) makeTimetable() {
 	g.midnight, g.midnightMS = g.env.Now(), g.clockMS()
 	for f := range numAllFamilies {
 		a := g.cfg.arrivalConfig(f)
-		if a.Check() != nil { // less than one session in a wave
+		if a.Check() != nil { // the rate is too low for one session per wave, so use Poisson arrivals
 			a = arrival.Config{Kind: arrival.Poisson, Rate: a.Rate}
 		}
 		s1, s2 := g.env.Stream("arrivals of " + f.String())

@@ -96,17 +96,17 @@ type accountGroup struct {
 
 // World is the population of all shards.
 type World struct {
-	cfg        Config
-	cluster    Cluster
-	scheme     protocols.AppScheme
-	shards     []population
-	genesis    *market.Genesis
-	template   *market.Template // nil without Cluster.CopyGenesis
-	bidderZipf *arrival.Zipf    // popularity of the shard's users as bidders
-	payeeZipf  *arrival.Zipf    // popularity of all users as payees
-	sniper     arrival.Sniper
-	resumeFrom *resumeState // the shard's state after earlier loads; nil at genesis
-	script     *script      // nil unless the mix is steady
+	cfg            Config
+	cluster        Cluster
+	scheme         protocols.AppScheme
+	shards         []population
+	genesis        *market.Genesis
+	template       *market.Template // nil without Cluster.CopyGenesis
+	bidderZipf     *arrival.Zipf    // popularity of the shard's users as bidders
+	payeeZipf      *arrival.Zipf    // popularity of all users as payees
+	lateBidSampler arrival.Sniper
+	resumeFrom     *resumeState // the shard's ledger state after earlier runs; nil at genesis
+	script         *script      // the virtual-time scheduler; nil unless Config.Horizon is set
 }
 
 // Amounts, in base units. All accounts are rich: no session fails for lack of money.
@@ -135,7 +135,7 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	cfg.setDefaults()
 	cfg.hasHirings = cluster.Rules >= 6 && cfg.hasFamily(Service) && cfg.Panel > 1
 	if cfg.isSteady() {
-		cfg.sizeForHorizon()
+		cfg.configureSteadyMix()
 	}
 	if cluster.Seed == nil {
 		cluster.Seed = DerivedSeed(cluster.Chain)
@@ -148,7 +148,7 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	if w.payeeZipf, err = arrival.NewZipf(cfg.payeeCount(), cfg.Theta); err != nil {
 		return nil, err
 	}
-	if w.sniper, err = arrival.NewSniper(cfg.Alpha); err != nil {
+	if w.lateBidSampler, err = arrival.NewSniper(cfg.Alpha); err != nil {
 		return nil, err
 	}
 	w.build()
@@ -179,7 +179,7 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	}
 	if cluster.CopyGenesis {
 		w.template, err = market.NewTemplateAfter(w.genesis, prelude)
-	} else { // idle devices are copies of checked ones
+	} else { // skip the validation of idle devices, which are copies of active devices
 		active := *w.genesis
 		active.Devices = active.Devices[:len(active.Devices)-cfg.IdleDevices]
 		_, err = market.NewAfter(&active, prelude)
@@ -277,10 +277,12 @@ func (w *World) build() {
 			market.GenesisParam{Key: market.SessionMS, Value: maxChargingMS + 16*tick},
 			market.GenesisParam{Key: market.EVDispute, Value: 0})
 	}
-	if g.Rules = max(g.Rules, w.cluster.Rules); w.hasRulesV5() { // deadlines follow the measured latency, however long
+	if g.Rules = max(g.Rules, w.cluster.Rules); w.hasRulesV5() {
+		// Lift the duration limits, because the deadlines grow with the measured latency.
 		g.Params = append(g.Params, market.GenesisParam{Key: market.AuctionMS, Value: 1 << 40}, market.GenesisParam{Key: market.EscrowMS, Value: 1 << 40})
 	}
-	if uint64(g.Rules) >= market.MaxTickMS.Since() { // generators plan by the wall clock, and cannot read ledger time
+	if uint64(g.Rules) >= market.MaxTickMS.Since() {
+		// Never pause ledger time, because generators cannot read it and plan by the wall clock.
 		g.Params = append(g.Params, market.GenesisParam{Key: market.MaxTickMS, Value: 0})
 	}
 	g.Params = append(g.Params, c.Params...)
@@ -302,8 +304,8 @@ func (w *World) build() {
 // hasRulesV5 reports whether transactions name their auditors, gateways and payees, as version 5 of the rules requires.
 func (w *World) hasRulesV5() bool { return w.cluster.Rules >= 5 }
 
-// ifRulesV5 returns v for a field that version 5 of the rules added, or 0 under earlier rules.
-func (w *World) ifRulesV5(v uint64) uint64 {
+// zeroBeforeV5 returns v for a field that version 5 of the rules added, or 0 under earlier rules.
+func (w *World) zeroBeforeV5(v uint64) uint64 {
 	if !w.hasRulesV5() {
 		return 0
 	}
@@ -322,7 +324,7 @@ func (k *population) gatewayOf(device int) uint64 {
 const (
 	orgUsers = 1 + iota
 	orgOEMs
-	orgFirst
+	firstDynamicOrg
 )
 
 func (w *World) buildShard(shard int, next uint64) uint64 {
@@ -343,7 +345,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		}
 		return gr
 	}
-	org := func() uint32 { return uint32(orgFirst + len(g.Accounts)) }
+	org := func() uint32 { return uint32(firstDynamicOrg + len(g.Accounts)) }
 	k.users = add("user", c.Users, func(int, *market.GenesisAccount) {})
 	k.oems = add("oem", max(baseSize, c.Makers), func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.OEM, orgOEMs })
 	if c.hasServices() {
@@ -359,15 +361,15 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	if c.hasFamily(Anchor) || c.hasFamily(Reading) || c.hasFamily(Cover) {
 		n := 2 * baseSize
 		switch {
-		case c.hasTier2(): // enough to keep all clients busy
+		case c.hasTier2(): // create enough gateways to keep all clients busy
 			n = max(n, c.Users/2, devices/devicesPerSite)
-		case c.hasFamily(Anchor): // one site per device
+		case c.hasFamily(Anchor): // each gateway is a site, so this gives one site per device
 			n = max(n, devices)
 		}
 		k.firstSite = org()
 		k.gateways = add("gateway", n, func(i int, a *market.GenesisAccount) { a.Roles, a.Org = market.Gateway, k.firstSite+uint32(i) })
 	}
-	if c.hasFamily(Energy) { // a fifth of the devices, but enough to keep all clients busy
+	if c.hasFamily(Energy) { // create one household per five devices, and at least enough to keep all clients busy
 		n := (max(devices/5, c.Users) + tradersPerMarket - 1) / tradersPerMarket
 		k.households = add("household", n*tradersPerMarket,
 			func(_ int, a *market.GenesisAccount) { a.Roles = market.Meter })
@@ -385,7 +387,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		k.devices = append(k.devices, device{id: market.DeviceID(key), owner: owner})
 		g.Devices = append(g.Devices, market.GenesisDevice{
 			Key: key, Model: modelID(shard, i%k.oems.n), Owner: k.account(k.users, owner), CheckedIn: true, MinPrice: floorPrice,
-			Gateway: w.ifRulesV5(k.gatewayOf(i)),
+			Gateway: w.zeroBeforeV5(k.gatewayOf(i)),
 		})
 	}
 	if c.Stories && c.hasFamily(Channel) {
@@ -477,7 +479,7 @@ func (w *World) buildAuditedService(k *population, shard, i int) {
 		ID: k.auditedServices[i], Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
 		Post: market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Uptime, UptimeBps: 9900, PanelFee: panelFee,
-			Auditor: w.ifRulesV5(k.account(k.auditors, i%k.auditors.n)),
+			Auditor: w.zeroBeforeV5(k.account(k.auditors, i%k.auditors.n)),
 		},
 		Start: uint64(w.serviceStart(shard, i)),
 	})
@@ -495,7 +497,7 @@ func (w *World) voterInSeat(k *population, service, epoch, j int) int {
 // services' epochs do not all end at once.
 func (w *World) serviceStart(shard, service int) int64 {
 	c := &w.cfg
-	return c.hiringLeadMS() + int64(w.epochMS())*int64(service*c.Shards+shard)/int64(c.Services*c.Shards)
+	return c.genesisServiceDelayMS() + int64(w.epochMS())*int64(service*c.Shards+shard)/int64(c.Services*c.Shards)
 }
 
 // epochMS is the length of an epoch; Config.Check bounds it.

@@ -40,8 +40,8 @@ func parseDate(text, order string) (time.Time, bool) {
 	return t, err == nil && t.Year() >= 1970 && t.Year() < 2200
 }
 
-// possibleOrders returns the subset of orders in which date is valid.
-func possibleOrders(date string, orders []string) []string {
+// validDateOrders returns the subset of orders in which date is valid.
+func validDateOrders(date string, orders []string) []string {
 	return slices.DeleteFunc(slices.Clone(orders), func(order string) bool {
 		_, ok := parseDate(date, order)
 		return !ok
@@ -51,7 +51,7 @@ func possibleOrders(date string, orders []string) []string {
 func isDateTime(cell string) bool {
 	date, clock := splitDateTime(cell)
 	_, _, ok := parseTimeOfDay(clock)
-	return ok && len(possibleOrders(date, dateOrders)) > 0
+	return ok && len(validDateOrders(date, dateOrders)) > 0
 }
 
 // day holds a date and a time zone, both as written in the trace.
@@ -70,7 +70,7 @@ type dateParser struct {
 	dayOfEvent []int32 // by event
 }
 
-// newDateParser returns a calendar if the current row has a date and a time, and otherwise nil.
+// newDateParser returns a dateParser if the current row has a date and a time, and otherwise nil.
 func newDateParser(r *csvtable.Reader, own []csvtable.Column) *dateParser {
 	c := &dateParser{column: timeColumn, orders: dateOrders, dayIndex: map[day]int32{}}
 	if _, _, ok := parseTimeOfDay(r.Text(timeColumn)); ok && len(own) > dateColumn {
@@ -110,7 +110,7 @@ func (c *dateParser) readTimeOfDay(r *csvtable.Reader) time.Duration {
 		i = int32(len(c.days))
 		d := day{strings.Clone(date), strings.Clone(zone)}
 		c.days, c.dayIndex[d] = append(c.days, d), i
-		if c.orders = possibleOrders(date, c.orders); len(c.orders) == 0 {
+		if c.orders = validDateOrders(date, c.orders); len(c.orders) == 0 {
 			r.Failf(c.column, "is %q; a valid date is needed, in the order of the header and the rows above",
 				r.Text(c.column))
 		} else if (zone == "") != (c.days[0].zone == "") {

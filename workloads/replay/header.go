@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// timeColumnStems holds groups of timestamp column names, by descending priority. A group applies only if the table has
-// no column from an earlier group.
-var timeColumnStems = [][]string{
+// timeColumnBaseNames holds groups of timestamp column names, by descending priority. A group applies only if the table
+// has no column from an earlier group.
+var timeColumnBaseNames = [][]string{
 	{
 		"timestamp", "@timestamp", "time", "datetime", "date_time", "ts", "t", "arrival", "arrival_time", "created_at",
 		"received_at",
@@ -49,7 +49,7 @@ func openTable(file string, data []byte) (*csvtable.Reader, []csvtable.Column, e
 	own := slices.Clone(columns[:])
 	names := []string{own[timeColumn].Name}
 	header := csvtable.Header(data, names...)
-	for _, stems := range timeColumnStems {
+	for _, stems := range timeColumnBaseNames {
 		if len(namesInHeader(header, names)) == 0 {
 			names = withSuffixes(stems...)
 			header = csvtable.Header(data, names...)

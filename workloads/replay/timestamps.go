@@ -29,7 +29,7 @@ func detectFormat(r *csvtable.Reader, own []csvtable.Column) (f timeFormat) {
 		return f
 	}
 	named := slices.IndexFunc(unitSuffixes, func(unit string) bool { return strings.HasSuffix(column, unit) })
-	unix := unixUnit(cell)
+	unix := guessUnixTimeUnit(cell)
 	switch {
 	case named >= 0:
 		f.unit, f.isRelative = named, column == columns[timeColumn].Name && unix != named
@@ -42,8 +42,9 @@ func detectFormat(r *csvtable.Reader, own []csvtable.Column) (f timeFormat) {
 	return f
 }
 
-// unixUnit returns the index of the unit that makes a cell a Unix time between 2001 and 2096, or -1 if there is none.
-func unixUnit(cell string) int {
+// guessUnixTimeUnit returns the index of the unit that makes a cell a Unix time between 2001 and 2096, or -1 if there
+// is none.
+func guessUnixTimeUnit(cell string) int {
 	v, ok := new(big.Float).SetString(strings.Replace(cell, ",", ".", 1))
 	if !ok {
 		return -1

@@ -49,7 +49,8 @@ type Ledger struct {
 	log         undo.Around[undoRecord]
 	ops         []record
 	baseVersion uint64 // version of the marketplace before ops[0]
-	// version before the oldest operation that queries can return; older ones serve rollback
+	// visibleBaseVersion is the version just before the oldest operation that queries can return. Older operations are
+	// retained only for rollback.
 	visibleBaseVersion uint64
 	visibleBytes       int // size of the operations that queries can return
 	totalBytes         int // size of all ops

@@ -46,7 +46,7 @@ func buildKeysStory(b *builder) {
 	b.do("no key", own, &market.KeyDeliver{Auction: a, KeyHash: hashOf("key")}, market.ErrSealed)
 	b.do("the key", own, &market.KeyDeliver{Auction: a, SealedKey: sealed, KeyHash: hashOf("key")}, market.OK)
 	b.read("the winner reads it", market.NewQuery(market.QueryGrant, dev, buyer.Account), recordChecker(func(g *market.Grant) error {
-		return want("sealed key", g.Sealed, string(sealed))
+		return checkEqual("sealed key", g.Sealed, string(sealed))
 	}))
 
 	b.do("a channel to the owner", buyer, &market.ChannelOpen{Payee: own.Account, Deposit: 500, SettleMS: 1000}, market.OK)
@@ -70,7 +70,7 @@ func buildKeysStory(b *builder) {
 	b.do("the new key", buyer, &market.Transfer{To: own.Account, Amount: 1}, market.OK)
 	b.do("the owner redeems the promise", own, promise.Claim(), market.OK)
 	b.read("and has a receipt", market.NewQuery(market.QueryAccount, own.Account), recordChecker(func(a *market.Account) error {
-		return want("code of the last transaction", a.Last.Code, market.OK)
+		return checkEqual("code of the last transaction", a.Last.Code, market.OK)
 	}))
 	b.expectBalances(own, 4301, buyer, 5699)
 }
@@ -103,8 +103,8 @@ func buildOwnerStory(b *builder) {
 	b.expectBalances(own, 0, stranger, 10_000)
 }
 
-// buildBargainStory covers price changes of a service with a latency bound, and which accounts may audit it.
-func buildBargainStory(b *builder) {
+// buildPriceChangeStory covers price changes of a service with a latency bound, and which accounts may audit it.
+func buildPriceChangeStory(b *builder) {
 	b.genesis.Rules = 2
 	client := b.addAccount("client", 4000, withOrg(1))
 	p1 := b.addAccount("p1", 0, withRoles(market.Provider), withOrg(2),
@@ -141,6 +141,6 @@ func buildBargainStory(b *builder) {
 	b.treasury += 100 - bonus
 	b.checkAtEnd(func(s *market.State) error {
 		o, _ := s.Offer(service, p1.Account)
-		return want("stake", o.Stake, 499)
+		return checkEqual("stake", o.Stake, 499)
 	})
 }

@@ -55,12 +55,12 @@ func (b *builder) addVotingStory() {
 		j, _ := s.Judgement(service, 0)
 		o, _ := s.Offer(service, provider.Account)
 		p, _ := s.Account(provider.Account)
-		errs := []error{want("verdict", j.Verdict, market.Fail), want("provider's stake", o.Stake, 800), want("provider's reputation", p.Rep, 6000)}
+		errs := []error{checkEqual("verdict", j.Verdict, market.Fail), checkEqual("provider's stake", o.Stake, 800), checkEqual("provider's reputation", p.Rep, 6000)}
 		for i, v := range voters {
 			a, _ := s.Account(v.Account)
 			errs = append(errs,
-				want(fmt.Sprintf("wallet and stake of v%d", i+1), a.Balance+a.FreeStake, []uint64{118, 50, 118, 156, 156}[i]),
-				want(fmt.Sprintf("score of v%d", i+1), a.Score, []uint32{1, 0, 13, 31, 31}[i]))
+				checkEqual(fmt.Sprintf("wallet and stake of v%d", i+1), a.Balance+a.FreeStake, []uint64{118, 50, 118, 156, 156}[i]),
+				checkEqual(fmt.Sprintf("score of v%d", i+1), a.Score, []uint32{1, 0, 13, 31, 31}[i]))
 		}
 		return errors.Join(errs...)
 	})
@@ -135,9 +135,9 @@ func buildSamplingStory(b *builder) {
 			}
 			return n
 		}
-		return errors.Join(want("FAIL verdicts", count(service, market.Fail), expectedFailedEpochs),
-			want("FAIL verdicts without a bad unit", count(clean, market.Fail), 0),
-			want("PASS verdicts without a bad unit", count(clean, market.Pass), cleanEpochs))
+		return errors.Join(checkEqual("FAIL verdicts", count(service, market.Fail), expectedFailedEpochs),
+			checkEqual("FAIL verdicts without a bad unit", count(clean, market.Fail), 0),
+			checkEqual("PASS verdicts without a bad unit", count(clean, market.Pass), cleanEpochs))
 	})
 }
 
@@ -187,7 +187,7 @@ func buildAttestationStory(b *builder) {
 	b.expectBalances(client, 4*1005, provider, 2000, reporter, 10)
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Service(service)
-		return want("service state", v.State, market.ServiceEnded)
+		return checkEqual("service state", v.State, market.ServiceEnded)
 	})
 }
 
@@ -220,7 +220,7 @@ func buildUptimeStory(b *builder) {
 		var errs []error
 		for e, v := range verdicts {
 			j, _ := s.Judgement(service, uint32(e))
-			errs = append(errs, want(fmt.Sprintf("verdict on epoch %d", e), j.Verdict, v))
+			errs = append(errs, checkEqual(fmt.Sprintf("verdict on epoch %d", e), j.Verdict, v))
 		}
 		return errors.Join(errs...)
 	})
@@ -248,7 +248,7 @@ func buildProvidersStory(b *builder) {
 	serves := func(i int) {
 		b.checkNow(func(s *market.State) error {
 			v, _ := s.Service(service)
-			return want("provider", v.Active, p[i].Account)
+			return checkEqual("provider", v.Active, p[i].Account)
 		})
 	}
 	offer(0, 500)
@@ -274,6 +274,6 @@ func buildProvidersStory(b *builder) {
 		v, _ := s.Service(service)
 		o, _ := s.Offer(service, p[0].Account)
 		a, _ := s.Account(p[0].Account)
-		return errors.Join(want("service state", v.State, market.ServiceEnded), want("stake of p1", o.Stake, 800), want("reputation of p1", a.Rep, 3333))
+		return errors.Join(checkEqual("service state", v.State, market.ServiceEnded), checkEqual("stake of p1", o.Stake, 800), checkEqual("reputation of p1", a.Rep, 3333))
 	})
 }

@@ -46,7 +46,7 @@ func (s *station) charge(driver *market.Wallet, maxCost, wh, cost, overrun uint6
 	s.do("charging begins", s.stationWallet, &market.SessionStart{Session: id}, market.OK)
 	s.do(fmt.Sprintf("and ends after %d Wh", wh), s.stationWallet, &market.SessionStop{Session: id, MeterWh: wh}, market.OK, driver.Signer(market.RoleCounterparty))
 	s.read("the bill", market.NewQuery(market.QuerySession, id), recordChecker(func(v *market.Session) error {
-		return errors.Join(want("cost", v.Cost, cost), want("overrun", v.Overrun, overrun), want("state", v.State, market.SessionClosed))
+		return errors.Join(checkEqual("cost", v.Cost, cost), checkEqual("overrun", v.Overrun, overrun), checkEqual("state", v.State, market.SessionClosed))
 	}))
 }
 
@@ -158,7 +158,7 @@ func buildEnergyStory(b *builder) {
 	b.now = 10 * minute
 	order(A, market.Sell, 1, 24, market.ErrGate)
 	b.read("the price", market.NewQuery(market.QuerySlot, market.SlotID(street, slot)), recordChecker(func(v *market.Slot) error {
-		return errors.Join(want("price", v.Price, 22), want("energy", v.MatchedWh, 2000), want("residue", v.Residue, 2))
+		return errors.Join(checkEqual("price", v.Price, 22), checkEqual("energy", v.MatchedWh, 2000), checkEqual("residue", v.Residue, 2))
 	}))
 	b.checkNow(func(s *market.State) error { return checkBalance(s, E, 24) })
 	b.now = 30 * minute
@@ -222,7 +222,7 @@ func buildFirmwareStory(b *builder) {
 	b.do("the maker cannot shorten the term", oem, &market.FeatureUnlock{Device: device, Feature: 7}, market.OK)
 	b.do("the owner cannot extend the granted term", own, &market.FeatureUnlock{Device: device, Feature: 7, Until: 90 * day}, market.OK)
 	b.read("the feature", market.NewQuery(market.QueryFeature, device, uint64(7)), recordChecker(func(v *market.Feature) error {
-		return want("feature", *v, market.Feature{Until: 90 * day, Granted: 30 * day})
+		return checkEqual("feature", *v, market.Feature{Until: 90 * day, Granted: 30 * day})
 	}))
 	b.expectBalances(own, 700, oem, 300)
 }

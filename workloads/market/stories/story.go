@@ -39,7 +39,7 @@ func (s *Step) Judge(result []byte) error {
 	if s.Answer != nil {
 		return s.Answer(result)
 	}
-	return want("result", market.CodeOf(result), s.Want)
+	return checkEqual("result", market.CodeOf(result), s.Want)
 }
 
 // Run applies the story to a new state and returns that state. After each step it checks the result, Step.After and the
@@ -91,7 +91,7 @@ func All(scheme protocols.AppScheme) ([]Story, error) {
 		{"AC13", buildInterleavedStory},
 		{"keys", buildKeysStory},
 		{"owner", buildOwnerStory},
-		{"bargain", buildBargainStory},
+		{"bargain", buildPriceChangeStory},
 		{"AC11", buildTariffsStory},
 		{"AC12", buildColdChainStory},
 		{"charging", buildChargingStory},
@@ -183,7 +183,7 @@ func replicaSeed(r uint64) [32]byte { return seed(fmt.Sprintf("replica-%d", r)) 
 func (b *builder) build(name string) (Story, error) {
 	genesis := b.genesis
 	checks := append(slices.Clone(b.checks), func(s *market.State) error {
-		return errors.Join(want("KITTY", s.Pot(market.Kitty), b.treasury), want("FEES", s.Pot(market.Fees), b.fees))
+		return errors.Join(checkEqual("KITTY", s.Pot(market.Kitty), b.treasury), checkEqual("FEES", s.Pot(market.Fees), b.fees))
 	})
 	st := Story{Name: name, Genesis: &genesis, Check: func(s *market.State) error {
 		for _, check := range checks {
@@ -288,8 +288,8 @@ func (b *builder) checkNow(check func(*market.State) error) {
 
 func (b *builder) checkAtEnd(check func(*market.State) error) { b.checks = append(b.checks, check) }
 
-// want returns an error if the two values differ. The parameter what names the value in the error.
-func want[T comparable](what string, got, expected T) error {
+// checkEqual returns an error if the two values differ. The parameter what names the value in the error.
+func checkEqual[T comparable](what string, got, expected T) error {
 	if got != expected {
 		return fmt.Errorf("%s is %v, want %v", what, got, expected)
 	}
@@ -302,7 +302,7 @@ func checkBalance(s *market.State, w *market.Wallet, expected uint64) error {
 	if !ok {
 		return fmt.Errorf("account %d is missing", w.Account)
 	}
-	return want(fmt.Sprintf("balance of %d", w.Account), a.Balance, expected)
+	return checkEqual(fmt.Sprintf("balance of %d", w.Account), a.Balance, expected)
 }
 
 // expectBalances adds a check of the final balances. Its arguments are pairs of a wallet and an amount.

@@ -54,7 +54,7 @@ func buildRegistrationStory(b *builder) {
 	b.checkAtEnd(func(s *market.State) error {
 		chain := s.OwnerChain(ids[0])
 		_, owner, err := chain.Verify()
-		return errors.Join(err, want("owner of d1 by its chain", owner, owners[0].Account))
+		return errors.Join(err, checkEqual("owner of d1 by its chain", owner, owners[0].Account))
 	})
 }
 
@@ -106,7 +106,7 @@ func (b *builder) reveal(a market.ID, w *market.Wallet, amount uint64, want mark
 
 // phaseChecker returns a check that auction a is in phase p.
 func phaseChecker(a market.ID, p market.Phase) func(*market.State) error {
-	return func(s *market.State) error { return want("phase", s.PhaseOf(a), p) }
+	return func(s *market.State) error { return checkEqual("phase", s.PhaseOf(a), p) }
 }
 
 // addFirstPriceStory adds story AC2: a first-price sealed-bid auction in which bidders lock their full bids.
@@ -132,7 +132,7 @@ func (b *builder) addFirstPriceStory() {
 	b.now = 200
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
-		return errors.Join(want("winner", v.Winner, c2.Account), want("price", v.Price, 5500), want("award escrow", v.Escrow, 5500),
+		return errors.Join(checkEqual("winner", v.Winner, c2.Account), checkEqual("price", v.Price, 5500), checkEqual("award escrow", v.Escrow, 5500),
 			checkBalance(s, c1, 10_000), checkBalance(s, c2, 4500), checkBalance(s, c3, 10_000), checkBalance(s, c4,
 				9700))
 	})
@@ -143,7 +143,7 @@ func (b *builder) addFirstPriceStory() {
 	b.treasury += 300
 	b.checkAtEnd(func(s *market.State) error {
 		g, _ := s.Grant(dev, c2.Account)
-		return errors.Join(want("grant start", g.Start, 210), want("grant end", g.End, 2_592_000_210), phaseChecker(a, market.PhaseDelivered)(s))
+		return errors.Join(checkEqual("grant start", g.Start, 210), checkEqual("grant end", g.End, 2_592_000_210), phaseChecker(a, market.PhaseDelivered)(s))
 	})
 }
 
@@ -165,13 +165,13 @@ func buildSecondPriceStory(b *builder) {
 	b.now = 200
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
-		return errors.Join(want("winner", v.Winner, c2.Account), want("price", v.Price, 5000))
+		return errors.Join(checkEqual("winner", v.Winner, c2.Account), checkEqual("price", v.Price, 5000))
 	})
 	b.now = 210
 	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
-	b.checkNow(func(s *market.State) error { return want("FEES", s.Pot(market.Fees), 100) })
+	b.checkNow(func(s *market.State) error { return checkEqual("FEES", s.Pot(market.Fees), 100) })
 	b.now = 60_000
-	b.checkNow(func(s *market.State) error { return want("FEES after the epoch", s.Pot(market.Fees), 0) })
+	b.checkNow(func(s *market.State) error { return checkEqual("FEES after the epoch", s.Pot(market.Fees), 0) })
 	b.expectBalances(own, 4900, c1, 10_000, c2, 5000, c3, 10_000)
 	b.checkAtEnd(func(s *market.State) error {
 		for r := range uint64(replicas) {
@@ -201,7 +201,7 @@ func buildKeyWithheldStory(b *builder) {
 	b.checkAtEnd(func(s *market.State) error {
 		v, _ := s.Account(own.Account)
 		_, granted := s.Grant(dev, c1.Account)
-		return errors.Join(want("owner's reputation", v.Rep, 3333), want("grant", granted, false))
+		return errors.Join(checkEqual("owner's reputation", v.Rep, 3333), checkEqual("grant", granted, false))
 	})
 }
 
@@ -220,7 +220,7 @@ func buildTokensPerHourStory(b *builder) {
 	end := func(expected uint64) {
 		b.checkNow(func(s *market.State) error {
 			g, _ := s.Grant(topic, john.Account)
-			return want("grant end", g.End, expected)
+			return checkEqual("grant end", g.End, expected)
 		})
 	}
 	b.now = 1_000_000
@@ -233,10 +233,10 @@ func buildTokensPerHourStory(b *builder) {
 	b.expectBalances(jane, 1000, john, 200)
 	b.checkAtEnd(func(s *market.State) error {
 		return errors.Join(
-			want("anonymous access to the public topic", s.AccessCheck(market.TopicID(chain, dev, public), 0, 0), true),
-			want("anonymous access to the live topic", s.AccessCheck(topic, 0, 3_000_000), false),
-			want("access before the end", s.AccessCheck(topic, john.Account, 8_199_999), true),
-			want("access at the end", s.AccessCheck(topic, john.Account, 8_200_000), false))
+			checkEqual("anonymous access to the public topic", s.AccessCheck(market.TopicID(chain, dev, public), 0, 0), true),
+			checkEqual("anonymous access to the live topic", s.AccessCheck(topic, 0, 3_000_000), false),
+			checkEqual("access before the end", s.AccessCheck(topic, john.Account, 8_199_999), true),
+			checkEqual("access at the end", s.AccessCheck(topic, john.Account, 8_200_000), false))
 	})
 }
 
@@ -266,7 +266,7 @@ func (b *builder) addChannelStory() {
 	b.expectBalances(john, 500, jane, 500)
 	b.checkAtEnd(func(s *market.State) error {
 		v, _ := s.Channel(id)
-		return errors.Join(want("channel state", v.State, market.ChannelClosed), want("paid", v.Paid, 500))
+		return errors.Join(checkEqual("channel state", v.State, market.ChannelClosed), checkEqual("paid", v.Paid, 500))
 	})
 }
 
@@ -304,7 +304,7 @@ func (b *builder) addBondStory() {
 	b.now = 800
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
-		return errors.Join(want("candidate", v.Candidate, c2.Account), want("pay deadline", v.Deadline, 1300), checkBalance(s, own, 250), checkBalance(s, c1, 4499))
+		return errors.Join(checkEqual("candidate", v.Candidate, c2.Account), checkEqual("pay deadline", v.Deadline, 1300), checkBalance(s, own, 250), checkBalance(s, c1, 4499))
 	})
 	b.do("too late", c1, &market.AwardPay{Auction: a, Amount: 4000}, market.ErrNotWinner)
 	b.now = 850
@@ -346,7 +346,7 @@ func buildBatchStory(b *builder) {
 	ends := func(expected uint64) {
 		b.checkNow(func(s *market.State) error {
 			a, _ := s.Auction(auctions[0])
-			return want("end of the auction", a.CommitUntil, expected)
+			return checkEqual("end of the auction", a.CommitUntil, expected)
 		})
 	}
 	b.now = 50_000
