@@ -11,18 +11,18 @@ import (
 // Meter observes the invocations and completions of client operations. Its methods must be called in time order, apart
 // from the skew between hosts. It is not safe for concurrent use.
 type Meter struct {
-	touches  commute.Func
-	from, to protocols.Time
+	keysTouchedBy commute.Func
+	from, to      protocols.Time
 
 	openOps         map[operation][]commute.Touch
 	openOpsByClient map[protocols.NodeID]int // the number of open operations per client
 	keys            map[uint64]*keyUse
 	conflictingKeys int // keys on which two open operations conflict
 
-	lastEventTime      protocols.Time
-	busyTime           int64 // the number of busy clients integrated over time, in ns
-	invoked, conflicts int64
-	freeLists          [][]commute.Touch
+	lastEventTime          protocols.Time
+	busyTime               int64 // the number of busy clients integrated over time, in ns
+	invocations, conflicts int64
+	freeLists              [][]commute.Touch
 }
 
 type operation struct {
@@ -47,7 +47,7 @@ func (u *keyUse) hasConflict() bool {
 // NewMeter returns a Meter for the interval [from, to). If touches is nil, semantic conflicts are not measured.
 func NewMeter(touches commute.Func, from, to protocols.Time) *Meter {
 	return &Meter{
-		touches: touches, from: from, to: to, lastEventTime: from,
+		keysTouchedBy: touches, from: from, to: to, lastEventTime: from,
 		openOps: make(map[operation][]commute.Touch), openOpsByClient: make(map[protocols.NodeID]int),
 		keys: make(map[uint64]*keyUse),
 	}
@@ -69,15 +69,15 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 	if n := len(m.freeLists); n > 0 {
 		list, m.freeLists = m.freeLists[n-1], m.freeLists[:n-1]
 	}
-	if m.touches != nil {
-		list = m.touches(list, op)
+	if m.keysTouchedBy != nil {
+		list = m.keysTouchedBy(list, op)
 	}
 	m.openOps[operation{client, id}] = list
 	for _, t := range list {
 		m.updateKeyUse(t, 1)
 	}
 	if at >= m.from && at < m.to {
-		m.invoked++
+		m.invocations++
 		if m.conflictingKeys > 0 {
 			m.conflicts++
 		}
@@ -139,8 +139,8 @@ func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
 func (m *Meter) Report(r *result.Contention) {
 	m.advance(m.to)
 	r.Overlap = result.FixedRatio(m.busyTime, max(int64(m.to-m.from), 1))
-	if m.touches != nil && m.invoked > 0 {
-		share := result.FixedRatio(m.conflicts, m.invoked)
+	if m.keysTouchedBy != nil && m.invocations > 0 {
+		share := result.FixedRatio(m.conflicts, m.invocations)
 		r.Conflict = &share
 	}
 }

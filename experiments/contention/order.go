@@ -16,15 +16,15 @@ import (
 // If requests are addressed to an instance, that instance ends at its first divergence, so its later requests are not
 // counted. Neither are requests that an instance merely answers again from its initial history.
 type Order struct {
-	from, to protocols.Time
-	expected *Divergence // nil unless all links have the same delay distribution
+	from, to           protocols.Time
+	expectedDivergence *Divergence // nil unless all links have the same delay distribution
 
-	arrivals             []uint32 // the number of requests that each replica has received
+	arrivalCounts        []uint32 // the number of requests that each replica has received
 	inFlight             map[message]*request
 	sent                 []*request // in the order of sending
 	nextToCompare        int        // the index in sent of the next request to compare
 	lastByClient         map[protocols.NodeID]*request
-	instances            []uint64 // the current instance of each replica
+	instanceByReplica    []uint64 // the current instance of each replica
 	lastDivergedInstance uint64   // the latest instance with a divergence
 	numRequests          int64
 	numDiverged          int64
@@ -38,7 +38,8 @@ const (
 	maxInFlight     = 4096
 )
 
-// settleTime is how long the comparison of a request waits for its instance to execute it.
+// settleTime is the maximum time to wait for a protocol instance to execute a request, before the request's arrival
+// order is checked.
 const settleTime = time.Second
 
 type message struct {
@@ -60,24 +61,25 @@ type request struct {
 // may be nil.
 func NewOrder(n int, from, to protocols.Time, expected *Divergence) *Order {
 	return &Order{
-		from: from, to: to, expected: expected, arrivals: make([]uint32, n),
+		from: from, to: to, expectedDivergence: expected, arrivalCounts: make([]uint32, n),
 		inFlight: make(map[message]*request), lastByClient: make(map[protocols.NodeID]*request),
-		instances: make([]uint64, n),
+		instanceByReplica: make([]uint64, n),
 	}
 }
 
 // Observe implements protocols.Observer.
 func (o *Order) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Path != "" || !node.IsReplica() || int(node) >= len(o.instances) {
+	if ev.Path != "" || !node.IsReplica() || int(node) >= len(o.instanceByReplica) {
 		return
 	}
 	switch ev.Kind {
 	case protocols.EventProtocol:
 		if b, ok := ev.Numbers.(protocols.InstanceBegun); ok {
-			o.instances[node] = b.Instance
+			o.instanceByReplica[node] = b.Instance
 		}
 	case protocols.EventExecuted:
-		if r := o.lastByClient[ev.Client]; r != nil && r.round.Seq == ev.Timestamp && r.round.View == o.instances[node] {
+		if r := o.lastByClient[ev.Client]; r != nil && r.round.Seq == ev.Timestamp &&
+			r.round.View == o.instanceByReplica[node] {
 			r.executed = true
 		}
 	}
@@ -89,8 +91,8 @@ func (o *Order) Request(ev *protocols.RequestEvent) {
 	if ev.Replica == protocols.Nobody {
 		o.recordSend(key, ev)
 	} else if r := o.inFlight[key]; r != nil && int(ev.Replica) < len(r.arrivalRank) && r.arrivalRank[ev.Replica] == 0 {
-		o.arrivals[ev.Replica]++
-		r.arrivalRank[ev.Replica] = o.arrivals[ev.Replica]
+		o.arrivalCounts[ev.Replica]++
+		r.arrivalRank[ev.Replica] = o.arrivalCounts[ev.Replica]
 		if r.undeliveredCopies--; r.undeliveredCopies == 0 {
 			delete(o.inFlight, key)
 		}
@@ -120,7 +122,7 @@ func (o *Order) recordSend(key message, ev *protocols.RequestEvent) {
 	if ev.Copies < 2 {
 		return
 	}
-	r.arrivalRank = make([]uint32, len(o.arrivals))
+	r.arrivalRank = make([]uint32, len(o.arrivalCounts))
 	o.inFlight[key] = r
 	i := len(o.sent)
 	for i > o.nextToCompare && o.sent[i-1].at > r.at { // send events of different hosts may be reported out of time order
@@ -146,8 +148,8 @@ func (o *Order) compare(i int) {
 		}
 		before++
 		differ = differ || ordersDiffer(a, r)
-		if o.expected != nil {
-			same *= 1 - o.expected.At(r.at.Sub(a.at))
+		if o.expectedDivergence != nil {
+			same *= 1 - o.expectedDivergence.At(r.at.Sub(a.at))
 		}
 	}
 	if differ {
@@ -195,7 +197,7 @@ func (o *Order) Report(r *result.Contention) {
 	}
 	share := result.FixedRatio(o.numDiverged, o.numRequests)
 	r.Divergence = &share
-	if o.expected != nil {
+	if o.expectedDivergence != nil {
 		expected := result.Fixed(o.expectedDiverged / float64(o.numRequests) * 1e6)
 		r.Expected = &expected
 	}

@@ -108,13 +108,13 @@ func Code(err error) int {
 	return Infrastructure
 }
 
-// precedence lists exit codes from most to least severe. A sweep exits with the most severe code among its runs.
-var precedence = [...]int{Safety, Invalid, Undecided, Liveness, Incomplete}
+// codesBySeverity lists exit codes from most to least severe. A sweep exits with the most severe code among its runs.
+var codesBySeverity = [...]int{Safety, Invalid, Undecided, Liveness, Incomplete}
 
 // Worst combines the exit codes of a sweep's cells. It returns the first of Safety, Invalid, Undecided, Liveness and
 // Incomplete that occurs, and Incomplete for any other failure.
 func Worst(codes []int) int {
-	for _, p := range precedence {
+	for _, p := range codesBySeverity {
 		for _, c := range codes {
 			if c == p {
 				return p

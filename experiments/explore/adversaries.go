@@ -33,7 +33,7 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 	byzantine := d.Perm(s.N)[:count]
 	if d.oneIn(2) {
 		first := 0
-		if st.failsLeaders { // these strategies also pick the next primaries, which start the new views
+		if st.failsLeaders { // the first leader fails, so also try the primaries of the next views
 			first = d.IntN(3)
 		}
 		for i := range byzantine {
@@ -42,13 +42,13 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 	}
 	sort.Ints(byzantine)
 	// Byzantine replicas benefit most from requests that only some replicas can authenticate.
-	if st.attack == "" && (d.oneIn(4) || st.specificAttacks && d.oneIn(3)) {
+	if st.attack == "" && (d.oneIn(4) || st.prefersOwnAttacks && d.oneIn(3)) {
 		sp.addByzantineClient(s, horizon, d)
 	}
 	together := d.oneIn(2)
 	for i := 0; i < len(byzantine); i++ {
 		a := &sp.attacks[d.IntN(len(sp.attacks))]
-		if own := len(sp.entry.Attacks); own > 0 && (st.specificAttacks && !d.oneIn(8) || d.oneIn(3)) {
+		if own := len(sp.entry.Attacks); own > 0 && (st.prefersOwnAttacks && !d.oneIn(8) || d.oneIn(3)) {
 			a = &sp.attacks[d.IntN(own)]
 		}
 		if st.attack != "" {

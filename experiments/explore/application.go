@@ -14,7 +14,7 @@ import (
 
 // UseApplication makes all schedules run a custom application from the catalog, instead of the built-in ones.
 func (sp *Space) UseApplication(name string) error {
-	if !sp.isCluster() || slices.ContainsFunc(sp.chosenStrategies, func(s Strategy) bool { return s.throughput || s.Name == portalsStrategy }) {
+	if !sp.isCluster() || slices.ContainsFunc(sp.chosenStrategies, func(s Strategy) bool { return s.checksThroughput || s.Name == portalsStrategy }) {
 		return errors.New("pag, federation and the strategies portals and throughput run only built-in applications")
 	}
 	var names []string

@@ -29,7 +29,7 @@ type Hunt struct {
 	Shrink int
 }
 
-// Catch is the result of a hunt.
+// Catch is the result of a [Hunt], the search for a schedule that exposes an injected bug.
 type Catch struct {
 	Mistake  string `json:"mistake"`
 	Protocol string `json:"protocol"`
@@ -46,7 +46,7 @@ type Catch struct {
 	// The following fields are set if the bug was found.
 	Seed     int64  `json:"seed,omitempty"`
 	Strategy string `json:"strategy,omitempty"`
-	// Shows is the first violated invariant.
+	// The field Shows names the first invariant that the bug violated.
 	Shows  string `json:"shows,omitempty"`
 	Detail string `json:"detail,omitempty"`
 	Replay string `json:"replay,omitempty"`

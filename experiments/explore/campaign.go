@@ -88,7 +88,7 @@ type Summary struct {
 	// Points holds the counts of each failpoint, sorted by name.
 	Points []PointCounts `json:"points,omitempty"`
 	// Undecided lists the undecided schedules with the lowest seeds, at most
-	// maxUndecided.
+	// maxListedUndecided.
 	Undecided []Finding `json:"undecided,omitempty"`
 }
 
@@ -214,7 +214,7 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 		workers.Go(func() { r.runWorker(ctx, c.NewRunner()) })
 	}
 	workers.Wait()
-	r.summary.Wall, r.summary.Gaps = time.Since(begin), c.Space.gaps(r.sentByTag)
+	r.summary.Wall, r.summary.Gaps = time.Since(begin), c.Space.coverageGaps(r.sentByTag)
 	if c.Space.combinesFeatures() {
 		r.summary.Coverage = r.tally.coverage(c.Space.entry)
 	}
@@ -228,8 +228,8 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	return r.summary, ctx.Err()
 }
 
-// maxUndecided bounds the undecided schedules in a summary.
-const maxUndecided = 8
+// maxListedUndecided bounds the undecided schedules in a summary.
+const maxListedUndecided = 8
 
 // campaignRun is a running campaign.
 type campaignRun struct {
@@ -329,7 +329,7 @@ func (r *campaignRun) recordOutcome(sched Schedule, out Outcome, err error) {
 	if out.Verdict == Undecided {
 		s.Undecided = append(s.Undecided, Finding{Schedule: sched, Seed: sched.Seed, Strategy: sched.Strategy, Outcome: out, Points: sched.Scenario.Points})
 		sort.Slice(s.Undecided, func(i, j int) bool { return s.Undecided[i].Seed < s.Undecided[j].Seed })
-		s.Undecided = s.Undecided[:min(len(s.Undecided), maxUndecided)]
+		s.Undecided = s.Undecided[:min(len(s.Undecided), maxListedUndecided)]
 	}
 	if out.isFinding() || r.c.failOnBudget && out.Invariant == "budget" {
 		s.Findings = append(s.Findings, Finding{Schedule: sched, Seed: sched.Seed, Strategy: sched.Strategy, Outcome: out, Points: sched.Scenario.Points})

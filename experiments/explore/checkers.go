@@ -15,8 +15,8 @@ import (
 type checkers struct {
 	checker *observe.Checker
 	history *observe.History
-	// hasByzantineClient is set if a Byzantine client takes part. After its requests, the replies of replicas are no
-	// longer compared.
+	// hasByzantineClient is set if the run has a Byzantine client. Once that client has sent requests, the replicas'
+	// replies are no longer compared with each other.
 	hasByzantineClient bool
 }
 

@@ -20,14 +20,15 @@ import (
 // uniform probabilities would rarely meet the preconditions of an invariant.
 type featureOdds struct {
 	readers, twoFaults, diskLoss, reconfiguration, edge, gateways, sharedChannel, timedClient int
-	// byzantine is the probability that a schedule has Byzantine replicas. They all run the same attack, which is drawn
-	// from the field attacks.
-	byzantine int
-	attacks   []string
-	// faults is the probability of slow links, and also of a failover.
-	faults int
-	// mute is the probability that a replica's outgoing messages are dropped instead of a failover being injected.
-	mute int
+	// byzantinePercent is the probability that a schedule has Byzantine replicas. They all run the same attack, which is
+	// drawn from the field attacks.
+	byzantinePercent int
+	attacks          []string
+	// faultPercent is the probability that a schedule has slow links. A failover has the same probability.
+	faultPercent int
+	// mutePercent is the probability of muting a replica (dropping its outgoing messages). Muting takes the place of a
+	// failover.
+	mutePercent int
 	// loadDuration is the duration of the load.
 	loadDuration time.Duration
 }
@@ -35,34 +36,34 @@ type featureOdds struct {
 var (
 	combinedOdds = featureOdds{
 		readers: 40, twoFaults: 50, diskLoss: 40, reconfiguration: 30, edge: 50, gateways: 30, sharedChannel: 30,
-		timedClient: 30, byzantine: 70, faults: 40, mute: 50, loadDuration: 8 * time.Second,
+		timedClient: 30, byzantinePercent: 70, faultPercent: 40, mutePercent: 50, loadDuration: 8 * time.Second,
 		attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
 	portalsOdds = featureOdds{
-		readers: 15, twoFaults: 25, diskLoss: 30, reconfiguration: 25, edge: 50, sharedChannel: 20, byzantine: 50,
-		faults: 50, mute: 50, loadDuration: 8 * time.Second, attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
+		readers: 15, twoFaults: 25, diskLoss: 30, reconfiguration: 25, edge: 50, sharedChannel: 20, byzantinePercent: 50,
+		faultPercent: 50, mutePercent: 50, loadDuration: 8 * time.Second, attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
 	readersOdds = featureOdds{
 		readers: 100, twoFaults: 80, diskLoss: 70, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 10,
-		timedClient: 5, byzantine: 50, faults: 80, loadDuration: 7 * time.Second, attacks: []string{stealth.Omit},
+		timedClient: 5, byzantinePercent: 50, faultPercent: 80, loadDuration: 7 * time.Second, attacks: []string{stealth.Omit},
 	}
 	// The load outlasts the liveness bound, because a censored client is often served once the others stop sending.
 	censorshipOdds = featureOdds{
 		readers: 5, twoFaults: 30, diskLoss: 10, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 20,
-		timedClient: 5, byzantine: 100, faults: 10, loadDuration: timelyBound + 10*time.Second, attacks: []string{stealth.Censor},
+		timedClient: 5, byzantinePercent: 100, faultPercent: 10, loadDuration: maxTimelyWait + 10*time.Second, attacks: []string{stealth.Censor},
 	}
 	stableLeaderOdds = featureOdds{
 		readers: 5, twoFaults: 15, edge: 80, gateways: 10, sharedChannel: 15, timedClient: 95, loadDuration: 24 * time.Second,
 	}
 	slowLeaderOdds = featureOdds{
-		readers: 5, twoFaults: 10, edge: 100, gateways: 5, sharedChannel: 10, timedClient: 90, byzantine: 100,
+		readers: 5, twoFaults: 10, edge: 100, gateways: 5, sharedChannel: 10, timedClient: 90, byzantinePercent: 100,
 		loadDuration: 16 * time.Second, attacks: []string{stealth.SlowDown},
 	}
 )
 
-// drawCombined returns a schedule that combines features according to st.odds. The schedule has default timeouts, a
-// light open-loop load and a network that is timely after GST.
-func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
+// drawCombinedSchedule returns a schedule that combines features according to st.odds. The schedule has default
+// timeouts, a light open-loop load and a network that is timely after GST.
+func (sp *Space) drawCombinedSchedule(seed int64, st Strategy) Schedule {
 	o, d, s := st.odds, sp.stream(seed, "features"), sp.newScenario(seed, st)
 	if d.percent(o.twoFaults) {
 		s.F = 2
@@ -100,9 +101,9 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 	if d.percent(o.reconfiguration) {
 		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
-	if d.percent(o.byzantine) && !sp.benign {
+	if d.percent(o.byzantinePercent) && !sp.benign {
 		f.byzantine = sp.addColluders(s, oneOf(d, o.attacks...), sp.stream(seed, "adversaries"))
 	}
 	if d.percent(o.timedClient) {
@@ -114,11 +115,11 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 		f.loseDisk(spare)
 		spare--
 	}
-	if d.percent(o.faults) {
+	if d.percent(o.faultPercent) {
 		f.addSlowLinks()
 	}
-	if d.percent(o.faults) && !s.Volatile() && (spare > 0 || sp.entry.FaultModel != protocols.CrossFault) {
-		if d.percent(o.mute) {
+	if d.percent(o.faultPercent) && !s.Volatile() && (spare > 0 || sp.entry.FaultModel != protocols.CrossFault) {
+		if d.percent(o.mutePercent) {
 			f.muteReplica()
 		} else {
 			f.addLateFailover()

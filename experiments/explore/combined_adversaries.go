@@ -30,8 +30,8 @@ func (sp *Space) addColluders(s *scenario.Scenario, attack string, d draw) []int
 		if !d.oneIn(4) {
 			set["probes"] = oneOf(d, "held", "held", "random")
 		}
-		// Sometimes give each client its own host, so that a censored client cannot compare its latency with another
-		// client's. Skip this with portals, because the devices behind them are not the ones being censored.
+		// Sometimes give each client its own host, so that a censored client cannot compare its latency with other clients.
+		// This would have no effect with portals, because the attack then censors portals rather than devices.
 		if d.oneIn(4) && !s.Gateways.Options().Portals {
 			s.ClientHosts = s.Clients
 		}
@@ -68,7 +68,8 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 	// If there are Byzantine replicas, the client usually sends steadily, which shifts the averages that the protocol
 	// measures. Otherwise the client usually sends bursts, which are more effective for a lone attacker.
 	if d.oneIn(4) == (len(byzantine) > 0) {
-		set["burst"] = oneOf(d, "4", "8", "10", "16", "20") // sample counts and thresholds tend to be round numbers
+		// round numbers are likely to hit a protocol's sample counts and thresholds
+		set["burst"] = oneOf(d, "4", "8", "10", "16", "20")
 		set["pause"] = d.durationBetween(s.Window.Total()/5, s.Window.Total()/2).String()
 		set["after"] = d.durationBetween(0, s.Window.Total()/3).String() // adaptive timeouts have settled by then
 	}

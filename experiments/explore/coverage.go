@@ -146,7 +146,7 @@ func (t *coverageTally) coverage(e *protocols.Entry) Coverage {
 	return c
 }
 
-// listCases lists the paths of federations in two columns.
+// listCases formats the coverage cases of federations in two columns.
 func (c Coverage) listCases() string {
 	if len(c.Paths) == 0 {
 		return ""

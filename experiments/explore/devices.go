@@ -21,17 +21,17 @@ const (
 	minRetryInterval = 8 * time.Second
 )
 
-// drawDevices returns a schedule in which hundreds of clients send about one request each, so that most of them have
-// missed every change of view, instance or membership. Options have their defaults and no replica is Byzantine, which
-// allows for a tight bound on each request.
-func (sp *Space) drawDevices(seed int64, st Strategy) Schedule {
+// drawDevicesSchedule returns a schedule in which hundreds of clients send about one request each, so that most of them
+// have missed every change of view, instance or membership. Options have their defaults and no replica is Byzantine,
+// which allows for a tight bound on each request.
+func (sp *Space) drawDevicesSchedule(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, devicesStrategy)
 	s := sp.newScenario(seed, st)
 	if d.oneIn(3) {
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	s.Topology, s.Transport, s.Costs = "lan", "stream", scenario.CostsNone
 	if d.oneIn(2) && slices.Contains(sp.topologies, "t1-site") {
 		s.Topology, s.Transport = "t1-site", "tcp"

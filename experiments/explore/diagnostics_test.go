@@ -108,13 +108,13 @@ func TestGapsListUnattackedMessageTypes(t *testing.T) {
 	e.Messages = func() *protocols.MessageTable {
 		return protocols.NewMessageTable([]protocols.MessageType{
 			protocols.RequestType(), protocols.ReplyType(),
-			{Tag: 0xF0FF, Name: "OPAQUE", New: func() protocols.WireMessage { return new(wire[opaque]) }},
+			{Tag: 0xF0FF, Name: "OPAQUE", New: func() protocols.WireMessage { return new(jsonMessage[opaque]) }},
 		})
 	}
 	sp, err := NewSpace(simCatalog(e), e.Name)
 	require.NoError(t, err)
 	want := Gaps{Unforgeable: []string{"OPAQUE"}, Unmutated: []string{"OPAQUE"}, Unsent: []string{"REPLY"}, NoPromises: true, NoEvidence: true}
-	require.Equal(t, want, sp.gaps(map[protocols.Tag]uint64{protocols.TagRequest: 1, 0xF0FF: 1}))
+	require.Equal(t, want, sp.coverageGaps(map[protocols.Tag]uint64{protocols.TagRequest: 1, 0xF0FF: 1}))
 }
 
 func TestUntriggeredFaultsAreCounted(t *testing.T) {

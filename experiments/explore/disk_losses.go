@@ -16,7 +16,7 @@ import (
 func (sp *Space) loseDisks(f *faultDraw) {
 	s := f.s
 	delete(s.Options.Set, "log") // a disk loss requires a log
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	if sp.benign || s.Volatile() {
 		return
 	}
@@ -29,7 +29,7 @@ func (sp *Space) loseDisks(f *faultDraw) {
 	}
 	bulk := slices.DeleteFunc(s.MessageTypes(sp.entry), func(mt *protocols.MessageType) bool { return mt.Class != protocols.ClassBulk })
 	if len(bulk) > 0 && f.oneIn(2) {
-		hold := f.drawMessageHold(bulk)
+		hold := f.drawMessageClog(bulk)
 		hold.For /= 2
 		s.Faults = append(s.Faults, hold)
 	}

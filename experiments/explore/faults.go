@@ -70,7 +70,7 @@ func (f *faultDraw) drawFaults(kinds []string, st Strategy) {
 	if st.linkFailures {
 		f.failLinks()
 	}
-	if st.triggers && f.oneIn(2) {
+	if st.hasTriggeredFaults && f.oneIn(2) {
 		for range f.between(1, 3) {
 			f.s.Faults = append(f.s.Faults, f.drawTriggeredFault())
 		}

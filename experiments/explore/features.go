@@ -13,16 +13,16 @@ import (
 type feature uint8
 
 const (
-	withReaders feature = iota
-	withTwoFaults
-	withCollusion
-	withDiskLoss
-	withReconfiguration
-	withEdge
-	withGateways
-	withSharedChannel
-	withTimedClient
-	withFalseAnswers
+	featureReaders feature = iota
+	featureTwoFaults
+	featureCollusion
+	featureDiskLoss
+	featureReconfiguration
+	featureEdge
+	featureGateways
+	featureSharedChannel
+	featureTimedClient
+	featureFalseAnswers
 	featureCount
 )
 
@@ -38,14 +38,14 @@ var sharedChannels = []string{"site-2.4ghz", "site-5ghz"}
 // featuresOf returns the features of a drawn scenario of any strategy.
 func featuresOf(s *scenario.Scenario) features {
 	has := features{
-		withReaders: s.Gossip.Tiered(), withTwoFaults: s.F == 2, withDiskLoss: len(s.Forgetful()) > 0,
-		withReconfiguration: s.Membership != nil, withEdge: s.Edge(), withGateways: s.Gateways != nil,
-		withSharedChannel: slices.Contains(sharedChannels, s.Topology),
+		featureReaders: s.Gossip.Tiered(), featureTwoFaults: s.F == 2, featureDiskLoss: len(s.Forgetful()) > 0,
+		featureReconfiguration: s.Membership != nil, featureEdge: s.Edge(), featureGateways: s.Gateways != nil,
+		featureSharedChannel: slices.Contains(sharedChannels, s.Topology),
 	}
 	for _, a := range s.Adversaries {
-		has[withCollusion] = has[withCollusion] || len(a.Nodes) > 1
-		has[withTimedClient] = has[withTimedClient] || a.Attack == stealth.TimedClient
-		has[withFalseAnswers] = has[withFalseAnswers] || a.Attack == stealth.Censor && a.Options.Set["probes"] != ""
+		has[featureCollusion] = has[featureCollusion] || len(a.Nodes) > 1
+		has[featureTimedClient] = has[featureTimedClient] || a.Attack == stealth.TimedClient
+		has[featureFalseAnswers] = has[featureFalseAnswers] || a.Attack == stealth.Censor && a.Options.Set["probes"] != ""
 	}
 	return has
 }

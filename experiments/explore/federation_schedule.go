@@ -63,7 +63,7 @@ func newFederationSpace(c *scenario.Catalog, name string, strategies []string) (
 	return sp, sp.chooseStrategies(strategies)
 }
 
-// federationDraw draws one schedule.
+// federationDraw generates one random schedule for a federation.
 type federationDraw struct {
 	draw
 	*scenario.Federation
@@ -185,7 +185,7 @@ func (d *federationDraw) drawLedgerFaults(sp *Space, s *scenario.Scenario, porta
 	}
 	if !crossFault || len(f.byzantine) == 0 {
 		if d.drawFeature(fedCrashes, 6) {
-			f.drawFaults([]string{"crash", oneOf(d.draw, "crash", "pause", "partition", "isolate")}, Strategy{triggers: true})
+			f.drawFaults([]string{"crash", oneOf(d.draw, "crash", "pause", "partition", "isolate")}, Strategy{hasTriggeredFaults: true})
 		}
 		if d.drawFeature(fedRollbacks, 16) {
 			f.muteReplica()

@@ -37,9 +37,11 @@ type finalityChecker struct {
 	// silentDepartures holds the views that a replica has left without sending a VIEW-CHANGE. It covers only replicas
 	// that have recovered from a disk loss.
 	silentDepartures map[replicaInView]viewDeparture
-	// startedViews maps the instance path of each epoch to its latest started view. viewsAtRestart holds a copy of that
-	// map from each replica's last restart. The copy reveals the view changes during which a replica was down. The
-	// replica may skip those, because it counted among the t faulty replicas.
+	// startedViews holds the latest started view of each epoch, keyed by the epoch's instance path. viewsAtRestart holds
+	// a snapshot of startedViews from each replica's last restart.
+	//
+	// The snapshot shows which view changes happened while the replica was down. The replica need not take part in those
+	// view changes, because it was one of the t faulty replicas then.
 	startedViews   map[string]uint64
 	viewsAtRestart map[protocols.NodeID]map[string]uint64
 }
@@ -95,14 +97,16 @@ func (o *finalityChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 	r := replicaInEpoch{node, ev.Path}
 	switch {
 	case !node.IsReplica() || o.isByzantine(node):
-	case ev.Note == protocols.NoteLost: // the replica is one of the t faulty witnesses of the earlier slots
+	// The replica has lost its disk, so it is one of the t tolerated faults. Earlier slots that have enough witnesses at
+	// this point need no further check.
+	case ev.Note == protocols.NoteLost:
 		o.recovered[node] = false
 		o.decisions = slices.DeleteFunc(o.decisions, func(d finalizedSlot) bool { return len(o.witnesses(d, at)) > o.t })
 	case ev.Note == protocols.NoteRecovered:
 		o.recovered[node] = true
 	case ev.Note == commitNote && ev.Index > ev.Timestamp: // the slot is not empty
 		o.slots[replicaAtIndex{r, ev.Index}] = ev.Seq
-	case ev.Kind == protocols.EventFinal && !ev.Root: // skip checkpoints (Root), which have their own proof
+	case ev.Kind == protocols.EventFinal && !ev.Root: // Root marks a checkpoint, which has a separate proof
 		if slot, ok := o.slots[replicaAtIndex{r, ev.Index}]; ok {
 			o.decisions = append(o.decisions, finalizedSlot{replicaInView{r, o.views[r]}, slot, at})
 		}

@@ -15,15 +15,15 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// followersBound is how long followers may need to catch up after the replicas have settled. It allows for several
-// Byzantine relays in a row, and for a state transfer.
-const followersBound = 2 * time.Minute
+// maxFollowerCatchUpTime is how long followers may need to catch up after the replicas have settled. It allows for
+// several Byzantine relays in a row, and for a state transfer.
+const maxFollowerCatchUpTime = 2 * time.Minute
 
 func (x *simulation) catchUpTime() time.Duration {
-	if x.s.Checks.Timely && searchesManyGroups(x.Entry, x.s) {
+	if x.s.Checks.Timely && mayExceedViewChangeBound(x.Entry, x.s) {
 		return Bound(x.Entry, x.s)
 	}
-	return followersBound
+	return maxFollowerCatchUpTime
 }
 
 // heightTimeline records when each height was first reached, in ascending order.
@@ -58,7 +58,7 @@ func (t heightTimeline) lag(now protocols.Time, height uint64) time.Duration {
 // certifiedHeights observes the heights that correct replicas have certified.
 type certifiedHeights struct {
 	isFaulty        func(protocols.NodeID) bool
-	ledger          heightTimeline
+	ledgerHeights   heightTimeline
 	heightByReplica []uint64
 	finalIndexes    []uint64 // the highest final index of each replica
 	// requestPositions maps each request to the lowest position at which a correct replica has executed it.
@@ -85,7 +85,7 @@ func (c *certifiedHeights) Observe(at protocols.Time, node protocols.NodeID, e *
 	case e.Kind == protocols.EventAccepted:
 		c.maxAcknowledged = max(c.maxAcknowledged, c.requestPositions[protocols.RequestKey{Client: node, Timestamp: e.Timestamp}])
 	case e.Kind == protocols.EventProtocol && e.Note == smr.Certified:
-		c.ledger.add(at, e.Index)
+		c.ledgerHeights.add(at, e.Index)
 		c.heightByReplica[node] = max(c.heightByReplica[node], e.Index)
 	}
 }
@@ -95,9 +95,9 @@ func (*certifiedHeights) Finish(protocols.Time) []protocols.Violation { return n
 // requiredHeight returns the height that followers must reach: normally the last certified one. With checks.timely and
 // a block size of 1, it also covers acknowledged requests, so that replicas cannot pass by certifying nothing.
 func (x *simulation) requiredHeight() uint64 {
-	height := x.certified.ledger.heightAt(never)
+	height := x.certifiedHeights.ledgerHeights.heightAt(never)
 	if x.s.Checks.Timely && x.s.Options.Set[scenario.BlockOption] == "1" {
-		return max(height, x.certified.maxAcknowledged)
+		return max(height, x.certifiedHeights.maxAcknowledged)
 	}
 	return height
 }

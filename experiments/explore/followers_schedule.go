@@ -18,8 +18,8 @@ import (
 const followersStrategy = "followers"
 
 const (
-	followersRound = 500 * time.Millisecond
-	followersTerm  = relay.TermRounds * followersRound
+	gossipRoundLength = 500 * time.Millisecond
+	gossipTermLength  = relay.TermRounds * gossipRoundLength
 	// maxValidatorDelay is the longest one-way delay between validators.
 	maxValidatorDelay = 50 * time.Millisecond
 	// deployedCertificates is the number of blocks that the replicas of a real cluster with relays retain.
@@ -45,7 +45,7 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 	if retains && (attacks != nil || d.oneIn(2)) { // otherwise blocks are pruned early
 		s.Options.Set[certificatesOption] = deployedCertificates
 	}
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 
 	distant := make([]scenario.Node, s.Machines())
 	for i := range distant {
@@ -72,7 +72,7 @@ func setUpManyBlocks(s *scenario.Scenario, d draw) {
 	length := 7 * time.Second
 	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(1, 2)), int(d.between(1, 2))
 	if d.oneIn(16) { // enough time for gossip, and for lag to grow
-		length, s.Gossip.Nodes = (growthTerms+2)*followersTerm, int(d.between(2, 6))
+		length, s.Gossip.Nodes = (lagGrowthTerms+2)*gossipTermLength, int(d.between(2, 6))
 	}
 	makeFaultFree(s, length)
 	s.Clients, s.Workload.Pauses = int(d.between(3, 6)), "exponential"
@@ -86,7 +86,7 @@ func setUpManyTerms(s *scenario.Scenario, d draw) {
 	if d.oneIn(16) {
 		terms *= 3
 	}
-	makeFaultFree(s, time.Duration(joinTerms+terms)*followersTerm)
+	makeFaultFree(s, time.Duration(maxTermsToJoin+terms)*gossipTermLength)
 	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(5, 6)), 1
 	s.Clients, s.Workload.Think = 1, strict.Duration(time.Duration(d.between(2000, 6000))*time.Millisecond)
 }
@@ -111,7 +111,9 @@ func (sp *Space) addByzantineValidator(s *scenario.Scenario, validator scenario.
 	}
 	s.Adversaries = append(s.Adversaries,
 		scenario.Adversary{Nodes: []scenario.Node{validator}, Attack: attack, Options: scenario.Options{Set: options[attack]}})
-	if sp.entry.FaultModel == protocols.CrossFault { // a further faulty replica would be anarchy
+	// Remove packet loss and all other replica faults. One more faulty replica would exceed the XFT fault bound
+	// (anarchy).
+	if sp.entry.FaultModel == protocols.CrossFault {
 		s.Loss, s.Faults = 0, slices.DeleteFunc(s.Faults, func(f scenario.Fault) bool {
 			return len(f.Nodes) > 0 && f.Nodes[0].IDs()[0].IsReplica()
 		})
@@ -127,7 +129,7 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 		s.Transport, s.Loss = "datagram", strict.PPM(d.logUniform(100, 10_000))
 	}
 	s.Options.Set = map[string]string{scenario.BlockOption: []string{"1", "1", "3", "8"}[d.IntN(4)]}
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 
 	g := followersOf(int(d.between(1, 12)), int(d.between(1, 12)))
 	s.Gossip = g
@@ -156,7 +158,7 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 func followersOf(relays, leaves int) *scenario.Gossip {
 	g := new(scenario.Gossip)
 	g.SetDefaults()
-	g.Content, g.Roster, g.Regular, g.Round = "blocks", "signed", true, strict.Duration(followersRound)
+	g.Content, g.Roster, g.Regular, g.Round = "blocks", "signed", true, strict.Duration(gossipRoundLength)
 	g.Nodes, g.Leaves = relays, leaves
 	return g
 }

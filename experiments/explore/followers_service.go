@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Invariants on the service that correct followers get after GST.
+// Names of the invariants on how well correct followers are served after GST.
 const (
 	invariantLag        = "lag"
 	invariantContinuity = "continuity"
@@ -21,21 +21,23 @@ const (
 
 const (
 	samplePeriod = 250 * time.Millisecond
-	// recoveryTime is the grace period after a fault or a reconfiguration. A follower's lag is measured from its end.
-	recoveryTime = 10 * time.Second
+	// recoveryGracePeriod is the grace period after a fault or a reconfiguration. A follower's lag is measured from its
+	// end.
+	recoveryGracePeriod = 10 * time.Second
 	// maxSourceLag bounds how long a source agent may lack a block that its own replica has executed and certified.
 	maxSourceLag = 2 * time.Second
 	// A relay or a leaf may lack a certified block for at most followerLag plus one gossip term. Each Byzantine node adds
 	// byzantineLag to this limit, because a follower may have to try every Byzantine node.
 	followerLag, byzantineLag = 10 * time.Second, 20 * time.Second
-	// A follower's lag counts as growing if its minimum per gossip term rises by growthStep in growthTerms consecutive
-	// terms, although blocks arrive.
-	growthStep, growthTerms = 500 * time.Millisecond, 4
+	// A follower's lag counts as growing if its minimum per gossip term rises by lagGrowthPerTerm in lagGrowthTerms
+	// consecutive terms, although blocks arrive.
+	lagGrowthPerTerm, lagGrowthTerms = 500 * time.Millisecond, 4
 	// toleratedLag is the delay that a Byzantine validator can add before a follower switches to another peer.
 	toleratedLag = 6 * time.Second
-	// A relay has joinTerms gossip terms to join. After that, it must gossip in memberPercent percent of the terms. It
-	// may miss spareTerms further terms, because a short run can begin and end with the term of a Byzantine proposer.
-	joinTerms, memberPercent, spareTerms = 3, 70, 1
+	// A relay has maxTermsToJoin gossip terms to join. After that, it must gossip in minGossipPercent percent of the
+	// terms. It may miss extraMissedTerms further terms, because a short run can begin and end with the term of a
+	// Byzantine proposer.
+	maxTermsToJoin, minGossipPercent, extraMissedTerms = 3, 70, 1
 )
 
 // serviceChecker samples the correct followers of a run, and keeps the first violation.
@@ -57,7 +59,7 @@ type followerRecord struct {
 	// connected is true for a relay that no fault affects. mustGossip is true if the relay is also required to gossip,
 	// which takes enough connected relays.
 	connected, mustGossip bool
-	// recovered is set once the follower has a block that was certified after the recovery time.
+	// recovered is set once the follower has a block that was certified after the grace period for recovery.
 	recovered bool
 	transfers uint64
 	height    uint64 // at the last sample
@@ -88,7 +90,7 @@ func newServiceChecker(x *simulation) *serviceChecker {
 			connected = nil
 		}
 	}
-	gossips := s.Gossip.Way == scenario.WayPAG && s.Gossip.Round.Std() >= followersRound && byzantineRelays == 0 &&
+	gossips := s.Gossip.Way == scenario.WayPAG && s.Gossip.Round.Std() >= gossipRoundLength && byzantineRelays == 0 &&
 		len(s.Byzantine()) <= 1 && len(connected) >= (&relay.Config{Gossip: *x.Gossip.Config}).MinMembers()
 	for _, id := range x.liveFollowers() {
 		ok := connected.Index(id) >= 0
@@ -97,7 +99,8 @@ func newServiceChecker(x *simulation) *serviceChecker {
 	return v
 }
 
-// timelyAfterGST reports whether only the protocols can delay a block after GST.
+// timelyAfterGST reports whether the network and the hosts are fast and reliable after GST, so that any delay of a
+// block must be caused by the protocols.
 func timelyAfterGST(s *scenario.Scenario) bool {
 	permanent := func(f scenario.Fault) bool { return f.For == 0 && f.Kind != "clock" && !isValidatorDelay(f) }
 	return s.Costs == scenario.CostsNone && s.Loss == 0 && !slices.ContainsFunc(s.Faults, permanent) &&
@@ -130,17 +133,18 @@ func (v *serviceChecker) sample(now protocols.Time) {
 	}
 	var steady protocols.Time
 	if v.disturbedAt > 0 {
-		steady = v.disturbedAt.Add(recoveryTime)
+		steady = v.disturbedAt.Add(recoveryGracePeriod)
 	}
 	for i := range v.servableHeights {
 		id := protocols.NodeID(i)
-		servable := min(x.certified.heightByReplica[i], x.progress.executedIndex[i])
+		servable := min(x.certifiedHeights.heightByReplica[i], x.progress.executedIndex[i])
 		if x.s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && len(x.s.Byzantine()) > 0 {
-			// A withheld CONFIRM keeps even a certified block tentative at this replica, until the view ends.
-			servable = min(servable, x.certified.finalIndexes[i])
+			// Count only final blocks. If a Byzantine replica withholds its CONFIRM, even a certified block stays tentative
+			// at this replica until the view ends.
+			servable = min(servable, x.certifiedHeights.finalIndexes[i])
 		}
 		v.servableHeights[i].add(now, servable)
-		if x.Faulty(id) || x.progress.absent[i] {
+		if x.Faulty(id) || x.progress.isNonMember[i] {
 			continue
 		}
 		height := x.Gossip.Followers.SourceHeight(id)
@@ -161,31 +165,32 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 		return
 	}
 	s, name := v.x.statusOf(f.id), f.id-scenario.FirstMember
-	// Allow a state transfer if the follower is behind the start of epoch 2 or later. New members start from a snapshot,
-	// so successive reconfigurations can leave too few replicas to sign an older block.
+	// From epoch 2 on, allow a state transfer if the follower has not reached the start of the epoch. The blocks that it
+	// needs may no longer be certifiable: new replicas start from a snapshot, so after several reconfigurations too few
+	// replicas may have those blocks.
 	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
 	if f.height = s.Applied; s.Transfers > f.transfers && (f.recovered || f.connected) && !orphaned {
 		v.recordViolation(invariantContinuity, f.id,
 			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)
 	}
-	ledger := v.x.certified.ledger
+	ledger := v.x.certifiedHeights.ledgerHeights
 	f.transfers, f.recovered = s.Transfers, f.recovered || s.Applied > ledger.heightAt(steady)
 	lag := max(0, min(ledger.lag(now, s.Applied), now.Sub(steady))).Round(time.Millisecond)
 	if lag > v.maxLag {
 		v.recordViolation(invariantLag, f.id, "follower m%d at height %d is %s behind the ledger; the limit is %s",
 			name, s.Applied, lag, v.maxLag)
 	}
-	if f.growth.add(int64(now)/int64(v.termLength), s.Applied, lag) >= growthTerms &&
+	if f.growth.add(int64(now)/int64(v.termLength), s.Applied, lag) >= lagGrowthTerms &&
 		(lag > toleratedLag || len(v.x.s.Byzantine()) == 0) {
 		v.recordViolation(invariantLag, f.id, "follower m%d gets blocks, but its lag has grown for %d terms in a row, to %s",
-			name, growthTerms, lag)
+			name, lagGrowthTerms, lag)
 	}
 }
 
 func (v *serviceChecker) checkMembership(f *followerRecord, now protocols.Time) {
 	i := int(f.id - scenario.FirstMember)
-	if !f.mustGossip || now < v.disturbedAt.Add(joinTerms*v.termLength) {
+	if !f.mustGossip || now < v.disturbedAt.Add(maxTermsToJoin*v.termLength) {
 		return
 	}
 	standing := v.x.Gossip.Followers.Relay(i).Standing()
@@ -195,10 +200,10 @@ func (v *serviceChecker) checkMembership(f *followerRecord, now protocols.Time) 
 	}
 	f.timeOutOfGossip += samplePeriod
 	total := f.timeInGossip + f.timeOutOfGossip + max(0, protocols.Time(v.x.s.Window.Total()).Sub(now))
-	if f.timeOutOfGossip > total*(100-memberPercent)/100+spareTerms*v.termLength {
+	if f.timeOutOfGossip > total*(100-minGossipPercent)/100+extraMissedTerms*v.termLength {
 		v.recordViolation(invariantMembership, f.id,
 			"relay m%d (%s) has missed %.1f of the run's %.1f terms, but must gossip in %d %% of them",
-			i, standing, f.timeOutOfGossip.Seconds()/v.termLength.Seconds(), total.Seconds()/v.termLength.Seconds(), memberPercent)
+			i, standing, f.timeOutOfGossip.Seconds()/v.termLength.Seconds(), total.Seconds()/v.termLength.Seconds(), minGossipPercent)
 	}
 }
 
@@ -220,7 +225,7 @@ type lagGrowth struct {
 // add records a sample, and returns the number of consecutive complete terms in which the lag has grown.
 func (g *lagGrowth) add(term int64, height uint64, lag time.Duration) int {
 	if term != g.term {
-		if g.risingTerms++; height == g.height || g.minLag < g.previousMinLag+growthStep {
+		if g.risingTerms++; height == g.height || g.minLag < g.previousMinLag+lagGrowthPerTerm {
 			g.risingTerms = 0
 		}
 		g.term, g.height, g.previousMinLag, g.minLag = term, height, g.minLag, lag

@@ -88,7 +88,7 @@ faults:
 - {kind: crash, at: 1s, for: 5s, nodes: [m0, m1]}
 - {kind: crash, at: 4s, for: 100ms, nodes: [0, 1, 2, 3]}`)
 	x.s.Faults, x.s.Options.Set[certificatesOption] = nil, deployedCertificates // affects only the checker
-	x.service = newServiceChecker(x)
+	x.serviceChecker = newServiceChecker(x)
 	out, err := x.run()
 	require.NoError(t, err)
 	require.Equal(t, invariantContinuity, out.Invariant, out.String())
@@ -103,9 +103,9 @@ func TestGrowthCountsOnlySteadilyRisingLag(t *testing.T) {
 		}
 		return n
 	}
-	require.GreaterOrEqual(t, rises(func(s int64) (_, _ int64) { return s, s / 4 }), growthTerms, "a slow source")
-	require.Less(t, rises(func(s int64) (_, _ int64) { return s, 5 }), growthTerms, "a constant delay")
-	require.Less(t, rises(func(s int64) (_, _ int64) { return s, s % 4 * s }), growthTerms, "peaks")
+	require.GreaterOrEqual(t, rises(func(s int64) (_, _ int64) { return s, s / 4 }), lagGrowthTerms, "a slow source")
+	require.Less(t, rises(func(s int64) (_, _ int64) { return s, 5 }), lagGrowthTerms, "a constant delay")
+	require.Less(t, rises(func(s int64) (_, _ int64) { return s, s % 4 * s }), lagGrowthTerms, "peaks")
 	require.Zero(t, rises(func(s int64) (_, _ int64) { return 0, s }), "a stall has its own limit")
 }
 

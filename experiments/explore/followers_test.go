@@ -44,10 +44,11 @@ func requireFollowing(t *testing.T, x *simulation) {
 	out, err := x.run()
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
-	require.Less(t, out.Virtual, followersBound, "the followers needed no further load")
+	require.Less(t, out.Virtual, maxFollowerCatchUpTime, "the followers needed no further load")
 }
 
-// The validators restart too, so their agents have lost the blocks. The ledger is idle when the followers return.
+// Followers catch up by state transfer if the blocks that they missed are gone. The validators restart too, so that
+// their source agents lose those blocks. The ledger is idle when the followers return.
 func TestAllFollowersReturnAfterTheirBlocksArePruned(t *testing.T) {
 	for _, protocol := range followedProtocols {
 		t.Run(protocol, func(t *testing.T) {
@@ -97,8 +98,9 @@ faults:
 	}
 }
 
-// The run ends before any certificate has a checkpoint digest. The first blocks are lost, because the replicas lose
-// their disks in turn and then restart together with their agents.
+// Followers can get a state transfer even if no certificate has a checkpoint digest yet. They need the transfer because
+// the first blocks are gone: the replicas lose their disks in turn, and then all restart together with their source
+// agents.
 func TestFollowersGetAStateFromAnIdleLedger(t *testing.T) {
 	for protocol, n := range map[string]int{"xpaxos": 3, "pbft": 4} {
 		faults := "faults:\n- {kind: crash, at: 1s, for: 19s, nodes: [m0-5]}\n"
@@ -108,8 +110,9 @@ func TestFollowersGetAStateFromAnIdleLedger(t *testing.T) {
 		}
 		x := newRunWithFollowers(t, protocol, "50ms", faults, "options.block=32", "options.checkpoint=8")
 		requireFollowing(t, x)
-		// Under XFT a wiped replica counts as faulty, so the run has not waited for the followers.
-		require.NoError(t, x.Sim.Run(x.Sim.Now().Add(followersBound)))
+		// Give the followers time to catch up. Under XFT the run has not waited for them, because wiped replicas count as
+		// faulty.
+		require.NoError(t, x.Sim.Run(x.Sim.Now().Add(maxFollowerCatchUpTime)))
 		s := x.statusOf(scenario.FirstMember)
 		require.Positive(t, s.Transfers, protocol)
 		require.Equal(t, s.Head, s.Applied, protocol)

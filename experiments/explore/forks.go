@@ -35,8 +35,8 @@ func (sp *Space) usesBlockchainPackage() bool {
 func (sp *Space) drawForks(f *faultDraw) {
 	s, n := f.s, sp.entry.Replicas(1)
 	attack, attacker := sp.findAttack([]string{"", "tail-fork", "tail-fork", "traitor"}[f.IntN(4)]), f.IntN(n)
-	// An ambush lets one replica commit alone just before the attacker leads. Most other views are open (all messages are
-	// delivered), so that the attacker's branch can reach a commit too.
+	// If ambush is set, a single replica commits just before the attacker becomes the leader. Most other views are then
+	// open, which means that all messages are delivered. This allows the attacker's branch to commit too.
 	ambush, open := attack != nil && !f.oneIn(3), f.IntN(4) // open is the expected number of open views out of five
 	if ambush {
 		open = 4
@@ -49,7 +49,7 @@ func (sp *Space) drawForks(f *faultDraw) {
 			word[i%n] = getsBoth
 		case f.IntN(5) < open:
 			word = bytes.Repeat([]byte{getsBoth}, n)
-		case f.oneIn(3): // the witness leads two views later, so that two branches grow in turn
+		case f.oneIn(3): // only the leader of view i+2 sees the certificate, so two branches grow alternately
 			word[(i+2)%n] = getsBoth
 		default:
 			word[f.IntN(n)] = getsBoth
@@ -60,7 +60,7 @@ func (sp *Space) drawForks(f *faultDraw) {
 		words[i] = string(word)
 	}
 	s.Options, s.Faults = scenario.Options{}, nil
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	const tick = 4 * time.Second
 	sp.setUpPartitions(s, scenario.Forks, words, tick)
 	s.Window.Measure = strict.Duration(time.Duration(len(words)) * tick / 2)
@@ -70,9 +70,12 @@ func (sp *Space) drawForks(f *faultDraw) {
 	}
 }
 
-// forkFilter applies a schedule of the kind scenario.Forks. It hides the votes and certificates for a block, including
-// retransmissions, from a replica until that replica is sent a proposal that extends the block. Timeout votes always
-// pass. The schedule ends with the first vote after its last view, or after one tick per view.
+// forkFilter applies a schedule of the kind scenario.Forks, which hides the votes and certificates for a block from
+// some replicas. Retransmissions are hidden too, until the replica is sent a proposal that extends the block. Timeout
+// votes are always delivered.
+//
+// Filtering ends with the first vote after the schedule's last view. It lasts at most Schedule.Tick times the number of
+// views.
 type forkFilter struct {
 	viewPatterns [][]byte
 	end          protocols.Time

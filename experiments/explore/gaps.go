@@ -27,7 +27,7 @@ type Gaps struct {
 	NoEvidence bool `json:"no_evidence,omitempty"`
 }
 
-func (sp *Space) gaps(sent map[protocols.Tag]uint64) Gaps {
+func (sp *Space) coverageGaps(sent map[protocols.Tag]uint64) Gaps {
 	if !sp.isCluster() {
 		return Gaps{}
 	}

@@ -73,7 +73,7 @@ func disruptions(s *scenario.Scenario) (out []observe.Trouble) {
 	for i := range s.Faults {
 		switch f := &s.Faults[i]; {
 		case f.Kind == "clock" && f.Shape == "" && maxClockError(f, s.Window.Total()) <= s.Gossip.Round.Std()/40:
-			// This clock fault is no disruption, because two clocks may differ by a twentieth of a round.
+			// Ignore this clock fault, because gossip tolerates clocks that differ by a twentieth of a round.
 		case len(f.Nodes) > 0:
 			add(f, f.Nodes)
 		case len(f.Groups) > 0:

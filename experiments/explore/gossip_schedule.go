@@ -47,11 +47,11 @@ func Selection(s *scenario.Scenario) string {
 func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, "members")
 	s := scenario.Default()
-	s.Timing = scenario.TimingFixed // timeouts that are too short are part of the search
+	s.Timing = scenario.TimingFixed // do not raise timeouts: overly short ones should be tested too
 	s.Name = fmt.Sprintf("%s, seed %d", st.Name, seed)
 	s.Protocol, s.Seed = sp.entry.Name, seed
 	s.F, s.N = 1, sp.entry.Replicas(1)
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	s.Topology, s.Costs = "lan", scenario.CostsNone
 	s.Transport = "stream"
 	if !d.oneIn(3) {

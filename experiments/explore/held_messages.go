@@ -20,8 +20,8 @@ func (sp *Space) holdMessageTypes(f *faultDraw) {
 	if len(types) == 0 {
 		return
 	}
-	hold := f.drawMessageHold(types)
-	if s.Membership != nil && f.oneIn(2) { // all messages that announce the next epoch
+	hold := f.drawMessageClog(types)
+	if s.Membership != nil && f.oneIn(2) { // instead, hold back all messages that announce the next epoch
 		hold.At, hold.For, hold.Messages = 0, hold.At+hold.For, []string{"HANDOVER", "LINKS"}
 	}
 	if !f.oneIn(4) && !f.volatile {
@@ -44,8 +44,9 @@ func (sp *Space) holdMessageTypes(f *faultDraw) {
 	f.sort()
 }
 
-// drawMessageHold returns a clog fault that holds back one message type, or two types of the same layer, until GST.
-func (f *faultDraw) drawMessageHold(types []*protocols.MessageType) scenario.Fault {
+// drawMessageClog returns a fault of the kind "clog" that delays messages until GST. It affects one message type, or
+// two types of the same protocol layer.
+func (f *faultDraw) drawMessageClog(types []*protocols.MessageType) scenario.Fault {
 	layer := types[f.IntN(len(types))].Tag >> 8
 	if f.s.Membership != nil && f.oneIn(2) {
 		layer = epoch.TagHandover >> 8

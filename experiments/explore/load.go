@@ -106,7 +106,9 @@ func (x *simulation) offerMoreLoad(operations int) {
 	if x.originalRequests == 0 {
 		x.originalRequests, _ = x.requestCounts()
 	}
-	if x.s.Gateways.Options().Portals { // checkpoints count requests, so send one request per transaction
+	// Disable bundling. The checkpoint interval counts requests, so one request per transaction reaches a checkpoint
+	// sooner.
+	if x.s.Gateways.Options().Portals {
 		x.market.Gateways.Unbundled, x.market.Gateways.Delay = true, 0
 	}
 	for _, l := range x.loads {

@@ -60,7 +60,7 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	return newWorkload(spec, workloads.Env{
 		Scheme: x.scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
-		CopyGenesis: spec.Gateways.Portals, // the replay copy still hashes its own state
+		CopyGenesis: spec.Gateways.Portals, // the application that replays the agreed order still hashes its own state
 	})
 }
 
@@ -69,7 +69,7 @@ func (x *simulation) newReplayApp() protocols.Application {
 	m := x.market
 	var err error
 	if m.checker, err = marketmodel.NewJudge(m.Genesis); err != nil {
-		panic(err) // workloads.New has checked it
+		panic(err) // workloads.New has already validated the input
 	}
 	if x.federatedLedger != nil {
 		return x.federatedLedger.Witness(m.checker, &x.Kernel)

@@ -21,7 +21,7 @@ import (
 func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string {
 	set := make(map[string]string)
 	for _, o := range decl {
-		if o.Weakens || o.Name == edge.Name { // the option edge is drawn separately, in drawEdge
+		if o.Weakens || o.Name == edge.Name { // the option edge is drawn separately, in drawEdgeOption
 			continue
 		}
 		change := d.oneIn(2)
@@ -43,7 +43,9 @@ func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string
 		default:
 			change = !d.oneIn(4)
 			v = d.logUniform(o.Min, min(o.Max, max(o.Min+15, o.Default)))
-			if o.Name == "rate" && o.Default >= 500 { // in thousandths; attacks that multiply messages have lower defaults
+			// Draw an attack's "rate" (in thousandths) uniformly. Attacks that multiply messages have a default below 500,
+			// and keep the small value drawn above.
+			if o.Name == "rate" && o.Default >= 500 {
 				v = d.between(o.Min, o.Max)
 			}
 			if o.Name == "limit" { // limits the total that an attack sends
@@ -84,10 +86,10 @@ func formatOption(o protocols.Option, v int64) string {
 	return o.Format(v)
 }
 
-// drawSwitching draws the option "switching" of a composition. It picks the default rule in three schedules of four,
-// and always with checks.timely. The option is always set explicitly: schedules use scenario.TimingFixed, under which
-// an omitted option selects the published rule instead of the default.
-func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
+// drawSwitchingRule draws the option "switching" of a composition. It picks the default rule in three schedules of
+// four, and always with checks.timely. The option is always set explicitly: schedules use scenario.TimingFixed, under
+// which an omitted option selects the published rule instead of the default.
+func (sp *Space) drawSwitchingRule(s *scenario.Scenario, d draw) {
 	for _, o := range sp.entry.Options {
 		if o.Name != "switching" || o.Legacy == "" {
 			continue
@@ -101,12 +103,12 @@ func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
 	}
 }
 
-// drawEdge turns the option "edge" on in a quarter of the schedules, unless the option is already set. These schedules
-// are exempt:
+// drawEdgeOption turns the option "edge" on in a quarter of the schedules, unless the option is already set. These
+// schedules are exempt:
 //   - those with injected bugs (which run only in the simulator), because the bugs alter the published messages;
 //   - enumerated Twins schedules, which vary no option;
 //   - gossip schedules.
-func (sp *Space) drawEdge(s *scenario.Scenario, d draw) {
+func (sp *Space) drawEdgeOption(s *scenario.Scenario, d draw) {
 	_, fixed := s.Options.Set[edge.Name]
 	exempt := sp.entry.Hosts == protocols.OnSimulator || sp.twinRounds > 0 || sp.testsGossip
 	if fixed || exempt || !scenario.HasEdge(sp.entry) || !d.oneIn(4) {

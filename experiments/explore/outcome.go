@@ -55,7 +55,8 @@ type Outcome struct {
 	At     protocols.Time
 	Node   protocols.NodeID
 	Detail string
-	// Stalled is, for a run without progress, the time of GST or of the last answer after it.
+	// Stalled is the time at which progress stopped: usually the global stabilisation time (GST), or the last answer
+	// after GST. It is set only for a run without progress.
 	Stalled protocols.Time `json:",omitempty"`
 	// TraceHash identifies the run.
 	TraceHash string
@@ -140,8 +141,8 @@ func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if s.Workload.Kind == workloads.Open && hasOnlyFailovers(s) {
 		return openLoopBound(e, s)
 	}
-	if s.Checks.Timely && !searchesManyGroups(e, s) {
-		return timelyBound + certificateDelay(e, s)
+	if s.Checks.Timely && !mayExceedViewChangeBound(e, s) {
+		return maxTimelyWait + certificateDelay(e, s)
 	}
 	longest := max(time.Second, 2*s.Window.Total())
 	for _, o := range e.Options {

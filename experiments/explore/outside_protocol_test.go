@@ -63,13 +63,13 @@ func (notarized) tag() protocols.Tag { return tagNotarized }
 
 type tagged interface{ tag() protocols.Tag }
 
-// wire gives a message a JSON codec.
-type wire[T tagged] struct{ M T }
+// jsonMessage gives a message a JSON codec.
+type jsonMessage[T tagged] struct{ M T }
 
-func (w *wire[T]) Tag() protocols.Tag                    { return w.M.tag() }
-func (*wire[T]) Msgsize() int                            { return 256 }
-func (w *wire[T]) UnmarshalMsg(b []byte) ([]byte, error) { return nil, json.Unmarshal(b, w) }
-func (w *wire[T]) MarshalMsg(b []byte) ([]byte, error) {
+func (w *jsonMessage[T]) Tag() protocols.Tag                    { return w.M.tag() }
+func (*jsonMessage[T]) Msgsize() int                            { return 256 }
+func (w *jsonMessage[T]) UnmarshalMsg(b []byte) ([]byte, error) { return nil, json.Unmarshal(b, w) }
+func (w *jsonMessage[T]) MarshalMsg(b []byte) ([]byte, error) {
 	text, err := json.Marshal(w)
 	return append(b, text...), err
 }
@@ -105,11 +105,11 @@ func quorumFor(c *protocols.Config, b ballot) protocols.Proof {
 }
 
 func declareMessageType[T tagged](name string, about func(*T, protocols.Hasher) ballot, needs func(*T, *protocols.Config) []protocols.Proof) protocols.MessageType {
-	body := func(m protocols.WireMessage) *T { return &m.(*wire[T]).M }
+	body := func(m protocols.WireMessage) *T { return &m.(*jsonMessage[T]).M }
 	hasher := auth.NewModelled(0, 0).Keys(0)
 	return protocols.MessageType{
-		Tag: new(wire[T]).Tag(), Name: name, Class: protocols.ClassOrder, Seal: protocols.SealMAC,
-		New: func() protocols.WireMessage { return new(wire[T]) },
+		Tag: new(jsonMessage[T]).Tag(), Name: name, Class: protocols.ClassOrder, Seal: protocols.SealMAC,
+		New: func() protocols.WireMessage { return new(jsonMessage[T]) },
 		Once: func(m protocols.WireMessage) protocols.Round {
 			return protocols.Round{View: about(body(m), hasher).Iteration}
 		},
@@ -163,14 +163,14 @@ type simplex struct {
 	finalizers          map[ballot]map[protocols.NodeID]bool
 	notarized           map[ballot]bool
 	blocks              map[ballot]*propose
-	done                map[protocols.RequestKey]bool
+	executedRequests    map[protocols.RequestKey]bool
 }
 
 func (x *simplex) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Kind == protocols.Wiped {
 		return
 	}
-	x.env, x.sent, x.done = env, map[[2]uint64]bool{}, map[protocols.RequestKey]bool{}
+	x.env, x.sent, x.executedRequests = env, map[[2]uint64]bool{}, map[protocols.RequestKey]bool{}
 	x.votes, x.finalizers = map[ballot][]signature{}, map[ballot]map[protocols.NodeID]bool{}
 	x.notarized, x.blocks = map[ballot]bool{{}: true}, map[ballot]*propose{}
 	table := simplexTable()
@@ -208,9 +208,9 @@ func (x *simplex) Timeout(t protocols.Timer) {
 	switch tag := protocols.Tag(t.Kind); {
 	case t.Arg != x.iteration:
 	case tag == tagPropose && leaderOf(x.c, x.iteration) == x.c.Self:
-		x.sendOnce(&wire[propose]{propose{x.iteration, x.parent, x.pending}})
+		x.sendOnce(&jsonMessage[propose]{propose{x.iteration, x.parent, x.pending}})
 	case tag == tagSkip && !x.hasSent(tagFinalize):
-		x.sendOnce(&wire[skip]{skip(x.sign(ballot{Iteration: x.iteration}))})
+		x.sendOnce(&jsonMessage[skip]{skip(x.sign(ballot{Iteration: x.iteration}))})
 	}
 }
 
@@ -222,15 +222,15 @@ func (x *simplex) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		return
 	}
 	switch m := m.(type) {
-	case *wire[propose]:
+	case *jsonMessage[propose]:
 		x.onPropose(e.From, &m.M)
-	case *wire[vote]:
+	case *jsonMessage[vote]:
 		x.onVote(e.From, m.M)
-	case *wire[skip]:
+	case *jsonMessage[skip]:
 		x.onVote(e.From, vote(m.M))
-	case *wire[notarized]:
+	case *jsonMessage[notarized]:
 		x.onNotarized(m.M)
-	case *wire[finalize]:
+	case *jsonMessage[finalize]:
 		x.onFinalize(e.From, m.M.For)
 	}
 }
@@ -247,7 +247,7 @@ func (x *simplex) onPropose(from protocols.NodeID, m *propose) {
 	}
 	if b := m.ballot(x.env.Auth()); ok {
 		x.blocks[b] = m
-		x.sendOnce(&wire[vote]{x.sign(b)})
+		x.sendOnce(&jsonMessage[vote]{x.sign(b)})
 	}
 }
 
@@ -278,13 +278,13 @@ func (x *simplex) onNotarized(m notarized) {
 		return
 	}
 	x.notarized[m.For] = true
-	x.env.Multicast(x.c.Replicas, &wire[notarized]{m})
+	x.env.Multicast(x.c.Replicas, &jsonMessage[notarized]{m})
 	if m.For.Iteration != x.iteration {
 		return
 	}
 	if !m.For.Block.IsZero() {
 		if x.parent = m.For; !x.hasSent(tagSkip) || x.bug == "FINALIZE after SKIP" {
-			x.sendOnce(&wire[finalize]{finalize{m.For}})
+			x.sendOnce(&jsonMessage[finalize]{finalize{m.For}})
 		}
 	}
 	x.enterIteration(x.iteration + 1)
@@ -301,8 +301,8 @@ func (x *simplex) onFinalize(from protocols.NodeID, b ballot) {
 	}
 	x.head = b
 	for i := range block.Requests {
-		if r := &block.Requests[i]; !x.done[r.Key()] {
-			x.done[r.Key()] = true
+		if r := &block.Requests[i]; !x.executedRequests[r.Key()] {
+			x.executedRequests[r.Key()] = true
 			x.executed++
 			x.env.Emit(protocols.Event{Kind: protocols.EventExecuted, Index: x.executed, Client: r.Client, Timestamp: r.Timestamp, Digest: r.Digest(x.env.Auth())})
 		}

@@ -65,7 +65,7 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 	if !d.oneIn(8) {
 		w.Mix = map[string]int{"register": 1, "auction": 3, "channel": 3, "transfer": 1}
 	}
-	if d.oneIn(50) { // a burst that fills the window with bundles
+	if d.oneIn(50) { // many devices send at once, so that their batches fill the window of outstanding requests
 		s.Clients, s.ClientHosts, g.Batch = int(d.between(64, 320)), 1, 1024
 		w.Mix, w.Options.Set["users"] = map[string]int{"transfer": 1}, strconv.Itoa(s.Clients)
 		w.Think = d.durationBetween(horizon/2, horizon)
@@ -115,9 +115,10 @@ func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d dr
 	s.Adversaries = append(s.Adversaries, a)
 }
 
-// certificateDelay returns how much longer a device behind a portal may have to wait under XPaxos, because a portal
-// answers only from certified blocks. With f=2, a Byzantine replica can withhold its CONFIRM for client_timeout_max in
-// nine of the ten synchronous groups. The result is 0 with f<2 or without Byzantine replicas.
+// certificateDelay returns the extra time that a device behind a portal may have to wait under XPaxos. A portal answers
+// only from certified blocks, and a Byzantine replica can delay a certificate by withholding its CONFIRM. With f=2, it
+// can do so in nine of the ten synchronous groups, for client_timeout_max each. The result is 0 with f<2 or without
+// Byzantine replicas.
 func certificateDelay(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if !s.Gateways.Options().Portals || e.FaultModel != protocols.CrossFault || s.F < 2 || len(s.Byzantine()) == 0 {
 		return 0

@@ -50,7 +50,8 @@ adversaries: [{nodes: [g0], attack: hostile-portal, options: {large: 8}}]}`))
 	require.ErrorContains(t, checkSupportedKeys(s), "name a portal")
 }
 
-// Each request waits up to 13 s here, so four batches in sequence would exceed the bound of 30 s.
+// A concentrator must not send its full batches one at a time. Each request waits up to 13 s in this schedule, so four
+// batches in sequence would exceed the liveness bound of 30 s.
 func TestConcentratorDoesNotAddUpTheWaitsOfFullBatches(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "chain", portalsStrategy)
 	require.NoError(t, err)
@@ -62,7 +63,8 @@ func TestConcentratorDoesNotAddUpTheWaitsOfFullBatches(t *testing.T) {
 	require.Equal(t, OK, out.Verdict, out.String())
 }
 
-// The first two masters of RBFT ignore the same requests. The second master keeps ordering another portal's ticks.
+// RBFT must serve requests that its first two master primaries both censor. The second primary does not look idle,
+// because it keeps ordering the clock ticks of another portal.
 func TestSecondMasterCannotIgnoreInheritedRequests(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "rbft", portalsStrategy)
 	require.NoError(t, err)

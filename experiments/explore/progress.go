@@ -12,7 +12,7 @@ import (
 // progressTracker is an observer that tracks the leader and the position of each replica.
 type progressTracker struct {
 	faulty            []bool   // Byzantine replicas, whose events are ignored
-	absent            []bool   // replicas that are not currently members
+	isNonMember       []bool   // replicas that are not currently members
 	executedIndex     []uint64 // highest index executed or adopted
 	epoch             uint64   // the current membership epoch
 	view              uint64
@@ -29,9 +29,9 @@ type leaderChange struct {
 
 func newProgress(s *scenario.Scenario) *progressTracker {
 	n := s.Machines()
-	p := &progressTracker{faulty: make([]bool, n), absent: make([]bool, n), executedIndex: make([]uint64, n)}
+	p := &progressTracker{faulty: make([]bool, n), isNonMember: make([]bool, n), executedIndex: make([]uint64, n)}
 	for i := s.N; i < n; i++ {
-		p.absent[i] = true
+		p.isNonMember[i] = true
 	}
 	return p
 }
@@ -50,11 +50,11 @@ func (p *progressTracker) Observe(at protocols.Time, node protocols.NodeID, ev *
 	case protocols.EventProtocol:
 		switch ev.Note {
 		case protocols.NoteMember:
-			if p.absent[node] = false; ev.Seq > p.epoch {
+			if p.isNonMember[node] = false; ev.Seq > p.epoch {
 				p.epoch, p.view = ev.Seq, 0
 			}
 		case protocols.NoteNoMember:
-			p.absent[node] = true
+			p.isNonMember[node] = true
 		}
 	case protocols.EventNewView:
 		if ev.View > 0 && p.firstLeaderChange == nil {
@@ -83,7 +83,7 @@ func (p *progressTracker) maxExecuted() uint64 {
 // laggingReplica returns a correct replica that has not executed up to index, or Nobody.
 func (p *progressTracker) laggingReplica(index uint64) protocols.NodeID {
 	for i, x := range p.executedIndex {
-		if !p.faulty[i] && !p.absent[i] && x < index {
+		if !p.faulty[i] && !p.isNonMember[i] && x < index {
 			return protocols.NodeID(i)
 		}
 	}

@@ -76,7 +76,8 @@ func runReconfigurationCases(t *testing.T, sample int, shortTimeout string, prot
 			c := simCatalog()
 			set := []string{"f=1", "clients=3", "topology=lan", "costs=none", "workload.app=kv", "workload.keys=4", "workload.think=3ms", "window.warmup=0s", "window.measure=100ms", "membership=" + tc.membership, "faults=" + tc.faults}
 			if set = append(set, protocol...); tc.more != "" {
-				// A run ends with the load and does not wait for the administrator, so the load has to outlast the view change.
+				// Make the load last longer than the view change. The run ends when the load does, even if the reconfiguration
+				// is unfinished.
 				set = append(set, "window.measure=400ms", tc.more)
 			}
 			s, err := scenario.Parse("test", []byte("{}"), set...)

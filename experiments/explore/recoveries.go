@@ -15,7 +15,7 @@ type recoveryChecker struct {
 	isCorrect        func(protocols.NodeID) bool
 	executionIsFinal bool // execution is final
 	replicas         []recoveryState
-	count            int
+	numRecoveries    int
 	violations       []protocols.Violation
 }
 
@@ -49,7 +49,7 @@ func (o *recoveryChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 	case ev.Note == protocols.NoteMember:
 		r.epoch = ev.Seq
 	case ev.Note == protocols.NoteRecovered:
-		if o.count++; r.epoch < r.votedEpoch {
+		if o.numRecoveries++; r.epoch < r.votedEpoch {
 			violate("in epoch %d, but has already voted in epoch %d", r.epoch, r.votedEpoch)
 		} else if r.finalIndex > 0 && !r.hasState {
 			violate("without any state, but had executed %d requests", r.finalIndex)

@@ -39,30 +39,30 @@ func (r *Simulator) Configure(f func(*netsim.Config)) { r.configure = &f }
 // NewSimulator returns a runner for the scenarios of a catalog.
 func NewSimulator(c *scenario.Catalog) *Simulator { return &Simulator{parts: assembly.NewParts(c)} }
 
-// simulation is one run.
+// simulation holds the state of one simulated run.
 type simulation struct {
 	*assembly.Assembly
 	s                *scenario.Scenario
 	blackBox         bool
 	federatedLedger  *fedcheck.Ledger // nil outside a federation
-	restarts         *restartChecker  // nil without checks.restarts
-	recoveries       *recoveryChecker
+	restartChecker   *restartChecker  // nil without checks.restarts
+	recoveryChecker  *recoveryChecker
 	finality         *finalityChecker // nil except for XPaxos with checks.timely
 	paths            pathRecorder
 	market           *market             // nil for other applications
 	customWorkload   *workloads.Workload // nil for built-in applications without gateways
 	scheme           protocols.AppScheme // the signature scheme of market and customWorkload
 	progress         *progressTracker
-	certified        *certifiedHeights // nil without followers
-	service          *serviceChecker   // nil unless followers must be served in time
+	certifiedHeights *certifiedHeights // nil without followers
+	serviceChecker   *serviceChecker   // nil unless the followers' lag is checked
 	checkers         *checkers
 	liveness         *liveness.Checker
 	anarchy          *observe.Anarchy // nil except for XFT protocols
 	loads            []load.Load      // the loads of correct clients
 	originalRequests int              // requests submitted before the first offerMoreLoad; 0 until then
-	// targetIndex is the index that every correct replica must reach: the highest executed index at the time when all
-	// original requests were answered. A replica may never get later requests, because a Byzantine primary can always
-	// exclude one replica until the next checkpoint.
+	// targetIndex is the index that every correct replica must reach. It is the highest executed index at the time when
+	// all original requests were answered. Later requests are not required, because a Byzantine primary can always
+	// withhold them from one replica until the next checkpoint.
 	targetIndex   uint64
 	plannedFaults int  // the number of faults, including those that cannot end before GST
 	steps         int  // handler calls so far
@@ -127,7 +127,7 @@ func (x *simulation) build(r *Simulator) error {
 	}
 	x.checkers = newCheckers(x)
 	x.liveness = liveness.New(protocols.Time(CalmAt(s)), cmp.Or(s.Checks.LivenessBound.Std(), Bound(x.Entry, s)))
-	x.recoveries = newRecoveryChecker(x)
+	x.recoveryChecker = newRecoveryChecker(x)
 	x.paths.isByzantine = x.Lies
 	observers := []protocols.Observer{x.progress, x.checkers.checker, &x.paths}
 	if x.blackBox {
@@ -136,15 +136,15 @@ func (x *simulation) build(r *Simulator) error {
 		entry.Observers = nil
 		x.Entry = &entry
 	} else {
-		observers = append(observers, x.recoveries)
+		observers = append(observers, x.recoveryChecker)
 	}
 	if s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && !x.blackBox {
 		x.finality = newFinalityChecker(s.Machines(), s.F, x.Lies)
 		observers = append(observers, x.finality)
 	}
 	if s.Checks.Restarts && !x.blackBox {
-		x.restarts = newRestartChecker(x)
-		observers = append(observers, x.restarts)
+		x.restartChecker = newRestartChecker(x)
+		observers = append(observers, x.restartChecker)
 	}
 	if s.Schedule.Kind == scenario.Rounds {
 		x.Kernel.Filter, x.Kernel.Interactive = newPartitioner(s.Schedule, x.Lies).shouldDeliver, true
@@ -155,10 +155,10 @@ func (x *simulation) build(r *Simulator) error {
 	if x.market != nil {
 		observers = append(observers, x.market)
 	}
-	if s.Gossip.Tiered() { // the assembly checks roots and accountability
-		x.certified = newCertifiedHeights(x)
-		x.service = newServiceChecker(x)
-		observers = append(observers, x.certified)
+	if s.Gossip.Tiered() { // package assembly already checks the followers' state roots and convictions
+		x.certifiedHeights = newCertifiedHeights(x)
+		x.serviceChecker = newServiceChecker(x)
+		observers = append(observers, x.certifiedHeights)
 	} else if x.Gossip != nil {
 		observers = append(observers, x.newGossipChecker())
 	}
@@ -194,11 +194,11 @@ func (x *simulation) onStep(t netsim.Transit) {
 	if x.steps++; x.steps > longRunSteps {
 		x.steps += t.Size / bytesPerStep
 	}
-	if x.steps >= overrunFactor*Budget && !x.s.Checks.Throughput {
+	if x.steps >= budgetOverrunFactor*Budget && !x.s.Checks.Throughput {
 		x.Sim.Stop("budget")
 	}
-	if x.restarts != nil {
-		x.restarts.onStep(t)
+	if x.restartChecker != nil {
+		x.restartChecker.onStep(t)
 	}
 	if x.finality != nil {
 		x.finality.onStep(t)
@@ -226,15 +226,17 @@ func (x *simulation) run() (Outcome, error) {
 		}
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
 		step = max(minProgressInterval, min(2*step, bound/64))
-		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open { // arrivals may still queue for a free client
+		// Extend the run to the deadline of the oldest open request. A request may start late, after waiting for a free
+		// client.
+		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open {
 			end = max(end, x.liveness.Deadline())
 		}
 	}
 	lagging := protocols.Nobody
-	if err == nil && x.certified != nil && x.isSettled() {
+	if err == nil && x.certifiedHeights != nil && x.isSettled() {
 		lagging, err = x.awaitFollowers()
 	}
-	exhausted := x.steps >= overrunFactor*Budget
+	exhausted := x.steps >= budgetOverrunFactor*Budget
 	out, ended := x.outcome(err)
 	if ended {
 		return out, nil
@@ -249,8 +251,8 @@ func (x *simulation) run() (Outcome, error) {
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
 	case lagging != protocols.Nobody:
 		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
-	case x.service != nil && x.service.violation != nil:
-		v := x.service.violation
+	case x.serviceChecker != nil && x.serviceChecker.violation != nil:
+		v := x.serviceChecker.violation
 		out.Verdict, out.Invariant, out.At, out.Node, out.Detail = NoProgress, v.Invariant, v.At, v.Node, v.Detail
 	case !out.Anarchy:
 		x.checkers.finish(&out)
@@ -282,11 +284,13 @@ func (x *simulation) explainStall(out *Outcome) {
 	stats := x.Sim.Stats()
 	out.Detail += "; " + stats.Rejections()
 	out.Stalled = max(x.progress.lastAnswerAt, protocols.Time(CalmAt(x.s)), 1)
-	if x.service != nil && x.service.violation != nil && x.service.violation.Invariant == out.Invariant {
-		out.Stalled = max(out.At.Add(-x.service.termLength), 1)
+	if x.serviceChecker != nil && x.serviceChecker.violation != nil &&
+		x.serviceChecker.violation.Invariant == out.Invariant {
+		out.Stalled = max(out.At.Add(-x.serviceChecker.termLength), 1)
 	} else if out.Node.IsReplica() {
 		out.Stalled = max(protocols.Time(CalmAt(x.s)), 1)
-	} else if out.Invariant == observe.Liveness && out.Node != protocols.Nobody { // a time during the wait
+	} else if out.Invariant == observe.Liveness && out.Node != protocols.Nobody {
+		// Report a time at which the late request was still waiting.
 		out.Stalled = out.At.Add(-x.s.Checks.LivenessBound.Std())
 	}
 }
@@ -297,11 +301,11 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	stats := x.Sim.Stats()
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
 	out.Requests, out.Answered = x.requestCounts()
-	out.Changes, out.Recoveries, out.messageStats = x.Changed(), x.recoveries.count, stats.Types
+	out.Changes, out.Recoveries, out.messageStats = x.Changed(), x.recoveryChecker.numRecoveries, stats.Types
 	out.reachedPaths = x.paths.reached
 	out.Untriggered = x.plannedFaults - len(x.Kernel.Faults) + stats.Untriggered
-	if x.restarts != nil {
-		out.Rebuilds = x.restarts.rebuildCount
+	if x.restartChecker != nil {
+		out.Rebuilds = x.restartChecker.rebuildCount
 	}
 	if out.Offered = x.originalRequests; out.Offered == 0 {
 		out.Offered = out.Requests
@@ -338,10 +342,10 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 const never = protocols.Time(math.MaxInt64)
 
 // Budget is the number of events that suffices for all but a few runs in 100,000. A run that exceeds
-// overrunFactor*Budget handler calls is undecided.
+// budgetOverrunFactor*Budget handler calls is undecided.
 const (
-	Budget        = 5_000_000
-	overrunFactor = 2
+	Budget              = 5_000_000
+	budgetOverrunFactor = 2
 )
 
 // After longRunSteps handler calls, a message costs one extra unit of the budget per bytesPerStep bytes. A storm of
@@ -389,8 +393,8 @@ func (x *simulation) advance(to protocols.Time) (err error) {
 			err = panicError(fmt.Sprintf("%v\n%s", p, debug.Stack()))
 		}
 	}()
-	if x.service != nil && !x.stopped {
-		if x.stopped, err = x.service.sampleUntil(to); x.stopped || err != nil {
+	if x.serviceChecker != nil && !x.stopped {
+		if x.stopped, err = x.serviceChecker.sampleUntil(to); x.stopped || err != nil {
 			return err
 		}
 	}

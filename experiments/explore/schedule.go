@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Schedule is one drawn scenario.
+// Schedule is one randomly generated scenario.
 type Schedule struct {
 	Seed     int64
 	Strategy string
@@ -20,7 +20,8 @@ type Schedule struct {
 	Scenario *scenario.Scenario
 	// strategyFilter names the strategies that the user selected. It is empty for the default selection.
 	strategyFilter string
-	// These fields record the calls of Space.WithoutPoints, Benign, Harm and Fix, for the replay command.
+	// These fields copy the settings of the Space (WithoutPoints, Benign, Harm and Fix), so that the replay command can
+	// repeat them.
 	noFailpoints, benign, blackBox bool
 	fixedOptions                   []string
 	twinRounds                     int
@@ -51,19 +52,19 @@ func (sp *Space) Draw(seed int64) Schedule {
 		}
 	}
 	if st.odds != nil {
-		return sp.drawCombined(seed, st)
+		return sp.drawCombinedSchedule(seed, st)
 	}
 	if st.Name == devicesStrategy {
-		return sp.drawDevices(seed, st)
+		return sp.drawDevicesSchedule(seed, st)
 	}
 	if st.Name == followersStrategy {
 		return sp.drawFollowers(seed, st)
 	}
-	if st.throughput {
-		return sp.drawThroughput(seed, st)
+	if st.checksThroughput {
+		return sp.drawThroughputSchedule(seed, st)
 	}
 
-	if st.priorities {
+	if st.usesPriorities {
 		st.failsLeaders = d.oneIn(2)
 	}
 	var mix faultMix
@@ -75,10 +76,10 @@ func (sp *Space) Draw(seed int64) Schedule {
 	}
 
 	s := sp.newScenario(seed, st)
-	s.Timing = scenario.TimingFixed // timeouts that are too short are part of the search
+	s.Timing = scenario.TimingFixed // do not raise timeouts: overly short ones should be tested too
 	horizon := sp.drawCluster(s, st, sp.stream(seed, "cluster"))
-	sp.applyFixed(&s.Options)
-	if st.priorities {
+	sp.applyFixedOptions(&s.Options)
+	if st.usesPriorities {
 		s.Schedule = sp.drawPriorities(s, horizon, sp.stream(seed, "priorities"))
 	}
 	sp.drawLoad(s, st, horizon, sp.stream(seed, "load"))
@@ -130,8 +131,8 @@ func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
 
 // newSchedule wraps a drawn scenario with the settings that its replay command needs.
 func (sp *Space) newSchedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
-	sp.drawSwitching(s, sp.stream(seed, "switching"))
-	sp.drawEdge(s, sp.stream(seed, "edge"))
+	sp.drawSwitchingRule(s, sp.stream(seed, "switching"))
+	sp.drawEdgeOption(s, sp.stream(seed, "edge"))
 	return Schedule{
 		Seed: seed, Strategy: st.Name, Scenario: s, strategyFilter: sp.strategyFilter, noFailpoints: sp.noFailpoints,
 		benign: sp.benign, blackBox: sp.blackBox, fixedOptions: sp.fixedOptions, twinRounds: sp.twinRounds, customApp: sp.customApp,
@@ -232,15 +233,19 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 	horizon := time.Duration(scaleByPowerOfTwo(int64(time.Second), scale+ratio))
 	horizon = max(20*time.Millisecond, min(horizon, limit)).Round(time.Microsecond)
 	if sp.entry.FaultModel == protocols.CrossFault {
-		return sp.drawSynchrony(s, horizon, d)
+		return sp.drawSynchronyBound(s, horizon, d)
 	}
 	return horizon
 }
 
-// drawPriorities draws the schedule of the strategy pctcp, and removes network settings that would interfere with
-// priorities. Between 256 and 4,096 messages can be delivered before GST. At the low end, messages are held for longer
-// than the timeouts; at the high end, nearly all arrive before a timeout fires. A run sends a few hundred messages, but
-// a lower estimate in Messages finds bugs that occur early.
+// drawPriorities draws the message schedule of the strategy "pctcp", and removes network settings that would interfere
+// with message priorities.
+//
+// The schedule delivers between 256 and 4,096 messages before GST. With 256, messages are delayed beyond the timeouts.
+// With 4,096, nearly all messages arrive before a timeout fires.
+//
+// Schedule.Messages is often lower than the few hundred messages that a run sends, which helps to find bugs that occur
+// early.
 func (sp *Space) drawPriorities(s *scenario.Scenario, horizon time.Duration, d draw) scenario.Schedule {
 	if s.Transport == "tcp" {
 		s.Transport, s.Topology = "stream", "lan" // other topologies lose packets
@@ -276,7 +281,7 @@ func (sp *Space) drawLoad(s *scenario.Scenario, st Strategy, horizon time.Durati
 	w.Think = strict.Duration((total / time.Duration(requests)).Round(time.Microsecond))
 	s.Window = scenario.Window{Measure: strict.Duration(total)}
 	if sp.hasMarket && st.finishDraw == nil && d.oneIn(40) {
-		drawMarket(s, horizon, sp.hasCity && w.Keys == 4)
+		drawMarket(s, horizon, sp.hasTier2Market && w.Keys == 4)
 	}
 	s.Checks.Linearizability = w.App == "kv" && d.oneIn(4) // histories are always checked against the agreed order
 	s.Checks.Liveness = true

@@ -31,10 +31,12 @@ func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 		sh.shrinkFaults, sh.shrinkFailpoints, sh.shrinkAdversaries, sh.shrinkNetwork, sh.shrinkSchedule, sh.shrinkClients, sh.shrinkRequests,
 		sh.shrinkOptions, sh.shrinkCluster, sh.shrinkGossip, sh.simplifyEachFault,
 	}
-	if sh.best.Scenario.Checks.Throughput { // the declared share depends on the network, the load and the window
+	// Do not shrink the network, the load or the window, because the protocol's throughput guarantee depends on them.
+	if sh.best.Scenario.Checks.Throughput {
 		passes = []func() bool{sh.shrinkFaults, sh.shrinkAdversaries, sh.shrinkCluster, sh.simplifyEachFault}
 	}
-	if sh.best.Scenario.Checks.Timely { // its invariants depend on the network and the length of the load
+	// Do not shrink the network or the duration of the load, because the timeliness invariants depend on them.
+	if sh.best.Scenario.Checks.Timely {
 		passes = []func() bool{sh.shrinkFaults, sh.shrinkFeatures, sh.shrinkAdversaries, sh.shrinkClients, sh.shrinkCluster, sh.shrinkGossip, sh.simplifyEachFault}
 	}
 	if sh.best.Scenario.Federation != nil {

@@ -31,7 +31,7 @@ type Space struct {
 	topologies       []string
 	profiles         []string
 	hasMarket        bool               // the catalog has the marketplace
-	hasCity          bool               // the catalog has the tier 2 marketplace
+	hasTier2Market   bool               // the catalog has the tier 2 marketplace
 	attacks          []protocols.Attack // attacks available to Byzantine replicas
 	failpoints       []string           // failpoints that schedules may enable; nil after WithoutPoints
 	noFailpoints     bool
@@ -57,7 +57,9 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 		return newFederationSpace(c, protocol, names)
 	}
 	gossip := protocol == scenario.WayPAG
-	if gossip { // relays run PAG too, but the strategy followers draws cluster schedules
+	// "pag" selects gossip-only schedules, except with the strategy "followers". That strategy tests PAG on the relays of
+	// a full cluster.
+	if gossip {
 		protocol, gossip = committeeProtocol, !slices.Equal(names, []string{followersStrategy})
 	}
 	e, compose, err := c.Select(protocol)
@@ -85,7 +87,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 			sp.apps = append(sp.apps, app.Name)
 		}
 		sp.hasMarket = sp.hasMarket || app.Name == "market" && len(app.Options) > 0
-		sp.hasCity = sp.hasCity || app.Name == "city" && len(app.Options) > 0
+		sp.hasTier2Market = sp.hasTier2Market || app.Name == "city" && len(app.Options) > 0
 	}
 	if len(sp.apps) == 0 {
 		sp.apps = []string{"micro"}
@@ -138,8 +140,8 @@ func (sp *Space) Fix(option string) error {
 	return clone(sp.Draw(0).Scenario).Resolve(sp.catalog)
 }
 
-// applyFixed sets the options that were passed to Fix.
-func (sp *Space) applyFixed(o *scenario.Options) {
+// applyFixedOptions sets the options that were passed to Fix.
+func (sp *Space) applyFixedOptions(o *scenario.Options) {
 	for _, x := range sp.fixedOptions {
 		if o.Set == nil {
 			o.Set = make(map[string]string)
@@ -216,9 +218,11 @@ func (sp *Space) chooseStrategies(names []string) error {
 	return nil
 }
 
-// periodicStrategies returns the strategies that are assigned every n-th seed, or nil if strategies were selected by
-// name. If any option is fixed, the strategies "throughput" and "devices" are omitted, because their limits assume
-// default options. If an option other than "edge" is fixed, the strategies that combine features are omitted too.
+// periodicStrategies returns the strategies that run at regular intervals of seeds (see Strategy.seedPeriod). It
+// returns nil if the user selected strategies by name.
+//
+// If the user fixed any option, the strategies "throughput" and "devices" are omitted, because their limits assume
+// default options. If that option is not "edge", the strategies that combine features are omitted too.
 func (sp *Space) periodicStrategies() []Strategy {
 	if !sp.isCluster() || sp.strategyFilter != "" {
 		return nil
@@ -226,7 +230,7 @@ func (sp *Space) periodicStrategies() []Strategy {
 	var list []Strategy
 	tuned := slices.ContainsFunc(sp.fixedOptions, func(o string) bool { return !strings.HasPrefix(o, edge.Name+"=") })
 	for _, st := range strategies {
-		needsDefaults := st.throughput || st.Name == devicesStrategy || st.odds != nil && tuned
+		needsDefaults := st.checksThroughput || st.Name == devicesStrategy || st.odds != nil && tuned
 		if st.seedPeriod > 0 && (!needsDefaults || len(sp.fixedOptions) == 0) && sp.whyUnusable(st) == "" {
 			list = append(list, st)
 		}
@@ -236,7 +240,7 @@ func (sp *Space) periodicStrategies() []Strategy {
 
 // whyUnusable returns the reason why a strategy does not apply, "" if it does.
 func (sp *Space) whyUnusable(s Strategy) string {
-	if s.priorities || sp.testsGossip { // these strategies are useful even without Byzantine replicas
+	if s.usesPriorities || sp.testsGossip { // priority and gossip strategies are useful even without Byzantine replicas
 		return ""
 	}
 	if s.odds != nil && !sp.combinesFeatures() {
@@ -248,10 +252,10 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	if s.Name == slowLeader && !monitorsLeader(sp.entry) {
 		return "it does not compare its leader with backup instances"
 	}
-	if s.throughput && sp.customApp != "" {
+	if s.checksThroughput && sp.customApp != "" {
 		return "it runs only the application micro"
 	}
-	if s.throughput && sp.entry.Throughput.AfterGST == 0 {
+	if s.checksThroughput && sp.entry.Throughput.AfterGST == 0 {
 		return "it declares no share of its fault-free throughput (Entry.Throughput)"
 	}
 	certifies := slices.ContainsFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == scenario.BlockOption })

@@ -15,29 +15,29 @@ type Strategy struct {
 	byzantine int
 	// attack, if set, names the only attack that is used. The strategy applies only if that attack is registered.
 	attack string
-	// specificAttacks prefers the protocol's own attacks, if it has any.
-	specificAttacks bool
+	// prefersOwnAttacks prefers the protocol's own attacks, if it has any.
+	prefersOwnAttacks bool
 	// lossy makes the network drop a large part of all messages before GST.
 	lossy bool
 	// failsLeaders makes the leader fail several times, so that views change.
 	failsLeaders bool
-	// triggers adds event-triggered faults.
-	triggers bool
+	// hasTriggeredFaults adds event-triggered faults.
+	hasTriggeredFaults bool
 	// manyRequests gives schedules many requests and small windows, so that checkpoints, snapshots, certificates and
 	// state transfers are frequent.
 	manyRequests bool
-	// manyTimeouts makes a schedule last for many timeouts.
+	// manyTimeouts makes the schedule long enough for many timeouts to expire in sequence.
 	manyTimeouts bool
-	// priorities lets random message priorities, instead of network delays, decide the delivery order.
-	priorities bool
+	// usesPriorities lets random message priorities, instead of network delays, decide the delivery order.
+	usesPriorities bool
 	// linkFailures makes links between replicas fail permanently.
 	linkFailures bool
 	// reconfigures adds reconfigurations.
 	reconfigures bool
 	// finishDraw, if set, completes the schedule after all other draws.
 	finishDraw func(sp *Space, f *faultDraw)
-	// throughput makes schedules check that the protocol reaches its declared share of the fault-free rate.
-	throughput bool
+	// checksThroughput makes schedules check that the protocol reaches its declared share of the fault-free rate.
+	checksThroughput bool
 	// manyEpochs gives schedules f=2 and at least two reconfigurations.
 	manyEpochs bool
 	// odds, if set, holds the probabilities with which the strategy combines features.
@@ -59,13 +59,13 @@ var strategies = []Strategy{
 	{Name: "crashes", Doc: "crashes with intact, wiped or corrupt disks, pauses, slow, full or failing disks, misdirected writes; no Byzantine faults", weight: 12, faults: nodeFaults},
 	{Name: "network", Doc: "partitions, loss, delay, congestion, limited bandwidth; no Byzantine or crash faults", weight: 8, faults: pathFaults},
 	{Name: "byzantine", Doc: "f Byzantine replicas, each with an attack of its own, and few other faults", weight: 14, faults: []string{"isolate", "slow-link", "clog"}, byzantine: 2},
-	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, specificAttacks: true, failsLeaders: true},
-	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, failsLeaders: true, triggers: true},
+	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, prefersOwnAttacks: true, failsLeaders: true},
+	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, failsLeaders: true, hasTriggeredFaults: true},
 	{Name: "byzzfuzz", Doc: "f replicas that send plausibly mutated messages in some rounds, and random partitions", weight: 8, faults: []string{"partition", "isolate"}, byzantine: 2, attack: "byzzfuzz"},
 	{Name: "twins", Doc: "f identities, each shared by two replicas that communicate with subsets of the others", weight: 6, faults: []string{"isolate", "crash"}, byzantine: 2, attack: "twins", failsLeaders: true},
 	{Name: "lossy", Doc: "a tenth to two thirds of all messages are lost, with f Byzantine replicas: quorums form in many ways", weight: 13, faults: []string{"isolate", "crash"}, byzantine: 2, lossy: true},
 	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faults: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantine: 1, manyRequests: true},
-	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, specificAttacks: true, failsLeaders: true, priorities: true},
+	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, prefersOwnAttacks: true, failsLeaders: true, usesPriorities: true},
 	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faults: []string{"crash", "slow-link"}, linkFailures: true},
 	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, reconfigures: true},
 	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faults: []string{"isolate", "crash", "loss"}, byzantine: 2, attack: "forge", failsLeaders: true},
@@ -115,7 +115,7 @@ var strategies = []Strategy{
 		Name: slowLeader, weight: 10, seedPeriod: 40, seedOffset: 29, odds: &slowLeaderOdds,
 		Doc: "as combined, with edge and replicas that slow down gradually; for RBFT only",
 	},
-	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true, seedPeriod: throughputSeedPeriod},
+	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, checksThroughput: true, seedPeriod: throughputSeedPeriod},
 }
 
 // Strategies lists all strategies.

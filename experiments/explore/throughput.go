@@ -20,34 +20,36 @@ const (
 	// In a campaign of all strategies, one seed in throughputSeedPeriod has a throughput schedule. They are rare because
 	// each costs as much as about 25 other schedules.
 	throughputSeedPeriod = 200
-	// maxWindows bounds the consecutive windows in which a protocol may reach its share.
-	maxWindows = 16
-	// greedyAttack follows the protocol and only sends extra queries, so every protocol must keep its throughput.
-	greedyAttack = "questions"
+	// maxRecoveryWindows is the number of consecutive measurement windows that a protocol gets to regain its guaranteed
+	// throughput.
+	maxRecoveryWindows = 16
+	// extraQueriesAttack follows the protocol and only sends extra queries, so every protocol must keep its throughput.
+	extraQueriesAttack = "questions"
 )
 
 // transientFaults end by themselves and leave every replica correct.
 var transientFaults = []string{"isolate", "isolate", "partition", "crash", "pause", "slow-link", "clog"}
 
-// declaredShare returns the share, in percent, that a protocol has to reach in a scenario; 0 if it declares none.
-func declaredShare(e *protocols.Entry, s *scenario.Scenario) int {
-	if slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool { return a.Attack != greedyAttack }) {
+// declaredThroughputShare returns the percentage of its fault-free throughput that a protocol guarantees in the
+// scenario, or 0 if the protocol gives no such guarantee.
+func declaredThroughputShare(e *protocols.Entry, s *scenario.Scenario) int {
+	if slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool { return a.Attack != extraQueriesAttack }) {
 		return e.Throughput.Byzantine
 	}
 	return e.Throughput.AfterGST
 }
 
-// drawThroughput returns a schedule that checks throughput. Unlike the others it has default options, a steady load,
-// and either transient faults or Byzantine replicas other than the first leader. With both, a view change could elect a
-// Byzantine leader, which can slow most protocols down arbitrarily.
-func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
+// drawThroughputSchedule returns a schedule that checks throughput. Unlike the others it has default options, a steady
+// load, and either transient faults or Byzantine replicas other than the first leader. With both, a view change could
+// elect a Byzantine leader, which can slow most protocols down arbitrarily.
+func (sp *Space) drawThroughputSchedule(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, Throughput)
 	s := sp.newScenario(seed, st)
 	if d.oneIn(8) {
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	s.Transport, s.Costs, s.Clients, s.ClientHosts = "stream", scenario.CostsNone, 4, 2
 	s.Window = scenario.Window{Warmup: strict.Duration(time.Second), Measure: strict.Duration(2 * time.Second)}
 	s.Checks.Linearizability, s.Checks.Liveness, s.Checks.Throughput = false, true, true
@@ -65,7 +67,7 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 	var attack *protocols.Attack
 	if sp.entry.FaultModel != protocols.Crash && !sp.benign && len(sp.attacks) > 0 && d.oneIn(2) {
 		attack = &sp.attacks[d.IntN(len(sp.attacks))]
-		if greedy := sp.findAttack(greedyAttack); greedy != nil && slowLinks && d.oneIn(3) {
+		if greedy := sp.findAttack(extraQueriesAttack); greedy != nil && slowLinks && d.oneIn(3) {
 			attack = greedy
 		}
 		backups := d.subset(s.N-1, s.F)
@@ -74,7 +76,7 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 		}
 		s.Adversaries = []scenario.Adversary{{Attack: attack.Name, Nodes: nodes(backups)}}
 	}
-	if attack == nil || declaredShare(sp.entry, s) == 0 {
+	if attack == nil || declaredThroughputShare(sp.entry, s) == 0 {
 		s.Adversaries = nil
 		drawTransientFaults(s, d)
 	}
@@ -94,8 +96,9 @@ func drawTransientFaults(s *scenario.Scenario, d draw) {
 }
 
 // runThroughput runs a scenario with checks.throughput twice. The first run has no faults and no adversaries, and
-// counts the answers in the window. In the second, the warm-up begins when the last fault ends, and one of the next
-// maxWindows windows must have the declared share of that count. So a slow recovery passes, and a lasting loss fails.
+// counts the answers in one window as the baseline. The second run includes the faults, and starts its warm-up when the
+// last fault ends. One of the next maxRecoveryWindows windows must then reach the protocol's declared share of the
+// baseline. A slow recovery thus passes, but a lasting loss of throughput fails.
 func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 	faultFree := clone(s)
 	faultFree.Faults, faultFree.Adversaries, faultFree.Points, faultFree.Schedule = nil, nil, nil, scenario.Schedule{}
@@ -103,7 +106,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 	if err := reference.build(&Simulator{parts: r.parts}); err != nil {
 		return Outcome{}, err
 	}
-	share := declaredShare(reference.Entry, s)
+	share := declaredThroughputShare(reference.Entry, s)
 	if share == 0 {
 		return Outcome{}, s.Document().Errorf("checks.throughput", "%s declares no share of its throughput for such a scenario (Entry.Throughput); leave the check out", reference.Entry.Name)
 	}
@@ -123,7 +126,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 		return Outcome{}, err
 	}
 	enough := (want*share + 99) / 100
-	got, err := x.measureBestWindow(maxWindows, enough)
+	got, err := x.measureBestWindow(maxRecoveryWindows, enough)
 	out, ended := x.outcome(err)
 	out.Events += first.Events
 	if ended {
@@ -146,7 +149,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 // loadEnd returns when the clients of a scenario stop submitting requests.
 func loadEnd(s *scenario.Scenario) time.Duration {
 	if s.Checks.Throughput {
-		return CalmAt(s) + s.Window.Warmup.Std() + maxWindows*s.Window.Measure.Std()
+		return CalmAt(s) + s.Window.Warmup.Std() + maxRecoveryWindows*s.Window.Measure.Std()
 	}
 	return s.Window.Total()
 }

@@ -13,14 +13,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Invariants of scenarios with checks.timely. Each is also the name of the strategy that aims at it.
+// Names of the invariants that checks.timely enables. Each invariant has a strategy of the same name, which tries to
+// violate it.
 const (
 	stableLeader = "stable-leader"
 	slowLeader   = "slow-leader"
 )
 
-// timelyBound is the longest that a request may wait with checks.timely, even with Byzantine replicas.
-const timelyBound = 30 * time.Second
+// maxTimelyWait is the longest that a request may wait with checks.timely, even with Byzantine replicas.
+const maxTimelyWait = 30 * time.Second
 
 // timelyProtocols lists the protocols that give the guarantees which checks.timely verifies. Many other protocols
 // rotate their leaders by design.
@@ -31,9 +32,8 @@ func guaranteesTimeliness(e *protocols.Entry) bool {
 	return slices.Contains(timelyProtocols, originalName(e))
 }
 
-// originalName returns the name of the original protocol if e is a copy made with "new instance --from", and e.Name
-// otherwise. A copy is recognized by having the name of its first instance. A copy that declares no throughput share
-// counts as a new protocol.
+// originalName returns the name of the protocol from which e was copied with "new instance --from", or e.Name if e is
+// not a copy. An entry counts as a copy if it is named after its first instance and declares a minimum throughput.
 func originalName(e *protocols.Entry) string {
 	if len(e.BaseInstances) > 0 && slices.Index(e.Instances, e.Name) == 0 && e.Throughput.AfterGST > 0 {
 		return e.BaseInstances[0]
@@ -44,10 +44,10 @@ func originalName(e *protocols.Entry) string {
 // monitorsLeader reports whether a protocol replaces a leader that is slow but stays below its timeouts.
 func monitorsLeader(e *protocols.Entry) bool { return e.Name == "rbft" }
 
-// searchesManyGroups reports whether XPaxos may need more view changes than its stated bounds allow for. That is the
-// case with both reconfigurations and Byzantine replicas. XPaxos tries the synchronous groups in sequence until a group
-// has no Byzantine member. Each epoch restarts that search, and added members make the search longer.
-func searchesManyGroups(e *protocols.Entry, s *scenario.Scenario) bool {
+// mayExceedViewChangeBound reports whether XPaxos may need more view changes than its stated bounds allow for. That is
+// the case with both reconfigurations and Byzantine replicas. XPaxos tries the synchronous groups in sequence until a
+// group has no Byzantine member. Each epoch restarts that search, and added members make the search longer.
+func mayExceedViewChangeBound(e *protocols.Entry, s *scenario.Scenario) bool {
 	return e.FaultModel == protocols.CrossFault && s.Membership != nil && len(s.Byzantine()) > 0
 }
 

@@ -17,7 +17,8 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// misconfiguredWithEdge returns a protocol whose nodes override some options if edge is set.
+// misconfiguredWithEdge returns a copy of the protocol e whose replicas and clients use the given option values
+// whenever the option "edge" is on.
 func misconfiguredWithEdge(e protocols.Entry, options map[string]int64) protocols.Entry {
 	override := func(c protocols.Config) *protocols.Config {
 		if edge.On(c.Options) {
@@ -85,13 +86,14 @@ adversaries: [{nodes: [0, 1], attack: omit-layer, options: {layer: 1, victims: 2
 	}
 }
 
-// The leader accepts only relayed requests, so each waits for a retransmission and the arrivals queue at the clients.
+// The time that a request queues for a free client does not count towards the liveness bound. To build such a queue,
+// the leader accepts only relayed requests, so that every request needs a retransmission.
 func TestTimelyBoundCountsFromTheInvocation(t *testing.T) {
 	out, err := runTimely(t, pbft.Protocol(),
 		`duration: 20s, adversaries: [{nodes: [0], attack: censor-clients, options: {drops: requests}}]`)
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
-	require.Greater(t, out.Virtual, 25*time.Second+timelyBound)
+	require.Greater(t, out.Virtual, 25*time.Second+maxTimelyWait)
 }
 
 func TestTimedClientSendsBurstsAndOmitsItsVictims(t *testing.T) {

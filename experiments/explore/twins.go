@@ -42,8 +42,8 @@ func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err 
 	return count, fmt.Sprintf("%d choices of the twin, %d partitions in each of %d rounds", n, 1<<n-1, rounds), nil
 }
 
-// enumeratedSchedule returns the Twins schedule with the index seed. The twin is always on side a, so side b is any
-// non-empty set of replicas.
+// enumeratedSchedule returns the Twins schedule whose number in the enumeration is seed. Each partition has the sides
+// "a" and "b". The twin is always on side "a", so a partition is defined by the non-empty set of replicas on side "b".
 func (sp *Space) enumeratedSchedule(seed int64) Schedule {
 	s := sp.newScenario(seed, sp.chosenStrategies[0])
 	n := int64(sp.entry.Replicas(1))
@@ -57,13 +57,13 @@ func (sp *Space) enumeratedSchedule(seed int64) Schedule {
 		}
 	}
 	s.Timing = scenario.TimingFixed
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	sp.setUpTwinRounds(s, int(twin), words, 3*time.Second)
 	return sp.newSchedule(seed, sp.chosenStrategies[0], s)
 }
 
-// sampleRounds draws from a larger space than the enumeration: partitions per phase, sides that overlap, and twins that
-// fall silent afterwards.
+// sampleRounds draws a random Twins schedule. Unlike the schedules of EnumerateTwins, it may have a different partition
+// in each phase, partitions whose sides overlap, and twins that fall silent after the last round.
 func (sp *Space) sampleRounds(f *faultDraw) {
 	s, n := f.s, sp.entry.Replicas(1)
 	twin, threePhases := f.IntN(n), f.oneIn(2)
@@ -72,7 +72,7 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 		word := bytes.Repeat([]byte("a"), n+1)
 		one := (twin + 1 + f.IntN(n-1)) % n
 		pattern := f.IntN(5)
-		if threePhases { // a proposal that one replica misses, then two votes that only one replica completes
+		if threePhases { // one replica misses the proposal; only one replica completes each of the two voting phases
 			pattern = []int{1, 3, 3}[i%3]
 		}
 		switch pattern {
@@ -88,7 +88,7 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 		words[i] = string(word)
 	}
 	s.Options, s.Faults = scenario.Options{}, nil
-	sp.applyFixed(&s.Options)
+	sp.applyFixedOptions(&s.Options)
 	sp.setUpTwinRounds(s, twin, words, 3*time.Second)
 	s.Schedule.Phases, s.Schedule.Silent = !f.oneIn(4), !f.oneIn(4)
 	// Catch-up messages would undo much of the effect of the partitions.
@@ -101,7 +101,8 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 	if len(hold.Messages) > 0 && f.oneIn(2) {
 		s.Faults = []scenario.Fault{hold}
 	}
-	// Under XFT, a twin together with partitions is anarchy. The default mix omits the twin, so that the run is checked.
+	// Under XFT, a twin combined with partitions exceeds the fault bound (anarchy), so violations would be excused. Omit
+	// the twin there, unless the user selected the strategies by name.
 	if sp.benign || sp.entry.FaultModel == protocols.CrossFault && sp.strategyFilter == "" {
 		s.Adversaries = nil
 	}
@@ -110,7 +111,8 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 // setUpTwinRounds is like setUpPartitions, but also gives one replica a twin: a second instance with the same identity.
 func (sp *Space) setUpTwinRounds(s *scenario.Scenario, twin int, partitions []string, tick time.Duration) {
 	sp.setUpPartitions(s, scenario.Rounds, partitions, tick)
-	// The attack only provides the second endpoint; it ends before its own partitions can apply.
+	// The attack "twins" is needed only to create the second instance. It ends after 1 ns, so that it adds no partitions
+	// of its own.
 	s.Adversaries = []scenario.Adversary{{Attack: "twins", Nodes: nodes([]int{twin}), Options: scenario.Options{Set: map[string]string{"until": "1ns"}}}}
 }
 
@@ -128,16 +130,20 @@ func (sp *Space) setUpPartitions(s *scenario.Scenario, kind string, partitions [
 	s.Checks.Linearizability, s.Checks.Liveness = false, true
 }
 
-// partitioner applies a schedule of the kind scenario.Rounds. A round begins with the first message about a new view
-// and slot, among the types that declare MessageType.Once, or one tick after the previous round began. Such a message
-// is subject to the partition of its own round for one tick. Other messages are subject to the current round's.
+// partitioner applies a schedule of the kind scenario.Rounds, which has one network partition per round.
+//
+// Messages whose type declares MessageType.Once define the rounds: the first such message for a new view and slot
+// starts a round. A round also starts one Schedule.Tick after the previous round did.
+//
+// For one tick, a message of these types is filtered by the partition of its own round. All other messages are filtered
+// by the partition of the current round.
 type partitioner struct {
 	scenario.Schedule
 	roundPatterns    []string
 	isByzantine      func(protocols.NodeID) bool
 	roundIndexes     map[protocols.Round]int
 	roundStarts      []protocols.Time // the start time of each round so far
-	roundHasMessages bool             // the current round has messages of its own
+	roundHasMessages bool             // a message has been assigned to the current round
 }
 
 func newPartitioner(s scenario.Schedule, byzantine func(protocols.NodeID) bool) *partitioner {

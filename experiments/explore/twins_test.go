@@ -50,7 +50,7 @@ func TestPartitionerFollowsRoundsAndTicks(t *testing.T) {
 		{"healed", 150, 2, 2, 3, false, true},
 		{"silent twins", 150, 3, 0, 1, false, false},
 	} {
-		m := &wire[vote]{vote{For: ballot{Iteration: step.iteration}}}
+		m := &jsonMessage[vote]{vote{For: ballot{Iteration: step.iteration}}}
 		transit := netsim.Transit{At: step.at, From: step.from, To: step.to, FromTwin: step.twin, Type: simplexTable().Lookup(tagVote), Message: m}
 		require.Equal(t, step.ok, p.shouldDeliver(transit), step.name)
 	}

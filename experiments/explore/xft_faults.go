@@ -28,7 +28,7 @@ const (
 // drawFaultMix draws a mix that keeps at least some of the strategy's faults.
 func drawFaultMix(st Strategy, d draw) faultMix {
 	choice := []faultMix{mixAll}
-	unreliable := st.lossy || st.priorities // priorities cause long message delays
+	unreliable := st.lossy || st.usesPriorities // priorities cause long message delays
 	if st.byzantine < 2 || unreliable {
 		choice = append(choice, mixBenign)
 	}
@@ -38,9 +38,9 @@ func drawFaultMix(st Strategy, d draw) faultMix {
 	return choice[d.IntN(len(choice))]
 }
 
-// drawWithoutAnarchy draws the faults for mixTimely, other than Byzantine replicas. The rest of the f faulty replicas
-// crash, with or without disk loss. Some links delay messages by a large part of bound, which changes their order of
-// arrival.
+// drawWithoutAnarchy draws the benign faults for mixTimely. It crashes replicas, with or without disk loss, but keeps
+// the total of crashing and Byzantine replicas at f or below. It also reorders messages, by delaying some links for up
+// to half of the parameter bound.
 func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 	f.s.Loss, f.s.Reorder = 0, 0
 	for range f.between(-2, 2) {
@@ -69,9 +69,9 @@ func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 	f.sort()
 }
 
-// drawSynchrony raises Δ to a value that the fault-free network meets, and returns the length of the safety phase. That
-// is 2 to 64 times Δ, so that faults occur both together and in sequence with view changes in between.
-func (sp *Space) drawSynchrony(s *scenario.Scenario, horizon time.Duration, d draw) time.Duration {
+// drawSynchronyBound raises Δ to a value that the fault-free network meets, and returns the length of the safety phase.
+// That is 2 to 64 times Δ, so that faults occur both together and in sequence with view changes in between.
+func (sp *Space) drawSynchronyBound(s *scenario.Scenario, horizon time.Duration, d draw) time.Duration {
 	i := slices.IndexFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == protocols.DeltaOption })
 	if i < 0 {
 		return horizon

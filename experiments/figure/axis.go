@@ -70,12 +70,12 @@ func (b *builder) plotAgainstAxis() ([]Panel, error) {
 	if m.Unit != "" { // unitless metrics are shares, whose interesting range is near 1
 		p.Y.FromZero = true
 	}
-	b.addPublished(&p)
+	b.addPublishedPoints(&p)
 	return []Panel{p}, nil
 }
 
-// addPublished adds the published points of the figure as thin lines.
-func (b *builder) addPublished(p *Panel) {
+// addPublishedPoints adds the published points of the figure as thin lines.
+func (b *builder) addPublishedPoints(p *Panel) {
 	for _, c := range b.spec.Published {
 		s := Series{Name: suite.ValueName(seriesAxis(b.spec), c.Series), Line: true, Thin: true}
 		for _, xy := range c.Points {

@@ -104,16 +104,18 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 	if f.Kind != "scorecard" && f.Kind != "claims" { // these also show verdicts on safety
 		b.groups = stats.Usable(b.groups)
 	}
-	b.leaveOutAbsent()
+	b.noteMissingConfigurations()
 	b.leaveOutShortWindows()
-	if b.simulatorError() != "" { // thin lines will show the simulation, so drop their other uses
+	// Thin lines will show the simulated results. Omit the second metric and the published points, which are thin lines
+	// too.
+	if b.simulatorError() != "" {
 		b.spec.Band, b.spec.Published = "", nil
 	}
 	if f.Kind == "claims" {
 		if d.Suite == nil || len(d.Suite.ClaimsOf(&f)) == 0 {
 			return nil, nil, fmt.Errorf("figure %s: the suite has none of the claims %v", f.Name, f.Claims)
 		}
-		b.selectCases()
+		b.selectClaimCases()
 	}
 	if f.Kind == "latency-breakdown" {
 		b.groups = b.leaveOutIf(b.groups, reasonNotMeasured, func(g *stats.Group) bool { return medianRun(g) == nil })
@@ -130,7 +132,7 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("figure %s: %w", f.Name, err)
 		}
-		b.addLimit(panels)
+		b.addChannelLimit(panels)
 		out.Panels = append(out.Panels, b.applyPanelSettings(panels, c.title)...)
 		c.notes, shown = b.notes, append(shown, b.groups...)
 	}

@@ -332,11 +332,13 @@ func (b *builder) omittedPointNotes(f *Figure) []string {
 		delete(counts, o)
 		text := "all points"
 		for _, p := range f.Panels {
-			if slices.ContainsFunc(p.Series, func(s Series) bool { return s.nameBeforeRename() == o.series && s.Thin == o.thin && len(s.Points) > 0 }) {
+			if slices.ContainsFunc(p.Series, func(s Series) bool {
+				return s.nameBeforeRename() == o.series && s.Thin == o.isThinLine && len(s.Points) > 0
+			}) {
 				text = countWithNoun(n, "point")
 			}
 		}
-		if o.thin {
+		if o.isThinLine {
 			text += " of the thin line"
 		}
 		reasons.add(o.reason)

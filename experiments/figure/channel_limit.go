@@ -15,7 +15,7 @@ const (
 	// limitLabel labels the line at result.Channel.LimitTPS. An axis is extended to that line if the data come close to
 	// the limit.
 	limitLabel = "channel limit"
-	// minLimitShare is the share of the limit that the data must reach for an axis to extend to the limit.
+	// An axis is extended to show the channel's limit if the data reach at least minLimitShare of that limit.
 	minLimitShare = 0.75
 	// limitTolerance is the largest ratio between channel limits that are still drawn as one line. Limits differ slightly
 	// between runs, because they depend on the mean size of the transactions.
@@ -60,9 +60,9 @@ func (b *builder) addLimitMark(p *Panel, names []string, series map[string][]*st
 	}
 }
 
-// addLimit draws the shared channel's throughput limit in panels[0], if that panel's vertical axis is a rate of
+// addChannelLimit draws the shared channel's throughput limit in panels[0], if that panel's vertical axis is a rate of
 // transactions.
-func (b *builder) addLimit(panels []Panel) {
+func (b *builder) addChannelLimit(panels []Panel) {
 	if len(panels) == 0 || !b.hasLedger || b.spec.Kind == "fault-timeline" && !b.showsPanel("throughput") {
 		return
 	}
@@ -70,7 +70,7 @@ func (b *builder) addLimit(panels []Panel) {
 		m, err := b.metric(metric)
 		return err == nil && m.Axis() == panels[0].Y.Label
 	}
-	if isAxis("goodput") || isAxis("throughput") || panels[0].Y.Label == answeredLabel {
+	if isAxis("goodput") || isAxis("throughput") || panels[0].Y.Label == answeredAxisLabel {
 		b.addLimitGuide(&panels[0])
 	}
 }
@@ -112,8 +112,8 @@ func (p *Panel) xSpan() (from, to float64) {
 	return from, to
 }
 
-// hasLimit reports whether a panel draws the channel's limit.
-func (p *Panel) hasLimit() bool {
+// hasChannelLimit reports whether a panel draws the channel's limit.
+func (p *Panel) hasChannelLimit() bool {
 	return slices.ContainsFunc(p.Marks, func(m Mark) bool { return m.Label == limitLabel }) ||
 		slices.ContainsFunc(p.Guides, func(g Guide) bool { return g.Label == limitLabel })
 }

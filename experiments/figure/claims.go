@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// selectCases evaluates the suite's claims that the figure shows, and removes the groups that none of these claims
+// selectClaimCases evaluates the suite's claims that the figure shows, and removes the groups that none of these claims
 // checks.
-func (b *builder) selectCases() {
+func (b *builder) selectClaimCases() {
 	b.claimCases = map[*stats.Group]stats.Case{}
 	for _, c := range b.data.Suite.ClaimsOf(&b.spec) {
 		for _, x := range stats.Cases(b.data.Suite, c.Check, b.data.Groups) {

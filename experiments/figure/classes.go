@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-const answeredLabel = "Answered requests (ops/s)"
+const answeredAxisLabel = "Answered requests (ops/s)"
 
 // maxBins limits the number of time bins. It is exceeded only if the bins are already a day wide.
 const maxBins = 300
@@ -61,7 +61,7 @@ func (b *builder) plotClasses() ([]Panel, error) {
 // stackClasses returns a panel with the complete bins in [from, to). from, to, bin and unit (the unit of the horizontal
 // axis) are in seconds.
 func stackClasses(rows []result.LoadRow, from, to, bin, unit int) Panel {
-	p := Panel{X: Axis{Label: "Time (s)", FromZero: from == 0, Tight: true}, Y: Axis{Label: answeredLabel, FromZero: true}, Stacked: true}
+	p := Panel{X: Axis{Label: "Time (s)", FromZero: from == 0, Tight: true}, Y: Axis{Label: answeredAxisLabel, FromZero: true}, Stacked: true}
 	if unit == 3600 {
 		p.X.Label = "Time (h)"
 	}

@@ -17,7 +17,7 @@ func (b *builder) plotAgainstClients() ([]Panel, error) {
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: "Clients", Scale: Log2}, Y: Axis{Label: m.Axis(), FromZero: true}}
-	if slices.ContainsFunc(b.groups, isSite) {
+	if slices.ContainsFunc(b.groups, hasDevices) {
 		p.X.Label = "Devices"
 	}
 	names, series := b.seriesOf(func(g *stats.Group) string { return fmt.Sprint(g.Scenario.Clients) }, "clients", "client_hosts", "variant")

@@ -24,8 +24,8 @@ import (
 
 // sampledRun is a usable run of one second, with numbers counted directly from its requests.
 type sampledRun struct {
-	cell                                  *suite.Cell
-	answered, accepted, backup, slowestMS float64
+	cell                                          *suite.Cell
+	answered, accepted, servedByBackup, slowestMS float64
 }
 
 // sampleRun generates a run with random requests and random instance switches. It returns the recorded result, and
@@ -45,7 +45,7 @@ func sampleRun(t *testing.T, rng *rand.Rand, c *suite.Cell) (*result.Result, sam
 		if rng.IntN(10) == 0 {
 			instance++
 		}
-		raw.answered, raw.backup = raw.answered+1, raw.backup+float64(1-instance%2)
+		raw.answered, raw.servedByBackup = raw.answered+1, raw.servedByBackup+float64(1-instance%2)
 		raw.slowestMS = max(raw.slowestMS, float64(ms))
 		recorder.Add(s)
 		served.Add(instance, 1)
@@ -172,7 +172,7 @@ claims: [{id: capacity, text: enough, check: {value: peak_tput, where: {protocol
 			var backup, rejected []float64
 			for _, r := range usable {
 				if r.cell.Scenario.Clients == int(pt.X) {
-					backup, rejected = append(backup, r.backup/r.answered), append(rejected, 1-r.accepted/r.answered)
+					backup, rejected = append(backup, r.servedByBackup/r.answered), append(rejected, 1-r.accepted/r.answered)
 				}
 			}
 			require.InDelta(t, referenceMedian(backup), pt.Y, 2e-6)
@@ -205,7 +205,8 @@ runs:
 			require.Contains(t, strings.ToLower(fmt.Sprint(stats.ScoreSections(cards), stats.ScoreNote(cards), omitted)), name)
 		}
 		for _, g := range d.Groups {
-			for _, r := range g.Records { // captions would name every series with its shares
+			// Clear the fields from which a caption would name every series, including series that the figure omits.
+			for _, r := range g.Records {
 				r.Result.Instances, r.Result.Channels, r.Result.Labels = nil, nil, nil
 			}
 		}

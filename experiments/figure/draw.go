@@ -36,7 +36,7 @@ type panelPainter struct {
 	seriesStyles seriesStyles
 	isTopPanel   bool // this is the top panel of a stack, which labels the shades
 	texts        []annotation
-	shifts       map[*Point]vg.Length // see tieShifts
+	shifts       map[*Point]vg.Length // see overlapShifts
 }
 
 // isInCanvas is like c.Contains, but allows a small tolerance, so that rounding does not hide a point at the end of an
@@ -111,7 +111,7 @@ func (d *panelPainter) drawForeground(c draw.Canvas, plt *plot.Plot) {
 	for _, s := range d.panel.Series {
 		d.drawLine(&c, &s, at)
 	}
-	d.shifts = d.tieShifts(at)
+	d.shifts = d.overlapShifts(at)
 	// Draw the points with a caveat last, so that they stay visible. A composition that runs on its Backup instance often
 	// has the same curve as PBFT.
 	for _, marked := range []bool{false, true} {

@@ -14,7 +14,7 @@ import (
 // option and the series stand for protocols or variants.
 func (b *builder) seriesName(g *stats.Group, by string) string {
 	marked := g.Scenario.Edge() && (by == "protocol" || by == suite.Variant)
-	if b.spec.Kind == "bars" { // the suffix must not separate a bar from its baseline
+	if b.spec.Kind == "bars" { // omit the suffix if it would put a bar in a different series from its baseline
 		marked = marked && !slices.ContainsFunc(b.groups, func(o *stats.Group) bool {
 			return !o.Scenario.Edge() && o.Value(by) == g.Value(by)
 		})

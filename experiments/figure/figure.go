@@ -148,7 +148,8 @@ type Point struct {
 	GeneratorLimited bool `json:",omitempty"`
 	// LowerBound marks a peak whose curve was still rising at the highest load, so the true peak may be higher.
 	LowerBound bool `json:",omitempty"`
-	// Undeployable and Unvalidated reflect the fields of the same name in result.Shape.
+	// Undeployable marks a setup that cannot be deployed. Unvalidated marks a setup with more radios than the Wi-Fi model
+	// was validated with. Both come from result.Shape.
 	Undeployable bool `json:",omitempty"`
 	Unvalidated  bool `json:",omitempty"`
 	// Shares is nil unless the workload has a ledger or the protocol is a composition.

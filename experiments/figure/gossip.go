@@ -43,7 +43,7 @@ func (b *builder) plotUploads() []Panel {
 		}
 		p.Series = append(p.Series, s)
 	})
-	b.addPublished(&p)
+	b.addPublishedPoints(&p)
 	return []Panel{p}
 }
 

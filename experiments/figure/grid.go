@@ -68,7 +68,8 @@ func (d *Data) filter(m suite.Match) *Data {
 // paletteAxis returns the seriesAxis of a figure. A grid uses its first part.
 func (d *Data) paletteAxis(f suite.Figure) string { return seriesAxis(d.Suite.PartsOf(&f)[0]) }
 
-// gridNotes returns the remarks on a part of a grid: sizes, shapes, thin lines, and missing or unsteady points.
+// gridNotes returns the caption notes for one subfigure of a grid. They cover cluster sizes, how devices connect, the
+// meaning of thin lines, and missing or unsteady points.
 func (b *builder) gridNotes(part *Figure) []string {
 	thin := slices.DeleteFunc(slices.Clone(part.Remarks), func(s string) bool { return !strings.Contains(s, "Thin lines: ") })
 	notes := slices.Concat([]string{b.sizeNote(), b.shapeNote(), b.toleratedFaultsNote()}, thin,
@@ -106,8 +107,8 @@ func (b *builder) setGridCaption(out *Figure, drawn, empty []string) {
 	b.setCaption(out, parts)
 }
 
-// areUnrelated reports whether two stacks of a grid show different quantities, so that they share no axis.
-func (l *layout) areUnrelated(a, b stackRange) bool {
+// showDifferentQuantities reports whether two stacks of a grid show different quantities, so that they share no axis.
+func (l *layout) showDifferentQuantities(a, b stackRange) bool {
 	p, q := &l.f.Panels[a.first], &l.f.Panels[b.first]
 	return l.f.Kind == gridKind && (p.X != q.X || p.Y != q.Y)
 }

@@ -138,7 +138,7 @@ func TestShapesAreNeverMerged(t *testing.T) {
 func TestSummaryRanksAtCommonDevicesBelowPeaks(t *testing.T) {
 	d, records := shapeData(t)
 	for _, r := range records {
-		if r.Result.Clients == 1024 { // still rising, despite a long queue
+		if r.Result.Clients == 1024 { // make the goodput keep rising at this load, despite a high latency
 			r.Result.GoodputTPS *= 2
 			r.Result.LatencyMS.P50 *= 10
 		}

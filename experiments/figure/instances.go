@@ -130,7 +130,8 @@ func (d *panelPainter) drawRows(c *draw.Canvas, at func(x, y float64) vg.Point) 
 	sty.YAlign = text.YCenter
 	for i := range d.panel.Series {
 		s := &d.panel.Series[i]
-		colour := protocolStyle(s.nameBeforeRename()).style().colour // the axis labels identify the rows
+		// no legend is needed, because each row has an axis label
+		colour := protocolStyle(s.nameBeforeRename()).style().colour
 		for j, p := range s.Points {
 			a, b := at(p.XLo, p.Y), at(p.XHi, p.Y)
 			x0, x1 := max(a.X, c.Min.X), min(max(b.X, a.X+d.style.Line*1.5), c.Max.X)

@@ -156,7 +156,7 @@ func (l *layout) newFrame(at, i int) frame {
 	if i == s.first {
 		fr.title = display.Title(p.Title)
 	}
-	if l.f.Kind == gridKind { // each part keeps its labels
+	if l.f.Kind == gridKind { // each subfigure of a grid has its own axis labels
 		if i == s.last {
 			fr.xLabel = l.axisLabel(&p.X)
 		}

@@ -140,8 +140,8 @@ func (e *legendEntry) symbolWidth() vg.Length {
 // legendGap is the space between the entries of a row, in multiples of the legend's font size.
 const legendGap = 1.1
 
-// fitLegend chooses the largest text size, down to minSize, at which the legend fits into the given number of rows.
-// apart reports whether the caveats can then begin a row of their own.
+// fitLegend chooses the largest text size, down to minSize, at which the legend fits into the given number of rows. The
+// result apart is true if there is also room to start the caveat entries on a new row.
 func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fits bool) {
 	for size := 1.0; size > minSize-0.01; size -= 0.05 {
 		l.legendSize = size

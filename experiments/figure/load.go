@@ -42,7 +42,7 @@ func (b *builder) plotThroughputLatency() ([]Panel, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.addPublished(&p)
+	b.addPublishedPoints(&p)
 	b.addLimitMark(&p, names, series)
 	if latency && slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return inFlight(g) == 0 }) {
 		b.notes = append(b.notes, "Latency counts from the intended time of a request.")

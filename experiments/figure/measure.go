@@ -191,7 +191,7 @@ const reasonTimedOut = "the latency is the timeout and not a measurement"
 // omission identifies the points of one line that are left out for one reason.
 type omission struct {
 	reason, series string
-	thin           bool
+	isThinLine     bool
 }
 
 // omitPoint counts a point that is left out, for the caption.

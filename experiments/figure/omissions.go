@@ -38,8 +38,8 @@ func (b *builder) leaveOutIf(groups []*stats.Group, reason string, has func(*sta
 	return kept
 }
 
-// leaveOutAbsent records the matching configurations that have no usable run.
-func (b *builder) leaveOutAbsent() {
+// noteMissingConfigurations records the matching configurations that have no usable run.
+func (b *builder) noteMissingConfigurations() {
 	for _, a := range b.data.Absent {
 		if g := a.Group; b.spec.Kind != "disclosure" && b.spec.Where.Matches(g.Run, g.Axes, g.Scenario) {
 			b.leaveOut("the configuration has no usable run ("+a.Reason+")", g)

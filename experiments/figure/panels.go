@@ -19,8 +19,8 @@ const workloadAxis = "workload.app"
 // shares a concentrator.
 const accessAxis, radioUseAxis = "access", "radio use"
 
-// shapeKeys maps each axis of a deployment's shape to related keys. A figure whose By or X is such a key compares these
-// values within one panel, and is not split along the axis.
+// shapeKeys maps each axis that describes how devices connect to the related scenario keys. If Figure.By or Figure.X is
+// one of those keys, the figure is meant to compare the axis's values, so it is not split into panels along that axis.
 var shapeKeys = map[string][]string{
 	accessAxis: {"portals"}, radioUseAxis: {"radios", "client_hosts"}, "portals": {"portals", "gateways.count"},
 }
@@ -45,9 +45,12 @@ type facet struct {
 	notes  []string
 }
 
-// facetAxes returns the axes that split a figure into panels, with the fastest-changing axis last. They are panel_by,
-// plus the workload, topology, radios and portals if a series would otherwise mix several values. Each access path
-// (accessAxis) gets its own panel too. The axes in shapeKeys do not split bars and claims, whose values are relative to
+// facetAxes returns the axes that split a figure into panels, with the fastest-changing axis last:
+//   - the axis in the figure's key "panel_by";
+//   - the workload, topology, radios and portals, each if a series would otherwise mix several of its values;
+//   - accessAxis, if devices reach the replicas in more than one way.
+//
+// Figures of the kinds "bars" and "claims" are not split by the axes in shapeKeys, because their values are relative to
 // a baseline.
 func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	var axes []string

@@ -21,7 +21,7 @@ func peakPoint(n int, peak *stats.Peak) Point {
 
 // loadName describes the load of a group.
 func loadName(g *stats.Group) string {
-	if inFlight(g) > 0 && isSite(g) {
+	if inFlight(g) > 0 && hasDevices(g) {
 		return countWithNoun(g.Scenario.Clients, "device")
 	}
 	if inFlight(g) > 0 {

@@ -87,7 +87,7 @@ func (l *layout) sharedValues(own stackRange, of func(stackRange) (*Axis, []floa
 		return slices.Max(values) - slices.Min(values)
 	}
 	for _, s := range l.stacks {
-		if l.areUnrelated(s, own) {
+		if l.showDifferentQuantities(s, own) {
 			continue
 		}
 		if s.last-s.first != own.last-own.first {
@@ -119,7 +119,7 @@ func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
 	wide := l.cellWidth()/font - 3.5
 	high := ((l.height-l.headerHeight())/vg.Length(l.numRows())/font - 4) * p.relativeHeight() / l.stackHeight(s)
 	x, y = axisFor(p.X, xs, densityFor(float64(wide), 1.8, 6)), axisFor(p.Y, ys, densityFor(float64(high), 1.1, 5))
-	if len(l.stacks) > 1 || p.hasLimit() {
+	if len(l.stacks) > 1 || p.hasChannelLimit() {
 		x.trim(&p.X, xs)
 		y.trim(&p.Y, ys)
 	}

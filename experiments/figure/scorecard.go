@@ -47,7 +47,8 @@ func (b *builder) scorePanel(card stats.Card) Panel {
 	p := Panel{Y: Axis{Label: "Relative to the best", FromZero: true}, Reference: &one}
 	factors := []struct {
 		name string
-		// lower is set if less is better. share is set if the value is already a fraction, with 1 as the best.
+		// The field lower is set if lower values are better. The field share is set if the value is already scaled so that
+		// 1 is the best.
 		lower, share bool
 		of           func(*stats.Score) float64
 	}{

@@ -71,7 +71,7 @@ func TestScriptsDrawTheFigureAgain(t *testing.T) {
 	require.Len(t, found, len(all))
 	for _, f := range all {
 		require.Equal(t, len(f.Panels), found[f.Name].Panels, f.Name)
-		if f != rows { // the bars of that figure use the instances' colours
+		if f != rows { // the figure "rows" colours its bars by protocol instance instead of by series
 			require.Empty(t, found[f.Name].Gone, f.Name)
 		}
 	}

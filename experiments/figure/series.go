@@ -31,7 +31,8 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 		}
 	}
 	axes := append([]string{"run"}, axesOf(all)...)
-	// Each series has a reference group, fault-free if possible. A run under other conditions gets its run name appended.
+	// Pick a reference group for each series, fault-free if possible. A group whose conditions differ from the reference
+	// forms a separate series, with the name of its run appended.
 	conditions, reference := map[*stats.Group]string{}, map[string]*stats.Group{}
 	faultFree := func(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
 	for _, g := range all {
@@ -64,7 +65,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 			if b.spec.Kind == "bars" && b.spec.By == by { // a bar must be in the same series as its baseline
 				name = "all protocols"
 			}
-			if g.Run != "" && (skip["run"] || deviates(g)) && by != "run" { // the matrix has no name
+			if g.Run != "" && (skip["run"] || deviates(g)) && by != "run" { // g.Run is empty for the suite's main matrix
 				name += " " + g.Run
 			}
 			for _, path := range extra {
@@ -72,7 +73,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 			}
 			line := facetOf[g] + name
 			key := line + "\x00" + place(g)
-			if o := taken[key]; o != nil && o.Same(g) { // a cell that two runs share is one point
+			if o := taken[key]; o != nil && o.Same(g) { // draw a cell once, even if it belongs to two runs of the suite
 				continue
 			}
 			nameOf[g], named[name] = name, append(named[name], g)

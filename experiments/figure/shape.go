@@ -11,13 +11,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// isSite reports whether the clients of a group are devices: they have radios, or enter through portals or gateways.
-func isSite(g *stats.Group) bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
+// hasDevices reports whether the clients of a group are devices: they have radios, or enter through portals or
+// gateways.
+func hasDevices(g *stats.Group) bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
 
 // shapeNote describes how the devices in the figure reach the replicas, as in "1 to 2,048 devices on up to 64 radios,
 // through 1 portal".
 func (b *builder) shapeNote() string {
-	if !slices.ContainsFunc(b.groups, isSite) {
+	if !slices.ContainsFunc(b.groups, hasDevices) {
 		return ""
 	}
 	keys, groups := newSet(), map[string][]*stats.Group{}

@@ -9,14 +9,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// simulatedKinds are the kinds of figure that show a simulation beside the measurements.
-var simulatedKinds = []string{
+// kindsWithSimulation are the kinds of figure that show a simulation beside the measurements.
+var kindsWithSimulation = []string{
 	"tput-latency", "peak-n", "latency-n", "messages-n", "bytes-n", "metric-clients", "fault-timeline",
 }
 
 // simulatorError returns the caption's sentence on the simulator's error, or "" if the figure shows no simulation.
 func (b *builder) simulatorError() string {
-	if !slices.Contains(simulatedKinds, b.spec.Kind) {
+	if !slices.Contains(kindsWithSimulation, b.spec.Kind) {
 		return ""
 	}
 	return stats.SimulatorError(b.groups, b.data.Simulated)
@@ -29,7 +29,8 @@ func (b *builder) addSimulation(out *Figure) error {
 		return nil
 	}
 	groups := slices.Clone(b.data.Simulated)
-	if !strings.HasSuffix(b.spec.Kind, "-n") { // only figures against n continue to sizes that were not measured
+	// Omit the cluster sizes that were only simulated, unless the figure has n on its horizontal axis.
+	if !strings.HasSuffix(b.spec.Kind, "-n") {
 		groups = slices.DeleteFunc(groups, func(s *stats.Group) bool {
 			return !slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return g.Scenario.N == s.Scenario.N })
 		})

@@ -48,7 +48,7 @@ func TestFigureOfAStudyAcrossSites(t *testing.T) {
 
 	c, places := panelPainter{panel: &r.Figure.Panels[0], style: styles[0]}, map[vg.Length]bool{}
 	at := func(x, y float64) vg.Point { return vg.Point{X: vg.Length(10 * x), Y: vg.Length(y)} }
-	for p, shift := range c.tieShifts(at) {
+	for p, shift := range c.overlapShifts(at) {
 		places[at(p.X, p.Y).X+shift] = true
 	}
 	require.Len(t, places, 9, "tied markers are side by side")

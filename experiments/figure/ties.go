@@ -9,13 +9,13 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// Markers that are closer than tieDistance would hide each other, so they are shifted apart by at most maxTieShift.
-// Both constants are in marker radii.
-const tieDistance, maxTieShift = 1.9, 2.2
+// Markers that are closer than markerOverlapDistance would hide each other, so they are shifted apart by at most
+// maxOverlapShift. Both constants are in marker radii.
+const markerOverlapDistance, maxOverlapShift = 1.9, 2.2
 
-// tieShifts returns the horizontal shifts that put overlapping markers side by side. It shifts markers only on an axis
-// with a tick at each data value, where they cannot be misread.
-func (d *panelPainter) tieShifts(at func(x, y float64) vg.Point) map[*Point]vg.Length {
+// overlapShifts returns the horizontal shifts that put overlapping markers side by side. It shifts markers only on an
+// axis with a tick at each data value, where they cannot be misread.
+func (d *panelPainter) overlapShifts(at func(x, y float64) vg.Point) map[*Point]vg.Length {
 	if d.panel.X.Scale != Log2 {
 		return nil
 	}
@@ -27,9 +27,9 @@ func (d *panelPainter) tieShifts(at func(x, y float64) vg.Point) map[*Point]vg.L
 			}
 		}
 	}
-	shifts, distance := map[*Point]vg.Length{}, tieDistance*d.style.Marker
+	shifts, distance := map[*Point]vg.Length{}, markerOverlapDistance*d.style.Marker
 	for x, column := range columns {
-		room := maxTieShift * d.style.Marker
+		room := maxOverlapShift * d.style.Marker
 		for other := range columns {
 			if gap := at(other, 1).X - at(x, 1).X; other != x {
 				room = min(room, max(gap, -gap)/4)

@@ -147,7 +147,7 @@ func (b *builder) readTimelineValues(name string, g *stats.Group) ([]valuesBySec
 		}
 	}
 	for second := range lost {
-		delete(p99, second) // without its worst runs, the median and the band of a second would be too low
+		delete(p99, second) // omit the whole second, because leaving out only the timed-out runs would bias it low
 		if b.showsPanel("latency") {
 			b.omitPoint(reasonTimedOut, &Series{Name: name})
 		}
@@ -193,7 +193,7 @@ func (b *builder) markEvents(panels []Panel, r *result.Result) {
 	case len(r.Faults) != 1:
 		b.notes = append(b.notes, "Bins of one second.")
 	case len(lines) > 1:
-		// Marks of several lines would hide each other.
+		// List the recovery times in a note, because the marks for several lines would overlap.
 		from := r.Faults[0].FromS.Float()
 		var took []string
 		for _, s := range lines {

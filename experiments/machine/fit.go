@@ -17,7 +17,7 @@ const (
 
 // adjustments holds the parameters that fit searches for. idleFactor multiplies the measured wake-up latency of an idle
 // core. The others are microseconds added to the measured costs.
-type adjustments struct{ wake, flush, apply, client, idleFactor float64 }
+type adjustments struct{ wakeMicros, flushMicros, applyMicros, clientMicros, idleFactor float64 }
 
 // fit adjusts a profile until the simulated reference runs match the measured costs in goal, as closely as possible.
 //
@@ -40,11 +40,11 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 		}
 		worst := 0.0
 		for _, d := range [][2]float64{
-			{got[refQuorum].replicaCPU, goal[refQuorum].replicaCPU},
-			{got[refSingleClient].replicaCPU, goal[refSingleClient].replicaCPU},
-			{got[refManyClients].replicaCPU, goal[refManyClients].replicaCPU},
-			{got[refManyClients].clientCPU, goal[refManyClients].clientCPU},
-			{got[refLightLoad].latency, goal[refLightLoad].latency},
+			{got[quorumReference].replicaCPU, goal[quorumReference].replicaCPU},
+			{got[singleClientReference].replicaCPU, goal[singleClientReference].replicaCPU},
+			{got[manyClientsReference].replicaCPU, goal[manyClientsReference].replicaCPU},
+			{got[manyClientsReference].clientCPU, goal[manyClientsReference].clientCPU},
+			{got[lightLoadReference].latency, goal[lightLoadReference].latency},
 		} {
 			worst = max(worst, math.Abs(d[0]-d[1])/d[1])
 		}
@@ -54,14 +54,14 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 		if worst < tolerance {
 			break
 		}
-		quorumResidual, singleResidual := goal[refQuorum].replicaCPU-got[refQuorum].replicaCPU, goal[refSingleClient].replicaCPU-got[refSingleClient].replicaCPU
+		quorumResidual, singleResidual := goal[quorumReference].replicaCPU-got[quorumReference].replicaCPU, goal[singleClientReference].replicaCPU-got[singleClientReference].replicaCPU
 		flush := (singleResidual - 2*quorumResidual) / (replicas * 7)
-		x.flush += damping * flush
-		x.wake += damping * (quorumResidual/replicas - 2*flush)
-		x.apply += damping * (goal[refManyClients].replicaCPU - got[refManyClients].replicaCPU) / replicas
-		x.client += damping * (goal[refManyClients].clientCPU - got[refManyClients].clientCPU)
+		x.flushMicros += damping * flush
+		x.wakeMicros += damping * (quorumResidual/replicas - 2*flush)
+		x.applyMicros += damping * (goal[manyClientsReference].replicaCPU - got[manyClientsReference].replicaCPU) / replicas
+		x.clientMicros += damping * (goal[manyClientsReference].clientCPU - got[manyClientsReference].clientCPU)
 		if late := float64(before.Wake.Late(2_000_000)) / 1e6; late > 0 {
-			x.idleFactor = max(x.idleFactor+damping*(goal[refLightLoad].latency-got[refLightLoad].latency)/(3*late), 0)
+			x.idleFactor = max(x.idleFactor+damping*(goal[lightLoadReference].latency-got[lightLoadReference].latency)/(3*late), 0)
 		}
 	}
 	best.applyTo(p, &before)
@@ -73,7 +73,7 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 func (x *adjustments) applyTo(p, before *profile.Profile) {
 	adjusted := func(ps int64, us float64) int64 { return max(ps+int64(us*1e6), 0) }
 	wake := *before.Wake
-	wake.Work = adjusted(wake.Work, x.wake)
+	wake.Work = adjusted(wake.Work, x.wakeMicros)
 	if r := wake.Rested; r != nil {
 		wake.Rested = &profile.Cost{Table: make([][2]int64, len(r.Table))}
 		for i, row := range r.Table {
@@ -81,7 +81,7 @@ func (x *adjustments) applyTo(p, before *profile.Profile) {
 		}
 	}
 	p.Wake = &wake
-	p.Send.Flush, p.Recv.Flush = adjusted(before.Send.Flush, x.flush), adjusted(before.Recv.Flush, x.flush)
-	p.Ops[protocols.OpApply].A = adjusted(before.Ops[protocols.OpApply].A, x.apply)
-	p.StepClient = adjusted(before.StepClient, x.client)
+	p.Send.Flush, p.Recv.Flush = adjusted(before.Send.Flush, x.flushMicros), adjusted(before.Recv.Flush, x.flushMicros)
+	p.Ops[protocols.OpApply].A = adjusted(before.Ops[protocols.OpApply].A, x.applyMicros)
+	p.StepClient = adjusted(before.StepClient, x.clientMicros)
 }

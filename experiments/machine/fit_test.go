@@ -20,11 +20,11 @@ func syntheticCost(p *profile.Profile, i int) cost {
 	apply := 4 * us(p.Ops[protocols.OpApply].A)
 	c := cost{clientCPU: 2 + us(p.StepClient), latency: 100 + 2.2*us(p.Wake.Late(2e6))}
 	switch i {
-	case refQuorum:
+	case quorumReference:
 		c.replicaCPU = 4*us(p.Wake.Work) + 4*flush + apply
-	case refSingleClient, refLightLoad:
+	case singleClientReference, lightLoadReference:
 		c.replicaCPU = 9*us(p.Wake.Work) + 19*flush + apply
-	case refManyClients:
+	case manyClientsReference:
 		c.replicaCPU = 0.1*us(p.Wake.Work) + 0.4*flush + apply
 	}
 	return c
@@ -39,7 +39,7 @@ func sampleProfile() *profile.Profile {
 // fit recovers the parameters from which the target costs were generated.
 func TestFit(t *testing.T) {
 	truth := sampleProfile()
-	(&adjustments{wake: 18, flush: 5, apply: 2.5, client: 6, idleFactor: 1.6}).applyTo(truth, sampleProfile())
+	(&adjustments{wakeMicros: 18, flushMicros: 5, applyMicros: 2.5, clientMicros: 6, idleFactor: 1.6}).applyTo(truth, sampleProfile())
 	var goal [numReferences]cost
 	for i := range goal {
 		goal[i] = syntheticCost(truth, i)

@@ -39,21 +39,21 @@ import (
 
 // The reference runs.
 const (
-	refQuorum = iota
-	refSingleClient
-	refManyClients
-	refLightLoad
+	quorumReference = iota
+	singleClientReference
+	manyClientsReference
+	lightLoadReference
 	numReferences
 )
 
 var references = [numReferences]struct{ name, set string }{
-	refQuorum:       {"Quorum, 1 client", microSettings + "protocol=aliph clients=1"},
-	refSingleClient: {"PBFT, 1 client", microSettings + "protocol=pbft clients=1"},
-	refManyClients:  {"PBFT, 256 clients", microSettings + "protocol=pbft clients=256"},
-	refLightLoad:    {"PBFT, 500 requests/s", microSettings + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
+	quorumReference:       {"Quorum, 1 client", microSettings + "protocol=aliph clients=1"},
+	singleClientReference: {"PBFT, 1 client", microSettings + "protocol=pbft clients=1"},
+	manyClientsReference:  {"PBFT, 256 clients", microSettings + "protocol=pbft clients=256"},
+	lightLoadReference:    {"PBFT, 500 requests/s", microSettings + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
 }
 
-// Settings of all references.
+// Scenario overrides that the reference runs have in common.
 const (
 	microSettings  = "workload.app=micro workload.request_bytes=128B "
 	commonSettings = "checks.linearizability=false client_hosts=1 options.log=false "
@@ -110,10 +110,10 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 // quarter from minute to minute.
 func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs deploy.RunOptions) (*profile.Profile, error) {
 	for _, m := range p.Measurements {
-		if m.Name != measurementPrefix+references[refManyClients].name {
+		if m.Name != measurementPrefix+references[manyClientsReference].name {
 			continue
 		}
-		now, err := runReal(ctx, c, references[refManyClients].set, runs)
+		now, err := runReal(ctx, c, references[manyClientsReference].set, runs)
 		if err != nil {
 			return nil, err
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// labelBackground labels an open load as sparse if it has less than one request per second or per ledger clock tick.
-func (r *Result) labelBackground(s *scenario.Scenario) {
+// labelSparseLoad labels an open load as sparse if it has less than one request per second or per ledger clock tick.
+func (r *Result) labelSparseLoad(s *scenario.Scenario) {
 	period := time.Second
 	isTick := func(o protocols.Option) bool { return o.Name == "tick" && o.Kind == protocols.OptionDuration }
 	if app, err := s.Application(); err == nil && app.Ledger && slices.ContainsFunc(app.Options, isTick) {

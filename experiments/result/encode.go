@@ -13,7 +13,7 @@ import (
 func (r *Result) Encode() ([]byte, error) {
 	c := *r
 	c.Classes = append([]Class{}, c.Classes...)
-	c.markMissing()
+	c.markMissingValues()
 	c.Switches = orEmpty(c.Switches)
 	c.Faults = orEmpty(c.Faults)
 	c.Safety.Violations = orEmpty(c.Safety.Violations)
@@ -55,16 +55,16 @@ func Decode(data []byte) (*Result, error) {
 	if r.Schema != Schema {
 		return nil, fmt.Errorf("summary: schema %d is not known; this program reads %d", r.Schema, Schema)
 	}
-	r.markMissing()
+	r.markMissingValues()
 	if r.GoodputTPS == 0 { // older summaries lack the key
 		r.GoodputTPS = r.goodput()
 	}
 	return &r, nil
 }
 
-// markMissing sets undefined latencies and costs to None. Earlier versions wrote 0 instead, and wrote the total cost as
-// the cost per request if no request was answered.
-func (r *Result) markMissing() {
+// markMissingValues sets undefined latencies and costs to None. Earlier versions wrote 0 instead, and wrote the total
+// cost as the cost per request if no request was answered.
+func (r *Result) markMissingValues() {
 	for i := range r.Classes {
 		if l := &r.Classes[i].LatencyMS; l.Count == 0 {
 			*l = noLatency

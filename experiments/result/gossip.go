@@ -80,7 +80,7 @@ type Coverage struct {
 	MS     *Millis `json:"ms" doc:"from the beginning of that round"`
 }
 
-// GossipRound is the delivery of the updates of one round.
+// GossipRound describes how well the updates of one round were delivered.
 type GossipRound struct {
 	Round    int64 `json:"round"`
 	Delivery Fixed `json:"delivery" null:"no update was created in the round"`

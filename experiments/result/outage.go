@@ -15,7 +15,7 @@ const maxOutages = 1024
 type outageTracker struct {
 	start, end    int64
 	lastAnswerAt  int64 // time of the latest answer, clamped to the window
-	waitingSince  int64 // earliest intended send time of the requests that ended after that answer
+	waitingSince  int64 // earliest intended send time of the requests that ended after lastAnswerAt
 	longestOutage int64 // length of the longest outage, even if it is too short to be listed
 	// gaps holds the intervals between answers that last a second or more. It also holds shorter intervals that may still
 	// contain the longest outage.

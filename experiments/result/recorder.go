@@ -42,29 +42,29 @@ type RecorderConfig struct {
 // Recorder turns samples into histograms and tables. It is not safe for
 // concurrent use.
 type Recorder struct {
-	cfg            RecorderConfig
-	start, end     int64
-	timeout        int64
-	maxLatency     int64
-	classes        []*classRecorder
-	allClasses     *classRecorder
-	recorders      []*classRecorder // allClasses, followed by one recorder per class
-	sendLag        *hdrhistogram.Histogram
-	log            bytes.Buffer
-	writer         *hdrhistogram.HistogramLogWriter
-	encoder        logEncoder
-	currentSecond  int64
-	numOffered     int64
-	numStalled     int64
-	numResent      int64
-	intendedCounts [3]int64 // requests that were due before the start, the middle and the end of the window
-	endedCounts    [3]int64
-	answersByHalf  [2]int64
-	slices         Slices
-	outages        outageTracker
-	service        serviceTimes
-	outcomeCounts  [256]int64 // completed in the window, by protocols.Sample.Work
-	events         [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
+	cfg              RecorderConfig
+	start, end       int64
+	timeout          int64
+	maxLatency       int64
+	classes          []*classRecorder
+	allClasses       *classRecorder
+	recorders        []*classRecorder // allClasses, followed by one recorder per class
+	sendLag          *hdrhistogram.Histogram
+	log              bytes.Buffer
+	writer           *hdrhistogram.HistogramLogWriter
+	encoder          logEncoder
+	currentSecond    int64
+	numOffered       int64
+	numStalled       int64
+	numResent        int64
+	intendedCounts   [3]int64 // requests that were due before the start, the middle and the end of the window
+	endedCounts      [3]int64
+	answersByHalf    [2]int64
+	slices           Slices
+	outages          outageTracker
+	serviceTimes     serviceTimes
+	outcomeCounts    [256]int64 // completed in the window, by protocols.Sample.Work
+	storyEventCounts [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
 }
 
 type classRecorder struct {
@@ -90,8 +90,8 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 		return nil, fmt.Errorf("recorder: window %s..%s with timeout %s; need 0 <= start < end and a positive timeout", cfg.Start, cfg.End, cfg.Timeout)
 	}
 	r := &Recorder{cfg: cfg, start: int64(cfg.Start), end: int64(cfg.End), timeout: int64(cfg.Timeout)}
-	if len(cfg.StoryEvents) > len(r.events) {
-		return nil, fmt.Errorf("%d kinds of story events; at most %d are recorded", len(cfg.StoryEvents), len(r.events))
+	if len(cfg.StoryEvents) > len(r.storyEventCounts) {
+		return nil, fmt.Errorf("%d kinds of story events; at most %d are recorded", len(cfg.StoryEvents), len(r.storyEventCounts))
 	}
 	r.outages = newOutageTracker(r.start, r.end)
 	r.maxLatency = max(2*r.timeout, 1<<20)
@@ -160,7 +160,7 @@ func (r *Recorder) Add(s protocols.Sample) {
 	if !censored && finished >= r.start && finished < r.end {
 		r.outcomeCounts[s.Work]++
 		for set := s.StoryEvents; set != 0; set &= set - 1 {
-			r.events[bits.TrailingZeros16(set)]++
+			r.storyEventCounts[bits.TrailingZeros16(set)]++
 		}
 		if finished < middle {
 			r.answersByHalf[0]++
@@ -169,7 +169,7 @@ func (r *Recorder) Add(s protocols.Sample) {
 		}
 	}
 	if !censored {
-		r.service.add(s.Finished.Sub(s.Sent))
+		r.serviceTimes.add(s.Finished.Sub(s.Sent))
 	}
 	r.slices.add(r.end-r.start, intended-r.start, latency, s.Outcome == protocols.Done)
 	r.outages.add(intended, finished, censored)
@@ -342,11 +342,11 @@ func (r *Recorder) Finish() *Load {
 		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
 	for i, name := range r.cfg.StoryEvents {
-		n := r.events[i]
+		n := r.storyEventCounts[i]
 		l.StoryEvents = append(l.StoryEvents, StoryEvent{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
 	l.Halves, l.Slices, l.numResent = r.answersByHalf, r.slices, r.numResent
-	l.MeanService, l.MinService = time.Duration(r.service.sumMicros/max(r.service.count, 1))*time.Microsecond, r.service.fastest
+	l.MeanService, l.MinService = time.Duration(r.serviceTimes.sumMicros/max(r.serviceTimes.count, 1))*time.Microsecond, r.serviceTimes.fastest
 	l.Dispersion = r.dispersion()
 	l.Outages = r.outages.finish(r.allClasses.rows)
 	l.longestOutage = Millis(r.outages.longestOutage)

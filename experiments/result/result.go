@@ -242,7 +242,8 @@ type Safety struct {
 	// VoidS is nil unless the guarantees of an XFT protocol became void. The safety of other protocols does not depend on
 	// the network.
 	VoidS *Seconds `json:"void_s,omitempty" doc:"time from which the guarantees of an XFT protocol were void, because of anarchy or of faults too close together for a view change"`
-	// Excused lists the invariants that held until VoidS. They keep their verdicts, but do not make the run a failure.
+	// Excused lists the invariants that held until the time VoidS. A later violation still shows in the invariant's
+	// verdict, but does not fail the run.
 	Excused    []string    `json:"excused,omitempty" doc:"invariants that held until void_s; a later violation or undecided check does not count against the protocol"`
 	Violations []Violation `json:"violations"`
 }

@@ -81,8 +81,8 @@ func (r *Result) hasMoreRadios(n int) bool {
 	return slices.ContainsFunc(r.Channels, func(c Channel) bool { return c.DeviceRadios > n })
 }
 
-// markShape sets r.Shape. It adds a label if the shape cannot be deployed, or has more radios than the Wi-Fi model was
-// validated with.
+// markShape sets r.Shape, which describes how devices reach the replicas. It adds a warning label if that setup cannot
+// be deployed, or has more radios than the Wi-Fi model was validated with.
 func (r *Result) markShape(s *scenario.Scenario) {
 	if r.Shape = ShapeOf(s); r.Shape.Undeployable != "" {
 		r.Labels = append(r.Labels, "not deployable: "+r.Shape.Undeployable)

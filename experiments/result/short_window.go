@@ -19,8 +19,8 @@ const (
 	// littlesLawPercent is the tolerated difference between throughput × latency and the outstanding requests of a closed
 	// loop.
 	littlesLawPercent = 25
-	// Throughput counts as even if the window has at least minEvenAnswers answers and every slice is within
-	// maxSliceDeviationPercent of the mean.
+	// Throughput counts as even if the window has at least minEvenAnswers answers, and the goodput of each time slice is
+	// within maxSliceDeviationPercent percent of the mean.
 	minEvenAnswers, maxSliceDeviationPercent = 100, 20
 )
 

@@ -24,8 +24,9 @@ type Spike struct {
 const (
 	// normalLatencyFactor bounds a normal median latency, as a multiple of the median before the spike.
 	normalLatencyFactor = 2
-	// normalSeconds is the number of consecutive normal seconds that end a recovery.
-	normalSeconds = 3
+	// The system has recovered once its latency and backlog have been normal for secondsToConfirmRecovery seconds in a
+	// row.
+	secondsToConfirmRecovery = 3
 )
 
 // DrainTPS is the backlog divided by the recovery time; 0 if the system did not recover.
@@ -85,7 +86,7 @@ func findSpike(steps []arrival.Step, start, end time.Duration, rows []LoadRow) *
 			s.Backlog = backlog
 		case backlog > maxBacklog || row.P50 > normalLatencyFactor*normal:
 			streak = 0
-		case streak+1 < normalSeconds:
+		case streak+1 < secondsToConfirmRecovery:
 			streak++
 		default:
 			took := Seconds(time.Duration(row.Second-streak)*time.Second - to)

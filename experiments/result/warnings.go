@@ -30,7 +30,7 @@ var (
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
 	r.warnOfShortWindow(s, l)
-	r.labelBackground(s)
+	r.labelSparseLoad(s)
 	r.markShape(s)
 	r.warnOfDeprecatedGossip(s.Gossip)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
@@ -45,7 +45,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	}
 	expected := int64(0)
 	if len(durationKeys(e, []string{"election_timeout"})) > 0 {
-		expected = 1 // the first leader is elected too
+		expected = 1 // the election of the first leader counts as a view change
 	}
 	if r.ViewChanges > expected {
 		warn("view changes without a fault", durationKeys(e, viewOptions))

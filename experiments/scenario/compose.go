@@ -42,7 +42,7 @@ func (i *Instance) DecodeNode(v *strict.Value) error {
 		if err != nil {
 			return err
 		}
-		i.Kind = name // Resolve validates the name
+		i.Kind = name // Scenario.Resolve validates the name later
 		return nil
 	}
 	pairs, err := v.Pairs()

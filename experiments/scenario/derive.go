@@ -93,7 +93,7 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 	if defaultClients && app.Sessions && s.Workload.Kind == workloads.Open {
 		s.raiseClients(max(d.requestLatency(), 2*d.Expected.Latency))
 	}
-	if err := s.deriveStart(); err != nil {
+	if err := s.deriveWorkloadStart(); err != nil {
 		return err
 	}
 	if s.Window.Precision > 0 { // the workload's size depends on the window: see WithWindow
@@ -168,7 +168,8 @@ const (
 	realMinInterval = 50 * time.Microsecond
 )
 
-// warmupSteps is the number of steps of the longest session, which a warm-up should cover.
+// warmupSteps is the number of steps in the longest client session of a workload. The warm-up should last at least that
+// many steps.
 const warmupSteps = 20
 
 // workloadOptions returns the options that the application chooses for the load and the cluster.
@@ -177,7 +178,7 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	given := map[string]int64{}
 	for _, d := range w.Options.decl {
 		if text, ok := w.Options.Set[d.Name]; ok {
-			given[d.Name], _ = ParseOption(d, text) // resolveWorkload has checked it
+			given[d.Name], _ = ParseOption(d, text) // resolveWorkload has validated the value
 		}
 	}
 	spec := s.Spec()
@@ -185,14 +186,14 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	if s.Window.Warmup < 0 {
 		spec.Until += min(s.Window.Measure.Std()/8, 7*time.Second) // the default warm-up and cool-down
 	} else {
-		// The warm-up is given, so limit the ledger's tick. A long tick only serves to lengthen the default warm-up, and
-		// makes the genesis larger.
+		// The scenario sets the warm-up, so limit the tick of the ledger's clock to fit it. A longer tick would only
+		// enlarge the genesis state; its sole benefit is a longer default warm-up.
 		e.MaxStep = max(e.MinLatency, s.Window.Warmup.Std()/warmupSteps)
 	}
 	if s.isWindowFromTrace() {
 		spec.Until = max(spec.Until, w.trace.Length()+max(s.Window.Cooldown, 0).Std())
 	}
-	if s.Mode != Sim || s.Placement == "controller" { // the simulation of a real run has the same workload
+	if s.Mode != Sim || s.Placement == "controller" { // a real run, or its simulation, which needs the same workload
 		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.
 		spec.Until += realStartupTime
 		e.RealTime = true

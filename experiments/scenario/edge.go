@@ -25,8 +25,8 @@ func HasEdge(e *protocols.Entry) bool {
 	return slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == edge.Name })
 }
 
-// checkEdge rejects EdgeKey for a protocol without the option, and names the protocols that have it.
-func (s *Scenario) checkEdge(c *Catalog, e *protocols.Entry) error {
+// checkEdgeOption rejects EdgeKey for a protocol without the option, and names the protocols that have it.
+func (s *Scenario) checkEdgeOption(c *Catalog, e *protocols.Entry) error {
 	if _, set := s.Options.Set[edge.Name]; !set || HasEdge(e) {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// PointNames returns the sorted names of the failpoints that a scenario can enable: the protocol's and the hosts'.
+// PointNames returns the sorted names of the failpoints that a scenario can enable, in the protocol and in the hosts.
 func (c *Catalog) PointNames(e *protocols.Entry) []string {
 	var names []string
 	for _, p := range slices.Concat(e.Points, c.Points) {
@@ -21,8 +21,8 @@ func (c *Catalog) PointNames(e *protocols.Entry) []string {
 	return names
 }
 
-// checkPoints validates the failpoints that a scenario enables.
-func (s *Scenario) checkPoints(c *Catalog, e *protocols.Entry) error {
+// checkFailpoints validates the failpoints that a scenario enables.
+func (s *Scenario) checkFailpoints(c *Catalog, e *protocols.Entry) error {
 	if len(s.Points) == 0 {
 		s.Points = nil // treat an empty list like an omitted key
 	}

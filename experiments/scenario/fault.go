@@ -118,8 +118,8 @@ func EventNames() []string {
 	return names
 }
 
-// keysSet reports for each kind-specific key whether it is set.
-func (f *Fault) keysSet() map[string]bool {
+// presentKeys reports for each kind-specific key whether it is set.
+func (f *Fault) presentKeys() map[string]bool {
 	set := map[string]bool{
 		"nodes": len(f.Nodes) > 0, "groups": len(f.Groups) > 0, "one_way": f.OneWay,
 		"from": len(f.From) > 0, "to": len(f.To) > 0, "disk": f.Disk != "",
@@ -152,7 +152,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 	if err != nil {
 		return fail("kind", "%v", err)
 	}
-	given := f.keysSet()
+	given := f.presentKeys()
 	allowed := map[string]bool{"for": !kind.Instant}
 	for _, k := range kind.Need {
 		if !given[k] {
@@ -201,7 +201,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 		}
 	}
 	if f.Kind == "leave" {
-		if err := s.checkLeave(f); err != nil {
+		if err := s.checkLeaveFault(f); err != nil {
 			return fail("nodes", "%v", err)
 		}
 	}

@@ -60,8 +60,9 @@ func (s *Scenario) resolveFederation(c *Catalog) error {
 	return nil
 }
 
-// siteScenario returns the scenario of a site that is in no group. The copy has no source document, so the ledgers do
-// not depend on which keys were explicit. This matters because a recorded scenario has all keys written out.
+// siteScenario returns a copy of s as the scenario of one site, without any group's overrides. The copy has no source
+// document, so it does not matter which keys the file set explicitly. A recorded scenario, which sets all keys, thus
+// gives the same ledgers as the original file.
 func (s *Scenario) siteScenario() *Scenario {
 	l := *s
 	l.Federation, l.ledgers, l.doc, l.derivedValues, l.resolved = nil, nil, nil, nil, true
@@ -86,8 +87,8 @@ func (s *Scenario) hubScenario(c *Catalog) *Scenario {
 	return l
 }
 
-// resolveLedger applies the overrides o to a ledger. Only the protocol options are derived again. They are written back
-// to o, so that the recorded scenario includes them.
+// resolveLedger applies the overrides o to the ledger scenario l, and resolves l. Of the derived values, only the
+// protocol options are recomputed. These options are also stored in o, so that the recorded scenario includes them.
 func (s *Scenario) resolveLedger(c *Catalog, l *Scenario, o *FederatedLedger, path string) error {
 	l.override(o)
 	trial := *l
@@ -133,7 +134,7 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 	own := *c
 	own.Files = map[string]*File{s.Topology: s.TopologyFile, s.Costs: s.CostsFile, s.Workload.Trace: s.Workload.TraceFile}
 	l.model, l.doc = model{}, strict.New("")
-	err := errors.Join( // these values are final even where they equal a default
+	err := errors.Join( // mark these keys as explicitly set, so that resolving keeps their current values
 		l.doc.Set("gateways", "{count: 0, delay: 0}", ""), l.doc.Set("workload", "{zipf: 0, timeout: 0}", ""),
 		l.resolveCluster(&own))
 	if e, ok := errors.AsType[*strict.Error](err); ok {
@@ -146,7 +147,8 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 	return err
 }
 
-// resolveOneCluster derives the single-cluster baseline. All hosts of a site are wired, and share its uplink.
+// resolveOneCluster builds the baseline that a federation is compared with: one cluster that spans all sites. The hosts
+// of each site have wired links, and share the site's uplink.
 func (s *Scenario) resolveOneCluster(c *Catalog) error {
 	f, l := s.Federation, s.siteScenario()
 	o := f.Hub

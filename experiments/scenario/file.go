@@ -47,7 +47,9 @@ func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, par
 // and finally at the path as given.
 func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []byte) error) (*File, error) {
 	table, recorded := key == "topology" && csvtable.IsTable(name), name
-	if table && len(s.Sites) > 0 { // a suite records one topology for each selection from a table
+	// Include the sites in the recorded name, because each choice of sites from a latency table gives a different
+	// topology.
+	if table && len(s.Sites) > 0 {
 		recorded = fmt.Sprintf("%s %q", name, s.Sites)
 	}
 	if f := cmp.Or(c.Files[recorded], c.Files[name]); f != nil {

@@ -70,8 +70,8 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 	return s.checkFollowers()
 }
 
-// relayWarmup returns the time that relays need to join PAG. Outside a LAN, it allows for the first roster term to run
-// at the maximum round length.
+// relayWarmup returns the time that relays need to join the PAG gossip. Outside a LAN, it assumes that all rounds of
+// the first term (the lifetime of a membership list) may have the maximum length.
 func (g *Gossip) relayWarmup() strict.Duration {
 	warmup := g.Round * (rosterWarmupRounds + 1)
 	if g.Round >= wanRound {
@@ -80,8 +80,9 @@ func (g *Gossip) relayWarmup() strict.Duration {
 	return warmup
 }
 
-// applyBlockDefaults applies the block options of a real cluster with relays, unless the scenario sets the block size.
-// With their own defaults, protocols certify either no blocks or blocks that take minutes to fill at a low rate.
+// applyBlockDefaults sets the block options to the values that a real cluster with relays uses, unless the scenario
+// sets the block size. The protocols' own defaults are unsuitable: they either disable blocks, or make blocks so large
+// that a light load takes minutes to fill one.
 func (s *Scenario) applyBlockDefaults() {
 	if _, given := s.Options.Set[BlockOption]; given || !s.Certifies() {
 		return

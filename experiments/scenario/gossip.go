@@ -124,7 +124,9 @@ func (g *Gossip) Config(seed int64) (*pag.Config, error) {
 		return nil, err
 	}
 	members := make([]protocols.NodeID, g.Nodes)
-	if g.Tiered() { // a placeholder that signed rosters replace; if relays are too few, they pull blocks instead
+	// With relays, this member list is only a placeholder until signed rosters replace it. If there are too few relays to
+	// gossip, they pull blocks instead.
+	if g.Tiered() {
 		members = make([]protocols.NodeID, maxRelays)
 	}
 	for i := range members {
@@ -282,8 +284,8 @@ func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 	return nil
 }
 
-// checkLeave rejects a leave fault if its nodes cannot leave.
-func (s *Scenario) checkLeave(f *Fault) error {
+// checkLeaveFault rejects a leave fault if its nodes cannot leave.
+func (s *Scenario) checkLeaveFault(f *Fault) error {
 	if f.On != nil {
 		return fmt.Errorf("members leave at a fixed time; write at, and leave on out")
 	}

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// longReplay is the minimum length of a recorded load for the warning that it is mostly idle (below one request per
+// A recorded load that lasts at least minIdleWarningLength gets a warning if it is mostly idle (below one request per
 // second).
-const longReplay = time.Hour
+const minIdleWarningLength = time.Hour
 
 // TraceTooLong returns a warning if a run replays a long and mostly idle recording, or "".
 func (s *Scenario) TraceTooLong() string {
 	t := s.Workload.trace
-	if t == nil || min(t.Length(), s.Window.End()) < longReplay || len(t.Events) > int(t.Length()/time.Second) {
+	if t == nil || min(t.Length(), s.Window.End()) < minIdleWarningLength || len(t.Events) > int(t.Length()/time.Second) {
 		return ""
 	}
 	text := fmt.Sprintf("%s has %d requests in %v, and idle time is replayed too; workload.trace_speed compresses it",

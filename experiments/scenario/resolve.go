@@ -50,7 +50,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 	if err := s.resolveFollowers(c); err != nil {
 		return err
 	}
-	if err := s.checkEdge(c, entry); err != nil {
+	if err := s.checkEdgeOption(c, entry); err != nil {
 		return err
 	}
 	if err := s.resolveOptions(entry.Options); err != nil {
@@ -63,7 +63,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 	defaultClients := s.Clients == 0
 	if defaultClients {
 		s.Clients = 16
-		if s.Gossip != nil && !s.Gossip.Blocks() { // the gossip is measured, not the committee
+		if s.Gossip != nil && !s.Gossip.Blocks() { // the run measures only gossip, so the replicas need little load
 			s.Clients = 1
 		}
 		if s.Workload.Kind == "open" {
@@ -141,11 +141,11 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 	if err := s.checkExploration(c, entry); err != nil {
 		return err
 	}
-	if err := s.checkPoints(c, entry); err != nil {
+	if err := s.checkFailpoints(c, entry); err != nil {
 		return err
 	}
 	if s.Window.Precision > 0 {
-		if err := s.checkAdaptive(c); err != nil {
+		if err := s.checkAdaptiveWindow(c); err != nil {
 			return err
 		}
 	} else if c.Check != nil {

@@ -462,7 +462,7 @@ func TestClientProcesses(t *testing.T) {
 func TestFaultKindsAreComplete(t *testing.T) {
 	for _, k := range FaultKinds() {
 		require.NotEmpty(t, k.Doc)
-		given := (&Fault{}).keysSet()
+		given := (&Fault{}).presentKeys()
 		for _, f := range append(append([]string(nil), k.Need...), k.May...) {
 			require.Contains(t, given, f, "%s", k.Name)
 		}

@@ -28,7 +28,8 @@ func (s *Scenario) addPortals() {
 	s.Gateways = g
 }
 
-// resolveInterval replaces Interval with the open load of the devices.
+// resolveInterval converts s.Interval, the mean time between two requests of one device, into an open-loop load with
+// the total rate of all devices.
 func (s *Scenario) resolveInterval() error {
 	w := &s.Workload
 	switch {
@@ -61,9 +62,11 @@ func (s *Scenario) resolveRadios() error {
 	return nil
 }
 
-// needsLongWarmup reports whether a cold start would need a warm-up of many minutes, because each of many radios runs
-// its own sessions. It returns false for a scenario that sets client_hosts, so that the cell id stays the same. It also
-// returns false for the simulation of a real run, which must use the same workload as that run.
+// needsLongWarmup reports whether a cold start would need a warm-up of many minutes. That happens with many radios,
+// because each radio runs its own sessions.
+//
+// It returns false in two special cases. A scenario that sets client_hosts instead of radios must keep its cell id. The
+// simulation of a real run must use the same workload as the real run.
 func (s *Scenario) needsLongWarmup() bool {
 	return s.doc.HasKey("radios") && s.ClientHosts > defaultRadios && s.Gateways.Options().Portals &&
 		s.Window.Warmup < 0 && s.Placement != "controller"

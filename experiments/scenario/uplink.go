@@ -27,7 +27,7 @@ type Uplink struct {
 // resolveTopology sets TopologyFile. With Uplink, that file includes the uplinks and their traces, so the record of a
 // run needs no other file.
 func (s *Scenario) resolveTopology(c *Catalog) (err error) {
-	var recorded string // a suite records one topology for each uplink
+	var recorded string // the name under which a suite stores the topology with this uplink
 	if s.Uplink != nil {
 		recorded = fmt.Sprintf("%s %q %s", s.Topology, s.Sites, s.Uplink.ID())
 		if s.TopologyFile = c.Files[recorded]; s.TopologyFile != nil {

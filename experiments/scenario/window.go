@@ -15,7 +15,7 @@ func (s *Scenario) resolveWindow(app *App) {
 	if w.Precision > 0 && w.Warmup < 0 {
 		w.Warmup = w.Measure / 2
 	}
-	if t := s.Workload.trace; t != nil { // everything is measured, unless the scenario has a window
+	if t := s.Workload.trace; t != nil { // by default, a recorded load is measured from start to end
 		if s.isWindowFromTrace() {
 			w.Measure = strict.Duration(min(max(t.Length()-max(w.Warmup, 0).Std(), time.Second), maxWindow))
 		}
@@ -40,8 +40,8 @@ func (s *Scenario) resolveWindow(app *App) {
 	}
 }
 
-// checkAdaptive validates a scenario with an adaptive window.
-func (s *Scenario) checkAdaptive(c *Catalog) error {
+// checkAdaptiveWindow validates a scenario with an adaptive window.
+func (s *Scenario) checkAdaptiveWindow(c *Catalog) error {
 	with := ""
 	switch {
 	case c.Explores:

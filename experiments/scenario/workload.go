@@ -125,7 +125,7 @@ func (s *Scenario) resolveWorkload(c *Catalog, e *protocols.Entry) (*App, error)
 			return nil, err
 		}
 	}
-	return app, s.checkStart()
+	return app, s.checkWorkloadStart()
 }
 
 // resolveArrivals reads the arrival process of an open load.

@@ -2,8 +2,8 @@
 
 package scenario
 
-// checkStart rejects the options that conflict with the marketplace workload's option "start: steady".
-func (s *Scenario) checkStart() error {
+// checkWorkloadStart rejects the options that conflict with the marketplace workload's option "start: steady".
+func (s *Scenario) checkWorkloadStart() error {
 	if s.app != nil || s.Workload.Options.Set["start"] != "steady" {
 		return nil
 	}
@@ -21,14 +21,14 @@ func (s *Scenario) checkSteadyStartOptions() error {
 	return nil
 }
 
-// deriveStart makes "start: steady" the workload's default in a simulation with an adaptive window, many radios, or a
-// recorded load. A recorded load needs this start for two reasons: it has no warm-up, and deadlines would expire during
-// its pauses.
-func (s *Scenario) deriveStart() error {
+// deriveWorkloadStart makes "start: steady" the workload's default in a simulation with an adaptive window, many
+// radios, or a recorded load. A recorded load needs this start for two reasons: it has no warm-up, and deadlines would
+// expire during its pauses.
+func (s *Scenario) deriveWorkloadStart() error {
 	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 && !s.needsLongWarmup() ||
 		s.checkSteadyStartOptions() != nil {
 		return nil
 	}
-	const steady = 1 // the index of the choice
+	const steady = 1 // the index of "steady" among the values of the option "start"
 	return s.deriveOptions(&s.Workload.Options, "workload.options", map[string]int64{"start": steady})
 }

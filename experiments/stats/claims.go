@@ -306,7 +306,7 @@ func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	if err != nil {
 		return ClaimVerdict{Claim: c, Verdict: Open, Sentence: err.Error()}
 	}
-	verdict, remark := applyKnown(c, Case{Value: m.value, Verdict: verdictOn(c.Check, m)})
+	verdict, remark := applyKnownFailure(c, Case{Value: m.value, Verdict: verdictOn(c.Check, m)})
 	return ClaimVerdict{Claim: c, Verdict: verdict, Sentence: m.text + remark + boundsText(c.Check)}
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// These lists classify scenario keys for comparisons. Any other key is a condition: results that differ in it are not
-// compared. A new key therefore separates results until it is added to a list.
+// These lists classify scenario keys for comparisons. A key that is in no list is a test condition, and results are
+// compared only if all their conditions are equal. A newly added scenario key is therefore a condition by default.
 var (
 	// systemKeys describe the system under test.
 	systemKeys = []string{"protocol", "compose", "options", "gateways", "federation.hub.options"}
@@ -50,14 +50,15 @@ type setup struct {
 	conditions map[string]string
 }
 
-// setups splits the scenario of each group into the system under test and the conditions. It drops values that were
-// tuned or derived from the topology, because they follow from other keys. If the parameter by names an axis, the
-// values of that axis define the rows, and the system keys become conditions.
-func setups(t *suite.Tuning, by string, groups []*Group) []setup {
+// splitIntoSetups splits the scenario keys of each group into two sets: the system under test, and the test conditions.
+// Tuned and derived values are dropped, because they follow from other keys. If the parameter by names an axis, that
+// axis identifies the system, and the keys in systemKeys count as conditions.
+func splitIntoSetups(t *suite.Tuning, by string, groups []*Group) []setup {
 	derived := map[string]bool{}
 	for _, g := range groups {
 		for key := range g.Records[0].Result.Derived {
-			// Options are recorded only where they were set or derived; every other key is always recorded.
+			// If one group derived this key, ignore the key in all groups, because all scenarios record it. Options are the
+			// exception: a scenario records an option only if it was set or derived.
 			derived[key] = !isUnderPath(key, "options", "workload.options")
 		}
 	}
@@ -78,7 +79,9 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			case by == "" && isUnderPath(key, systemKeys...):
 				system[key] = value
 			case by != "" && isUnderPath(key, by), by == "topology" && !axis && isUnderPath(key, "costs", "transport"):
-			case isUnderPath(by, "sites", "uplink") && key == "topology (content)": // the recorded topology includes these keys
+			// Ignore the topology's content when comparing sites or uplinks, because both are written into the recorded
+			// topology.
+			case isUnderPath(by, "sites", "uplink") && key == "topology (content)":
 			default:
 				conditions[key] = value
 			}

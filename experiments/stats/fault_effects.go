@@ -87,18 +87,18 @@ func (s *Score) hasFaultRuns() bool {
 	return s.faultRunsLoad == "" && (s.crash != nil || s.degradation != nil)
 }
 
-// shareFaultRuns fills in the fault results of rows that have none. It copies the results of the same system from a
-// card that differs only in the workload and in how devices reach the replicas. It prefers a card with the same
-// application and the same access.
+// copyFaultResults fills in the fault results of scorecard rows that have no runs with faults. It copies them from the
+// same system on another card. That card may differ only in the workload and in how devices reach the replicas. A card
+// with the same application and the same access path is preferred.
 //
-// Fault runs are on other cards because they use a fixed rate and a portal that survives the fault, whereas peaks need
-// a closed loop.
-func shareFaultRuns(cards []Card) {
-	shareFaultRunsAcross(cards, "workload")
-	shareFaultRunsAcross(cards, "workload", accessKey, radiosKey, "gateways")
+// Copying is needed because runs with faults end up on separate cards. They use a fixed rate and a portal that survives
+// the fault, whereas peaks are measured in a closed loop.
+func copyFaultResults(cards []Card) {
+	copyFaultResultsAcross(cards, "workload")
+	copyFaultResultsAcross(cards, "workload", accessKey, radiosKey, "gateways")
 }
 
-func shareFaultRunsAcross(cards []Card, paths ...string) {
+func copyFaultResultsAcross(cards []Card, paths ...string) {
 	for _, sameApp := range []bool{true, false} {
 		for _, to := range cards {
 			for _, from := range cards {

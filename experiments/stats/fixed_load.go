@@ -44,9 +44,10 @@ func atMaxCommonDevices(cards ...Card) []Card {
 	return cards
 }
 
-// useValueAtLoad replaces the row's peak with its value at the given load, which the row must have run. The largest
-// cluster may have run with other loads, so its value comes from its own heaviest load and is marked as a lower bound.
-// atCommonLoad later names that load.
+// useValueAtLoad replaces the row's peak with its throughput at the given load. The row must have a run with that load.
+//
+// The row's largest cluster may lack such a run. Its value is therefore taken from its own heaviest load, and is marked
+// as a lower bound. atCommonLoad later reports which load that was.
 func (s *Score) useValueAtLoad(load int64) {
 	groups := filter(Usable(*s.groups), (*Group).faultFree)
 	s.peak = peakOf(filter(filterSameSize(groups, s.peak.medianGroup), func(g *Group) bool { return g.load() == load }))

@@ -20,7 +20,7 @@ type Case struct {
 	Value, Lo, Hi float64
 	Verdict       Verdict
 
-	problem string // why the value is missing
+	missingReason string // why the value is missing
 }
 
 // Cases checks a claim with for_each for each configuration that it selects, in the order of the groups.
@@ -38,7 +38,7 @@ func Cases(s *suite.Suite, c suite.Check, groups []*Group) []Case {
 		maps.Copy(one.To, c.To)
 		x := Case{Group: g, Value: math.NaN(), Verdict: Open}
 		if m, err := checkedValue(s, one, []*Group{g}, groups); err != nil {
-			x.problem = err.Error()
+			x.missingReason = err.Error()
 		} else {
 			x.Value, x.Lo, x.Hi, x.Verdict = m.value, m.lo, m.hi, verdictOn(c, m)
 		}
@@ -62,14 +62,14 @@ func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	named, holding := map[Verdict][]string{}, 0
 	lo, hi := math.Inf(1), math.Inf(-1)
 	for _, x := range cases {
-		what := x.problem
+		what := x.missingReason
 		if what == "" {
 			what, lo, hi = formatShort(x.Value), min(lo, x.Value), max(hi, x.Value)
 		}
 		if x.Verdict == Holds {
 			holding++
 		}
-		verdict, remark := applyKnown(c, x)
+		verdict, remark := applyKnownFailure(c, x)
 		named[verdict] = append(named[verdict], strings.TrimPrefix(x.Group.Label(), x.Group.Run+" ")+": "+what+remark)
 	}
 	v.Verdict, v.Sentence = Holds, fmt.Sprintf("holds for %d of %d configurations", holding, len(cases))

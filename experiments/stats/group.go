@@ -25,7 +25,8 @@ type Group struct {
 	Records  []*store.Record
 
 	config string // the scenario without its seed, and the model version
-	// concentrators is the number of radios that the devices of the group's load curve share, or 0.
+	// concentrators is the number of radios that the devices share, or 0 if they share none. It is the same at every load
+	// of a curve.
 	concentrators int
 }
 
@@ -61,12 +62,13 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.Federation != nil { // with one_cluster, a site's size differs from the cluster's size
+		if s.Federation != nil { // with one_cluster, the scenario has the size of a site, so use the result's n and f
 			s.N, s.F = r.Result.N, r.Result.F
 		}
 		same := *s
 		same.Seed = 0
-		if s.Window.Precision > 0 && isClientSearch(r.Manifest.Axes) { // the search of each seed chose the minimum window
+		// Ignore the window's lengths when grouping, because the search may have chosen different lengths for each seed.
+		if s.Window.Precision > 0 && isClientSearch(r.Manifest.Axes) {
 			same.Window = scenario.Window{Precision: s.Window.Precision}
 			for _, a := range r.Manifest.Axes {
 				if isUnderPath(a.Path, "window", "duration", suite.Variant) {

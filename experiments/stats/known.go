@@ -36,9 +36,9 @@ func checkKnownValues(s *suite.Suite, at string, c suite.Claim) error {
 	return nil
 }
 
-// applyKnown revises the verdict on case x if the suite lists the case as a known failure. The first matching entry
-// applies. It also returns a remark for the claim's sentence. x.Group is nil for a claim without "for_each".
-func applyKnown(c suite.Claim, x Case) (Verdict, string) {
+// applyKnownFailure revises the verdict on case x if the suite lists the case as a known failure. The first matching
+// entry applies. It also returns a remark for the claim's sentence. x.Group is nil for a claim without "for_each".
+func applyKnownFailure(c suite.Claim, x Case) (Verdict, string) {
 	i := slices.IndexFunc(c.Known, func(k suite.KnownFailure) bool {
 		return x.Group == nil || k.Where.Matches(x.Group.Run, x.Group.Axes, x.Group.Scenario)
 	})
@@ -57,8 +57,8 @@ func applyKnown(c suite.Claim, x Case) (Verdict, string) {
 	return FailsAsKnown, fmt.Sprintf(" (known as %s: %s)", k.Value, k.Reason)
 }
 
-// Novelty classifies the deviation from the published number, relative to the deviation that the suite records. It
-// returns "known", "new", "worse" or "gone", or "" if no deviation needs reporting.
+// Novelty compares the current deviation from the published number with the deviation that the suite file lists as
+// known. It returns "known", "new", "worse" or "gone", or "" if there is no deviation to report.
 func (b *Beside) Novelty() string {
 	switch {
 	case b.Agreement == Agrees && b.Known != nil:

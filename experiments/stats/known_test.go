@@ -12,9 +12,9 @@ import (
 
 // Checks of forEachSuite. The slow cells serve about 100 requests per second.
 const (
-	eachAtLeast = "{value: throughput, for_each: [protocol], min: 150/s}"
-	oneAtMost   = "{value: throughput, where: {workload.rate: 400/s}, max: 200/s}"
-	slowCells   = "where: {workload.rate: 100/s}, "
+	minThroughputCheck = "{value: throughput, for_each: [protocol], min: 150/s}"
+	maxThroughputCheck = "{value: throughput, where: {workload.rate: 400/s}, max: 200/s}"
+	slowCells          = "where: {workload.rate: 100/s}, "
 )
 
 func suiteWithKnownFailure(check, known string) (*suite.Suite, error) {
@@ -33,13 +33,13 @@ func TestClaimFailsOnlyIfNewWorseOrGone(t *testing.T) {
 		verdict      Verdict
 		text         string
 	}{
-		{eachAtLeast, slowCells + "value: 70/s", FailsAsKnown, "(known as 70/s: too slow)"},
-		{eachAtLeast, slowCells + "value: 140/s", Fails, "worse than the known 140/s"},
-		{eachAtLeast, "where: {protocol: alpha, workload.rate: 100/s}, value: 70", Fails, "; fails for beta rate=100/s"},
-		{eachAtLeast, "where: {workload.rate: [100/s, 400/s]}, value: 70", Fails, "is gone; remove it"},
-		{eachAtLeast, "where: {workload.rate: [100/s, 400/s]}, value: 70", Fails, "holds for 3 of 5"},
-		{oneAtMost, "value: 0.5k/s", FailsAsKnown, "too slow"},
-		{oneAtMost, "value: 300", Fails, "worse"},
+		{minThroughputCheck, slowCells + "value: 70/s", FailsAsKnown, "(known as 70/s: too slow)"},
+		{minThroughputCheck, slowCells + "value: 140/s", Fails, "worse than the known 140/s"},
+		{minThroughputCheck, "where: {protocol: alpha, workload.rate: 100/s}, value: 70", Fails, "; fails for beta rate=100/s"},
+		{minThroughputCheck, "where: {workload.rate: [100/s, 400/s]}, value: 70", Fails, "is gone; remove it"},
+		{minThroughputCheck, "where: {workload.rate: [100/s, 400/s]}, value: 70", Fails, "holds for 3 of 5"},
+		{maxThroughputCheck, "value: 0.5k/s", FailsAsKnown, "too slow"},
+		{maxThroughputCheck, "value: 300", Fails, "worse"},
 		{"{value: throughput, where: {f: 9}, min: 2}", "value: 1", Open, "no usable cells"},
 	} {
 		s, err := suiteWithKnownFailure(c.check, c.known+", reason: too slow")
@@ -61,13 +61,13 @@ func TestBadKnownFailuresAreRejected(t *testing.T) {
 		"where: {protocol: alfa}, value: 100, reason: r": `no cell has protocol "alfa"`,
 		"where: {protocl: alpha}, value: 100, reason: r": "neither an axis nor a field",
 	} {
-		_, err := suiteWithKnownFailure(eachAtLeast, known)
+		_, err := suiteWithKnownFailure(minThroughputCheck, known)
 		require.ErrorContains(t, err, want, known)
 	}
 }
 
 func TestOverridesDropKnownFailuresOfOtherConditions(t *testing.T) {
-	s, err := suiteWithKnownFailure(eachAtLeast, "where: {protocol: alpha}, value: 100, reason: r")
+	s, err := suiteWithKnownFailure(minThroughputCheck, "where: {protocol: alpha}, value: 100, reason: r")
 	require.NoError(t, err)
 	for assignment, kept := range map[string]int{"protocol=alpha": 1, "protocol=beta": 0, "seed=2": 0, "topology=metro": 0} {
 		changed, err := s.With([]string{assignment})

@@ -69,7 +69,8 @@ func Match(a, b []*Group) Matching {
 			}
 		}
 	}
-	// Derived timeouts follow the model and the topology, and may have changed for some configurations only.
+	// If some configurations are still unpaired, retry without comparing the derived timeouts. These timeouts depend on
+	// the model and the topology, so they may differ for only some configurations.
 	if len(pairs) < min(len(a), len(b)) {
 		more, both := slices.Clone(fixed), slices.Concat(a, b)
 		for _, d := range differ {

@@ -75,7 +75,7 @@ var metrics = append([]Metric{
 	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, optionalMetric(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
 	{"written_bytes_per_req", "Bytes written to the disk of a replica", "B/op", true, optionalMetric(func(r *result.Result) *result.Fixed { return r.Cost.WrittenBytesPerReq })},
 	{"channel_utilization", "Utilization of the busiest channel", "", true, channelMetric(func(c result.Channel) *result.Fixed { return &c.Utilization })},
-	{"limit_share", "Goodput as a share of the channel's limit", "", false, limitShare},
+	{"limit_share", "Goodput as a share of the channel's limit", "", false, shareOfChannelLimit},
 	{"airtime_ms_per_req", "Airtime on the busiest channel", "ms/op", true, channelMetric(func(c result.Channel) *result.Fixed { return c.AirtimeMSPerReq })},
 	{"mac_ops_per_req", "MAC operations at the bottleneck", "1/op", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Cost.MACOpsBottleneckPerReq })},
 	{"sign_per_req", "Signatures", "1/op", true, fixedMetric(func(r *result.Result) result.Fixed { return r.Cost.SignPerReq })},
@@ -287,8 +287,8 @@ func publishedUpload(f func(*result.UploadKbps) result.Fixed) func(*result.Resul
 	}
 }
 
-// abortRate returns the aborts of a composition's first instance kind, divided by the requests that those instances
-// received before aborting.
+// abortRate returns the aborts per request of the first protocol in a composition, such as Quorum in Aliph. Requests
+// that an instance received after aborting are not counted.
 func abortRate(r *result.Result) (float64, bool) {
 	c := r.Contention
 	if c == nil || c.Aborts == nil || c.Requests == 0 {
@@ -371,7 +371,7 @@ func channelMetric(get func(result.Channel) *result.Fixed) func(*result.Result) 
 	})
 }
 
-func limitShare(r *result.Result) (float64, bool) {
+func shareOfChannelLimit(r *result.Result) (float64, bool) {
 	if r.ChannelLimit() == 0 {
 		return 0, false
 	}

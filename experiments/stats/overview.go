@@ -51,7 +51,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 	}
 	if len(headline) > 0 {
 		sentences = append(sentences, unrankedSentences(groups, cards, func(c Card, s *Score) bool {
-			return inFirstRun(c) || c.comparesPeaks() || s.hasFaultRuns() && c.groups[0].Scenario.Gossip == nil
+			return inFirstRun(c) || c.hasComparablePeaks() || s.hasFaultRuns() && c.groups[0].Scenario.Gossip == nil
 		})...)
 	}
 	return table, sentences

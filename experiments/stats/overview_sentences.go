@@ -31,7 +31,7 @@ func comparisonSentences(headline, others []Card) []string {
 	var shapes, networks, undeployable []string
 	for _, c := range others {
 		switch {
-		case !c.comparesPeaks():
+		case !c.hasComparablePeaks():
 		case c.Scores[0].peak.medianGroup.Shape().Undeployable != "":
 			undeployable = append(undeployable, c.peakSentence(headline))
 		case len(c.cardsWithOtherShape(headline)) > 0:
@@ -43,9 +43,11 @@ func comparisonSentences(headline, others []Card) []string {
 	return slices.Concat(out, shapes, scalingSentences(headline), networks, undeployable)
 }
 
-// comparesPeaks reports whether the card's rates are worth comparing. The card needs several rows. In addition, a row
-// without fault runs must have reached its peak, or all rows must have the same load.
-func (c Card) comparesPeaks() bool {
+// hasComparablePeaks reports whether the throughputs on the card are worth ranking. That requires several rows, and one
+// of these conditions:
+//   - a row that has only fault-free runs has reached its peak;
+//   - all rows were measured at the same load.
+func (c Card) hasComparablePeaks() bool {
 	reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
 	_, load := atCommonLoad(c.peaks())
 	return c.Compares() && (reached || load != "" || c.fixedLoad != "")
@@ -77,8 +79,9 @@ func scalingSentences(cards []Card) (out []string) {
 	return out
 }
 
-// atCommonLoad checks whether all peaks in list are lower bounds from the same closed-loop load. If so, it returns them
-// as exact values at that load, with the load's name. Otherwise it returns the list unchanged and "".
+// atCommonLoad handles a ranking in which no row has reached its peak, and all values are from the same closed-loop
+// load. It returns copies of the rows that are no longer marked as lower bounds, and the name of that load. For any
+// other ranking, it returns the list unchanged and "".
 func atCommonLoad(list []rankedRow) (exact []rankedRow, load string) {
 	for _, e := range list {
 		if !e.lowerBound || e.medianGroup.Scenario.Workload.Kind != workloads.Closed ||
@@ -190,7 +193,7 @@ func (c Card) scalingSentence(subject, setting string, list []rankedRow) string 
 	if largest := filterLargestSize(list); len(largest) > 1 {
 		list = largest
 	}
-	if c.fixedLoad != "" { // a row with only lighter loads is not comparable
+	if c.fixedLoad != "" { // drop the rows that reached neither their peak nor the heaviest load
 		most := slices.MaxFunc(list, func(a, b rankedRow) int { return byLoad(a.medianGroup, b.medianGroup) }).medianGroup
 		list = slices.DeleteFunc(slices.Clone(list), func(e rankedRow) bool {
 			return e.lowerBound && byLoad(e.medianGroup, most) < 0

@@ -25,7 +25,8 @@ const queueingFactor = 5
 
 // measurement summarises a metric over the seeds of a configuration.
 type measurement struct {
-	// medianGroup is the configuration that gave the median. The field runs holds the run of each seed.
+	// medianGroup is the configuration that produced the median. The field runs holds the one run per seed that is
+	// summarised.
 	medianGroup, runs *Group
 	median, min, max  float64
 	seeds             int
@@ -89,7 +90,7 @@ func peakOf(groups []*Group) *measurement {
 // by queueing.
 func StillRising(groups []*Group, rate Metric) bool {
 	heaviest := slices.MaxFunc(groups, byLoad)
-	if rate.Name == "outcome" && heaviest.hasRunWithoutOutcome() { // the run was too short to tell
+	if rate.Name == "outcome" && heaviest.hasRunWithoutOutcome() { // a run was too short to complete any useful work
 		return true
 	}
 	if isClientSearch(heaviest.Axes) {
@@ -108,7 +109,8 @@ func StillRising(groups []*Group, rate Metric) bool {
 	lowest := lowestLatency(groups)
 	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&
 		medianOf("latency_p50", heaviest) >= queueingFactor*lowest.median
-	// A portal's bundles grow with its queue, so a long queue does not prove that the peak was reached.
+	// With portals, a long queue does not prove that the peak was reached, because a portal sends larger batches as its
+	// queue grows.
 	queueing = queueing && !heaviest.Scenario.Gateways.Options().Portals
 	return !exhausted && !queueing && Summarise(heaviest.Values(rate)).Median > (1+noiseTolerance)*lighter
 }

@@ -26,13 +26,13 @@ type Peak struct {
 	// BySeed maps each seed that counts (see [PeakRule.Find]) to its highest rate. Runs holds the runs with these rates.
 	BySeed map[int64]float64
 	Runs   *Group
-	// At is the load at which the median seed had its peak.
+	// At is the group, and thus the load, that produced the median of the per-seed peaks.
 	At *Group
 	// Rising is set if a heavier load might give a higher rate. GeneratorLimited is set if the load generator was the
 	// bottleneck at the heaviest load.
 	Rising, GeneratorLimited bool
 
-	// uncountedSeeds lists the seeds that are missing from BySeed because none of their admitted runs was near the peak.
+	// uncountedSeeds lists the seeds that are omitted from BySeed because they have no eligible run near the peak.
 	uncountedSeeds []int64
 }
 

@@ -23,8 +23,8 @@ const (
 
 // Beside pairs a published number with the measured number. Missing numbers are NaN.
 type Beside struct {
-	// ID identifies the published figure or table, if it can be reproduced. Text describes its set of numbers, and Of
-	// names this number within the set.
+	// ID identifies the published figure or table, if it can be reproduced. Text describes the whole set of published
+	// numbers. The field Of names this number within the set.
 	ID, Text, Of, Unit string
 	Here, Published    float64
 	// Lo and Hi bound the median of the runs if HasCI; N is how many runs there are.

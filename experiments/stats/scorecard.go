@@ -45,9 +45,11 @@ type Score struct {
 	// may instead compare the two sizes at the same load.
 	Scalability  float64
 	MostReplicas int
-	// Attacks counts the attacks that have a matching fault-free run. Survived counts the attacks in which every run was
-	// safe and made progress. Kept is the lowest share of the goodput or outcomes that remained under an attack. A row
-	// without attack runs takes these values from the same system under another load.
+	// Attacks counts the attacks for which a fault-free baseline was run. Survived counts the attacks under which every
+	// run was safe and made progress. Kept is the lowest fraction of the baseline's goodput or useful work that remained
+	// under any attack.
+	//
+	// If the row has no runs with attacks, the three values are copied from the same system under another load.
 	Attacks, Survived int
 	Kept              float64
 	// CPCT is the cost of a million transactions in USD, and Energy is in joules per transaction. Both are measured at
@@ -63,11 +65,11 @@ type Score struct {
 	scalabilityLoad    string
 	faultModel, safety string
 	isMarketplace      bool
-	// system identifies the row across cards.
+	// system identifies the system under test. It is used to find the same system on other scorecards.
 	system string
 	groups *[]*Group // a pointer keeps Score comparable
-	// crash and degradation are nil if the row has no such fault runs. If they were copied from another card,
-	// faultRunsLoad names that card's load.
+	// crash and degradation summarise the row's runs with crashes and with other faults. Each is nil without such runs.
+	// They may be copied from a scorecard with another load, in which case faultRunsLoad names that load.
 	crash         *crashEffect
 	degradation   *degradation
 	faultRunsLoad string
@@ -110,7 +112,7 @@ func allCards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) 
 	if by == "protocol" || by == suite.Variant {
 		by = ""
 	}
-	all := setups(t, by, groups)
+	all := splitIntoSetups(t, by, groups)
 	var cards []Card
 	var conditions []map[string]string
 	for _, same := range partition(all, func(s setup) string { return fmt.Sprint(s.conditions) }) {
@@ -151,7 +153,7 @@ func allCards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) 
 	for i, title := range conditionTitles(conditions) {
 		cards[i].Title = title
 	}
-	shareFaultRuns(cards)
+	copyFaultResults(cards)
 	return cards
 }
 

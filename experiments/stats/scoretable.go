@@ -88,8 +88,9 @@ func (s *Score) nameWithBackupShare(m *measurement) string {
 	return s.Of + " (" + m.medianGroup.backupText() + ")"
 }
 
-// backupShareNote returns the Backup instance's share of the requests of m, in parentheses. The row's name already
-// describes the peak, so the note is empty if the Backup dominated both m and the peak, or neither.
+// backupShareNote returns, in parentheses, the share of the requests in m that the Backup instance served. The row's
+// name already shows whether the Backup served most requests at the peak. The note is therefore empty unless m differs
+// from the peak in that respect.
 func (s *Score) backupShareNote(m *measurement) string {
 	if m == nil || m.medianGroup.MostlyBackup() == s.MostlyBackup {
 		return ""

@@ -59,8 +59,8 @@ func (g *Group) RadioUse() string {
 	return ""
 }
 
-// radios returns the group's value for the selection key "radios". On a Wi-Fi channel, all loads of one curve have the
-// same value.
+// radios returns the value that a suite.Match on the key "radios" is compared with. On a Wi-Fi channel, the value is
+// the same at every load of a curve.
 func (g *Group) radios() string {
 	switch {
 	case g.concentrators > 0:
@@ -71,7 +71,8 @@ func (g *Group) radios() string {
 	return strconv.Itoa(g.Scenario.ClientHosts)
 }
 
-// matches is like [suite.Match.Matches], but the key "radios" selects all loads of a curve together.
+// matches is like [suite.Match.Matches], but compares the key "radios" with g.radios(). That value is the same at every
+// load of a curve, so a match selects either the whole curve or none of it.
 func (g *Group) matches(m suite.Match) bool {
 	if _, named := m[radiosKey]; named && g.RadioUse() != "" {
 		axes := append([]scenario.Axis{{Path: radiosKey, Value: g.radios()}}, g.Axes...)
@@ -87,10 +88,11 @@ func (g *Group) radioAxes() []scenario.Axis {
 	})
 }
 
-// findConcentrators sets Group.concentrators, the number of radios that the devices share. At a light load every device
-// has its own radio anyway, so the scenario does not show whether the group belongs to a curve with shared radios. Such
-// a group copies the value from a heavier load that has enough radios. That load is looked up first in the same series,
-// then in the same run, and then in the same site.
+// findConcentrators sets Group.concentrators, the number of radios that the devices share.
+//
+// At a light load there are so few devices that each has its own radio, even on a curve that shares radios at heavier
+// loads. A group with such a light load copies the value from a group with a heavier load and enough radios. The
+// heavier group is looked up first in the same series, then in the same run, and then in the same site.
 func findConcentrators(groups []*Group) {
 	groups = filter(groups, func(g *Group) bool { return g.hasRadios() })
 	site := func(g *Group) string { return fmt.Sprint(g.Scenario.Topology, g.Entry(), g.radioAxes()) }

@@ -11,8 +11,8 @@ func (g *Group) shapeLabels() []string {
 	return labels
 }
 
-// shapeCaveats returns one sentence, preceded by a space, for each shape label in list. It names the affected rows
-// unless all rows have the label.
+// shapeCaveats returns a sentence for each caveat that applies to the rows in list, such as "not deployable". Each
+// sentence is preceded by a space. If a caveat applies to only some rows, its sentence names them.
 func shapeCaveats(list []rankedRow) (text string) {
 	var labels []string
 	rows := map[string][]string{}
@@ -66,7 +66,9 @@ func (c Card) hasDifferentRanking(other Card) bool {
 			if beats(here, i, j) && beats(there, j, i) {
 				return true
 			}
-			if beats(here, i, j) != beats(there, i, j) { // a margin that barely exceeds the noise does not count
+			// The row wins on only one card. Count that only if the ratio of the two rows changed by more than twice the
+			// noise.
+			if beats(here, i, j) != beats(there, i, j) {
 				change := here[i].median / here[j].median * there[j].median / there[i].median
 				shifted = shifted || max(change, 1/change) > 1+2*noiseTolerance
 			}

@@ -9,8 +9,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// GroupsAt is like Groups, but uses the given positions, keyed by cell id, instead of the recorded positions. A cell
-// with several positions is in several groups. A cell with no entry keeps the position in its manifest.
+// GroupsAt is like [Groups], but overrides where each cell is in the suite. The map positions gives the run names and
+// axis values by cell id. A cell with several positions joins several groups. A cell that is not in the map keeps the
+// position from its manifest.
 func GroupsAt(records []*store.Record, positions map[string][]scenario.Position) ([]*Group, error) {
 	var placed []*store.Record
 	for _, r := range records {

@@ -14,16 +14,16 @@ import (
 func ReopenClaims(verdicts []ClaimVerdict, absent []Absence) {
 	for i := range verdicts {
 		v := &verdicts[i]
-		if k := slices.IndexFunc(absent, func(a Absence) bool { return a.hitCPULimit && v.dependsOn(a.Group) }); k >= 0 {
+		if k := slices.IndexFunc(absent, func(a Absence) bool { return a.hitCPULimit && v.dependsOnMissing(a.Group) }); k >= 0 {
 			v.Verdict = Open
 			v.Sentence = absent[k].Group.Label() + " was stopped at the CPU limit; in the finished cells: " + v.Sentence
 		}
 	}
 }
 
-// dependsOn reports whether the verdict could change if the missing configuration g were measured. That is the case if
-// g is one of the loads behind a peak in the claim, or could be the claim's first counterexample.
-func (v *ClaimVerdict) dependsOn(g *Group) bool {
+// dependsOnMissing reports whether the verdict could change if the missing configuration g were measured. That is the
+// case if g is one of the loads behind a peak in the claim, or could be the claim's first counterexample.
+func (v *ClaimVerdict) dependsOnMissing(g *Group) bool {
 	c := &v.Claim.Check
 	selects := func(m suite.Match) bool { return m.Matches(g.Run, g.Axes, g.Scenario) }
 	switch {

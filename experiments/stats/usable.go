@@ -92,7 +92,7 @@ func Omitted(records []*store.Record, groups []*Group) string {
 	return strings.TrimSpace(text + " " + shortWindowNote(groups))
 }
 
-// Absence is a configuration or a search of a suite that has no usable run.
+// Absence describes a configuration, or a load search, for which a suite has no usable run.
 type Absence struct {
 	// Group has the coordinates, and no records.
 	Group *Group

@@ -68,8 +68,8 @@ func Judge(out *result.Outcome, g Gates) {
 		fail("the generator's host was busy for %d %% of the time; at most %d %% is allowed: use more client hosts", v.GeneratorCPUPermille/10, g.CPUPermille/10)
 	}
 	excused := r.Mode == "sim" && (r.Steady.Saturated || r.Spike != nil) && isSystemBottleneck(out)
-	// A real device also waits for its previous transaction, and the latency includes that wait. So behind portals, late
-	// sending is not a fault of the generator.
+	// Late sending is also acceptable for simulated devices behind portals. A real device waits for its previous
+	// transaction too, and the measured latency includes that wait.
 	excused = excused || r.Mode == "sim" && r.Shape != nil && r.Shape.Portals > 0 && hasEnoughDevices(out)
 	if r.Load == "open" && !excused {
 		lag := int64(v.GeneratorLagP99MS)

@@ -9,10 +9,10 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// adaptEdge removes the "edge" option from a cell whose protocol does not support it, so that a suite can set the
+// adaptEdgeOption removes the "edge" option from a cell whose protocol does not support it, so that a suite can set the
 // option for all protocols at once. It reports whether to keep the cell. The cell is dropped if an axis would wrongly
 // label it edge=true.
-func (e *expander) adaptEdge(cell *Cell, base, doc *strict.Document) (keep bool) {
+func (e *expander) adaptEdgeOption(cell *Cell, base, doc *strict.Document) (keep bool) {
 	isAxis := slices.ContainsFunc(cell.Axes, func(a scenario.Axis) bool { return a.Path == scenario.EdgeKey })
 	if !isAxis && !base.Has(scenario.EdgeKey) {
 		return true

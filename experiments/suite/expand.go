@@ -77,7 +77,8 @@ func (c *Cell) Label() string {
 	return display.WithEdge(strings.Join(parts, " "), c.Scenario != nil && c.Scenario.Edge())
 }
 
-// Positions returns the cell's own position, followed by the shared ones.
+// Positions returns every place (run name and axis values) at which the cell occurs in its suite, starting with the
+// first occurrence.
 func (c *Cell) Positions() []scenario.Position {
 	return append([]scenario.Position{{Run: c.Run, Axes: c.Axes}}, c.Shared...)
 }
@@ -151,7 +152,7 @@ type expander struct {
 	// onResolveError, if not nil, is called for each cell that cannot be resolved. Expansion then skips the cell instead
 	// of failing.
 	onResolveError func(Cell, error)
-	// edgeError is the error that adaptEdge suppressed. It is reported if no protocol of the suite has the option.
+	// edgeError is the error that adaptEdgeOption suppressed. It is reported if no protocol of the suite has the option.
 	edgeError error
 }
 
@@ -211,7 +212,7 @@ func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, 
 			}
 		}
 	}
-	if !e.adaptEdge(cell, base, doc) {
+	if !e.adaptEdgeOption(cell, base, doc) {
 		return nil
 	}
 	return e.add(cell, doc)
@@ -401,8 +402,8 @@ func (m Match) Selects(c *Cell) bool {
 	return slices.ContainsFunc(c.Positions(), func(p scenario.Position) bool { return m.Matches(p.Run, p.Axes, c.Scenario) })
 }
 
-// checkMatches rejects keys that can never match.
-func (s *Suite) checkMatches() error {
+// checkMatchKeys rejects keys that can never match.
+func (s *Suite) checkMatchKeys() error {
 	known := map[string]bool{"run": true}
 	for k := range matchableFields {
 		known[k] = true
@@ -471,7 +472,7 @@ func (s *Suite) checkMatches() error {
 		for _, m := range append([]Match{c.Check.Of, c.Check.To, c.Check.Where}, c.Check.Except...) {
 			err := check(at, m)
 			if err == nil && len(c.Check.ForEach) > 0 {
-				err = s.checkValues(at, m)
+				err = s.checkMatchValues(at, m)
 			}
 			if err != nil {
 				return err
@@ -497,7 +498,7 @@ func (s *Suite) checkMatches() error {
 			return err
 		}
 	}
-	if err := s.checkKnown(check); err != nil {
+	if err := s.checkKnownResults(check); err != nil {
 		return err
 	}
 	return s.checkTuning(series, check)

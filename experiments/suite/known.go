@@ -25,9 +25,9 @@ type KnownUnsteady struct {
 	Reason string `key:"reason" doc:"one line: what was measured, and why it is not steady"`
 }
 
-// dropKnown removes the known failures and known unsteady cells from a suite that is converted to another mode, because
-// they were not measured in that mode.
-func dropKnown(doc *strict.Document) {
+// dropKnownFailures removes the known failures and known unsteady cells from a suite that is converted to another mode,
+// because they were not measured in that mode.
+func dropKnownFailures(doc *strict.Document) {
 	doc.Delete("known_unsteady")
 	if claims := child(doc.Root, "claims"); claims != nil {
 		for _, claim := range claims.Content {
@@ -36,8 +36,8 @@ func dropKnown(doc *strict.Document) {
 	}
 }
 
-// checkKnown validates the known results. checkKeys rejects a selection with an unknown key.
-func (s *Suite) checkKnown(checkKeys func(path string, m Match) error) error {
+// checkKnownResults validates the known results. checkKeys rejects a selection with an unknown key.
+func (s *Suite) checkKnownResults(checkKeys func(path string, m Match) error) error {
 	check := func(at string, where Match, reason string) error {
 		if reason == "" {
 			return s.doc.Errorf(at, "a known result needs a reason")
@@ -45,7 +45,7 @@ func (s *Suite) checkKnown(checkKeys func(path string, m Match) error) error {
 		if err := checkKeys(at+".where", where); err != nil {
 			return err
 		}
-		return s.checkValues(at+".where", where)
+		return s.checkMatchValues(at+".where", where)
 	}
 	for i, c := range s.Claims {
 		for j, k := range c.Known {

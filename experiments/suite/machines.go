@@ -13,9 +13,9 @@ import (
 // Calibrates reports whether the suite runs on remote machines and is compared with a simulation of them.
 func (s *Suite) Calibrates() bool { return s.hasTwin && s.Mode == scenario.Cluster }
 
-// OnMachines adapts the suite to the given number of machines. [Suite.Calibrates] must be true. Clusters that need more
-// machines run only in the simulated [Suite.Twin]. topology and costs are the files that describe the machines, or ""
-// to keep the suite's settings.
+// OnMachines adapts the suite to run on the given number of real machines. [Suite.Calibrates] must be true. Clusters
+// that need more machines are only simulated; see [Suite.Twin]. The parameters topology and costs name the files that
+// describe the machines, or are "" to keep the suite's settings.
 func (s *Suite) OnMachines(c *scenario.Catalog, machines int, topology, costs string) (*Suite, error) {
 	const origin = "--machines"
 	doc := s.doc.Clone()

@@ -111,9 +111,9 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 	return m, nil
 }
 
-// checkValues rejects names of runs and values of axes that the suite does not have. A claim with for_each would
+// checkMatchValues rejects names of runs and values of axes that the suite does not have. A claim with for_each would
 // otherwise hold for fewer configurations than its author meant.
-func (s *Suite) checkValues(path string, m Match) error {
+func (s *Suite) checkMatchValues(path string, m Match) error {
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		have := s.AxisValues(key)
 		if key == "run" && len(s.Cells) == 0 {
@@ -122,7 +122,8 @@ func (s *Suite) checkValues(path string, m Match) error {
 				have = append(have, r.Name)
 			}
 		}
-		// A field such as clients also has values that are derived or set outside of the axes.
+		// Do not check scenario fields such as "clients". They can have valid values that no axis lists, because the values
+		// are derived or set elsewhere.
 		if len(have) == 0 || matchableFields[key] != nil && key != "protocol" || slices.Contains(have, m[key]) {
 			continue
 		}

@@ -41,7 +41,7 @@ func (s *Suite) In(mode string) (*Suite, error) {
 		return nil, err
 	}
 	if mode != current {
-		dropKnown(doc)
+		dropKnownFailures(doc)
 		if err := doc.Set("suite", s.Name+"-"+mode, "--mode"); err != nil {
 			return nil, err
 		}

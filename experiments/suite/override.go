@@ -41,7 +41,7 @@ func (s *Suite) With(assignments []string) (*Suite, error) {
 	if len(s.Cells) > 0 {
 		return nil, s.doc.Errorf("cells", "a list of cells cannot be changed; change the suite that it was expanded from")
 	}
-	overrides, err := parseOverrides(s.adaptToShape(assignments))
+	overrides, err := parseOverrides(s.adaptToRadiosAndPortals(assignments))
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +142,9 @@ func (o *override) replaces(path string) bool {
 		slices.Contains(o.displacedKeys, "gateways") && isNestedIn(path, "gateways")
 }
 
-// apply rewrites the base, the matrix and the runs.
+// apply applies the override to the suite's base scenario, matrix and runs.
 func (o *override) apply(doc *strict.Document) error {
-	o.prune(child(doc.Root, "base"), "")
+	o.removeReplacedKeys(child(doc.Root, "base"), "")
 	// The document copies the value, and remembers its origin for errors.
 	const scratch = "override"
 	if err := doc.Set(scratch, o.value, o.origin); err != nil {
@@ -181,21 +181,21 @@ func selectsOpenLoop(m *yaml.Node) bool {
 	return child(m, "workload.kind").Value == "open" || child(child(m, "workload"), "kind").Value == "open"
 }
 
-// prune recursively removes the replaced keys from a mapping. prefix is the path of the mapping itself.
-func (o *override) prune(m *yaml.Node, prefix string) {
+// removeReplacedKeys recursively removes the replaced keys from a mapping. prefix is the path of the mapping itself.
+func (o *override) removeReplacedKeys(m *yaml.Node, prefix string) {
 	if m.Kind != yaml.MappingNode {
 		return
 	}
 	deleteKeys(m, func(key string) bool { return o.replaces(prefix + key) })
 	for key, value := range entries(m) {
-		o.prune(value, prefix+key+".")
+		o.removeReplacedKeys(value, prefix+key+".")
 	}
 }
 
-// applyToSet rewrites the assignments of a run or variant. If those assignments replace the whole section that contains
-// o.key, o is appended after them so that it still applies.
+// applyToSet applies the override to the "set" mapping of a run or variant, by removing the keys that it replaces. If
+// the mapping assigns a whole section that contains o.key, the override is also appended, so that it takes precedence.
 func (o *override) applyToSet(set, value *yaml.Node) {
-	o.prune(set, "")
+	o.removeReplacedKeys(set, "")
 	for key := range entries(set) {
 		if isNestedIn(o.key, key) && !o.isAxis {
 			setKey(set, o.key, value)
@@ -204,7 +204,7 @@ func (o *override) applyToSet(set, value *yaml.Node) {
 	}
 }
 
-// applyToMatrix rewrites the axes of a run, or those of the suite itself.
+// applyToMatrix applies the override to the matrix of a run, or to the suite's main matrix.
 func (o *override) applyToMatrix(run, value *yaml.Node) error {
 	matrix, needsAxis := child(run, "matrix"), o.isAxis
 	for name, set := range entries(child(matrix, Variant)) {
@@ -217,7 +217,7 @@ func (o *override) applyToMatrix(run, value *yaml.Node) error {
 		needsAxis = needsAxis || standardKey(path) == o.key || isNestedIn(o.key, path)
 		if path != Variant {
 			for _, v := range values.Content {
-				o.prune(v, path+".")
+				o.removeReplacedKeys(v, path+".")
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 func (o *override) adaptSelections(doc *strict.Document) {
 	var dropped []string
 	deleteItems(child(doc.Root, "claims"), func(claim *yaml.Node) bool {
-		deleteItems(child(claim, "known"), o.invalidatesKnown)
+		deleteItems(child(claim, "known"), o.invalidatesKnownResult)
 		check := child(claim, "check")
 		deleteItems(child(check, "except"), o.retargetMatch)
 		deleteItems(child(check, "for_each"), func(key *yaml.Node) bool { return o.removesAxis(key.Value) })
@@ -24,7 +24,7 @@ func (o *override) adaptSelections(doc *strict.Document) {
 		return obsolete
 	})
 	deleteItems(child(doc.Root, "thresholds"), func(t *yaml.Node) bool { return o.retargetMatch(child(t, "where")) })
-	deleteItems(child(doc.Root, "known_unsteady"), o.invalidatesKnown)
+	deleteItems(child(doc.Root, "known_unsteady"), o.invalidatesKnownResult)
 	deleteItems(child(doc.Root, "exclude"), o.retargetMatch)
 	o.retargetMatch(child(child(doc.Root, "tune"), "where"))
 	figures := figureNames(doc)
@@ -45,8 +45,9 @@ func (o *override) adaptSelections(doc *strict.Document) {
 	}
 }
 
-// invalidatesKnown reports whether a known result may have been measured with another value of the overridden key.
-func (o *override) invalidatesKnown(known *yaml.Node) bool {
+// invalidatesKnownResult reports whether the override makes one of the suite's known failures or known unsteady cells
+// obsolete. That is the case if the entry may have been measured with another value of the overridden key.
+func (o *override) invalidatesKnownResult(known *yaml.Node) bool {
 	where := child(known, "where")
 	return o.retargetMatch(where) || !hasKey(where, o.key)
 }
@@ -57,9 +58,9 @@ func (o *override) removesAxis(path string) bool {
 	return standardKey(path) != o.key && o.replaces(path) && matchableFields[path] == nil
 }
 
-// retargetMatch restricts a Match to the values that cells still have after the override. If no value remains, it
-// returns true and makes the Match select the first new value instead. If the new values are unknown, the Match then
-// selects any value.
+// retargetMatch updates a Match so that it still selects cells after the override. It removes the values that no cell
+// has any more. If no value remains, the Match selects the override's first value instead. If the override's values are
+// unknown, the key is removed from the Match. The result is true in the last two cases.
 func (o *override) retargetMatch(match *yaml.Node) (changed bool) {
 	for i := 0; i < len(match.Content); i += 2 {
 		match.Content[i].Value = standardKey(match.Content[i].Value)

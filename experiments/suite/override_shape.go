@@ -14,14 +14,16 @@ import (
 
 const portalsPath = "portals"
 
-// adaptToShape rewrites assignments that contradict the radios or portals of the suite's base.
-func (s *Suite) adaptToShape(assignments []string) (adapted []string) {
+// adaptToRadiosAndPortals rewrites the key=value overrides that conflict with the keys "radios" or "portals" in the
+// suite's base scenario.
+func (s *Suite) adaptToRadiosAndPortals(assignments []string) (adapted []string) {
 	base := child(s.doc.Root, "base")
 	if hasKey(base, portalsPath) && slices.ContainsFunc(assignments, excludesPortals) {
-		adapted = []string{portalsPath + "=0"} // a later assignment replaces it
+		adapted = []string{portalsPath + "=0"} // comes first, so that the user's own "portals" value wins
 	}
 	for _, a := range assignments {
-		// Use radios, which unlike client_hosts may exceed the number of devices at light loads.
+		// Set "radios" instead of "client_hosts". At light loads the value may exceed the number of devices, which only
+		// "radios" allows.
 		if hosts, ok := strings.CutPrefix(a, "client_hosts="); ok && hasKey(base, "radios") {
 			a = "radios=" + hosts
 		}
@@ -47,8 +49,8 @@ func excludesPortals(assignment string) bool {
 		anyValue("options", scenario.BlockOption, func(n *yaml.Node) bool { return n.Value != "1" })
 }
 
-// skipsRun reports whether the override leaves a run unchanged. A run with portals: 0 never gets portals, and
-// clients=auto does not apply to an open loop with a fixed number of devices.
+// skipsRun reports whether the override must not be applied to a run of the suite. An override of "portals" skips runs
+// that set "portals: 0". The override "clients=auto" skips open-loop runs with a fixed number of devices.
 func (o *override) skipsRun(run *yaml.Node) bool {
 	switch set := child(run, "set"); o.key {
 	case portalsPath:

@@ -19,7 +19,8 @@ type Published struct {
 	Where  Match  `key:"where" doc:"cells that are compared"`
 	To     Match  `key:"to" doc:"baseline cells: each value is divided by theirs, and the numbers are ratios"`
 	By     string `key:"by" doc:"axis or field by whose values the numbers are keyed; metric if they belong to metrics, such as outage[1] and outage[2]"`
-	// A value that is not comparable needs a reason, either its own or NotComparable for the whole set.
+	// Values holds the published numbers. To mark numbers as not comparable, give a reason: either with a single number,
+	// or in NotComparable for the whole set.
 	Values        Numbers    `key:"values" doc:"published values, with units as in the bounds of claims; a value with its own reason is written {value: 5ms, reason: why it differs} or {value: 5ms, not_comparable: why}; known: 7ms in such a mapping records the result that is known to differ"`
 	Tolerance     strict.PPM `key:"tolerance" max:"1000000" doc:"largest relative difference that counts as agreement; 10% if left out"`
 	Bound         string     `key:"bound" enum:"min,max" doc:"the numbers are the minimum or maximum of many published values, so results above the minimum or below the maximum also agree"`

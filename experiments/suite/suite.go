@@ -268,7 +268,8 @@ type Check struct {
 	Except  []Match  `key:"except" doc:"configurations that for_each leaves out"`
 }
 
-// Subject selects the cells whose value or ratio is bounded.
+// Subject returns the selection of cells that the check tests: the numerator's cells for a ratio, and c.Where
+// otherwise.
 func (c *Check) Subject() Match {
 	if c.Ratio != "" {
 		return c.Of
@@ -439,7 +440,7 @@ func (s *Suite) check() error {
 		}
 		names[r.Name] = true
 	}
-	if err := s.checkMatches(); err != nil {
+	if err := s.checkMatchKeys(); err != nil {
 		return err
 	}
 	figures, err := s.checkFigures()

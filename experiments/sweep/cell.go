@@ -24,7 +24,7 @@ func (s *sweeper) runCellOrSearch(c *suite.Cell) error {
 		if err != nil {
 			return err
 		}
-		s.finishCell(s.applyKnown(c, r), r.Ran)
+		s.finishCell(s.applyKnownUnsteady(c, r), r.Ran)
 		return nil
 	}
 	var worst CellReport

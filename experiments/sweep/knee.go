@@ -14,12 +14,12 @@ const (
 	firstClients, maxClients = 8, 1 << 16
 	// minCurvePoints is the minimum number of usable loads on a curve.
 	minCurvePoints = 6
-	// maxUnusable is the number of consecutive unusable loads at which a search gives up.
-	maxUnusable = 3
+	// maxUnusableLoads is the number of consecutive unusable loads at which a search gives up.
+	maxUnusableLoads = 3
 	// plateauPercent is the gain in goodput below which more clients only lengthen the queues. Near the plateau each
 	// doubling gains about half as much as the last, so this also bounds the gain that the search leaves unmeasured.
 	plateauPercent = 5
-	// peakWindowFactor is the window length that confirms a peak, as a multiple of the scenario's minimum window.
+	// A peak is accepted only if it was measured over at least peakWindowFactor times the scenario's minimum window.
 	peakWindowFactor = 3
 )
 
@@ -86,7 +86,7 @@ func (c *kneeSearch) probe(clients int) error {
 // raiseLoadToPlateau raises the number of clients until the goodput stops growing. It quadruples the number if the
 // previous step more than doubled the goodput, and doubles the number otherwise.
 func (c *kneeSearch) raiseLoadToPlateau() error {
-	for clients, failures := firstClients, 0; clients <= maxClients && !c.reachedPlateau && failures < maxUnusable; clients *= 2 {
+	for clients, failures := firstClients, 0; clients <= maxClients && !c.reachedPlateau && failures < maxUnusableLoads; clients *= 2 {
 		before := c.goodput[c.peakClients]
 		if err := c.probe(clients); err != nil {
 			return err
@@ -95,7 +95,8 @@ func (c *kneeSearch) raiseLoadToPlateau() error {
 		if failures++; g > 0 {
 			failures = 0
 		}
-		if _, known := c.goodput[clients/2]; !known && 2*g < 3*before { // the step skipped the knee
+		// The goodput grew by less than half, so the knee may be at the skipped load. Measure that load too.
+		if _, known := c.goodput[clients/2]; !known && 2*g < 3*before {
 			if err := c.probe(clients / 2); err != nil {
 				return err
 			}

@@ -10,9 +10,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// applyKnown revises the exit code of a cell that the suite records as unsteady. The cell keeps its state, so its
-// numbers stay out of tables and figures.
-func (s *sweeper) applyKnown(c *suite.Cell, r CellReport) CellReport {
+// applyKnownUnsteady adjusts the exit code of a cell that the suite lists under known_unsteady. Such a cell passes if
+// it is unsteady, and fails if it has become steady. Its state is unchanged, so unsteady results are still omitted from
+// tables and figures.
+func (s *sweeper) applyKnownUnsteady(c *suite.Cell, r CellReport) CellReport {
 	i := slices.IndexFunc(s.Suite.KnownUnsteady, func(k suite.KnownUnsteady) bool { return k.Where.Selects(c) })
 	switch {
 	case i < 0:
@@ -24,7 +25,7 @@ func (s *sweeper) applyKnown(c *suite.Cell, r CellReport) CellReport {
 	return r
 }
 
-// isOnlyUnsteady reports whether a run is undecided for no other reason than its adaptive window.
+// isOnlyUnsteady reports whether a run's only problem is that its adaptive window reached no steady state.
 func isOnlyUnsteady(r *result.Result) bool {
 	if r == nil || !r.Steady.Undecided {
 		return false

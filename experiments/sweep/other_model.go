@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Counterparts combines [Statuses] and [Positions] for records of another model version, whose ids this program cannot
-// compute. A record matches the cell with the same scenario. Derived timeouts depend on the model and may differ, so a
-// record also matches the cell at the same position in the suite.
+// Counterparts returns the results of [Statuses] and [Positions] for records of another model version. This program
+// cannot compute the ids of such records, so it matches them to cells by their scenario. If that fails, for example
+// because derived timeouts differ between the models, it matches them by their position in the suite.
 //
 // The parameter ids, if not nil, lists the cells of the recorded suite. A record that is not listed can then match only
 // a probe of a search.
@@ -60,7 +60,8 @@ func Counterparts(
 	return list, positions, nil
 }
 
-// indexCandidates indexes records, newest first, by their positions and by the id that their scenario has now.
+// indexCandidates indexes the records' manifests under two kinds of key: each position in the suite (see positionKey),
+// and the cell id that this program computes for the recorded scenario. Each list has the newest record first.
 func indexCandidates(records []*store.Record, catalog *scenario.Catalog) map[string][]*store.Manifest {
 	records = slices.Clone(records)
 	slices.SortStableFunc(records, func(a, b *store.Record) int { return strings.Compare(b.Manifest.StartUTC, a.Manifest.StartUTC) })
@@ -69,7 +70,7 @@ func indexCandidates(records []*store.Record, catalog *scenario.Catalog) map[str
 		m := r.Manifest
 		s, err := scenario.Parse(r.Dir, m.Scenario, scenario.AsRecorded)
 		if err != nil {
-			continue // no cell of this program has such a scenario
+			continue // this program cannot parse the scenario, so none of its cells can match
 		}
 		for _, p := range append([]scenario.Position{{Run: m.Run, Axes: m.Axes}}, m.Shared...) {
 			key := positionKey(p, m.Seed, s.Window.Measure)

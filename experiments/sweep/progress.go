@@ -36,14 +36,14 @@ type progress struct {
 	bar           *progressbar.ProgressBar
 	started       time.Time
 
-	mu              sync.Mutex
-	done, ran       int
-	failed, invalid int
-	pendingSearches map[string]bool // ids of the unfinished searches
-	searchesRun     int             // searches among the cells that ran
-	running         []*runningCell  // oldest first
-	quit            chan struct{}
-	stopped         sync.WaitGroup
+	mu                  sync.Mutex
+	cellsDone, cellsRun int
+	failed, invalid     int
+	pendingSearches     map[string]bool // ids of the unfinished searches
+	searchesRun         int             // searches among the cells that ran
+	running             []*runningCell  // oldest first
+	quit                chan struct{}
+	stopped             sync.WaitGroup
 }
 
 func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *progress {
@@ -99,9 +99,9 @@ func (p *progress) printPeriodically() {
 
 // eta returns the remaining time as a part of a line, or "" if it is unknown. It is called with the lock held.
 func (p *progress) eta() string {
-	if due := p.total - p.done - max(p.recordedCells-(p.done-p.ran), 0); p.ran > 0 && due > 0 {
+	if due := p.total - p.cellsDone - max(p.recordedCells-(p.cellsDone-p.cellsRun), 0); p.cellsRun > 0 && due > 0 {
 		extra := SearchWork - 1
-		eta := time.Since(p.started) / time.Duration(p.ran+extra*p.searchesRun) *
+		eta := time.Since(p.started) / time.Duration(p.cellsRun+extra*p.searchesRun) *
 			time.Duration(due+extra*len(p.pendingSearches))
 		return "  ETA " + eta.Round(time.Second).String()
 	}
@@ -110,7 +110,7 @@ func (p *progress) eta() string {
 
 // line returns the plain progress line. The caller must hold p.mu.
 func (p *progress) line() string {
-	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.done, p.total,
+	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.cellsDone, p.total,
 		len(p.running), p.failed, p.invalid, p.eta())
 	if len(p.running) > 0 {
 		s += "  [" + p.running[0].String() + "]"
@@ -158,9 +158,9 @@ func (p *progress) updateDescription() {
 func (p *progress) countFinishedCell(r CellReport, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done++
+	p.cellsDone++
 	if r.Ran {
-		p.ran++
+		p.cellsRun++
 		if p.pendingSearches[r.ID] {
 			p.searchesRun++
 		}

@@ -26,7 +26,7 @@ func TestETAIgnoresRecordedCells(t *testing.T) {
 		{"recorded cells came first", 8, 9, 1, "ETA 1m0s"},
 		{"only recorded ones are left", 8, 2, 2, ""},
 	} {
-		p := &progress{total: 10, recordedCells: c.known, done: c.done, ran: c.ran}
+		p := &progress{total: 10, recordedCells: c.known, cellsDone: c.done, cellsRun: c.ran}
 		due := p.total - max(c.known, 0) - c.ran
 		if due > 0 {
 			p.started = time.Now().Add(-time.Minute / time.Duration(due) * time.Duration(c.ran))
@@ -44,7 +44,7 @@ func TestStatusAdvancesAfterTheWindow(t *testing.T) {
 }
 
 func TestETACountsSearchAsManyCells(t *testing.T) {
-	p := &progress{total: 1 + SearchWork, done: 1, ran: 1, searchesRun: 1, started: time.Now().Add(-time.Hour)}
+	p := &progress{total: 1 + SearchWork, cellsDone: 1, cellsRun: 1, searchesRun: 1, started: time.Now().Add(-time.Hour)}
 	require.Contains(t, p.line(), "ETA 1h")
 }
 

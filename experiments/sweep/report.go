@@ -49,7 +49,7 @@ type Report struct {
 	Cards []stats.Card
 	// Simulated holds the simulated twins of cells that ran on real processes; the caller of Sweep may set it.
 	Simulated []*stats.Group
-	// Scores and SameConditions are the Scores and SameLoads of the first card.
+	// Scores is a copy of Cards[0].Scores, and SameConditions is a copy of Cards[0].SameLoads.
 	Scores         []stats.Score
 	SameConditions bool
 	// FaultNote warns that the suite's protocols have different fault models; "" if they do not.

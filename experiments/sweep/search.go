@@ -67,7 +67,8 @@ func searchKnee(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) 
 			w.Measure *= peakWindowFactor + 1
 		}
 		if load := &c.Scenario.Workload; expected > 0 && load.Think == 0 {
-			// Little's law predicts the latency, which saves attempts with a window that is too short.
+			// Size the window for the latency that Little's law predicts. This avoids runs whose window turns out to be too
+			// short.
 			w = steady.Cover(w, time.Duration(clients*load.Outstanding)*(1e6*time.Second/time.Duration(expected)))
 		}
 		r, err := measure(c.WithClients(clients, w))

@@ -650,7 +650,7 @@ auto: {cap: 20ms, metric: latency_p99, from: 100/s, precision: 2%}
 	members, err := Members(cfg.Cells, cfg.Store)
 	require.NoError(t, err)
 	require.Len(t, members, int(n))
-	// Cells of another profile in the same directory are not members.
+	// Members omits the cells that another profile of the suite has stored in the same directory.
 	other := strings.Replace(text, "measure: 1s", "measure: 500ms", 1)
 	few, err := Members(newConfig(t, other, dir, counted).Cells, cfg.Store)
 	require.NoError(t, err)

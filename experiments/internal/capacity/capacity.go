@@ -23,7 +23,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
-// Precision is the width of the search's final bracket, and the precision of each run's window.
+// Precision is the relative precision to which the search finds the capacity. It is also the precision of each run's
+// adaptive window.
 const Precision strict.PPM = 50_000
 
 const (
@@ -102,8 +103,8 @@ func (x *Search) First() (*scenario.Scenario, error) { return x.scenarioAt(x.rul
 func (x *Search) scenarioAt(rate strict.Rate, overrides ...string) (*scenario.Scenario, error) {
 	set := []string{"workload.rate=" + rate.String()}
 	if hosts := max(x.base.ClientHosts, x.base.Radios); x.base.Clients == 0 && hosts > 0 {
-		// Size the client pool by the number of hosts, which the default does not do. An arrival needs a free client on its
-		// own host.
+		// Give every host enough clients, because a request can use only the clients of the host at which it arrives. The
+		// default number of clients does not take the hosts into account.
 		const perHost = 16
 		set = append(set, fmt.Sprint("clients=", max(perHost*hosts, int(min(rate.PerSecond(), 4096)))))
 	}
@@ -157,8 +158,8 @@ type Probe struct {
 	// Failure explains why the rate is too high. It is empty if the probe passed.
 	Failure string `json:"failure,omitempty"`
 
-	// The remaining fields describe the trial of a site, whose LatencyMS is from before the crash. A trial that was
-	// stopped early has no measurements.
+	// The remaining fields are set only for a [Trial] of a site. In that case LatencyMS covers only the time before the
+	// crash. A trial that was stopped early has no measurements.
 	Devices  int              `json:"devices,omitempty"`
 	Seed     int64            `json:"seed,omitempty"`
 	OutageMS result.Millis    `json:"outage_ms,omitempty"`
@@ -174,7 +175,7 @@ type Found struct {
 	At     *Probe   `json:"at"`
 	Above  *Probe   `json:"above"`
 	Probes []*Probe `json:"probes"`
-	// Warnings name the variation of the load or the network that the windows of the probes missed or averaged.
+	// Warnings lists the changes of the load or the network that the probes' measurement windows missed or averaged out.
 	Warnings []string `json:"warnings,omitempty"`
 	// Asked is the trial with the number of devices that the scenario specifies.
 	Asked *Probe `json:"asked,omitempty"`

@@ -16,10 +16,10 @@ import (
 const (
 	// startRate is the first load of a search, in transactions per second.
 	startRate = 200
-	// sufficientRate, in transactions per second, caps the search if the scenario specifies a number of devices. The
+	// searchCutoffRate, in transactions per second, caps the search if the scenario specifies a number of devices. The
 	// search then stops at this rate or at twice that number of devices, whichever is higher. Higher loads take minutes
 	// to simulate.
-	sufficientRate = 1600
+	searchCutoffRate = 1600
 	// maxBracketRatio ends the search for the limit once the failing number of devices is at most this multiple of the
 	// passing number.
 	maxBracketRatio = 1.1
@@ -87,7 +87,7 @@ type siteSearch struct {
 func (s *siteSearch) findLimit(ctx context.Context) (float64, error) {
 	lowest, highest := s.devicesFor(1), maxDevices
 	if s.Asked > 0 {
-		highest = min(max(2*s.Asked, s.devicesFor(sufficientRate)), maxDevices)
+		highest = min(max(2*s.Asked, s.devicesFor(searchCutoffRate)), maxDevices)
 	}
 	var passes, fails int
 	for next := []int{s.Start(), min(2*s.Start(), maxDevices)}; ; {

@@ -98,7 +98,7 @@ func TestSiteSearchStopsFarAboveAskedDevices(t *testing.T) {
 func TestTrialExcludesFailoverOfLateRadios(t *testing.T) {
 	testenv.Campaign(t)
 	site := newSite(t)
-	site.Interval = time.Minute // so most radios notice the crash after the recovery time
+	site.Interval = time.Minute // most radios then notice the crash only after the grace period for recovery
 	p, err := site.Try(t.Context(), simulate, 60, 1)
 	require.NoError(t, err)
 	require.Empty(t, p.Failure)

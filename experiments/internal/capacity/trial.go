@@ -100,8 +100,8 @@ func (t *Trial) Keys(devices int) []string {
 		fmt.Sprintf("checks={linearizability: false, liveness: false, liveness_bound: %s}", recovery),
 	}
 	if t.SteadyStart {
-		// Set the horizon explicitly. The default allows for an outage of any length, so its genesis state takes far longer
-		// to build.
+		// Size the workload option "horizon" for an outage of t.Recovery. The default allows for an outage of any length,
+		// which makes the genesis state far slower to build.
 		horizon := min(max(1.25*t.Rate(devices)*t.Recovery.Seconds(), mix.MinHorizon), mix.MaxHorizon)
 		keys = append(keys, "workload.options.start=steady", fmt.Sprint("workload.options.horizon=", int(horizon)))
 	}

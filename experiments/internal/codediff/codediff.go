@@ -55,8 +55,8 @@ type Checker struct {
 
 // changes lists the packages that differ between two commits.
 type changes struct {
-	known    bool
-	packages []string // directories
+	isDiffKnown bool
+	packages    []string // directories
 }
 
 // New returns a Checker for a program built at revision now. It looks up protocols in the catalog c.
@@ -87,7 +87,7 @@ func (x *Checker) Same(m *store.Manifest) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.changesSince(m.Revision.Commit)
-	if !c.known {
+	if !c.isDiffKnown {
 		return false
 	}
 	if len(c.packages) == 0 {
@@ -123,7 +123,7 @@ func (x *Checker) changesSince(commit string) *changes {
 			c.packages = append(c.packages, dir)
 		}
 	}
-	c.known = true
+	c.isDiffKnown = true
 	return c
 }
 

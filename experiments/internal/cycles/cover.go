@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxExtension bounds the time that Cover adds to a run.
-	maxExtension = 4 * time.Hour
+	// maxWindowExtension bounds the time that Cover adds to a run.
+	maxWindowExtension = 4 * time.Hour
 	// A window must contain at least minBursts bursts, and last at least minBursts times the mean cycle length.
 	minBursts = 3
 	// maxSkippedBursts bounds the bursts that Cover adds to the warm-up.
@@ -28,13 +28,13 @@ const (
 // number of equal parts with whole cycles each. Random bursts cannot be divided equally, so they are covered only by
 // the window as a whole. Any error is a usage error that names a remedy.
 func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Window, error) {
-	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxExtension
+	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxWindowExtension
 	if last := v.lastChange; last > start {
 		// Extend the window beyond the last change by at least the mean time between changes.
 		if length = max(length, last+(last/time.Duration(v.changeCount)).Round(time.Millisecond)); start+length > limit {
 			return w, exit.Errorf(exit.Usage, "the scenario's conditions change until %s, but a window grows by at most %s; "+
 				"remove the later changes, or raise window.measure to %s",
-				strict.Duration(last), strict.Duration(maxExtension), strict.Duration(length))
+				strict.Duration(last), strict.Duration(maxWindowExtension), strict.Duration(length))
 		}
 	}
 	switch {
@@ -42,7 +42,7 @@ func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Wind
 		return w, exit.Errorf(exit.Usage, "a single wave of arrivals has no steady state; repeat it with "+
 			"workload.arrivals=%s:every=%s, or set window.precision=0%% for a fixed window",
 			v.arrivals.Kind, strict.Duration(v.arrivals.Over))
-	case v.Bursty && v.lastChange > start: // the bursts decide where the window begins
+	case v.Bursty && v.lastChange > start: // the window must start between bursts, so it could miss the changes
 		return w, exit.Errorf(exit.Usage, "an adaptive window cannot cover both bursts and conditions that change "+
 			"until %s; raise window.warmup to that time, or set workload.arrivals=poisson", strict.Duration(v.lastChange))
 	case v.Bursty:
@@ -73,7 +73,7 @@ func (v *Variation) cycleTooLongError() error {
 	}
 	return exit.Errorf(exit.Usage, "%s have a cycle of %s, and covering whole cycles would lengthen the run by more "+
 		"than %s; %s, or set window.precision=0%% for a fixed window",
-		subject, strict.Duration(max(v.Load, v.Network)), strict.Duration(maxExtension), remedy)
+		subject, strict.Duration(max(v.Load, v.Network)), strict.Duration(maxWindowExtension), remedy)
 }
 
 // coverBursts returns the first window that has the requested mean rate under bursty arrivals. Such a window begins in

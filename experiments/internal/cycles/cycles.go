@@ -17,7 +17,7 @@ type Variation struct {
 	// load have random lengths, and Load is their mean.
 	Load, Network time.Duration
 	Bursty        bool
-	// SingleWave is set if the load ends after one wave.
+	// SingleWave is set if the load is a single wave of arrivals that does not repeat.
 	SingleWave bool
 
 	arrivals    arrival.Config

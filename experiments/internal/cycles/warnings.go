@@ -16,17 +16,19 @@ import (
 )
 
 const (
-	// maxPartialCyclePercent is the share of a window that may lie in a partial cycle without a warning.
+	// A window gets a warning if more than maxPartialCyclePercent percent of it falls into an incomplete cycle of the
+	// load or the network.
 	maxPartialCyclePercent = 10
-	// rateTolerancePercent is the largest difference between the mean rate in a window and the requested rate without a
-	// warning.
+	// A window gets a warning if its mean arrival rate differs from the requested rate by more than rateTolerancePercent
+	// percent.
 	rateTolerancePercent = 20
 	// warningPrefix begins every warning of this package.
 	warningPrefix = "the window does not cover "
 )
 
-// Warnings returns the variation that the fixed window of a resolved scenario misses. The texts do not depend on the
-// seed or the rate, so that a sweep prints each once.
+// Warnings returns a warning for each burst, cycle or change of the load or network that the scenario's fixed window
+// does not cover. The scenario must be resolved. The texts do not depend on the seed or the rate, so that a sweep
+// prints each warning once.
 func Warnings(s *scenario.Scenario) (list []string) {
 	warn := func(format string, args ...any) { list = append(list, warningPrefix+fmt.Sprintf(format, args...)) }
 	v, w := Of(s), s.Window

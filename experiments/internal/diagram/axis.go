@@ -23,7 +23,7 @@ const (
 // A gap between two drawn instants is cut out of the axis if it is longer than this number of median message delays.
 const (
 	maxIdleGap     = 3
-	maxInFlightGap = 12 // applies while a drawn message is in flight
+	maxInFlightGap = 12 // replaces maxIdleGap while a drawn message is in flight
 )
 
 // segment is an interval of time that is drawn to scale.
@@ -34,14 +34,14 @@ type segment struct {
 
 // axis maps times to horizontal positions. All segments have the same scale, and a cut separates each from the next.
 type axis struct {
-	segments   []segment
-	delay      protocols.Time // median delay of the delivered messages; positive
-	delayWidth int            // pixels per delay
+	segments       []segment
+	medianDelay    protocols.Time // median delay of the delivered messages; positive
+	pixelsPerDelay int            // pixels per delay
 }
 
 // newAxis returns an axis that covers all arrows, events and markers, of which there must be at least one.
 func newAxis(arrows []arrow, events []event, markers []marker) *axis {
-	x := &axis{delay: medianDelay(arrows)}
+	x := &axis{medianDelay: medianDelay(arrows)}
 	var instants []protocols.Time
 	for _, a := range arrows {
 		instants = append(instants, a.sent, x.arrowEnd(a))
@@ -60,7 +60,7 @@ func newAxis(arrows []arrow, events []event, markers []marker) *axis {
 		last := &x.segments[len(x.segments)-1]
 		gap := at - last.to
 		inFlight := slices.ContainsFunc(arrows, func(a arrow) bool { return a.sent < at && at <= a.arrived })
-		if gap <= maxIdleGap*x.delay || inFlight && gap <= maxInFlightGap*x.delay {
+		if gap <= maxIdleGap*x.medianDelay || inFlight && gap <= maxInFlightGap*x.medianDelay {
 			last.to = at
 			timeToScale += gap
 		} else {
@@ -69,7 +69,7 @@ func newAxis(arrows []arrow, events []event, markers []marker) *axis {
 	}
 
 	available := protocols.Time(preferredWidth - cutWidth*(len(x.segments)-1))
-	x.delayWidth = int(min(max(available*x.delay/max(timeToScale, 1), minDelayWidth), maxDelayWidth))
+	x.pixelsPerDelay = int(min(max(available*x.medianDelay/max(timeToScale, 1), minDelayWidth), maxDelayWidth))
 	left := axisLeft
 	for i, s := range x.segments {
 		x.segments[i].left = left
@@ -97,12 +97,14 @@ func medianDelay(arrows []arrow) protocols.Time {
 // dropped message is given a minimum length.
 func (x *axis) arrowEnd(a arrow) protocols.Time {
 	if a.dropReason != "" {
-		return max(a.arrived, a.sent+x.delay*3/4)
+		return max(a.arrived, a.sent+x.medianDelay*3/4)
 	}
 	return a.arrived
 }
 
-func (x *axis) pixels(d protocols.Time) int { return int(d * protocols.Time(x.delayWidth) / x.delay) }
+func (x *axis) pixels(d protocols.Time) int {
+	return int(d * protocols.Time(x.pixelsPerDelay) / x.medianDelay)
+}
 
 // position returns the horizontal position of a time. A time outside all segments is moved to the start of the next
 // segment, or to the end of the axis.

@@ -141,14 +141,14 @@ func TestOversizedSelectionsAreRejected(t *testing.T) {
 		{"401 events", maxMarks + 1, func(r *fakeRun, i protocols.Time) { r.emit(i, 0, protocols.EventAccepted, "") }},
 		{"33 nodes", maxNodes, func(r *fakeRun, i protocols.Time) { r.send(i, client+protocols.NodeID(i), 0, "A") }},
 		{"a width", 200, func(r *fakeRun, i protocols.Time) { r.send(i*ms, 0, 1, "A") }},
-		{"more than", maxRecorded + 9, func(r *fakeRun, i protocols.Time) { r.send(i, 0, 1, "A") }},
+		{"more than", maxRecordedEntries + 9, func(r *fakeRun, i protocols.Time) { r.send(i, 0, 1, "A") }},
 	} {
 		r := newFakeRun(t, Options{})
 		for i := range c.count {
 			c.record(r, i)
 		}
 		r.requireError("too much to draw: " + c.want)
-		require.LessOrEqual(t, len(r.sends), maxRecorded)
+		require.LessOrEqual(t, len(r.sends), maxRecordedEntries)
 	}
 }
 
@@ -159,7 +159,7 @@ func TestFocusNarrowsTheWindow(t *testing.T) {
 	}
 	doc := r.draw()
 	require.Subset(t, doc.Texts, []string{"violation", "420", "480"})
-	require.Equal(t, excerptArrows+1, strings.Count(doc.Source, "marker-end"))
+	require.Equal(t, arrowsPerExcerpt+1, strings.Count(doc.Source, "marker-end"))
 }
 
 func TestLongWaitIsCutFromTheAxis(t *testing.T) {

@@ -87,8 +87,8 @@ func shortName(id protocols.NodeID) string {
 	return name[strings.IndexByte(name, ' ')+1:]
 }
 
-// routineEvents are emitted mainly for the safety checkers, and are drawn only on request. The last two belong to
-// package abstract.
+// routineEvents lists the events that are drawn only on request, because they mainly serve the safety checkers.
+// "appended" and "returns" are emitted by package abstract.
 var routineEvents = []string{"invoked", "final", "duplicate", "appended", "returns"}
 
 // eventName returns the name by which an event is selected: its kind, or for a protocol-specific event its note up to
@@ -121,7 +121,7 @@ func eventLabel(node protocols.NodeID, e *protocols.Event) string {
 	case protocols.EventTransfer:
 		label = "state transfer"
 	case protocols.EventSuspect:
-		if e.Peer == protocols.Nobody || e.Peer == node { // a primary that suspects its own view names itself
+		if e.Peer == protocols.Nobody || e.Peer == node { // Peer is the node itself if a primary suspects its own view
 			return cmp.Or(e.Note, label)
 		}
 		label = "suspects " + shortName(e.Peer)

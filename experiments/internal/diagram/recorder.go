@@ -33,10 +33,10 @@ const (
 )
 
 const (
-	// maxRecorded bounds each list and map of a Recorder, so that its memory does not grow with the run.
-	maxRecorded = 1 << 16
-	// excerptArrows is the number of messages in a window that this package chooses or suggests.
-	excerptArrows = 60
+	// maxRecordedEntries bounds each list and map of a Recorder, so that its memory does not grow with the run.
+	maxRecordedEntries = 1 << 16
+	// arrowsPerExcerpt is the number of messages in a window that this package chooses or suggests.
+	arrowsPerExcerpt = 60
 )
 
 // Options select the part of a run that is drawn.
@@ -85,7 +85,7 @@ type Recorder struct {
 	arrows    []arrow
 	events    []event
 	faults    faultLog
-	truncated bool // a selected record was discarded because of maxRecorded
+	truncated bool // a selected record was discarded because of maxRecordedEntries
 }
 
 // NewRecorder returns a Recorder, or an error if the options are invalid for any run.
@@ -154,7 +154,7 @@ func (r *Recorder) recordArrival(rec *netsim.Record, dropReason string) {
 
 func (r *Recorder) recordEvent(rec *netsim.Record) {
 	name, o := eventName(rec.Event), &r.options
-	if len(r.eventNames) < maxRecorded {
+	if len(r.eventNames) < maxRecordedEntries {
 		r.eventNames[name] = true
 	}
 	listedIn := func(names []string) bool {
@@ -176,7 +176,7 @@ func (r *Recorder) inWindow(at protocols.Time) bool { return r.options.From <= a
 
 // hasCapacity reports whether a collection of this length may grow. If not, it marks the recording as truncated.
 func (r *Recorder) hasCapacity(length int) bool {
-	r.truncated = r.truncated || length >= maxRecorded
+	r.truncated = r.truncated || length >= maxRecordedEntries
 	return !r.truncated
 }
 
@@ -198,7 +198,7 @@ func (r *Recorder) SVG() ([]byte, error) {
 	nodes := r.drawnNodes()
 	switch marks := len(r.events) + len(markers); {
 	case r.truncated:
-		return nil, r.tooLargeError(fmt.Sprintf("more than %d messages or events", maxRecorded), maxArrows)
+		return nil, r.tooLargeError(fmt.Sprintf("more than %d messages or events", maxRecordedEntries), maxArrows)
 	case len(r.arrows) > maxArrows:
 		return nil, r.tooLargeError(fmt.Sprintf("%d messages", len(r.arrows)), maxArrows)
 	case marks > maxMarks:
@@ -256,16 +256,16 @@ func (r *Recorder) processOf(id protocols.NodeID) *netsim.NodeInfo {
 	return nil
 }
 
-// narrowToFocus shrinks the window to about excerptArrows messages, half of them sent before the focus.
+// narrowToFocus shrinks the window to about arrowsPerExcerpt messages, half of them sent before the focus.
 func (r *Recorder) narrowToFocus() {
 	o := &r.options
 	i, _ := slices.BinarySearchFunc(r.arrows, o.FocusAt, func(a arrow, at protocols.Time) int {
 		return cmp.Compare(a.sent, at)
 	})
-	if first := i - excerptArrows/2; first > 0 {
+	if first := i - arrowsPerExcerpt/2; first > 0 {
 		o.From = r.arrows[first].sent
 	}
-	if last := i + excerptArrows/2; last < len(r.arrows) {
+	if last := i + arrowsPerExcerpt/2; last < len(r.arrows) {
 		o.To = r.arrows[last].arrived + 1
 	}
 	r.arrows = slices.DeleteFunc(r.arrows, func(a arrow) bool { return !r.inWindow(a.sent) || !r.inWindow(a.arrived) })
@@ -275,8 +275,8 @@ func (r *Recorder) narrowToFocus() {
 // tooLargeError returns the error for a selection that exceeds a limit, with a smaller window and the message types.
 func (r *Recorder) tooLargeError(size string, limit int) error {
 	window := "--from and --to"
-	if len(r.arrows) > excerptArrows && r.options.Focus == "" {
-		end := time.Duration(r.arrows[excerptArrows].arrived).Truncate(time.Microsecond) + time.Microsecond
+	if len(r.arrows) > arrowsPerExcerpt && r.options.Focus == "" {
+		end := time.Duration(r.arrows[arrowsPerExcerpt].arrived).Truncate(time.Microsecond) + time.Microsecond
 		window += fmt.Sprintf(" (try --to %v)", end)
 	}
 	types := map[string]bool{}

@@ -45,7 +45,8 @@ func TestDocumentsAreCurrent(t *testing.T) {
 // cellSample is a set of cell ids.
 type cellSample map[string]bool
 
-// cost returns the estimated work of an entry's cells that are not in the sample.
+// cost returns the estimated extra work of adding a table entry to the sample. Cells that are already in the sample
+// cost nothing.
 func (s cellSample) cost(e *entry) (sum float64) {
 	for _, c := range e.cells {
 		work, _ := run.Estimate(c.Scenario)
@@ -74,7 +75,7 @@ func drawSample(tables []*table) cellSample {
 		s.add(slices.MinFunc(measured, cheaper))
 		for _, e := range measured {
 			if len(e.column.Claims) > 0 {
-				continue // an entry with claims needs several runs, which is too costly for every protocol
+				continue // a ratio needs several runs, so sampling one per protocol would take too long
 			}
 			key := t.page + " " + e.cells[0].Scenario.Protocol
 			byProtocol[key] = append(byProtocol[key], e)

@@ -87,7 +87,7 @@ func (r *recorder) fillEntries(ctx context.Context, t *table, entries []*entry) 
 		if len(e.cells) == 0 {
 			continue
 		}
-		if e.text, err = e.formatMarked(t.suite, groups); errors.Is(err, errUndecided) {
+		if e.text, err = e.formatWithWindowNote(t.suite, groups); errors.Is(err, errUndecided) {
 			e.text = "undecided"
 		} else if err != nil {
 			return fmt.Errorf("column %q at %v: %w", e.column.Title, e.where, err)
@@ -101,9 +101,9 @@ var (
 	errAmbiguous = errors.New("several configurations match; narrow where, or set load")
 )
 
-// formatMarked formats an entry, and appends "(short window)" if its value depends on a run whose window was too short.
-// A column with "load: peak" omits those runs instead, as a sweep's summary does.
-func (e *entry) formatMarked(s *suite.Suite, groups []*stats.Group) (string, error) {
+// formatWithWindowNote formats an entry, and appends "(short window)" if its value depends on a run whose window was
+// too short. A column with "load: peak" omits those runs instead, as a sweep's summary does.
+func (e *entry) formatWithWindowNote(s *suite.Suite, groups []*stats.Group) (string, error) {
 	kept, affected := stats.WithoutShortWindows(groups)
 	without, err := e.format(s, kept)
 	if len(affected) == 0 || e.column.Load == "peak" {
@@ -208,7 +208,7 @@ func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerB
 	switch {
 	case len(groups) == 0:
 		return 0, false, errUndecided
-	case c.Metric == stats.PeakThroughput: // as in the suite's claims and published numbers
+	case c.Metric == stats.PeakThroughput: // apply the same latency cap as the suite's own checks
 		latency, err := stats.FindMetric(s.Auto.Metric)
 		if err != nil {
 			return 0, false, err

@@ -17,7 +17,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// marker describes a table. The selections of a row and then of a column override the keys of Where.
+// marker is the YAML comment in a page that describes a generated table. Where selects the table's cells. A row can
+// override keys of that selection, and a column can override both.
 type marker struct {
 	Suite   string      `key:"suite" doc:"embedded suite, or a suite file in docs/results/suites"`
 	Profile string      `key:"profile" doc:"profile of the suite"`

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	mark   = "doubtful calibration: "
-	remedy = "; repeat edgebft calibrate, or the sweep that calibrated with --rerun all"
+	mark              = "doubtful calibration: "
+	recalibrationHint = "; repeat edgebft calibrate, or the sweep that calibrated with --rerun all"
 )
 
 // Mark appends reasons for doubt to the "doc" key of a file that a calibration has generated.
@@ -65,7 +65,7 @@ func Warnings(s *scenario.Scenario) (list []string) {
 			continue
 		}
 		if _, reasons, ok := strings.Cut(keys.Doc, mark); ok {
-			list = append(list, mark+reasons+remedy)
+			list = append(list, mark+reasons+recalibrationHint)
 		}
 	}
 	return slices.Compact(list)

@@ -20,7 +20,7 @@ func TestForcedMeasurementStaysMarked(t *testing.T) {
 	p, err := Measure(noisy, profile.Options{Force: true})
 	require.NoError(t, err)
 	file := &scenario.File{Data: Mark(p.Encode(), `"b"`)}
-	want := []string{`doubtful calibration: CPU times varied by more than 25 %; "b"` + remedy}
+	want := []string{`doubtful calibration: CPU times varied by more than 25 %; "b"` + recalibrationHint}
 	require.Equal(t, want, Warnings(&scenario.Scenario{TopologyFile: file}))
 	require.Equal(t, want, Warnings(&scenario.Scenario{TopologyFile: file, CostsFile: file}))
 	require.Equal(t, board.Encode(), Mark(board.Encode()))

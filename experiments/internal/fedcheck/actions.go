@@ -36,8 +36,8 @@ func actionKinds() []string {
 		hostile.RelayerAttacks(), hostile.PortalAttacks(), hostile.SiteAttacks())
 }
 
-// maxPause bounds the time between two actions of one actor.
-const maxPause = 3 * time.Second
+// maxActionInterval bounds the time between two actions of one actor.
+const maxActionInterval = 3 * time.Second
 
 // actor performs one entry of federation.actions. It has its own random stream, so removing an actor while shrinking a
 // schedule does not affect the other actors.
@@ -110,7 +110,7 @@ func (a *actor) submit(l *Ledger, ops ...[]byte) {
 	}
 	a.check.actionByOperation[string(ops[0])] = a.Kind
 	l.Portals[a.random.IntN(len(l.Portals))].Submit(ops...)
-	a.nextActionAt = a.check.now + time.Duration(a.random.Int64N(int64(maxPause)))
+	a.nextActionAt = a.check.now + time.Duration(a.random.Int64N(int64(maxActionInterval)))
 }
 
 // signAndSubmit signs and submits count transactions, whose nonces follow the wallet's last finalised transaction.
@@ -157,8 +157,9 @@ func (a *actor) administer() {
 	}
 }
 
-// tamper runs the attacks of the hub's first portal.
-func (c *Check) tamper(site int, m *portalsim.Message) bool {
+// tamperWithRelayMessage lets the active portal attacks alter a message between a site and the hub's first portal. It
+// always returns true, so the message is delivered.
+func (c *Check) tamperWithRelayMessage(site int, m *portalsim.Message) bool {
 	if q, err := relay.DecodeRequest(m.Body); err == nil && !m.IsResponse {
 		c.Reach(caseStandbyTookOver, m.SitePortal+m.HubPortal > 0 && len(q.Op) > 0)
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// RolledBack is the case in which a replica has rolled back a speculative DELIVER that accepted packets.
+// RolledBack is a coverage case: a replica has accepted packets in a speculatively executed DELIVER transaction, and
+// has then rolled that transaction back.
 const RolledBack = "DELIVER: rolled back"
 
 const (
@@ -32,11 +33,11 @@ var refundCases = []string{
 	"payment: refunded, stream full",
 }
 
-// actionCase names the case that is reached when an action takes effect: a ledger executes one of its operations, or it
-// alters a relay message.
+// actionCase returns the name of the coverage case for a kind of action. The case is reached when a ledger executes one
+// of the action's operations, or when the action alters a relay message.
 func actionCase(kind string) string { return "action: " + kind }
 
-// Cases lists the cases that this package adds to Check.Reached.
+// Cases lists the coverage cases that this package adds to Check.Reached.
 func Cases() []string {
 	cases := []string{
 		RolledBack, casePartialDelivery, caseOverlappingDelivery, casePeerFrozen, caseUpdateAccepted, caseValidatorsReplaced, caseCredited, caseUnclaimed, caseStreamFull, caseStandbyTookOver,
@@ -54,7 +55,8 @@ func (c *Check) Reach(name string, reached bool) {
 	}
 }
 
-// onFinal records the cases that a finalised transaction reaches, and exposes rejected payments to the attackers.
+// onFinal records the coverage cases that a finalised transaction reaches. If the transaction is a rejected payment, it
+// is also made available to the attackers.
 func (l *Ledger) onFinal(tx, result []byte) {
 	c, code := l.check, market.CodeOf(result)
 	if kind, ok := c.actionByOperation[string(tx)]; ok {

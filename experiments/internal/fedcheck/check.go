@@ -53,7 +53,7 @@ func New(s *scenario.Scenario) (*Check, error) {
 		a.For = cmp.Or(a.For, s.Window.Measure)
 		c.actors = append(c.actors, c.newActor(a))
 	}
-	c.federation.Tamper = c.tamper
+	c.federation.Tamper = c.tamperWithRelayMessage
 	return c, nil
 }
 
@@ -123,9 +123,9 @@ func (c *Check) Index(chain uint32) int {
 	return slices.IndexFunc(c.Ledgers, func(l *Ledger) bool { return l.Chain == chain })
 }
 
-// wasOrdered implements bugs.Ordered. It reports whether the sender's ledger has ordered, but rejected, the payment p
-// at or before the position applied.
-func (c *Check) wasOrdered(p federation.Packet, applied uint64) bool {
+// wasOrderedButRejected implements bugs.Ordered. It reports whether the sender's ledger has ordered the payment p and
+// rejected it. Only positions up to the parameter applied count.
+func (c *Check) wasOrderedButRejected(p federation.Packet, applied uint64) bool {
 	i := c.Index(p.From)
 	return i >= 0 && slices.ContainsFunc(c.Ledgers[i].attackerView.Rejected, func(r hostile.Rejected) bool {
 		return r.Packet == p && r.Applied <= applied

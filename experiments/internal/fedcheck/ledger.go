@@ -40,9 +40,11 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 	return w, nil
 }
 
-// Witness returns the application on which the caller must replay the agreed order. Unlike a portal's copy, it skips no
-// operation after a crash. It is compared with the reference model unless a bug is injected, because the audit must
-// find an injected bug without the model's help.
+// Witness returns the application on which the caller must replay the agreed order. A portal's copy of the ledger would
+// not do, because it may skip operations after a crash.
+//
+// The application is normally compared with the reference model. That comparison is disabled if a bug is injected, to
+// test that the audit alone finds the bug.
 func (l *Ledger) Witness(j *marketmodel.Judge, kernel *netsim.Config) protocols.Application {
 	l.finalState = j.State
 	l.attackerView = hostile.Ledger{
@@ -75,7 +77,7 @@ type application struct {
 func (l *Ledger) newApplication(s *market.State, correct applyEach) *application {
 	a := &application{State: s, check: l.check, applyEach: correct}
 	if bug := l.check.bug; bug != nil {
-		a.applyEach = (&bugs.State{State: s, Bug: bug, Ordered: l.check.wasOrdered}).ApplyEach
+		a.applyEach = (&bugs.State{State: s, Bug: bug, Ordered: l.check.wasOrderedButRejected}).ApplyEach
 	}
 	a.onResult = func(tx, result []byte) {
 		if federation.IsOperation(tx) && len(result) > 2 {

@@ -76,7 +76,8 @@ func (f *Federation) Exchange(now protocols.Time) {
 	f.meter.endStep(now)
 }
 
-// Settled reports whether each ledger has received all packets that its peers have certified, or has frozen the peer.
+// Settled reports whether all certified packets between the hub and the sites have been received. Packets are ignored
+// if the receiving ledger has frozen their sender.
 func (f *Federation) Settled() bool {
 	hub := f.Ledgers[0].Source()
 	for _, l := range f.Ledgers[1:] {

@@ -30,7 +30,8 @@ type Ledger struct {
 	// Chain is the chain id and the cluster id.
 	Chain   uint32
 	Portals []portalsim.Handle
-	// Admin and Spare are funded accounts that the load does not use. Admin's first transactions open the peers.
+	// Admin and Spare are funded accounts that the load does not use. Admin first submits the SiteOpen transactions,
+	// which connect this ledger to its peer ledgers.
 	Admin, Spare market.Wallet
 	// OnExecuted, if set, is called during a step for each transaction that any portal executes. app is that portal's
 	// copy of the ledger.
@@ -53,7 +54,8 @@ func (l *Ledger) String() string {
 	return fmt.Sprint("site ", l.Chain-hubChain)
 }
 
-// Begin must be called instead of Parts.Begin. apart is passed on as assembly.Options.Apart.
+// Begin starts to assemble the ledger's simulation. Call it instead of [assembly.Parts.Begin]. The parameter apart sets
+// assembly.Options.Apart.
 func (l *Ledger) Begin(parts *assembly.Parts, apart bool) (*assembly.Assembly, error) {
 	a, err := parts.Begin(l.Scenario, assembly.Options{Cluster: uint64(l.Chain), Apart: apart, Federated: true})
 	if err != nil {

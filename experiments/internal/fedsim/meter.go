@@ -23,10 +23,10 @@ type payment struct {
 type eventKind uint8
 
 const (
-	submitted eventKind = iota
-	rejected            // by the sender's ledger
-	credited
-	returned // refunded, or left unclaimed
+	paymentSubmitted eventKind = iota
+	paymentRejected            // by the sender's ledger
+	paymentCredited
+	paymentReturned // refunded, or left unclaimed
 )
 
 type event struct {
@@ -46,9 +46,9 @@ func (e *events) add(at protocols.Time, p payment, kind eventKind) {
 func (e *events) onReceipt(at protocols.Time, r *federation.Receipt) {
 	switch p := (payment{r.From, r.Account, r.Nonce}); r.Outcome {
 	case federation.Credited:
-		e.add(at, p, credited)
+		e.add(at, p, paymentCredited)
 	case federation.Refunded, federation.LeftUnclaimed:
-		e.add(at, p, returned)
+		e.add(at, p, paymentReturned)
 	}
 }
 
@@ -65,7 +65,7 @@ type meter struct {
 	pending map[payment]protocols.Time // the time of submission
 
 	// These fields cover the payments that were submitted in the measured window.
-	counts              [returned + 1]int64
+	counts              [paymentReturned + 1]int64
 	settlementTimes     *hdrhistogram.Histogram
 	sumMicros, maxNanos int64
 
@@ -74,7 +74,7 @@ type meter struct {
 
 	disconnectedAt, reconnectedAt protocols.Time // the start of the first outage, and the end of the last
 	baselinePending, maxPending   int            // peak backlogs: during baselineWindow, and over the whole run
-	recovery                      *result.Seconds
+	recoveryTime                  *result.Seconds
 }
 
 func newMeter(w scenario.Window, outages []outage) *meter {
@@ -94,7 +94,7 @@ func (m *meter) inWindow(t protocols.Time) bool {
 
 func (m *meter) collect(list *events) {
 	for _, e := range *list {
-		if e.kind == submitted {
+		if e.kind == paymentSubmitted {
 			m.pending[e.payment] = e.at
 		}
 		if since, ok := m.pending[e.payment]; ok {
@@ -105,15 +105,15 @@ func (m *meter) collect(list *events) {
 }
 
 func (m *meter) countEvent(e event, since protocols.Time) {
-	if e.kind != submitted {
+	if e.kind != paymentSubmitted {
 		delete(m.pending, e.payment)
 		m.lastEnd = max(m.lastEnd, e.at)
 	}
-	if e.kind == credited && m.inWindow(e.at) {
+	if e.kind == paymentCredited && m.inWindow(e.at) {
 		m.creditedInWindow++
 	}
 	if m.inWindow(since) {
-		if m.counts[e.kind]++; e.kind == credited {
+		if m.counts[e.kind]++; e.kind == paymentCredited {
 			m.recordSettlement(e.at.Sub(since))
 		}
 	}
@@ -130,8 +130,8 @@ func (m *meter) endStep(now protocols.Time) {
 		if m.disconnectedAt.Sub(now) < baselineWindow {
 			m.baselinePending = max(m.baselinePending, len(m.pending))
 		}
-	} else if m.recovery == nil && now >= m.reconnectedAt && len(m.pending) <= m.baselinePending {
-		m.recovery = new(result.Seconds(now - m.reconnectedAt))
+	} else if m.recoveryTime == nil && now >= m.reconnectedAt && len(m.pending) <= m.baselinePending {
+		m.recoveryTime = new(result.Seconds(now - m.reconnectedAt))
 	}
 }
 
@@ -140,9 +140,9 @@ func (m *meter) endStep(now protocols.Time) {
 func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments {
 	m := f.meter
 	p := &result.Payments{
-		Sent: m.counts[submitted] - m.counts[rejected], Credited: m.counts[credited], Returned: m.counts[returned],
+		Sent: m.counts[paymentSubmitted] - m.counts[paymentRejected], Credited: m.counts[paymentCredited], Returned: m.counts[paymentReturned],
 		CreditedPerS: result.FixedRatio(m.creditedInWindow*result.Second, int64(m.window.Measure)),
-		MaxPending:   int64(m.maxPending), RecoveryS: m.recovery,
+		MaxPending:   int64(m.maxPending), RecoveryS: m.recoveryTime,
 	}
 	if !skipped || !f.Settled() {
 		for _, since := range m.pending {

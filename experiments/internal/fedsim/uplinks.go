@@ -77,7 +77,8 @@ func dialerOf(site int) []protocols.NodeID {
 	return []protocols.NodeID{portalsim.FirstDialer + protocols.NodeID(site)}
 }
 
-// addDialers adds a host with the site's dialer at each place that addSites created, and injects the outages.
+// addDialers adds one host per site to the hub's simulation, at the places that addSites created. Each host runs the
+// client through which its site connects to the hub. addDialers then injects the uplink outages.
 func (f *Federation) addDialers() error {
 	hub, sites := f.Ledgers[0].assembly, f.Ledgers[1:]
 	for i, site := range sites {

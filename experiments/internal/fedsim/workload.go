@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	funds     = 1_000_000_000
-	hubFunds  = market.MaxSupply / 2 // the hub's administrator pays for the backing of each site
-	maxAmount = 100
+	initialBalance = 1_000_000_000
+	hubFunds       = market.MaxSupply / 2 // the hub's administrator pays for the backing of each site
+	maxAmount      = 100
 )
 
-// Indexes of the accounts that are added to a ledger. Each device gets a separate account for remote payments, because
-// the workload controls the nonces of its own accounts.
+// Indexes of the accounts that this package adds to a ledger. Each device gets an extra account for remote payments.
+// Using its normal account would interfere with the nonces that the workload assigns.
 const (
-	adminIndex = iota
-	spareIndex
+	adminAccountIndex = iota
+	spareAccountIndex
 	firstPayerIndex
 )
 
@@ -53,7 +53,7 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 	}
 	w.App, class = new(*w.App), uint8(len(w.App.Classes))
 	w.App.Classes = append(slices.Clip(w.App.Classes), market.TypeRemoteTransfer.String())
-	l.Admin, l.Spare = wallets[adminIndex], wallets[spareIndex]
+	l.Admin, l.Spare = wallets[adminAccountIndex], wallets[spareAccountIndex]
 	return w, nil
 }
 
@@ -66,8 +66,8 @@ func (l *Ledger) addAccounts(g *market.Genesis, scheme protocols.AppScheme) (wal
 				w.Fee = uint32(p.Value)
 			}
 		}
-		a := market.GenesisAccount{ID: w.Account, Key: scheme.Public(w.Seed), Balance: funds}
-		if i == adminIndex {
+		a := market.GenesisAccount{ID: w.Account, Key: scheme.Public(w.Seed), Balance: initialBalance}
+		if i == adminAccountIndex {
 			if a.Roles, g.AdminQuorum = market.Admin, 1; l.Chain == hubChain {
 				a.Balance = hubFunds
 			}
@@ -111,7 +111,7 @@ func (g *generator) Next(user int, now protocols.Time) (class uint8, op []byte, 
 	if err != nil {
 		panic("fedsim: cannot encode a payment: " + err.Error()) // all its fields have a fixed size
 	}
-	g.ledger.events.add(now, paymentOf(payer), submitted)
+	g.ledger.events.add(now, paymentOf(payer), paymentSubmitted)
 	return g.class, op, true
 }
 
@@ -135,7 +135,7 @@ func (g *generator) Result(user int, now protocols.Time, op, result []byte) prot
 	if code == market.OK {
 		return protocols.Done
 	}
-	g.ledger.events.add(now, paymentOf(payer), rejected)
+	g.ledger.events.add(now, paymentOf(payer), paymentRejected)
 	payer.Answered(code)
 	return protocols.Rejected
 }

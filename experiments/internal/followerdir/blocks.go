@@ -14,7 +14,8 @@ func OptionalBlocks(c *node.Cluster) bool {
 	return c.Resolved().Certifies() && !c.CertifiesBlocks(c.Founding()) && c.Genesis() == nil
 }
 
-// DisableBlocks returns the settings that revert what the first relay's enrolment has changed, or nil.
+// DisableBlocks returns the settings that turn block certification off again, after enrolling the first relay has
+// turned it on. It returns nil if certification is already off, or is needed even without relays.
 func DisableBlocks(c *node.Cluster) (settings []epoch.Setting) {
 	if !OptionalBlocks(c) || Option(c, scenario.BlockOption) == 0 {
 		return nil

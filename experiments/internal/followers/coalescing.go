@@ -13,9 +13,9 @@ type coalescingApp struct {
 
 func (c coalescingApp) Unwrap() protocols.Application { return c.Application }
 
-// KeepCoalescing wraps an application constructor so that the method CoalescesBlocks stays visible through an
-// observer's wrapper. The replica can then certify a whole batch as one block, as a real replica does. By default the
-// wrapper hides that method, because other readers need blocks of a fixed size.
+// KeepCoalescing wraps an application constructor, so that the application still has its method CoalescesBlocks after
+// an observer has wrapped it. With that method, a replica certifies a whole batch as one block, as a real replica does.
+// An observer's wrapper normally hides the method, because other consumers of blocks need a fixed block size.
 func KeepCoalescing(newApplication func() protocols.Application) func() protocols.Application {
 	return func() protocols.Application {
 		app := newApplication()

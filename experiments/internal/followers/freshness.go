@@ -17,7 +17,7 @@ const invariantFreshness = "freshness"
 type acknowledgements struct {
 	// requestPositions holds the lowest position at which a replica has executed each invoked request, or 0.
 	requestPositions map[protocols.RequestKey]uint64
-	highest          []acknowledgement // ascending
+	highWaterMarks   []acknowledgement // ascending
 }
 
 type acknowledgement struct {
@@ -39,8 +39,8 @@ func (a *acknowledgements) observe(at protocols.Time, node protocols.NodeID, e *
 			a.requestPositions[key] = e.Index
 		}
 	case protocols.EventAccepted:
-		if n := len(a.highest); n == 0 || a.requestPositions[key] > a.highest[n-1].position {
-			a.highest = append(a.highest, acknowledgement{at, a.requestPositions[key]})
+		if n := len(a.highWaterMarks); n == 0 || a.requestPositions[key] > a.highWaterMarks[n-1].position {
+			a.highWaterMarks = append(a.highWaterMarks, acknowledgement{at, a.requestPositions[key]})
 		}
 		delete(a.requestPositions, key)
 	}
@@ -53,7 +53,7 @@ func (g *Group) checkFreshness(m *member, f follow.Freshness) {
 		return
 	}
 	m.checkedFreshness = f.Vouched
-	list, applied := g.acknowledged.highest, m.Certificate().Applied
+	list, applied := g.acknowledgements.highWaterMarks, m.Certificate().Applied
 	i := sort.Search(len(list), func(i int) bool { return list[i].position > applied })
 	if i < len(list) && list[i].at < f.Vouched {
 		g.recordViolation(invariantFreshness, m.env.Now(), m.env.Self(), fmt.Sprintf(

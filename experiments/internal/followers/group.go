@@ -24,8 +24,8 @@ type Config struct {
 	// Replicas is the configuration of the replicas in the first epoch, and Gossip the template for PAG.
 	Replicas protocols.Config
 	Gossip   *pag.Config
-	// Founding is the first epoch record, and Links returns the longest chain of any replica. Both are nil if the
-	// protocol does not support reconfiguration.
+	// Founding is the record of the first membership epoch. Links returns the longest chain of epoch certificates that
+	// any replica has. Both are nil if the protocol does not support reconfiguration.
 	Founding *epoch.Record
 	Links    func() []epoch.Link
 	// Byzantine reports whether a node has an adversary.
@@ -39,19 +39,19 @@ type Group struct {
 	// Convictions holds the convictions that correct source agents have reported, one per relay and offence.
 	Convictions []relay.Conviction
 
-	config  Config
-	round   time.Duration
-	ledger  *follow.Ledger
-	gossip  *relay.Config
-	relays  protocols.Group
-	members []member
-	sources []sourceState
-	cache   *follow.Cache    // nil if followers are independent
-	shared  *sharedExecution // nil if followers are independent
+	config          Config
+	round           time.Duration
+	ledger          *follow.Ledger
+	gossip          *relay.Config
+	relays          protocols.Group
+	members         []member
+	sources         []sourceState
+	cache           *follow.Cache    // nil if followers are independent
+	sharedExecution *sharedExecution // nil if followers are independent
 
-	roots        map[uint64]protocols.Digest
-	violations   []protocols.Violation
-	acknowledged acknowledgements
+	roots            map[uint64]protocols.Digest
+	violations       []protocols.Violation
+	acknowledgements acknowledgements
 }
 
 // New returns the followers of a scenario whose gossip is tiered.
@@ -78,7 +78,7 @@ func New(c Config) *Group {
 	}
 	g.gossip.Gossip.Metered = true
 	if len(g.members) > MaxIndependent {
-		g.cache, g.shared = new(follow.Cache), &sharedExecution{machine: g.newGenesisMachine()}
+		g.cache, g.sharedExecution = new(follow.Cache), &sharedExecution{machine: g.newGenesisMachine()}
 	}
 	return g
 }
@@ -92,7 +92,7 @@ func (g *Group) Readers(r *epoch.Record) protocols.Group {
 func (g *Group) Round() time.Duration { return g.round }
 
 // SharesExecution reports whether the leaves share one execution of the blocks.
-func (g *Group) SharesExecution() bool { return g.shared != nil }
+func (g *Group) SharesExecution() bool { return g.sharedExecution != nil }
 
 func (g *Group) isLeaf(id protocols.NodeID) bool {
 	member := int(id - scenario.FirstMember)

@@ -18,7 +18,7 @@ const (
 // Observe implements protocols.Observer. It collects the roots that replicas certify, and tracks their epochs.
 func (g *Group) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	if !g.config.Byzantine(node) {
-		g.acknowledged.observe(at, node, e)
+		g.acknowledgements.observe(at, node, e)
 	}
 	if e.Kind == protocols.EventProtocol && e.Note == smr.Certified {
 		g.checkRoot(at, node, e.Index, e.Digest)

@@ -17,10 +17,10 @@ import (
 // operations in the state, and Digest its root.
 const NoteApplied = "block applied"
 
-// hostPath is the instance path of the timers and events of this package.
-const hostPath = "host"
+// hostInstancePath is the instance path of the timers and events of this package.
+const hostInstancePath = "host"
 
-// member is the host of a relay or a leaf. The Machine and the links are its disk, and survive a crash.
+// member is the host of a relay or a leaf. The fields Machine and links model the host's disk, so they survive a crash.
 type member struct {
 	follow.Machine
 	links []epoch.Link
@@ -47,7 +47,7 @@ func (g *Group) NewMember(i int) protocols.Node {
 		if m.env != nil && boot.Kind != protocols.Recovered {
 			g.wipe(i)
 		}
-		m.env = env.Sub(hostPath)
+		m.env = env.Sub(hostInstancePath)
 	}
 	c := follow.Config{
 		Ledger: g.ledger, Machine: m, Checks: m.appendSigChecks, Cache: g.cache, ProveAge: true,
@@ -80,8 +80,8 @@ func (g *Group) newGenesisMachine() follow.Machine {
 func (g *Group) wipe(i int) {
 	m := &g.members[i]
 	m.links = nil
-	if g.shared != nil && i >= len(g.relays) {
-		m.Machine = &sharedMachine{shared: g.shared}
+	if g.sharedExecution != nil && i >= len(g.relays) {
+		m.Machine = &sharedMachine{shared: g.sharedExecution}
 	} else {
 		m.Machine = g.newGenesisMachine()
 	}
@@ -116,7 +116,7 @@ func (m *member) appendSigChecks(dst []protocols.SigCheck, position uint64, op [
 }
 
 func (m *member) onTimeout(inner protocols.Node, t protocols.Timer) {
-	if t.Path != hostPath {
+	if t.Path != hostInstancePath {
 		inner.Timeout(t)
 		return
 	}

@@ -83,8 +83,8 @@ func (m *sharedMachine) Apply(
 	return err
 }
 
-// apply applies a block for one leaf. Requests that were already executed for another leaf are only charged to a. The
-// remaining requests are executed.
+// apply applies a block for one leaf. It executes only the requests that no other leaf has executed yet. For the other
+// requests, it just charges the recorded CPU cost to the parameter a.
 func (s *sharedExecution) apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {

@@ -20,7 +20,7 @@ import (
 type sourceState struct {
 	savedConvictions [][]byte     // the conviction on disk for each relay, or nil
 	links            []epoch.Link // the epoch chain up to the replica's current epoch
-	pieces           uint64
+	blockPiecesRead  uint64
 	height           uint64
 }
 
@@ -42,7 +42,7 @@ func (g *Group) SourceHeight(replica protocols.NodeID) uint64 { return g.sources
 // Pieces returns the largest number of block pieces that a source agent has read.
 func (g *Group) Pieces() (n uint64) {
 	for i := range g.sources {
-		n = max(n, g.sources[i].pieces)
+		n = max(n, g.sources[i].blockPiecesRead)
 	}
 	return n
 }
@@ -61,7 +61,7 @@ func (n *sourceNode) Start(env protocols.Env, boot protocols.Boot) {
 	c := follow.Config{
 		Ledger: g.ledger, Known: func() []epoch.Link { return state.links },
 		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
-			state.pieces, state.height = state.pieces+uint64(len(pieces)), c.Applied
+			state.blockPiecesRead, state.height = state.blockPiecesRead+uint64(len(pieces)), c.Applied
 		},
 	}
 	if g.gossip.Way == scenario.WayUnicast {

@@ -20,17 +20,18 @@ import (
 )
 
 const (
-	// These constants limit the time spent on pilot runs. Once the pilots have used budgetShare of the forecast total, a
-	// cell gets a pilot only if it is unlike all piloted cells. That exception keeps an expensive protocol from being
-	// estimated from a cheap protocol. No pilot starts after maxBudget.
-	budgetShare, maxBudget = 0.04, 4 * time.Second
+	// These constants limit the CPU time of all pilot runs together. Once it exceeds pilotBudgetShare of the forecast
+	// total, only cells that resemble no earlier pilot get a pilot run. Without those runs, an expensive protocol could
+	// be estimated from a cheap protocol. No pilot run starts after maxTotalPilotCPU.
+	pilotBudgetShare, maxTotalPilotCPU = 0.04, 4 * time.Second
 	// dissimilarDistance is the distance between cells of different protocols.
 	dissimilarDistance = 2
 	// The lengths of adaptive windows and searches depend on their results, so the forecast uses typical values. An
-	// adaptive window costs adaptiveFactor times its first attempt, and a search costs searchFactor times one probe.
-	adaptiveFactor, searchFactor = 3, 12
-	// searchClients is the load of the run that represents a search.
-	searchClients = 256
+	// adaptive window costs adaptiveCostFactor times its first attempt, and a search costs searchCostFactor times one
+	// probe.
+	adaptiveCostFactor, searchCostFactor = 3, 12
+	// typicalSearchClients is the number of clients in the single run from which the cost of a load search is estimated.
+	typicalSearchClients = 256
 )
 
 // Cell is the forecast for one cell.
@@ -44,7 +45,7 @@ type Cell struct {
 
 	typicalScenario *scenario.Scenario // see typicalRun
 	work            float64
-	pilotDistance   float64 // to the most similar pilot
+	pilotDistance   float64 // the result of distance for the most similar cell that had a pilot run
 }
 
 // Fill sets the estimate of each cell and returns the total CPU time. The total is 0 if no pilot could run.
@@ -60,8 +61,8 @@ func fill(
 		c.typicalScenario, c.pilotDistance = typicalRun(catalog, c.Cell), math.MaxFloat32
 		c.work, _ = run.Estimate(c.typicalScenario)
 	}
-	for spent := time.Duration(0); ctx.Err() == nil && spent < maxBudget; {
-		next := leastCertainCell(cells, spent.Seconds() > budgetShare*total.Seconds())
+	for spent := time.Duration(0); ctx.Err() == nil && spent < maxTotalPilotCPU; {
+		next := leastCertainCell(cells, spent.Seconds() > pilotBudgetShare*total.Seconds())
 		if next == nil {
 			break
 		}
@@ -72,7 +73,7 @@ func fill(
 		}
 		var sum float64
 		for i := range cells {
-			cells[i].applyPilot(next, p)
+			cells[i].estimateFromPilot(next, p)
 			sum += cells[i].CPU.Seconds()
 		}
 		total = simwatch.Seconds(sum)
@@ -86,7 +87,7 @@ func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
 	if c.Auto == nil {
 		return c.Scenario
 	}
-	doc, clients := c.Scenario.Document().Clone(), min(c.Scenario.Clients, searchClients)
+	doc, clients := c.Scenario.Document().Clone(), min(c.Scenario.Clients, typicalSearchClients)
 	doc.Delete("workload.rate")
 	doc.Delete("workload.arrivals")
 	s, err := scenario.FromDocument(doc, "workload.kind=closed", fmt.Sprint("clients=", clients),
@@ -97,7 +98,8 @@ func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
 	return s
 }
 
-// leastCertainCell returns the cell whose pilot would improve the forecast most, or nil if none needs one.
+// leastCertainCell returns the cell for which a pilot run would improve the forecast most, or nil if no cell needs a
+// pilot run.
 func leastCertainCell(cells []Cell, onlyDissimilar bool) (next *Cell) {
 	var highest float64
 	for i := range cells {
@@ -115,27 +117,28 @@ func leastCertainCell(cells []Cell, onlyDissimilar bool) (next *Cell) {
 	return next
 }
 
-// applyPilot estimates c by scaling the pilot of the cell from, unless c has an estimate from a more similar cell.
-func (c *Cell) applyPilot(from *Cell, p pilot) {
+// estimateFromPilot estimates the CPU time of c by scaling p, a pilot run of the cell in the parameter from. It does
+// nothing if c already has an estimate from a cell that is at least as similar.
+func (c *Cell) estimateFromPilot(from *Cell, p pilot) {
 	d := distance(c, from)
 	if d >= c.pilotDistance {
 		return
 	}
 	seconds := p.setupCPU.Seconds() + p.eventsCPU.Seconds()*c.work/from.work
 	if c.typicalScenario.Window.Precision > 0 {
-		seconds *= adaptiveFactor
+		seconds *= adaptiveCostFactor
 	}
 	if c.Limited = c.Limit > 0 && seconds > c.Limit.Seconds(); c.Limited {
 		seconds = c.Limit.Seconds()
 	}
 	if c.Auto != nil {
-		seconds *= searchFactor
+		seconds *= searchCostFactor
 	}
 	c.pilotDistance, c.CPU = d, simwatch.Seconds(seconds)
 }
 
-// distance measures how dissimilar two cells are. It is 0 if they differ only in their seed, and grows with each
-// difference whose effect run.Estimate predicts badly.
+// distance measures how poorly the CPU time of one cell predicts the CPU time of the other. It is 0 if the cells differ
+// only in their seed. It grows with each difference that run.Estimate models badly, such as the protocol.
 func distance(a, b *Cell) float64 {
 	s, t := a.typicalScenario, b.typicalScenario
 	d := math.Abs(math.Log(a.work/b.work))/2 + math.Abs(math.Log(float64(s.N)/float64(t.N)))

@@ -28,7 +28,7 @@ func TestFillScalesPilotsWithinItsBudget(t *testing.T) {
 		"one pilot for all seeds": {0, 0, 20 * time.Second, 4},
 		"limit":                   {0, 2 * time.Second, 6 * time.Second, 4},
 		"every protocol":          {time.Second, 0, 20 * time.Second, 4},
-		"budget exhausted":        {maxBudget / 5 * 2, 0, 4 * time.Second, 3},
+		"budget exhausted":        {maxTotalPilotCPU / 5 * 2, 0, 4 * time.Second, 3},
 	} {
 		var cells []Cell
 		for _, cell := range expanded {

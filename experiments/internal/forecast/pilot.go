@@ -13,13 +13,13 @@ import (
 )
 
 // A pilot run processes events for at least minPilotCPU. The start of a run is not typical, so the pilot continues
-// until it has simulated pilotShare of the window and seen an answer, up to maxPilotCPU.
-const minPilotCPU, maxPilotCPU, pilotShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
+// until it has simulated pilotWindowShare of the window and seen an answer, up to maxPilotCPU.
+const minPilotCPU, maxPilotCPU, pilotWindowShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
 
 // pilot holds the CPU times from a short trial run of a cell.
 type pilot struct {
 	setupCPU  time.Duration // before the first event
-	eventsCPU time.Duration // extrapolated to the first window and its reruns
+	eventsCPU time.Duration // time to process the events, extrapolated to the whole first window and any reruns
 	spentCPU  time.Duration
 	failed    bool
 }
@@ -56,7 +56,7 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 // shouldContinue reports whether a pilot that has spent cpu on events should keep running. After a long setup it may
 // exceed maxPilotCPU, because the first events of a large site also have a one-time cost that grows with its size.
 func (p *pilot) shouldContinue(r *simwatch.Run, cpu time.Duration) bool {
-	typical := r.Answered > 0 && r.Now.Seconds() > pilotShare*r.Total.Seconds()
+	typical := r.Answered > 0 && r.Now.Seconds() > pilotWindowShare*r.Total.Seconds()
 	return !r.Done && cpu < max(maxPilotCPU, p.setupCPU) && (cpu < minPilotCPU || !typical)
 }
 

@@ -22,7 +22,7 @@ type blockLog struct {
 	divergedAt       uint64                      // the first height at which two roots differed, or 0
 	heights          []uint64                    // the keys of certifiedAt, ascending
 	requestsPerBlock int64                       // requests per block
-	late             int64
+	lateDeliveries   int64
 	blocksByRound    []int64 // number of blocks certified in each round
 }
 
@@ -53,7 +53,7 @@ func (g *Meter) roundOf(at protocols.Time) uint64 {
 // members' roots, and records the delivery.
 func (g *Meter) onApplied(node protocols.NodeID, now protocols.Time, c *smr.Certificate) {
 	m := memberOf(node)
-	if m < 0 || g.deviates(node) {
+	if m < 0 || g.isByzantine(node) {
 		return
 	}
 	app, _ := g.Members[m].(*blocks.Edge).State()
@@ -76,7 +76,7 @@ func (g *Meter) recordBlockDelivery(m int, now protocols.Time, height uint64) {
 	case took <= time.Duration(g.s.Deadline)*g.roundLength():
 		g.recordDelivery(m, created, uint64(took/g.roundLength()), protocols.Time(took))
 	case created >= g.firstRound && created < g.endRound:
-		g.blocks.late++
+		g.blocks.lateDeliveries++
 	}
 }
 
@@ -163,7 +163,7 @@ func (g *Meter) countEvicted() int {
 
 func (g *Meter) reportBlocks(pieces int64) *result.GossipBlocks {
 	equal := g.blocks.divergedAt == 0 && (g.Followers == nil || g.Followers.RootsEqual())
-	return &result.GossipBlocks{Requests: g.blocks.requestsPerBlock, Pieces: pieces, Late: g.blocks.late, Roots: equal}
+	return &result.GossipBlocks{Requests: g.blocks.requestsPerBlock, Pieces: pieces, Late: g.blocks.lateDeliveries, Roots: equal}
 }
 
 // exclusionDelay returns the mean and maximum number of rounds from the first proof against a member to its exclusion.

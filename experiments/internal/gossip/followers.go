@@ -26,15 +26,15 @@ func (g *Meter) onAdvanced(m int, now protocols.Time, height uint64) {
 	}
 }
 
-// tierCounters are the Counters that only relays and leaves have.
-type tierCounters struct {
+// followerCounters are the Counters that only relays and leaves have.
+type followerCounters struct {
 	validatorBytes               int64 // bytes sent by all processes on the replicas' hosts
 	validatorHosts               int64 // number of hosts that run a replica
 	relayCPU                     int64
 	gossipedBlocks, pulledBlocks uint64 // blocks that relays received by gossip, and by pulling
-	switches, transfers          uint64
-	standings                    map[string]int64
-	round                        time.Duration
+	peerSwitches, transfers      uint64
+	relaysByStatus               map[string]int64
+	roundLength                  time.Duration
 }
 
 func wireBytes(n *netsim.NodeStats) (sum int64) {
@@ -44,10 +44,10 @@ func wireBytes(n *netsim.NodeStats) (sum int64) {
 	return sum
 }
 
-// countTiers adds the counters of simulated relays and leaves.
-func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
-	t := &c.tiers
-	t.round = g.roundLength()
+// countFollowers adds the counters of simulated relays and leaves.
+func (g *Meter) countFollowers(c *Counters, st *netsim.Stats) {
+	t := &c.followers
+	t.roundLength = g.roundLength()
 	hosts := make(map[netsim.HostID]bool)
 	for i := range st.Nodes { // a replica is the first process on its host
 		n := &st.Nodes[i]
@@ -61,7 +61,7 @@ func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 			t.relayCPU += n.CPU
 		}
 	}
-	t.validatorHosts, t.standings, c.pieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
+	t.validatorHosts, t.relaysByStatus, c.blockPieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
 	for m, counts := range g.isMeasured {
 		if !counts {
 			continue
@@ -70,20 +70,20 @@ func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 		t.transfers += status.Transfers
 		relay := g.Followers.Relay(m)
 		if relay == nil {
-			t.switches += status.Switches
+			t.peerSwitches += status.Switches
 			continue
 		}
 		traffic := relay.Traffic()
-		c.encoded.Add(&traffic)
+		c.encodedTraffic.Add(&traffic)
 		t.gossipedBlocks, t.pulledBlocks = t.gossipedBlocks+status.Offered, t.pulledBlocks+status.Pulled
 		if g.s.Way != scenario.WayUnicast {
-			t.standings[relay.Standing()]++
+			t.relaysByStatus[relay.Standing()]++
 		}
 	}
 }
 
-// reportTiers returns the measurements of simulated relays and leaves.
-func (g *Meter) reportTiers(from, to *Counters, window time.Duration, charged bool) *result.Followers {
+// reportFollowers returns the measurements of simulated relays and leaves.
+func (g *Meter) reportFollowers(from, to *Counters, window time.Duration, charged bool) *result.Followers {
 	kbps := func(bytes, nodes int64) result.Fixed {
 		return result.FixedRatio(bytes*8000, nodes*window.Microseconds())
 	}
@@ -95,17 +95,17 @@ func (g *Meter) reportTiers(from, to *Counters, window time.Duration, charged bo
 		}
 		return bytes, nodes
 	}
-	a, b := &from.tiers, &to.tiers
+	a, b := &from.followers, &to.followers
 	relayBytes, relays := sent(0, g.s.Nodes)
 	offered := int64(b.gossipedBlocks - a.gossipedBlocks)
 	out := &result.Followers{
-		Relays: g.s.Nodes, Leaves: g.s.Leaves, Standings: b.standings, RoundMS: b.round.Milliseconds(),
+		Relays: g.s.Nodes, Leaves: g.s.Leaves, Standings: b.relaysByStatus, RoundMS: b.roundLength.Milliseconds(),
 		GossipShare:   result.FixedRatio(offered, offered+int64(b.pulledBlocks-a.pulledBlocks)),
 		ValidatorKbps: kbps(b.validatorBytes-a.validatorBytes, b.validatorHosts),
 		RelayKbps:     kbps(relayBytes, relays),
 		LeafKbps:      kbps(sent(g.s.Nodes, len(g.isMeasured))),
 		RelayCores:    result.None,
-		Switches:      int64(b.switches),
+		Switches:      int64(b.peerSwitches),
 		Transfers:     int64(b.transfers),
 	}
 	if charged {

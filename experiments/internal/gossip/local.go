@@ -38,7 +38,7 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	counters := func() Counters {
 		return Counters{
 			wireBytes: make([]int64, members), publishedBits: make([]int64, members),
-			tiers: tierCounters{standings: make(map[string]int64)},
+			followers: followerCounters{relaysByStatus: make(map[string]int64)},
 		}
 	}
 	return &Local{meter: g, from: counters(), to: counters()}, nil
@@ -61,7 +61,7 @@ func (l *Local) Applied(member int, at time.Duration, height uint64) {
 
 // Deviates reports whether a member is a free rider or runs another attack.
 func (l *Local) Deviates(member int) bool {
-	return l.meter.deviates(scenario.FirstMember + protocols.NodeID(member))
+	return l.meter.isByzantine(scenario.FirstMember + protocols.NodeID(member))
 }
 
 // Blame records a proof of misbehaviour against member. by is the member that found the proof.
@@ -79,15 +79,15 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 	if end {
 		c = &l.to
 	}
-	c.copies += encoded.Copies
+	c.updateCopiesSent += encoded.Copies
 	switch {
 	case member == len(c.wireBytes):
-		c.source = wire
+		c.sourceBytes = wire
 	case l.meter.isMeasured[member]:
 		c.wireBytes[member], c.publishedBits[member] = wire, int64(published.Published())
 		c.cpu += cpu
-		c.encoded.Add(encoded)
-		c.byPublishedSizes.Add(published)
+		c.encodedTraffic.Add(encoded)
+		c.publishedSizeTraffic.Add(published)
 	}
 }
 
@@ -106,30 +106,30 @@ func (l *Local) CountFollower(end bool, member int, wire int64, s *follow.Status
 		return
 	}
 	l.Count(end, member, wire, 0, encoded, new(pag.Traffic))
-	t := &l.from.tiers
+	t := &l.from.followers
 	if end {
-		t = &l.to.tiers
+		t = &l.to.followers
 	}
 	if t.transfers += s.Transfers; member >= l.meter.s.Nodes {
-		t.switches += s.Switches
+		t.peerSwitches += s.Switches
 		return
 	}
 	t.gossipedBlocks, t.pulledBlocks = t.gossipedBlocks+s.Offered, t.pulledBlocks+s.Pulled
-	t.standings[s.Standing]++
+	t.relaysByStatus[s.Standing]++
 }
 
 // CountValidator adds the bytes that a replica's process sent in the window.
 func (l *Local) CountValidator(sent int64) {
-	l.to.source += sent
-	l.to.tiers.validatorBytes += sent
-	l.to.tiers.validatorHosts++
+	l.to.sourceBytes += sent
+	l.to.followers.validatorBytes += sent
+	l.to.followers.validatorHosts++
 }
 
 // Report fills in the gossip section of the result, and adds any violations.
 func (l *Local) Report(r *result.Result, window time.Duration, evicted int) {
 	l.meter.Report(r, l.from, l.to, window, !l.meter.s.Tiered())
 	if l.meter.s.Tiered() {
-		r.Gossip.Followers = l.meter.reportTiers(&l.from, &l.to, window, false)
+		r.Gossip.Followers = l.meter.reportFollowers(&l.from, &l.to, window, false)
 	}
 	r.Gossip.Verdicts.Evicted = int64(evicted)
 	for _, v := range l.meter.Finish(0) {

@@ -30,7 +30,7 @@ type Meter struct {
 	firstRound, endRound uint64 // the measured rounds are [firstRound, endRound)
 	isMeasured           []bool // by member: included in the statistics
 	isStopped            []bool // by member: stopped by an injected fault
-	deviates             func(protocols.NodeID) bool
+	isByzantine          func(protocols.NodeID) bool
 
 	deliveriesByMember []int64 // for updates of the measured rounds
 	deliveriesByRound  []int64 // deliveries, by the round in which the update was created
@@ -61,7 +61,7 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.
 	}
 	members := s.Gossip.Nodes + s.Gossip.Leaves
 	g := &Meter{
-		Gossip: a, s: s.Gossip, deviates: deviates, proofs: make(map[protocols.NodeID]proof),
+		Gossip: a, s: s.Gossip, isByzantine: deviates, proofs: make(map[protocols.NodeID]proof),
 		isMeasured: make([]bool, members), isStopped: make([]bool, members), deliveriesByMember: make([]int64, members),
 		deliveriesByDelay: make([]int64, s.Gossip.Useful()+2),
 	}
@@ -90,7 +90,7 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.
 	if g.Blocks != nil {
 		g.Blocks.Applied = g.onApplied
 	} else {
-		g.Config.Produce, g.Config.Deliver = g.produce, g.deliver
+		g.Config.Produce, g.Config.Deliver = g.produceUpdates, g.deliver
 	}
 	if g.s.Way == scenario.WayPAG {
 		g.Config.Sizes = pag.PublishedSizes()
@@ -106,7 +106,7 @@ func memberOf(id protocols.NodeID) int {
 	return -1
 }
 
-func (g *Meter) produce(_ protocols.NodeID, round uint64) [][]byte { return g.s.Make(round) }
+func (g *Meter) produceUpdates(_ protocols.NodeID, round uint64) [][]byte { return g.s.Make(round) }
 
 func (g *Meter) deliver(node protocols.NodeID, now protocols.Time, round uint64, u *pag.Update) {
 	m := memberOf(node)
@@ -145,10 +145,11 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 	if e.Kind == protocols.EventProtocol && e.Note == followers.NoteApplied {
 		g.onAdvanced(memberOf(node), at, e.Index)
 	}
-	if g.s.Blocks() && node.IsReplica() && !g.deviates(node) && e.Kind == protocols.EventProtocol && e.Note == smr.Certified {
+	if g.s.Blocks() && node.IsReplica() && !g.isByzantine(node) && e.Kind == protocols.EventProtocol &&
+		e.Note == smr.Certified {
 		g.blocks.recordCertificate(at, e.Index)
 	}
-	if e.Kind != protocols.EventSuspect || memberOf(node) < 0 || g.deviates(node) {
+	if e.Kind != protocols.EventSuspect || memberOf(node) < 0 || g.isByzantine(node) {
 		return
 	}
 	if _, known := g.proofs[e.Peer]; !known && memberOf(e.Peer) >= 0 {
@@ -156,7 +157,8 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 			kind: e.Note, round: e.Seq, detectionRound: uint64(at.Sub(g.Config.Start) / g.roundLength()),
 			roundScale: uint64(g.roundLength() / g.Config.Round), hasTrustedTime: true,
 		}
-		if g.s.Tiered() && e.Path == follow.Path { // a forged block, certificate, link or state has no round
+		// The proof is about a forged block, certificate, epoch link or state, so it refers to no gossip round.
+		if g.s.Tiered() && e.Path == follow.Path {
 			g.proofs[e.Peer] = proof{kind: "forgery", detectionRound: g.roundOf(at)}
 		}
 		g.accused = append(g.accused, e.Peer)
@@ -170,7 +172,7 @@ func (g *Meter) Finish(at protocols.Time) (found []protocols.Violation) {
 		found = append(found, protocols.Violation{Invariant: "root", At: at, Detail: fmt.Sprintf("members have different states after %d requests", n)})
 	}
 	for _, id := range g.accused {
-		if p := g.proofs[id]; !g.deviates(id) && p.kind != pag.Refusal.String() && p.kind != pag.Unresponsive.String() {
+		if p := g.proofs[id]; !g.isByzantine(id) && p.kind != pag.Refusal.String() && p.kind != pag.Unresponsive.String() {
 			found = append(found, protocols.Violation{Invariant: "accountability", At: g.roundStart(p.detectionRound), Node: id, Detail: "a correct member was convicted of " + p.kind})
 		}
 	}
@@ -189,13 +191,13 @@ func trafficReporterOf(n protocols.Node) trafficReporter {
 
 // Counters holds the cumulative counters of the measured members.
 type Counters struct {
-	wireBytes                 []int64 // bytes on the link, by member
-	publishedBits             []int64 // bits with the published message sizes, by member
-	encoded, byPublishedSizes pag.Traffic
-	source, cpu               int64
-	copies                    uint64 // update copies sent, including by the source
-	pieces                    uint64 // block pieces
-	tiers                     tierCounters
+	wireBytes                            []int64 // bytes on the link, by member
+	publishedBits                        []int64 // bits with the published message sizes, by member
+	encodedTraffic, publishedSizeTraffic pag.Traffic
+	sourceBytes, cpu                     int64
+	updateCopiesSent                     uint64 // update copies sent, including by the source
+	blockPieces                          uint64 // block pieces
+	followers                            followerCounters
 }
 
 func (g *Meter) Count(st *netsim.Stats) (c Counters) {
@@ -208,40 +210,40 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 		wire := wireBytes(n)
 		switch m := memberOf(n.ID); {
 		case n.ID == scenario.SourceID:
-			c.source = wire
-		// a validator is also a client, so count only its gossip
+			c.sourceBytes = wire
+		// This node injects blocks into the gossip, but also acts as a client. Count only its gossip traffic.
 		case g.Blocks != nil && n.ID >= scenario.FirstValidator && n.ID < scenario.FirstValidator+protocols.NodeID(len(g.Sources)):
-			c.source += int64(n.Sent[protocols.ClassGossip].Wire)
+			c.sourceBytes += int64(n.Sent[protocols.ClassGossip].Wire)
 		case enrol.IsAgent(n.ID):
-			c.source += wire
+			c.sourceBytes += wire
 		case m >= 0 && g.isMeasured[m]:
 			c.wireBytes[m] = wire
 			c.cpu += n.CPU
 		}
 	}
 	if g.Followers != nil {
-		g.countTiers(&c, st)
+		g.countFollowers(&c, st)
 		return c
 	}
 	for i, n := range g.Members {
 		s := trafficReporterOf(n)
 		t := s.Encoded()
-		c.copies += t.Copies
+		c.updateCopiesSent += t.Copies
 		if !g.isMeasured[i] {
 			continue
 		}
-		c.encoded.Add(&t)
+		c.encodedTraffic.Add(&t)
 		if p, ok := s.(*pag.Node); ok {
 			t := p.Traffic()
 			c.publishedBits[i] = int64(t.Published())
-			c.byPublishedSizes.Add(&t)
+			c.publishedSizeTraffic.Add(&t)
 		}
 	}
 	for _, n := range g.Sources {
 		t := trafficReporterOf(n).Encoded()
-		c.copies += t.Copies
+		c.updateCopiesSent += t.Copies
 		if v, ok := n.(*blocks.Validator); ok {
-			c.pieces = max(c.pieces, v.Pieces())
+			c.blockPieces = max(c.blockPieces, v.Pieces())
 		}
 	}
 	return c
@@ -262,7 +264,7 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	out := &result.Gossip{Way: g.s.Way, Members: len(g.isMeasured), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
 	if g.s.Blocks() {
 		out.Updates = g.measuredBlocks()
-		out.Blocks = g.reportBlocks(int64(to.pieces - from.pieces))
+		out.Blocks = g.reportBlocks(int64(to.blockPieces - from.blockPieces))
 	}
 	r.Gossip = out
 	g.reportCoverage(out, counted)
@@ -298,29 +300,29 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		}
 		return u
 	}
-	out.Upload, out.Causes = sent(from.wireBytes, to.wireBytes, 8), causes(&from.encoded, &to.encoded)
+	out.Upload, out.Causes = sent(from.wireBytes, to.wireBytes, 8), causes(&from.encodedTraffic, &to.encodedTraffic)
 	c := &out.Causes
 	c.Transport = result.None
 	if counted > 0 {
 		c.Transport = out.Upload.Mean - c.Payload - c.Buffermap - c.Signatures - c.Monitoring - c.Disputes
 	}
 	if g.s.Way == scenario.WayPAG && !g.s.Tiered() {
-		u, c := sent(from.publishedBits, to.publishedBits, 1), causes(&from.byPublishedSizes, &to.byPublishedSizes)
+		u, c := sent(from.publishedBits, to.publishedBits, 1), causes(&from.publishedSizeTraffic, &to.publishedSizeTraffic)
 		c.Disputes = 0 // the published figures exclude disputes
 		out.Published, out.PublishedCauses = &u, &c
 	}
-	out.SourceKbps = kbps((to.source - from.source) * 8)
+	out.SourceKbps = kbps((to.sourceBytes - from.sourceBytes) * 8)
 	passed := int64(window / g.Config.Round) // rounds in the window
 	travelled := passed * int64(g.s.Updates)
 	if g.Blocks != nil {
 		travelled = out.Blocks.Pieces
 	}
-	out.Copies = result.FixedRatio(int64(to.copies-from.copies), max(travelled, 1)*int64(g.s.Nodes-evicted))
+	out.Copies = result.FixedRatio(int64(to.updateCopiesSent-from.updateCopiesSent), max(travelled, 1)*int64(g.s.Nodes-evicted))
 	if g.s.Tiered() {
 		out.Copies = result.None
 	}
 	if g.Followers != nil {
-		out.Followers = g.reportTiers(&from, &to, window, charged)
+		out.Followers = g.reportFollowers(&from, &to, window, charged)
 		if g.Followers.SharesExecution() {
 			r.Labels = append(r.Labels, "leaves share one execution of the blocks, and each is charged its CPU cost")
 		}
@@ -361,7 +363,7 @@ func (g *Meter) reportCoverage(out *result.Gossip, counted int64) {
 			}
 		}
 	}
-	last := uint64(0) // rounds whose updates have expired
+	last := uint64(0) // the number of rounds whose updates have expired
 	if n := len(g.deliveriesByRound); n > g.s.Useful()+1 {
 		last = uint64(n - g.s.Useful() - 1)
 	}
@@ -383,7 +385,7 @@ func (g *Meter) countVerdicts(evicted int64) result.Verdicts {
 	for _, id := range g.accused {
 		p := g.proofs[id]
 		v.Kinds[p.kind]++
-		if !g.deviates(id) && (!g.isStopped[memberOf(id)] || p.kind != pag.Unresponsive.String()) {
+		if !g.isByzantine(id) && (!g.isStopped[memberOf(id)] || p.kind != pag.Unresponsive.String()) {
 			v.Wrong++
 			continue
 		}
@@ -400,7 +402,7 @@ func (g *Meter) countVerdicts(evicted int64) result.Verdicts {
 	}
 	for i := range g.isMeasured {
 		id := scenario.FirstMember + protocols.NodeID(i)
-		if _, known := g.proofs[id]; g.deviates(id) && !known {
+		if _, known := g.proofs[id]; g.isByzantine(id) && !known {
 			v.Missed++
 		}
 	}

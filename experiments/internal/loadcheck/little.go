@@ -11,18 +11,22 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// littleTolerance is the relative error that checkLittle accepts. It can be small because Little's law holds exactly
-// for every run, not only on average.
-const littleTolerance = 0.001
+// littlesLawTolerance is the relative error that checkLittlesLaw accepts. It can be small because Little's law holds
+// exactly for every run, not only on average.
+const littlesLawTolerance = 0.001
 
-// checkLittle checks a closed loop against Little's law for a finite window of length T:
+// checkLittlesLaw checks a closed loop against Little's law for a finite window of length T:
 //
 //	users × T − pauses = requests × mean latency + edges
 //
-// Requests and mean latency are the reported values. The taps supply the edges: time in the window that no reported
-// latency includes (earlier requests, waits beyond the timeout), less reported time after the window. They also supply
-// the pauses, because a busy host extends think times; a load without a reason to pause must have none.
-func checkLittle(r *result.Result, s *scenario.Scenario, e Evidence) []string {
+// The requests and the mean latency come from the result. The other terms are measured independently, by each [Tap].
+//
+// The term edges corrects for the window's boundaries. It adds the waiting time in the window that no reported latency
+// includes (earlier requests, and waits beyond the timeout). It subtracts the reported time after the window.
+//
+// The pauses are measured rather than calculated, because a busy host extends think times. They must be zero for a load
+// that has no reason to pause.
+func checkLittlesLaw(r *result.Result, s *scenario.Scenario, e Evidence) []string {
 	w := &s.Workload
 	if w.Kind != workloads.Closed {
 		return nil
@@ -40,7 +44,7 @@ func checkLittle(r *result.Result, s *scenario.Scenario, e Evidence) []string {
 		edges += t.inFlightNanos - t.latencyNanos
 		sent, answered = sent+t.sent, answered+t.answered
 	}
-	differs := func(got, want, rounding float64) bool { return math.Abs(got-want)-rounding > littleTolerance*want }
+	differs := func(got, want, rounding float64) bool { return math.Abs(got-want)-rounding > littlesLawTolerance*want }
 	count, window := r.LatencyMS.Count, float64(s.Window.Measure)
 	if implied := float64(count*int64(r.LatencyMS.Mean)) + edges; differs(implied, busy, float64(count)) {
 		return []string{fmt.Sprintf("by Little's law, the request rate and mean latency imply %.4g outstanding requests, "+

@@ -17,22 +17,22 @@ import (
 )
 
 const (
-	// maxHeldPercent bounds the share of open-loop arrivals for which the generator had no request ready. Their latency
-	// counts from the arrival, so it includes a delay that the measured system did not cause.
-	maxHeldPercent = 1
+	// maxDelayedArrivalPercent bounds the share of open-loop arrivals for which the generator had no request ready. Their
+	// latency counts from the arrival, so it includes a delay that the measured system did not cause.
+	maxDelayedArrivalPercent = 1
 	// maxIdlePercent bounds the time that the clients of a closed loop wait for the generator.
 	maxIdlePercent = 5
 )
 
 // Counts are the sums of the generators' counters over the processes of correct clients, at one moment.
 type Counts struct {
-	heldArrivals uint64
-	idleTime     time.Duration
+	delayedArrivals uint64
+	idleTime        time.Duration
 }
 
 // Add adds the counters of one process.
 func (c *Counts) Add(s *load.Stats) {
-	c.heldArrivals += s.Held
+	c.delayedArrivals += s.Held
 	c.idleTime += s.Idle
 }
 
@@ -47,10 +47,10 @@ func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Cou
 		r.Validity.Valid = false
 		r.Validity.Reasons = append(r.Validity.Reasons, fmt.Sprintf(format, args...))
 	}
-	if held := int64(to.heldArrivals - from.heldArrivals); held*100 > l.Offered*maxHeldPercent {
+	if held := int64(to.delayedArrivals - from.delayedArrivals); held*100 > l.Offered*maxDelayedArrivalPercent {
 		invalid("the workload had nothing to send for %d of %d requests when they were due; at most %d %% is allowed: "+
 			"lower the rate, or give it more to do (keys, services, a shorter tick, another mix; "+
-			"with a steady start, a larger workload.options.horizon)", held, l.Offered, maxHeldPercent)
+			"with a steady start, a larger workload.options.horizon)", held, l.Offered, maxDelayedArrivalPercent)
 	}
 	if r.Rejected*2 > r.Committed && !w.App.Contended {
 		invalid("%d of %d requests were refused by rule; at most half are allowed: the counters in summary.json give the reasons",

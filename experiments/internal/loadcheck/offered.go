@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
-// checkOffered compares the arrivals in the window of an open loop with those that the scenario requests for that time.
-// A timetable is exempt, because most of its requests follow from earlier answers.
-func checkOffered(l *result.Load, s *scenario.Scenario, e Evidence) []string {
+// checkOfferedLoad checks that an open loop offered about as many requests in the window as the scenario specifies.
+// Loads that follow a timetable are not checked, because most of their requests are triggered by earlier answers.
+func checkOfferedLoad(l *result.Load, s *scenario.Scenario, e Evidence) []string {
 	if s.Workload.Kind != workloads.Open || len(e.Taps) == 0 {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 )
 
-// failedPrefix begins the reasons that SelfCheck adds.
-const failedPrefix = "self-check failed: "
+// selfCheckFailurePrefix begins the reasons that SelfCheck adds.
+const selfCheckFailurePrefix = "self-check failed: "
 
 // Evidence holds observations of a run that are independent of its samples.
 type Evidence struct {
@@ -31,12 +31,12 @@ type Evidence struct {
 func SelfCheck(r *result.Result, l *result.Load, s *scenario.Scenario, e Evidence) {
 	// Each check returns the contradictions that it found.
 	for _, reason := range slices.Concat(
-		checkLittle(r, s, e),
-		checkOffered(l, s, e),
+		checkLittlesLaw(r, s, e),
+		checkOfferedLoad(l, s, e),
 		checkLinks(e.Overruns),
 	) {
 		r.Validity.Valid = false
-		r.Validity.Reasons = append(r.Validity.Reasons, failedPrefix+reason)
+		r.Validity.Reasons = append(r.Validity.Reasons, selfCheckFailurePrefix+reason)
 	}
 	r.Warnings = append(r.Warnings, cycles.Warnings(s)...)
 	v := cycles.Of(s)
@@ -55,7 +55,7 @@ func checkLinks(overruns []netsim.Overrun) []string {
 // Failure returns the first failed self-check of a result, or "".
 func Failure(r *result.Result) string {
 	for _, reason := range r.Validity.Reasons {
-		if strings.HasPrefix(reason, failedPrefix) {
+		if strings.HasPrefix(reason, selfCheckFailurePrefix) {
 			return reason
 		}
 	}

@@ -35,7 +35,9 @@ func NewConfig(s *scenario.Scenario) (*Config, error) {
 		return nil, err
 	}
 	source := protocols.NodeID(g.Nodes)
-	if !g.Tiered() { // signed rosters name the relays, which may be too few for PAG
+	// Relays need no initial member list, because they get theirs from signed rosters. They may also be too few for a
+	// valid PAG epoch.
+	if !g.Tiered() {
 		c.Genesis = &pag.Epoch{Members: protocols.Replicas(g.Nodes), Sources: []protocols.NodeID{source}, Seed: c.Genesis.Seed}
 	}
 	c.Committee = protocols.Group{source + 1}

@@ -22,7 +22,7 @@ import (
 // archivedPath matches the paths of the archived files, relative to the portal's directory.
 var archivedPath = regexp.MustCompile(`^(broker\.key|names/\d+\.name|things/(schemas/)?[0-9a-f]{64}\.td\.json)$`)
 
-// maxFileBytes is far above the portal's limit for a description.
+// maxFileBytes limits the size of an archived file. It is far above the portal's own limit for a device description.
 const maxFileBytes = 16 << 20
 
 // Pack returns the files in a portal's directory as a tar archive, or nil if there are none. The portal may be running.

@@ -63,12 +63,12 @@ func searchAll(selected []string) error {
 
 // report prints the strongest attack of each strategy, and the command that repeats it.
 func (b *benchmark) report() error {
-	base, err := b.simulate(nil, confirmation)
+	base, err := b.simulate(nil, confirmationTrial)
 	if err != nil {
 		return err
 	}
 	if base.detected || base.goodput == 0 {
-		return fmt.Errorf("without an attack, nothing is served or the primary is replaced: %s", b.scenarioText(nil, confirmation))
+		return fmt.Errorf("without an attack, nothing is served or the primary is replaced: %s", b.scenarioText(nil, confirmationTrial))
 	}
 	fmt.Printf("%s, no attack: %.0f/s\n", b.name, base.goodput)
 	start, err := chooseInitialAttack(b.simulate)
@@ -85,7 +85,7 @@ func (b *benchmark) report() error {
 			continue
 		}
 		fmt.Printf("%s, %s: %.0f/s, %.0f %% retained\n  edgebft sim '%s'\n", b.name, s.name, best.goodput,
-			100*best.goodput/base.goodput, b.scenarioText(&best.attack, confirmation))
+			100*best.goodput/base.goodput, b.scenarioText(&best.attack, confirmationTrial))
 	}
 	return nil
 }

@@ -27,12 +27,13 @@ type strategy struct {
 func strategies(base measurement) []strategy {
 	throttle := attackParam{5, func(a *attack, x float64) { a.proposalRate = max(1, int(base.goodput*(1-x))) }}
 	// From 1,024 ms between messages down to 1 ms, on a logarithmic scale.
-	flood := attackParam{3, func(a *attack, x float64) { a.floodEvery = time.Millisecond << int(11*(1-x)-1) }}
-	// The monitor's omega_ratio check needs two slow windows in a row, so a primary may stall in every second window.
+	flood := attackParam{3, func(a *attack, x float64) { a.floodInterval = time.Millisecond << int(11*(1-x)-1) }}
+	// RBFT's omega_ratio check fires only after two slow monitoring windows in a row. A primary can therefore stall in
+	// every second window without being detected.
 	stall := attackParam{4, func(a *attack, x float64) {
-		a.stall, a.serve = time.Duration(x*float64(base.lambda)), 3*base.period/2
+		a.stallTime, a.serveTime = time.Duration(x*float64(base.lambda)), 3*base.period/2
 	}}
-	stallOften := attackParam{3, func(a *attack, x float64) { a.serve = time.Duration((1 - x) * 1.5 * float64(base.period)) }}
+	stallOften := attackParam{3, func(a *attack, x float64) { a.serveTime = time.Duration((1 - x) * 1.5 * float64(base.period)) }}
 	return []strategy{
 		{"throttle", []attackParam{throttle}},
 		{"stall", []attackParam{stall, stallOften}},
@@ -69,7 +70,7 @@ func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
 		return nil, err
 	}
 	for _, f := range found {
-		m, err := simulate(&f.attack, confirmation)
+		m, err := simulate(&f.attack, confirmationTrial)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +78,7 @@ func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
 			return &finding{f.attack, m.goodput}, nil
 		}
 	}
-	if found, err = s.bisect(start, simulate, confirmation); len(found) == 0 {
+	if found, err = s.bisect(start, simulate, confirmationTrial); len(found) == 0 {
 		return nil, err
 	}
 	return &found[0], nil

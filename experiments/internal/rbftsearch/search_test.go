@@ -15,7 +15,7 @@ import (
 
 func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {
 	throttle := strategies(measurement{goodput: 3200})[0]
-	minRate := map[trial]int{probe: 1050, confirmation: 1150}
+	minRate := map[trial]int{probe: 1050, confirmationTrial: 1150}
 	simulate := func(a *attack, t trial) (measurement, error) {
 		return measurement{detected: a.proposalRate < minRate[t], goodput: float64(a.proposalRate)}, nil
 	}
@@ -23,12 +23,12 @@ func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, &finding{attack{proposalRate: 1200}, 1200}, best)
 
-	minRate[confirmation] = 2350
+	minRate[confirmationTrial] = 2350
 	best, err = throttle.search(attack{}, simulate)
 	require.NoError(t, err)
 	require.Equal(t, 2400, best.attack.proposalRate, "no probe is confirmed")
 
-	minRate[confirmation] = 3200
+	minRate[confirmationTrial] = 3200
 	best, err = throttle.search(attack{}, simulate)
 	require.NoError(t, err)
 	require.Nil(t, best)
@@ -46,7 +46,7 @@ func TestOnlyStallsBeyondLambdaAreDetected(t *testing.T) {
 	testenv.Campaign(t)
 	b := benchmark{"small", "topology: lan-1ms, clients: 2", "[0]", 0, 6 * time.Second}
 	stalling := func(d time.Duration) measurement {
-		m, err := b.simulate(&attack{stall: d, serve: 2 * time.Second}, probe)
+		m, err := b.simulate(&attack{stallTime: d, serveTime: 2 * time.Second}, probe)
 		require.NoError(t, err)
 		return m
 	}

@@ -19,9 +19,9 @@ import (
 // attack holds options of worst-attack-2. With the zero value, the Byzantine replicas only withhold PROPAGATE and their
 // votes in the backup instances.
 type attack struct {
-	proposalRate             int // requests per second
-	stall, serve, floodEvery time.Duration
-	propagate                bool
+	proposalRate                        int // requests per second
+	stallTime, serveTime, floodInterval time.Duration
+	propagate                           bool
 }
 
 func (a *attack) String() string {
@@ -32,20 +32,21 @@ func (a *attack) String() string {
 	if a.propagate {
 		text += ", propagate: true"
 	}
-	if a.stall > 0 {
-		text += fmt.Sprintf(", stall: %dms, serve: %dms", a.stall.Milliseconds(), a.serve.Milliseconds())
+	if a.stallTime > 0 {
+		text += fmt.Sprintf(", stall: %dms, serve: %dms", a.stallTime.Milliseconds(), a.serveTime.Milliseconds())
 	}
-	if a.floodEvery == 0 {
+	if a.floodInterval == 0 {
 		return text + ", every: 1h"
 	}
-	return text + fmt.Sprintf(", every: %dms", a.floodEvery.Milliseconds())
+	return text + fmt.Sprintf(", every: %dms", a.floodInterval.Milliseconds())
 }
 
 // trial is the seed of a run and its length in windows.
 type trial struct{ seed, windows int }
 
-// A confirmation has another seed and a longer window, to reject attacks that were lucky or not yet detected.
-var probe, confirmation = trial{1, 1}, trial{2, 2}
+// The search uses short probe runs. It then repeats an attack with another seed and a longer window, in case the attack
+// escaped detection only by luck or for lack of time.
+var probe, confirmationTrial = trial{1, 1}, trial{2, 2}
 
 type measurement struct {
 	// detected is set if a correct replica made an instance change. The other fields are then zero.

@@ -34,7 +34,8 @@ func (c Counts) Merge(other Counts, sign int64) {
 type Gateway struct {
 	Requests     Counts `json:"requests"`
 	Transactions Counts `json:"transactions"`
-	// FirstCommits has the first commit of each recent instance. Merge ignores it.
+	// FirstCommits holds the time at which each recent protocol instance first committed a request of this gateway. Merge
+	// ignores this field.
 	FirstCommits []Commit `json:"first_commits,omitempty"`
 }
 

@@ -26,7 +26,7 @@ type printer struct {
 	finishedRuns int
 	interval     time.Duration
 	nextPrintAt  time.Time
-	width        int // of the line on the terminal
+	width        int // the length of the progress line on the terminal
 }
 
 // Printer returns a watcher that prints the progress of the oldest running simulation. On a terminal it rewrites one

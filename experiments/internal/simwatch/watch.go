@@ -41,17 +41,18 @@ func From(ctx context.Context) Func {
 	return func(*Run) {}
 }
 
-// The start of a run is not typical, so its speed is extrapolated only after minPercent of the window or minElapsed.
-const minPercent, minElapsed = 2, 4 * time.Second
+// The start of a run is not typical, so its speed is extrapolated only after minPercentForETA of the window or
+// minElapsedForETA.
+const minPercentForETA, minElapsedForETA = 2, 4 * time.Second
 
 // Left extrapolates the remaining real time, including the following runs. It returns 0 if that is unknown.
 func (r *Run) Left() time.Duration {
-	if r.Now <= 0 || r.Now >= r.Total || r.Percent() < minPercent && time.Since(r.Started) < minElapsed {
+	if r.Now <= 0 || r.Now >= r.Total || r.Percent() < minPercentForETA && time.Since(r.Started) < minElapsedForETA {
 		return 0
 	}
 	remaining := float64(r.Total)*float64(1+r.Following) - float64(r.Now)
 	return Seconds(time.Since(r.Started).Seconds() * remaining / float64(r.Now))
 }
 
-// Percent returns the simulated share of the window.
+// Percent returns the percentage of the window that has been simulated so far.
 func (r *Run) Percent() int { return int(100 * min(float64(r.Now)/float64(max(r.Total, 1)), 1)) }

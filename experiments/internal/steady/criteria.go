@@ -21,24 +21,26 @@ const (
 	warmupLatencies, windowLatencies = 3, 10
 	// studentQuantile is the 97.5th percentile of Student's t, in thousandths, for the six slices of a window.
 	studentQuantile = 2571
-	// studentPairsQuantile is the same percentile for three pairs of slices, and normalQuantile for a known variance.
+	// studentPairsQuantile is the 97.5th percentile of Student's t for three pairs of slices. normalQuantile is the
+	// 97.5th percentile of the normal distribution, for a known variance. Both are in thousandths.
 	studentPairsQuantile, normalQuantile = 3182, 1960
-	// maxLatencyTrendPercent bounds the change of an open loop's latency, because its goodput follows the arrivals even
-	// while a queue builds up or drains.
+	// maxLatencyTrendPercent limits how much the latency of an open loop may change within a steady window. Checking the
+	// goodput is not enough, because it stays close to the arrival rate even while a queue builds up or drains.
 	maxLatencyTrendPercent = 25
 	million                = 1_000_000
 )
 
-// assess returns why an attempt is not a steady measurement, or "" if it is steady. factor is the multiplier for the
-// length of the next window; it is 1 if this window was merely too short for the latency.
-func assess(
+// assessSteadiness returns why an attempt is not a steady measurement, or "" if it is steady. factor is the multiplier
+// for the length of the next window; it is 1 if this window was merely too short for the latency.
+func assessSteadiness(
 	s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome,
 ) (reason string, factor int64) {
 	r, precision := out.Result, int64(s.Window.Precision)
 	if l := meanLatency(out); w.Warmup.Std() < warmupLatencies*l || w.Measure.Std() < windowLatencies*l {
 		return fmt.Sprintf("the mean latency rose to %v", l.Round(time.Millisecond)), 1
 	}
-	if v.LastChange(w) > 0 { // a longer window would only dilute the change
+	// conditions change within the window, so accept it: a longer one would only dilute the change
+	if v.LastChange(w) > 0 {
 		return "", 1
 	}
 	if width := confidenceHalfWidth(v, out); width > precision {
@@ -73,8 +75,8 @@ func acceptedByHalf(s *result.Slices) (sums [2]int64) {
 	return sums
 }
 
-// deviation returns the distance of v from a positive reference, in millionths of the reference and at most 1.
-func deviation(v, reference int64) int64 {
+// deviationPPM returns the distance of v from a positive reference, in millionths of the reference and at most 1.
+func deviationPPM(v, reference int64) int64 {
 	return int64(result.FixedRatio(min(max(v-reference, reference-v), reference), reference))
 }
 
@@ -89,29 +91,31 @@ func confidenceHalfWidth(v *cycles.Variation, out *result.Outcome) int64 {
 	}
 	var squares int64
 	switch {
-	case v.Bursty: // no two slices are alike, but the window has the mean rate: only the count and the backlog vary
-		backlog := deviation(out.Result.Committed, max(out.Load.Offered, 1))
+	// Under bursts, the slices of a window cannot be compared with each other. The window was chosen to have the mean
+	// rate, so the error comes only from the number of arrivals and from the backlog.
+	case v.Bursty:
+		backlog := deviationPPM(out.Result.Committed, max(out.Load.Offered, 1))
 		squares = normalQuantile*normalQuantile*million/max(out.Load.Offered, 1) + backlog*backlog
 	case v.Cyclic(): // slices half a window apart cover the same phase of the cycle
 		for i := range n / 2 {
-			d := deviation(total+int64(s[i].Accepted-s[i+n/2].Accepted), total) * studentPairsQuantile / 1000
+			d := deviationPPM(total+int64(s[i].Accepted-s[i+n/2].Accepted), total) * studentPairsQuantile / 1000
 			squares += d * d
 		}
 	default:
 		for i := range s {
-			d := deviation(int64(s[i].Accepted)*n, total) * studentQuantile / 1000
+			d := deviationPPM(int64(s[i].Accepted)*n, total) * studentQuantile / 1000
 			squares += d * d
 		}
 		squares /= n * (n - 1)
 	}
-	edges := deviation((out.Result.Committed-out.Result.Rejected)*million, total)
+	edges := deviationPPM((out.Result.Committed-out.Result.Rejected)*million, total)
 	return int64(math.Sqrt(float64(squares + edges*edges))) // square roots are exact on every architecture
 }
 
 // goodputDrift returns the difference between the goodputs of the halves, in millionths of the higher one.
 func goodputDrift(s *result.Slices) int64 {
 	h := acceptedByHalf(s)
-	return deviation(min(h[0], h[1]), max(h[0], h[1], 1))
+	return deviationPPM(min(h[0], h[1]), max(h[0], h[1], 1))
 }
 
 // beginsInTransient reports whether the second half of the window is level and the first slice is far from that level.
@@ -119,11 +123,11 @@ func goodputDrift(s *result.Slices) int64 {
 func beginsInTransient(s *result.Slices, precision int64) bool {
 	level := max(acceptedByHalf(s)[1]/int64(len(s)/2), 1)
 	for _, slice := range s[len(s)/2:] {
-		if deviation(int64(slice.Accepted), level) > precision/2 {
+		if deviationPPM(int64(slice.Accepted), level) > precision/2 {
 			return false
 		}
 	}
-	return deviation(int64(s[0].Accepted), level) > 2*precision
+	return deviationPPM(int64(s[0].Accepted), level) > 2*precision
 }
 
 // hasLatencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the

@@ -20,24 +20,26 @@ import (
 )
 
 const (
-	// maxGrowth bounds the factor by which noise or drift may lengthen a window. maxAttempts bounds the number of runs.
-	maxGrowth        = 16
+	// maxWindowGrowth bounds the factor by which noise or drift may lengthen a window. maxAttempts bounds the number of
+	// runs.
+	maxWindowGrowth  = 16
 	maxAttempts      = 8
 	windowResolution = 100 * time.Millisecond
-	// equalParts is the number of parts of a window that need whole cycles: the criteria compare its halves.
-	equalParts = 2
+	// partsPerWindow is the number of equal parts into which a window is divided. The steady-state test compares the two
+	// halves, so each half must cover whole cycles of the load and the network.
+	partsPerWindow = 2
 )
 
 // Run measures a resolved scenario with an adaptive window. attempt runs a scenario with a fixed window.
 func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
 	v, growth := cycles.Of(s), int64(1)
-	w, err := v.Cover(firstWindow(s), equalParts)
+	w, err := v.Cover(firstWindow(s), partsPerWindow)
 	if err != nil {
 		return nil, err
 	}
 	// retry sets the window of the next attempt, extended to whole cycles. It returns false if that extension fails.
 	retry := func(next scenario.Window) bool {
-		next, err := v.Cover(next, equalParts)
+		next, err := v.Cover(next, partsPerWindow)
 		if err == nil {
 			w = next
 		}
@@ -62,21 +64,21 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 		case r.Safety.Liveness == result.Fail:
 			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = false, true, "requests remained unanswered"
 		case r.Steady.Saturated:
-			// A backlog can also grow by chance, or while clients connect, so retry once. If it grows again, or in a window
-			// that covers bursts or changes, the load is above the capacity.
+			// The backlog grew. That can happen by chance or while clients connect, so retry once before concluding that the
+			// load exceeds the capacity. Do not retry if the window covers bursts or changing conditions.
 			if !saturated && !v.Bursty && lastChange == 0 && retry(lengthen(w, 2)) {
 				saturated = true
 				continue
 			}
 		default:
-			reason, factor := assess(s, v, w, out)
+			reason, factor := assessSteadiness(s, v, w, out)
 			if factor > 1 && !shifted && n < maxAttempts && !v.Cyclic() &&
 				beginsInTransient(&out.Load.Slices, int64(s.Window.Precision)) {
 				w.Warmup, shifted = w.Warmup+w.Measure/2, true // only once, because noise can resemble a transient
 				continue
 			}
-			if reason != "" && n < maxAttempts && (factor == 1 || 2*growth <= maxGrowth) {
-				factor = min(factor, maxGrowth/growth)
+			if reason != "" && n < maxAttempts && (factor == 1 || 2*growth <= maxWindowGrowth) {
+				factor = min(factor, maxWindowGrowth/growth)
 				if growth *= factor; retry(Cover(lengthen(w, factor), meanLatency(out))) {
 					continue
 				}
@@ -99,7 +101,7 @@ func Check(s *scenario.Scenario) error {
 	if s.Window.Precision == 0 {
 		return nil
 	}
-	_, err := cycles.Of(s).Cover(firstWindow(s), equalParts)
+	_, err := cycles.Of(s).Cover(firstWindow(s), partsPerWindow)
 	return err
 }
 
@@ -124,14 +126,14 @@ func lengthen(w scenario.Window, factor int64) scenario.Window {
 	return w
 }
 
-// Cover lengthens each phase of a window to the required multiple of the latency, with a margin for the error of the
-// latency estimate.
+// Cover lengthens the warm-up, the measurement and the cool-down of w, so that each is long enough for requests with
+// the given latency. It adds a margin, because the latency is only an estimate.
 func Cover(w scenario.Window, latency time.Duration) scenario.Window {
 	times := func(n time.Duration) strict.Duration {
 		return strict.Duration((n*latency + windowResolution - 1).Truncate(windowResolution))
 	}
 	w.Warmup = max(w.Warmup, times(warmupLatencies+1))
 	w.Measure = max(w.Measure, times(windowLatencies+2))
-	w.Cooldown = max(w.Cooldown, times(1)) // the last requests of the window meet the same load as the others
+	w.Cooldown = max(w.Cooldown, times(1)) // keep up the load until the last measured requests have finished
 	return w
 }

@@ -97,7 +97,8 @@ func placeReplicas(s *scenario.Scenario, t *topology.Topology, doc *strict.Docum
 		return s.Document().Errorf(key, "at most %d replicas can be placed by site, not %d; leave %s out",
 			maxListedReplicas, len(places), key)
 	}
-	if !doc.Has("gateways") && !slices.Equal(places, t.Replicas) { // by default, gateways would move with the replicas
+	// Keep the gateways at the replicas' original places. By default they would move along with the replicas.
+	if !doc.Has("gateways") && !slices.Equal(places, t.Replicas) {
 		if err := setPlaces(doc, "gateways", t, t.Replicas); err != nil {
 			return err
 		}

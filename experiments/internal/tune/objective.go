@@ -71,25 +71,27 @@ func (o *objective) String() string {
 	return text
 }
 
-// score rates a run, or the mean of several.
+// score is the rating of one run, or the mean rating of several runs.
 type score struct {
-	// excess is 0 if all constraints hold. Otherwise it is the largest relative violation, at most failedExcess.
-	excess float64
+	// constraintExcess is 0 if all constraints hold. Otherwise it is the largest relative violation, at most
+	// excessIfFailed.
+	constraintExcess float64
 	// utility is the objective's metric, negated if lower is better. It is NaN if there is no valid measurement.
 	utility float64
 	// run is nil for a mean, and if there is no valid measurement.
 	run *result.Result
 }
 
-// Values of score.excess: at least saturatedExcess if the backlog grows, and failedExcess without a valid measurement.
+// Values of score.constraintExcess: at least excessIfSaturated if the backlog grows, and excessIfFailed without a valid
+// measurement.
 const (
-	saturatedExcess = 1
-	failedExcess    = 1000
+	excessIfSaturated = 1
+	excessIfFailed    = 1000
 )
 
 // compare orders scores, the best first.
 func (a score) compare(b score) int {
-	return cmp.Or(cmp.Compare(a.excess, b.excess), cmp.Compare(b.utility, a.utility))
+	return cmp.Or(cmp.Compare(a.constraintExcess, b.constraintExcess), cmp.Compare(b.utility, a.utility))
 }
 
 // negateIfMinimising converts the objective's metric to a utility, and back.
@@ -102,7 +104,7 @@ func (o *objective) negateIfMinimising(v float64) float64 {
 
 // score rates a run. r is nil if the run failed.
 func (o *objective) score(r *result.Result) score {
-	failed := score{excess: failedExcess, utility: math.NaN()}
+	failed := score{constraintExcess: excessIfFailed, utility: math.NaN()}
 	if r == nil || r.Committed == 0 {
 		return failed
 	}
@@ -112,7 +114,7 @@ func (o *objective) score(r *result.Result) score {
 	}
 	s := score{utility: o.negateIfMinimising(v), run: r}
 	if r.Steady.Saturated {
-		s.excess = saturatedExcess
+		s.constraintExcess = excessIfSaturated
 	}
 	for _, b := range o.bounds {
 		if v, ok = b.metric.Of(r); !ok {
@@ -122,14 +124,14 @@ func (o *objective) score(r *result.Result) score {
 		if b.isMin {
 			over = -over
 		}
-		s.excess = min(max(s.excess, over), failedExcess)
+		s.constraintExcess = min(max(s.constraintExcess, over), excessIfFailed)
 	}
 	return s
 }
 
 func mean(scores []score) (m score) {
 	for _, s := range scores {
-		m.excess, m.utility = m.excess+s.excess, m.utility+s.utility
+		m.constraintExcess, m.utility = m.constraintExcess+s.constraintExcess, m.utility+s.utility
 	}
-	return score{excess: m.excess / float64(len(scores)), utility: m.utility / float64(len(scores))}
+	return score{constraintExcess: m.constraintExcess / float64(len(scores)), utility: m.utility / float64(len(scores))}
 }

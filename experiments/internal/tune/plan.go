@@ -30,8 +30,8 @@ type Plan struct {
 // subject is a protocol, or a variant of a protocol, for which one set of option values (a setting) is searched.
 type subject struct {
 	where suite.Match
-	// cells are the suite's cells to which the setting applies. selected is the subset that matches tune.where.
-	cells, selected []*suite.Cell
+	// cells lists the suite's cells that will use the tuned options. selectedCells is the subset that matches tune.where.
+	cells, selectedCells []*suite.Cell
 	// loads are the simulated scenarios, which differ only in their load. It is empty if the search space is empty.
 	loads []*scenario.Scenario
 	space space
@@ -50,7 +50,7 @@ func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*P
 	var first *subject
 	fallback := "goodput"
 	for _, sub := range p.subjects {
-		if err := p.prepare(sub); err != nil {
+		if err := p.prepareSearch(sub); err != nil {
 			return nil, err
 		}
 		switch {
@@ -96,14 +96,14 @@ func groupIntoSubjects(t *suite.Tuning, cells []*suite.Cell) []*subject {
 			}
 			sub.cells = append(sub.cells, c)
 			if c.Auto == nil && t.Where.Matches(at.Run, at.Axes, c.Scenario) {
-				sub.selected = append(sub.selected, c)
+				sub.selectedCells = append(sub.selectedCells, c)
 			}
 		}
 	}
 	return all
 }
 
-// Subject returns the Match of the cells that share their setting with a given cell.
+// Subject returns a Match for all cells that use the same tuned options as the given cell.
 func Subject(t *suite.Tuning, at scenario.Position, s *scenario.Scenario) suite.Match {
 	where := suite.Match{}
 	for _, key := range append([]string{"protocol"}, t.By...) {
@@ -117,7 +117,7 @@ func Subject(t *suite.Tuning, at scenario.Position, s *scenario.Scenario) suite.
 	return where
 }
 
-// SettingOf returns the setting of a cell, or nil if it has none.
+// SettingOf returns the tuned option values that apply to a cell, or nil if there are none.
 func SettingOf(t *suite.Tuning, at scenario.Position, s *scenario.Scenario) *suite.Setting {
 	for i, x := range t.Settings {
 		if x.Where.Matches(at.Run, at.Axes, s) {
@@ -142,17 +142,17 @@ func unusedSeeds(seed int64, cells []*suite.Cell) (seeds []int64) {
 	return seeds
 }
 
-// prepare sets the space and the loads of a subject.
-func (p *Plan) prepare(sub *subject) error {
+// prepareSearch sets sub.space, the option values to search, and sub.loads, the scenarios on which they are measured.
+func (p *Plan) prepareSearch(sub *subject) error {
 	if sub.cells[0].Scenario.Entry().Hosts&protocols.OnSimulator == 0 {
 		return nil
 	}
-	if len(sub.selected) == 0 {
+	if len(sub.selectedCells) == 0 {
 		return p.errorf("tune.where selects no cell with a fixed load for %s; every protocol needs one", Name(sub.where))
 	}
 	var conditions string
 	seen := map[string]bool{}
-	for i, c := range sub.selected {
+	for i, c := range sub.selectedCells {
 		s, err := p.tuningScenario(c.Scenario)
 		if err != nil {
 			return err
@@ -165,7 +165,7 @@ func (p *Plan) prepare(sub *subject) error {
 		}
 		if i > 0 && string(text) != conditions {
 			return p.errorf("the cells %q and %q differ in more than seed and load; select one with tune.where, or "+
-				"tune each with tune.by", sub.selected[0].Label(), c.Label())
+				"tune each with tune.by", sub.selectedCells[0].Label(), c.Label())
 		}
 		conditions = string(text)
 		if err := s.Resolve(p.catalog); err != nil {
@@ -205,7 +205,7 @@ func (p *Plan) tuningScenario(s *scenario.Scenario) (*scenario.Scenario, error) 
 	return scenario.FromDocument(doc)
 }
 
-// trialCell returns the cell of a trial.
+// trialCell returns the cell that runs one combination of option values, load and seed. Cells are cached.
 func (p *Plan) trialCell(sub *subject, t trial) (*suite.Cell, error) {
 	if c := sub.trials[t]; c != nil {
 		return c, nil
@@ -248,12 +248,12 @@ func (p *Plan) Step(lookup Lookup, only func(*suite.Cell) bool) (*Report, []*sui
 		out, err := search(sub.space, p.suite.Tune.Seed, r.measure)
 		switch {
 		case err == nil:
-			rep.Results = append(rep.Results, p.result(sub, out, len(r.recorded)))
+			rep.Results = append(rep.Results, p.result(sub, out, len(r.recordedCellIDs)))
 		case !errors.Is(err, ErrPending):
 			return nil, nil, err
 		case only == nil || slices.ContainsFunc(sub.cells, only):
 			maps.Copy(next, r.pending)
-			rep.PendingRuns += len(sub.loads)*sub.maxRuns() - len(r.recorded)
+			rep.PendingRuns += len(sub.loads)*sub.maxRuns() - len(r.recordedCellIDs)
 			rep.Pending = append(rep.Pending, sub.describe())
 		}
 	}
@@ -278,11 +278,11 @@ func (p *Plan) Forecast() (cells []*suite.Cell) {
 
 // searchReplay feeds recorded results to the search of one subject, and collects the cells that it asks for, by id.
 type searchReplay struct {
-	plan     *Plan
-	subject  *subject
-	lookup   Lookup
-	recorded map[string]bool
-	pending  map[string]*suite.Cell
+	plan            *Plan
+	subject         *subject
+	lookup          Lookup
+	recordedCellIDs map[string]bool
+	pending         map[string]*suite.Cell
 }
 
 // measure implements measureFunc. The score of a setting and seed is the best score over all loads. It returns
@@ -300,7 +300,7 @@ func (r *searchReplay) measure(settings []setting, first, end int) ([][]score, e
 				res, err := r.lookup(c)
 				switch {
 				case err == nil:
-					r.recorded[c.ID] = true
+					r.recordedCellIDs[c.ID] = true
 				case errors.Is(err, ErrPending):
 					r.pending[c.ID] = c
 				default:

@@ -132,7 +132,7 @@ func TestStagesShareSeedsAndKeepTheDefault(t *testing.T) {
 	require.NotContains(t, p.seeds, int64(1000002))
 	rep, steps := runPlan(t, p, func(s *scenario.Scenario) *result.Result { return validResult(1+len(s.Options.Values), 1) })
 	for i, want := range []struct{ settings, first, end int }{{27, 0, 1}, {9, 1, 3}, {3, 3, 9}, {2, 9, 14}} {
-		if i == len(stages) {
+		if i == len(searchStages) {
 			i = len(steps) - 1
 		}
 		seeds := map[string][]int64{}

@@ -99,26 +99,27 @@ func untunableResult(sub *subject) Result {
 	return Result{Search: sub.describe(), Options: map[string]string{}, Warnings: []string{warning}}
 }
 
-// minWindowLatencies is the shortest window without a warning, in median latencies. In a shorter window, a setting can
-// win because one more batch happens to end inside it.
+// A window that is shorter than minWindowLatencies times the median latency gets a warning. In such a window, a setting
+// can win just because one more batch happens to end inside it.
 const minWindowLatencies = 5
 
-// maxHiddenGain is the largest relative gain that the interval of a rejected setting may include without a warning.
+// The report warns if tuned options were rejected although their confidence interval allows for a relative gain of more
+// than maxHiddenGain.
 const maxHiddenGain = 0.05
 
 func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	r := Result{Search: sub.describe(), Runs: runs, Warnings: []string{}}
 	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...)) }
-	defaults := mean(out.fresh.defaults)
+	defaults := mean(out.freshScores.defaults)
 	gain, margin := out.gain()
 	if !out.beatsDefault() {
 		if gain <= margin && gain+margin > maxHiddenGain*math.Abs(defaults.utility) {
 			warn("%s changed %s by %+.4g ± %.4g, within the noise of a window of this length",
 				Options(sub.space.options(out.best)), p.objective.metric.Name, p.objective.negateIfMinimising(gain), margin)
 		}
-		out.best, out.fresh.tuned, margin = setting{}, out.fresh.defaults, 0
+		out.best, out.freshScores.tuned, margin = setting{}, out.freshScores.defaults, 0
 	}
-	tuned := mean(out.fresh.tuned)
+	tuned := mean(out.freshScores.tuned)
 	r.Options, r.Margin = sub.space.options(out.best), nilIfNaN(margin)
 	r.Default, r.Tuned = nilIfNaN(p.objective.negateIfMinimising(defaults.utility)), nilIfNaN(p.objective.negateIfMinimising(tuned.utility))
 	for i, o := range sub.space {
@@ -133,12 +134,12 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	case r.Tuned == nil:
 		warn("no valid measurement: runs failed, answered no request in the window, or lack a metric of the objective")
 		return r
-	case tuned.excess > 0:
+	case tuned.constraintExcess > 0:
 		warn("the setting violates a constraint or cannot keep up with the load")
-	case defaults.excess > 0:
+	case defaults.constraintExcess > 0:
 		warn("the defaults violate a constraint or cannot keep up with the load")
 	}
-	run := out.fresh.tuned[0].run
+	run := out.freshScores.tuned[0].run
 	r.Warnings = append(r.Warnings, cycles.WarningsOf(run)...)
 	if p50 := run.LatencyMS.P50.Float(); run.DurationS.Float()*1000 < minWindowLatencies*p50 {
 		warn("the window is shorter than %d median latencies of %s ms; raise window.measure", minWindowLatencies,
@@ -185,7 +186,7 @@ func (s *Search) formatSpace() []string {
 	return parts
 }
 
-// SpaceTable lists the scenario and the space of every search.
+// SpaceTable returns a table with the scenario of each search, and the option values that the search may try.
 func (r *Report) SpaceTable() (header []string, rows [][]string) {
 	var all []Search
 	for _, x := range r.Results {

@@ -15,23 +15,26 @@ const (
 	freshSeeds  = 5
 )
 
-// Two-sided 95 % quantiles of Student's t, with the degrees of freedom of the fresh seeds and of both sets of seeds.
+// Two-sided 95 % quantiles of Student's t, and their degrees of freedom. The first pair is for the fresh seeds alone,
+// and the second for the fresh seeds and the search seeds together.
 const (
-	freshT, freshDegrees   = 2.776, freshSeeds - 1
-	pooledT, pooledDegrees = 2.179, freshDegrees + searchSeeds - 1
+	freshTQuantile, freshDegreesOfFreedom   = 2.776, freshSeeds - 1
+	pooledTQuantile, pooledDegreesOfFreedom = 2.179, freshDegreesOfFreedom + searchSeeds - 1
 )
 
-// stages gives the number of settings, including the default, and the number of seeds of each stage.
-var stages = []struct{ settings, seeds int }{{27, 1}, {9, 3}, {3, searchSeeds}}
+// searchStages gives the number of settings, including the default, and the number of seeds of each stage.
+var searchStages = []struct{ settings, seeds int }{{27, 1}, {9, 3}, {3, searchSeeds}}
 
-// maxRuns bounds the runs of a search per load.
+// maxRuns returns the maximum number of runs that a search needs for each load.
 func maxRuns(settings, options int) int {
 	runs, seeds := 2*freshSeeds, 0
-	for _, st := range stages {
+	for _, st := range searchStages {
 		runs += min(st.settings, settings) * (st.seeds - seeds)
 		seeds = st.seeds
 	}
-	if settings > stages[0].settings { // otherwise the first stage already includes the runs that resetIneffectiveOptions needs
+	// Add one run per option for resetIneffectiveOptions. A smaller space needs no such runs, because the first stage
+	// tries all of its settings.
+	if settings > searchStages[0].settings {
 		runs += options
 	}
 	return runs
@@ -46,13 +49,13 @@ type pairedScores struct{ defaults, tuned []score }
 
 // outcome is the winner of a search, with its scores on the fresh seeds and on the search seeds.
 type outcome struct {
-	best            setting
-	fresh, searched pairedScores
+	best                      setting
+	freshScores, searchScores pairedScores
 }
 
 func search(sp space, seed int64, run measureFunc) (*outcome, error) {
-	ranked := sp.draw(stages[0].settings, seed)
-	for _, st := range stages {
+	ranked := sp.draw(searchStages[0].settings, seed)
+	for _, st := range searchStages {
 		if ranked = ranked[:min(st.settings, len(ranked))]; !slices.Contains(ranked, setting{}) {
 			ranked[len(ranked)-1] = setting{}
 		}
@@ -105,10 +108,11 @@ func resetIneffectiveOptions(best setting, run measureFunc) (setting, error) {
 // constraint violation or the objective by more than the confidence interval. It must never violate the constraints
 // more than the default does.
 func (o *outcome) beatsDefault() bool {
-	if tuned := mean(o.fresh.tuned); math.IsNaN(tuned.utility) || tuned.excess > mean(o.fresh.defaults).excess {
+	if tuned := mean(o.freshScores.tuned); math.IsNaN(tuned.utility) ||
+		tuned.constraintExcess > mean(o.freshScores.defaults).constraintExcess {
 		return false
 	}
-	relief, reliefMargin := o.difference(func(s score) float64 { return -s.excess })
+	relief, reliefMargin := o.difference(func(s score) float64 { return -s.constraintExcess })
 	gain, gainMargin := o.gain()
 	return relief > reliefMargin || gain > gainMargin
 }
@@ -117,15 +121,18 @@ func (o *outcome) gain() (mean, margin float64) {
 	return o.difference(func(s score) float64 { return s.utility })
 }
 
-// difference returns the mean of tuned minus default on the fresh seeds, and the half-width of its 95 % interval.
-// Selecting the winner biases its mean on the search seeds, so they contribute only to the estimate of the variance.
-// An estimate from five seeds alone would hide real gains on lossy links.
+// difference returns the mean difference between the tuned and the default score, and the half-width of its 95 %
+// confidence interval.
+//
+// The mean uses only the fresh seeds, because the winner's score is biased on the seeds with which it was selected. The
+// variance uses both sets of seeds. With only the five fresh seeds, the interval would be too wide to show real gains
+// on lossy links.
 func (o *outcome) difference(of func(score) float64) (mean, margin float64) {
-	mean, squares := o.fresh.moments(of)
-	if _, more := o.searched.moments(of); !math.IsNaN(more) {
-		return mean, pooledT * math.Sqrt((squares+more)/pooledDegrees/freshSeeds)
+	mean, squares := o.freshScores.moments(of)
+	if _, more := o.searchScores.moments(of); !math.IsNaN(more) {
+		return mean, pooledTQuantile * math.Sqrt((squares+more)/pooledDegreesOfFreedom/freshSeeds)
 	}
-	return mean, freshT * math.Sqrt(squares/freshDegrees/freshSeeds)
+	return mean, freshTQuantile * math.Sqrt(squares/freshDegreesOfFreedom/freshSeeds)
 }
 
 // moments returns the mean of the differences by seed, and the sum of their squared deviations.

@@ -21,11 +21,12 @@ import (
 )
 
 var (
-	exhaustive = flag.String("exhaustive", "xpaxos", "protocols to compare with exhaustive search: pbft,quorum,rbft,xpaxos")
-	wifi       = flag.Duration("wifi", 0, "compare on lossy Wi-Fi, with a window of this length")
+	exhaustiveSearchProtocols = flag.String("exhaustive", "xpaxos", "protocols to compare with exhaustive search: pbft,quorum,rbft,xpaxos")
+	wifi                      = flag.Duration("wifi", 0, "compare on lossy Wi-Fi, with a window of this length")
 )
 
-// protocolWithTuneLists returns a copy of a protocol with another name and other Tune lists.
+// protocolWithTuneLists returns a renamed copy of a protocol. The parameter lists replaces the candidate values
+// (Option.Tune) of its options.
 func protocolWithTuneLists(t *testing.T, protocol, name string, lists map[string][]int64) protocols.Entry {
 	original, err := catalog.Protocols().Lookup(protocol)
 	require.NoError(t, err)
@@ -56,7 +57,7 @@ func TestSearchIsCloseToExhaustiveSearch(t *testing.T) {
 		conditions = fmt.Sprintf("topology: t1-site, window: {warmup: 1s, measure: %dms, cooldown: 0s}", wifi.Milliseconds())
 	}
 	text := "tune: {}\nbase: {protocol: mine, clients: 64, checks: {linearizability: false}, " + conditions + "}"
-	for name := range strings.SplitSeq(*exhaustive, ",") {
+	for name := range strings.SplitSeq(*exhaustiveSearchProtocols, ",") {
 		lists := map[string][]int64{"batch_max": {16, 64, 400}, "batch_delay": {0, 2e6, 10e6}, "pipeline": {2, 8, 32}}
 		p, err := planOf(text, protocolWithTuneLists(t, name, "mine", lists))
 		require.NoError(t, err)

@@ -20,8 +20,9 @@ const (
 	maxValues  = 8
 )
 
-// guaranteeOptions are the options that change a guarantee although they may lack the flag Weakens.
-var guaranteeOptions = []string{"log", "block", "certificates", "requests", "detect", "fairness", protocols.DeltaOption}
+// guaranteeChangingOptions lists options that affect a protocol's guarantees, even if their declaration does not set
+// Option.Weakens.
+var guaranteeChangingOptions = []string{"log", "block", "certificates", "requests", "detect", "fairness", protocols.DeltaOption}
 
 // space holds the options that a search varies. Each Tune list is ascending and includes the default.
 type space []protocols.Option
@@ -54,7 +55,8 @@ func newSpace(e *protocols.Entry, fixed map[string]string) (space, error) {
 	return sp, nil
 }
 
-// withEdge adds the option edge on a topology with a shared channel, unless the scenario sets it.
+// withEdge adds the option "edge" to the search space if the topology has a shared channel, unless the scenario already
+// sets that option.
 func (sp space) withEdge(s *scenario.Scenario) (space, error) {
 	if _, fixed := s.Options.Set[edge.Name]; fixed || !scenario.HasEdge(s.Entry()) {
 		return sp, nil
@@ -68,7 +70,7 @@ func (sp space) withEdge(s *scenario.Scenario) (space, error) {
 
 func checkTunable(o protocols.Option) error {
 	switch {
-	case o.Weakens || o.Memory || slices.Contains(guaranteeOptions, o.Name):
+	case o.Weakens || o.Memory || slices.Contains(guaranteeChangingOptions, o.Name):
 		return fmt.Errorf("option %s changes a guarantee; remove its list", o.Name)
 	case o.Hops+o.ClientHops > 0 || strings.Contains(o.Name, "timeout"):
 		return fmt.Errorf("option %s is a timeout, and the longest always wins without faults; remove its list, and "+
