@@ -28,7 +28,7 @@ const (
 	// fixed path lets reruns use Go's build cache.
 	releaseSourceVariable = "EDGEBFT_TEST_RELEASE_SOURCE"
 
-	keyedCallers    = 8
+	callerCount     = 8
 	appendsPerValue = 50
 )
 
@@ -42,7 +42,7 @@ func TestReleasedApplicationUpgradesUnderLoad(t *testing.T) {
 			require.NoError(t, os.Link(released, store.binary))
 			t.Cleanup(func() { store.mustRun("cluster down --purge edge") })
 			store.mustRun("cluster up edge --wait 2m --workload store --protocol " + protocol)
-			load := startKeyedLoad(t, store.startGateway("edge/clients-0"))
+			load := startIdempotentLoad(t, store.startGateway("edge/clients-0"))
 			require.False(t, load.isBatched())
 
 			require.NoError(t, os.Remove(store.binary))
@@ -87,9 +87,9 @@ func buildReleasedApplication(t *testing.T) (released, current string) {
 	return released, current
 }
 
-// keyedLoad sends requests with idempotency keys. Each caller appends to its own values, so the length of a result
+// idempotentLoad sends requests with idempotency keys. Each caller appends to its own values, so the length of a result
 // shows how many appends were executed.
-type keyedLoad struct {
+type idempotentLoad struct {
 	t           *testing.T
 	gateway     atomic.Pointer[gatewayProcess]
 	callers     *errgroup.Group
@@ -98,18 +98,18 @@ type keyedLoad struct {
 	stopped     atomic.Bool
 }
 
-func startKeyedLoad(t *testing.T, gateway *gatewayProcess) *keyedLoad {
-	l := &keyedLoad{t: t}
+func startIdempotentLoad(t *testing.T, gateway *gatewayProcess) *idempotentLoad {
+	l := &idempotentLoad{t: t}
 	l.gateway.Store(gateway)
 	l.callers, l.ctx = errgroup.WithContext(t.Context())
-	for caller := range keyedCallers {
+	for caller := range callerCount {
 		l.callers.Go(func() error { return l.run(caller) })
 	}
 	return l
 }
 
 // run appends until the load stops. It then repeats every idempotency key, and reads every value.
-func (l *keyedLoad) run(caller int) error {
+func (l *idempotentLoad) run(caller int) error {
 	name := func(n int) string { return fmt.Sprint(caller, "/", n/appendsPerValue) }
 	result := func(n int) string { return "ok " + strings.Repeat("x", n%appendsPerValue+1) }
 	send := func(n int, replay bool) error {
@@ -134,7 +134,7 @@ func (l *keyedLoad) run(caller int) error {
 	return nil
 }
 
-func (l *keyedLoad) expect(key, op, want string, replay bool) error {
+func (l *idempotentLoad) expect(key, op, want string, replay bool) error {
 	r, err := l.invoke(key, op)
 	if err == nil && (r.status != http.StatusOK || r.body != want || replay && !r.replayed) {
 		return fmt.Errorf("key %s: got %+v, want %q (replay: %t)", key, r, want, replay)
@@ -143,7 +143,7 @@ func (l *keyedLoad) expect(key, op, want string, replay bool) error {
 }
 
 // invoke retries an operation until the response is final.
-func (l *keyedLoad) invoke(key, op string) (gatewayResponse, error) {
+func (l *idempotentLoad) invoke(key, op string) (gatewayResponse, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, testenv.Hang)
 	defer cancel()
 	for {
@@ -161,10 +161,12 @@ func (l *keyedLoad) invoke(key, op string) (gatewayResponse, error) {
 
 // isBatched reports whether the gateway batches operations. It waits for 200 more results, and checks whether the
 // replicas needed fewer requests than results.
-func (l *keyedLoad) isBatched() bool {
+func (l *idempotentLoad) isBatched() bool {
 	const results = 200
 	applied := l.fetchAppliedCount()
-	target := l.resultCount.Load() + keyedCallers + results // applied may already include one pending result per caller
+	// Wait for one extra result per caller, because the count in applied may already include each caller's pending
+	// operation.
+	target := l.resultCount.Load() + callerCount + results
 	testenv.Eventually(l.t, "the callers get results", func() bool {
 		require.NoError(l.t, context.Cause(l.ctx))
 		return l.resultCount.Load() >= target
@@ -173,7 +175,7 @@ func (l *keyedLoad) isBatched() bool {
 	return l.fetchAppliedCount()-applied < answered
 }
 
-func (l *keyedLoad) fetchAppliedCount() int64 {
+func (l *idempotentLoad) fetchAppliedCount() int64 {
 	r, err := l.invoke(rand.Text(), "\x00edgebft/proof absent")
 	require.NoError(l.t, err)
 	require.Equal(l.t, http.StatusOK, r.status, r.body)
@@ -182,8 +184,9 @@ func (l *keyedLoad) fetchAppliedCount() int64 {
 	return proof.Applied
 }
 
-// replaceGateway kills the gateway while paused replicas keep its operations in flight, and starts the installed binary.
-func (l *keyedLoad) replaceGateway(store binaryRunner) {
+// replaceGateway pauses the replicas, so that operations stay in flight, and kills the gateway. It then resumes the
+// replicas and starts a new gateway from the installed binary.
+func (l *idempotentLoad) replaceGateway(store binaryRunner) {
 	fault := func(kind string) {
 		for replica := range 3 {
 			store.mustRun(fmt.Sprintf("cluster fault %s %d edge", kind, replica))
@@ -196,7 +199,7 @@ func (l *keyedLoad) replaceGateway(store binaryRunner) {
 	l.gateway.Store(store.startGateway("edge/clients-0"))
 }
 
-func (l *keyedLoad) stopAndVerify() {
+func (l *idempotentLoad) stopAndVerify() {
 	l.stopped.Store(true)
 	require.NoError(l.t, l.callers.Wait())
 	l.t.Logf("%d keys executed once and replayed", l.resultCount.Load())

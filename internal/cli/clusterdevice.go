@@ -33,12 +33,12 @@ only prints its public key; the file may then also be a public key. FILE - reads
 			if generated && !c.io().Quiet {
 				fmt.Fprintf(c.err, "generated a private key in %s\n", args[0])
 			}
-			return c.result(fields{"key": hex.EncodeToString(key), "generated": generated}, "%x\n", key)
+			return c.printResult(fields{"key": hex.EncodeToString(key), "generated": generated}, "%x\n", key)
 		},
 	}
 	list := &cobra.Command{
 		Use: "list [DIR]", Short: "list the devices, and the cluster id that they sign", Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return c.withDevices(cmd, args, c.printDevices) },
+		RunE: func(cmd *cobra.Command, args []string) error { return c.withDeviceAdmin(cmd, args, c.printDevices) },
 	}
 	enrol := deviceChangeCommand(c, true, &cobra.Command{
 		Use: "enrol [DIR]", Aliases: []string{"enroll"}, Short: "enrol devices' public keys",
@@ -58,7 +58,7 @@ name can get a new key.`,
 	return cmd
 }
 
-func (c *common) withDevices(cmd *cobra.Command, args []string, use func(*deviceadmin.Admin) error) error {
+func (c *common) withDeviceAdmin(cmd *cobra.Command, args []string, use func(*deviceadmin.Admin) error) error {
 	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelError}))
 	a, err := deviceadmin.Open(cmd.Context(), append(args, defaultClusterDir)[0], (*registry.Own)(c.extensions), logger)
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *common) printDevices(a *deviceadmin.Admin) error {
 		fmt.Fprintf(&lines, "%s  %-8s  %s\n", d.Key, state, d.Name)
 	}
 	id, devices := fmt.Sprint(a.Authority.Cluster), append([]*deviceadmin.Device{}, a.Roster.Devices...)
-	return c.result(fields{"cluster": id, "devices": devices}, "cluster %s\n%s", id, &lines)
+	return c.printResult(fields{"cluster": id, "devices": devices}, "cluster %s\n%s", id, &lines)
 }
 
 func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Command {
@@ -104,7 +104,7 @@ func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Comma
 				return exit.Wrap(exit.Usage, err)
 			}
 		}
-		return c.withDevices(cmd, args, func(a *deviceadmin.Admin) error {
+		return c.withDeviceAdmin(cmd, args, func(a *deviceadmin.Admin) error {
 			entries, err := entriesOf(&a.Roster, rows)
 			if err != nil {
 				return exit.Errorf(exit.Usage, "%w; nothing was changed", err)
@@ -116,7 +116,7 @@ func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Comma
 				return err
 			}
 			id, unchanged := fmt.Sprint(a.Authority.Cluster), len(entries)-changed
-			return c.result(fields{"cluster": id, verb: changed, "unchanged": unchanged, "dry_run": dryRun},
+			return c.printResult(fields{"cluster": id, verb: changed, "unchanged": unchanged, "dry_run": dryRun},
 				"cluster %s: %d %s, %d unchanged\n", id, changed, outcome, unchanged)
 		})
 	}
@@ -161,7 +161,7 @@ func deviceApproveCommand(c *common) *cobra.Command {
 		}
 		id, next := fmt.Sprint(p.Cluster), "the proposal has enough approvals: copy it back to "+deviceadmin.ProposalFile+
 			" in the cluster directory and rerun the command that created it"
-		return c.result(fields{"cluster": id, "devices": p.Devices, "approved_by": p.Signers(), "lacks": p.Missing()},
+		return c.printResult(fields{"cluster": id, "devices": p.Devices, "approved_by": p.Signers(), "lacks": p.Missing()},
 			"cluster %s:\n%s%s\n", id, &lines, cmp.Or(p.Missing(), next))
 	}
 	return cmd

@@ -143,7 +143,8 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	}
 	o.run(exit.Usage, "member replace edge 2 --hosts "+hosts[5], "has already left")
 
-	// The stale copy of the cluster directory has assigned the number 4 to a different replica, but must still catch up.
+	// The directory "copy" is a stale copy of the cluster directory, in which replica 4 is a different replica. Commands
+	// that use the copy must still learn the current membership.
 	o.await("status copy", "epoch 2,")
 	o.await("status copy", "4 of 4 members are ready")
 	o.run(0, "cert renew copy --check", "")

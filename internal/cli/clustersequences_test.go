@@ -53,7 +53,7 @@ func TestRandomCommandSequences(t *testing.T) {
 			s.increment()
 			for range commandsPerSequence {
 				s.step()
-				s.checkTolerance()
+				s.checkFaultTolerance()
 			}
 		})
 	}
@@ -110,7 +110,9 @@ func (s *commandSequence) step() {
 		s.runCommand(strings.Replace(line, "edge", "copy", 1), 0)
 	case 1:
 		typo := []string{"member add edge", fmt.Sprint("member replace edge ", ids[0]), fmt.Sprint("member move edge ", ids[0])}[s.rand.IntN(3)]
-		s.restart() // replacing or moving a stopped member would succeed, and leave a faulty member
+		// The next command has a wrong host and must fail. For a stopped member, it would succeed and leave a faulty
+		// member, so restart that member first.
+		s.restartKilledMember()
 		s.runCommand(fmt.Sprint(typo, " --hosts Localhost:", reservePortPair(s.t)), 0)
 		require.ElementsMatch(s.t, ids, s.open("edge").Present())
 	case 2:
@@ -118,11 +120,12 @@ func (s *commandSequence) step() {
 		s.runCommand(line, 0)
 	case 3:
 		s.runCommand(line, time.Duration(1+s.rand.IntN(600))*time.Millisecond)
-		if strings.HasPrefix(line, "upgrade") || s.rand.IntN(2) == 0 { // an interrupted restart has to be completed
+		// Always rerun an interrupted upgrade, because it has to finish restarting the replicas.
+		if strings.HasPrefix(line, "upgrade") || s.rand.IntN(2) == 0 {
 			s.runCommand(line, 0)
 		}
 	case 4:
-		s.restart()
+		s.restartKilledMember()
 		s.killedMember = ids[s.rand.IntN(len(ids))]
 		s.runCommand(fmt.Sprintf("fault kill %d edge", s.killedMember), 0)
 		fallthrough
@@ -131,7 +134,7 @@ func (s *commandSequence) step() {
 	}
 }
 
-func (s *commandSequence) restart() {
+func (s *commandSequence) restartKilledMember() {
 	if s.killedMember >= 0 {
 		s.runCommand(fmt.Sprintf("fault start %d edge", s.killedMember), 0)
 		s.killedMember = -1
@@ -143,7 +146,7 @@ func (s *commandSequence) restart() {
 	})
 }
 
-var printedTolerance = regexp.MustCompile(`members, of which (\d+) may fail`)
+var faultTolerancePattern = regexp.MustCompile(`members, of which (\d+) may fail`)
 
 // runCommand runs a cluster command while the client sends a request. If killAfter is not zero, the command is killed
 // after that time. Otherwise it must succeed or exit with a usage error.
@@ -161,7 +164,7 @@ func (s *commandSequence) runCommand(line string, killAfter time.Duration) {
 	if code := cmd.ProcessState.ExitCode(); killAfter == 0 {
 		require.Contains(s.t, []int{exit.OK, exit.Usage}, code)
 	}
-	for _, match := range printedTolerance.FindAllStringSubmatch(out.String(), -1) {
+	for _, match := range faultTolerancePattern.FindAllStringSubmatch(out.String(), -1) {
 		if strings.Contains(line, "edge") {
 			s.f, _ = strconv.Atoi(match[1])
 		}
@@ -169,8 +172,8 @@ func (s *commandSequence) runCommand(line string, killAfter time.Duration) {
 	require.Positive(s.t, s.f)
 }
 
-// checkTolerance freezes members until f are faulty, and orders a request.
-func (s *commandSequence) checkTolerance() {
+// checkFaultTolerance freezes members until f are faulty, and orders a request.
+func (s *commandSequence) checkFaultTolerance() {
 	ids := slices.DeleteFunc(s.shuffledMembers(), func(id int) bool { return id == s.killedMember })
 	ids = ids[:s.f-min(s.killedMember+1, 1)]
 	s.t.Log("freezing", ids)

@@ -188,7 +188,8 @@ func TestExamplesInTheDocumentationParse(t *testing.T) {
 	}
 }
 
-// tryExamples runs shortened commands that need no running cluster, and returns their first words.
+// tryExamples runs the example commands that need no running cluster, with reduced run times. It returns the set of
+// subcommand names that the examples use.
 func tryExamples(t *testing.T, calls []string) map[string]bool {
 	edgebft, dir := binary(t), t.TempDir()
 	// Dry runs check their machines over SSH. This fake ssh program prevents connections to the hosts in the examples.
@@ -238,7 +239,8 @@ figures: [{kind: tput-latency}]
 	require.NoError(t, err)
 	verbs, tried := map[string]bool{}, map[string]bool{}
 	for _, call := range calls {
-		if diagramFile(call) != "" { // a diagram needs its exact window, so it is not shortened
+		// Run diagram commands at full length, because a diagram shows a specific time range of the run.
+		if diagramFile(call) != "" {
 			drawDiagram(t, edgebft, strings.ReplaceAll(call, "--protocol yours", "--protocol pbft"))
 			continue
 		}

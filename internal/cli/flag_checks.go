@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/internal/format/hostlist"
 )
 
-// checkListFlags detects common mistakes in flag values. It rejects an empty --cluster (usually an unset shell
+// checkFlagMistakes detects common mistakes in flag values. It rejects an empty --cluster (usually an unset shell
 // variable), which would select another mode, and a flag that has consumed the next flag as its value. It warns if
 // --genesis is empty, or if a host name was probably meant as a file name.
-func checkListFlags(flags *pflag.FlagSet, stderr io.Writer) (err error) {
+func checkFlagMistakes(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()
 		namesMachines := f.Name == "cluster" && flags.Lookup("machines") != nil

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// explainFlagValue replaces the message of Go's number parsers with the form that the flag accepts.
-func explainFlagValue(err error) error {
+// explainFlagError replaces the message of Go's number parsers with the form that the flag accepts.
+func explainFlagError(err error) error {
 	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
 		return err

@@ -39,7 +39,7 @@ type gatewayResponse struct {
 func (i binaryRunner) startGateway(identity string) *gatewayProcess {
 	t, cmd := i.t, i.command("gateway "+identity+" --listen 127.0.0.1:0")
 	g := &gatewayProcess{t: t, cmd: cmd}
-	g.client.Transport = &http.Transport{MaxIdleConnsPerHost: 2 * keyedCallers}
+	g.client.Transport = &http.Transport{MaxIdleConnsPerHost: 2 * callerCount}
 	cmd.Stderr = io.MultiWriter(t.Output(), &g.log)
 	stdout, err := cmd.StdoutPipe()
 	require.NoError(t, err)

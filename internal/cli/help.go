@@ -16,7 +16,7 @@ func (c *common) shortenHelp(group *cobra.Command, main ...string) {
 	c.addAllFlag(group)
 	full := new(cobra.Command).HelpFunc()
 	group.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if cmd == group && c.brief() { // subcommands inherit this function
+		if cmd == group && c.wantsShortOutput() { // subcommands inherit this function
 			writeShortHelp(cmd.OutOrStdout(), group, main)
 		} else {
 			full(cmd, args)
@@ -24,8 +24,8 @@ func (c *common) shortenHelp(group *cobra.Command, main ...string) {
 	})
 }
 
-// brief reports whether help and lists show only their main entries.
-func (c *common) brief() bool { return c.stdoutIsTerminal && !c.all && !c.json }
+// wantsShortOutput reports whether help and lists show only their main entries.
+func (c *common) wantsShortOutput() bool { return c.stdoutIsTerminal && !c.all && !c.json }
 
 func (c *common) addAllFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.all, "all", false, "on a terminal, show all entries instead of the main ones")

@@ -68,7 +68,7 @@ func execute(c *common, args []string) int {
 	if err == nil {
 		return exit.OK
 	}
-	fmt.Fprintln(c.err, "edgebft:", withShorthandFlags(cmd.Flags(), warn.WithoutControls(err.Error())))
+	fmt.Fprintln(c.err, "edgebft:", replaceKeysWithFlagNames(cmd.Flags(), warn.WithoutControls(err.Error())))
 	var usage usageError
 	if errors.As(err, &usage) || strings.HasPrefix(err.Error(), "unknown command") {
 		return exit.Usage
@@ -96,7 +96,7 @@ func newCommon(own *catalog.Own) *common {
 
 func (c *common) io() lab.IO {
 	return lab.IO{
-		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.brief(), Terminal: isInteractive(os.Stderr),
+		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.wantsShortOutput(), Terminal: isInteractive(os.Stderr),
 		Own: c.extensions,
 	}
 }

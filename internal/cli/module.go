@@ -243,11 +243,11 @@ func findEdgebftSource() string {
 		return "."
 	}
 	program, _ := os.Executable()
-	return packagedSource(program)
+	return packagedSourceDir(program)
 }
 
-// packagedSource returns the source directory of the archive or Debian package that contains a program, or "".
-func packagedSource(program string) string {
+// packagedSourceDir returns the source directory of the archive or Debian package that contains a program, or "".
+func packagedSourceDir(program string) string {
 	program, err := filepath.EvalSymlinks(program)
 	for _, relative := range []string{"../src", "../../src/edgebft"} {
 		if dir := filepath.Join(filepath.Dir(program), relative); err == nil && isClone(dir) {

@@ -25,8 +25,8 @@ var copyableInstances = []string{"chain", "quorum", "zlight"}
 var (
 	// internalPackage matches the import paths that another module cannot use.
 	internalPackage = regexp.MustCompile(regexp.QuoteMeta(modulePath) + `/(internal/[\w/]+)`)
-	// repositoryGenerator matches the go:generate line for msgp, which works only with this repository's tools module.
-	repositoryGenerator = regexp.MustCompile(`(?m)^//go:generate go tool .*$`)
+	// goGeneratePattern matches the go:generate line for msgp, which works only with this repository's tools module.
+	goGeneratePattern = regexp.MustCompile(`(?m)^//go:generate go tool .*$`)
 )
 
 // useCopiedInstance replaces the template's own instance with a copy of o.sourceInstance.
@@ -78,7 +78,7 @@ func copyPackage(files map[string][]byte, sources fs.FS, dir, module string) err
 			return err
 		}
 		copied := internalPackage.ReplaceAll(text, []byte(module+"/$1"))
-		copied = repositoryGenerator.ReplaceAll(copied, []byte("//go:generate go run "+modulePath+"/cmd/codecgen"))
+		copied = goGeneratePattern.ReplaceAll(copied, []byte("//go:generate go run "+modulePath+"/cmd/codecgen"))
 		if files[target], err = format.Source(copied); err != nil { // sorts the imports
 			return err
 		}

@@ -51,8 +51,8 @@ func goFilesIn(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// generateCopy returns the Go files of a new module with the instance "my"+from.
-func generateCopy(t *testing.T, from string) map[string]string {
+// generateInstanceCopy returns the Go files of a new module with the instance "my"+from.
+func generateInstanceCopy(t *testing.T, from string) map[string]string {
 	dir := t.TempDir()
 	runInModule(t, ".", binary(t), "new", "instance", "my"+from, dir, "--from", from, "--edgebft", "../..")
 	return goFilesIn(t, dir)
@@ -61,7 +61,7 @@ func generateCopy(t *testing.T, from string) map[string]string {
 // The test fails if an instance begins to import an internal package that the binary does not embed.
 func TestCopiedInstancesAreSelfContained(t *testing.T) {
 	for _, from := range copyableInstances {
-		files := generateCopy(t, from)
+		files := generateInstanceCopy(t, from)
 		require.Contains(t, files, from+"/"+from+".go")
 		for name, text := range files {
 			require.NotRegexp(t, `edgebft/(\w+/)*internal/|-modfile`, text, name)
@@ -69,10 +69,10 @@ func TestCopiedInstancesAreSelfContained(t *testing.T) {
 	}
 }
 
-// addCopy generates a copy of a built-in instance and merges it into the module "mine", so that all copies need only
-// one build.
-func addCopy(t *testing.T, module, from string) {
-	for name, text := range generateCopy(t, from) {
+// addInstanceCopy generates a copy of a built-in instance and merges it into the module "mine", so that all copies need
+// only one build.
+func addInstanceCopy(t *testing.T, module, from string) {
+	for name, text := range generateInstanceCopy(t, from) {
 		file := filepath.Join(module, "my"+from, name)
 		text = strings.ReplaceAll(text, "example.org/", "example.org/mine/")
 		if !strings.Contains(name, "/") {
@@ -94,7 +94,7 @@ func TestCopiedInstancesMatchTheirOriginals(t *testing.T) {
 	testenv.Long(t)
 	module := followTutorial(t, "research/modifying-chain.md", map[string]string{"./mine sweep": `report\.html`})
 	for _, from := range copyableInstances {
-		addCopy(t, module, from)
+		addInstanceCopy(t, module, from)
 	}
 	before := goFilesIn(t, module)
 	runInModule(t, module, "go", "generate", "./mychain/...", "./myzlight/...")

@@ -10,9 +10,9 @@ import (
 // fields is a JSON object for common.result.
 type fields map[string]any
 
-// result prints a command's result. With --json, it prints v as one line of JSON. Otherwise it prints the formatted
-// text, which may be empty.
-func (c *common) result(v any, format string, args ...any) error {
+// printResult prints a command's result. With --json, it prints v as one line of JSON. Otherwise it prints the
+// formatted text, which may be empty.
+func (c *common) printResult(v any, format string, args ...any) error {
 	if c.json {
 		return json.NewEncoder(c.out).Encode(v)
 	}

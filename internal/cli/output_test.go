@@ -28,11 +28,11 @@ import (
 // jsonOutputAnalysis statically analyses the code that a command can reach with --json, in packages cli and lab. It
 // resolves functions by name. Running the commands instead would take minutes, because most need a cluster.
 type jsonOutputAnalysis struct {
-	files         *token.FileSet
-	funcs         map[string][]*ast.FuncDecl // keyed by "package.function" or "package..method"
-	seen          map[*ast.FuncDecl]bool
-	printsJSON    bool     // whether some path prints JSON
-	textPositions []string // positions that print text to stdout
+	files              *token.FileSet
+	funcs              map[string][]*ast.FuncDecl // keyed by "package.function" or "package..method"
+	seen               map[*ast.FuncDecl]bool
+	printsJSON         bool     // whether some path prints JSON
+	textPrintPositions []string // positions that print text to stdout
 }
 
 // evalAssumingJSON evaluates a condition assuming that --json is set. The second result is false if that flag alone
@@ -91,7 +91,7 @@ func (p *jsonOutputAnalysis) walk(pkg string, node ast.Node) bool {
 		switch name := types.ExprString(n); {
 		case name == "c.io":
 		case name == "w.Out", strings.HasSuffix(name, "c.out"), strings.HasSuffix(name, "c.line"):
-			p.textPositions = append(p.textPositions, p.files.Position(n.Pos()).String())
+			p.textPrintPositions = append(p.textPrintPositions, p.files.Position(n.Pos()).String())
 		case strings.HasPrefix(name, "lab."):
 			p.followCall("lab", n.Sel.Name, n)
 		default:
@@ -172,10 +172,10 @@ func TestEveryCommandHandlesJSON(t *testing.T) {
 			if check(cmd); cmd.HasSubCommands() && cmd.DisableFlagsInUseLine { // a group only prints its help
 				continue
 			}
-			p.seen, p.printsJSON, p.textPositions = map[*ast.FuncDecl]bool{}, false, nil
-			if p.walk("cli", p.commandSource(cmd)); !p.printsJSON || len(p.textPositions) > 0 {
+			p.seen, p.printsJSON, p.textPrintPositions = map[*ast.FuncDecl]bool{}, false, nil
+			if p.walk("cli", p.commandSource(cmd)); !p.printsJSON || len(p.textPrintPositions) > 0 {
 				t.Errorf("%s --json: prints JSON: %t; prints text at %v; use common.result", cmd.CommandPath(), p.printsJSON,
-					p.textPositions)
+					p.textPrintPositions)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ docs/marketplace/setup.md.`,
 	addGroup(cmd, "Verified Service", portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
 		portalVerifyCommand(c))
 	addGroup(cmd, "Charging, Energy, Shipment and Insurance", portalChargerCommand(c), portalChargeCommand(c),
-		portalSlotsCommand(c), portalMeterCommand(c), portalParcelCommand(c), portalCoverCommand(c))
+		portalSlotsCommand(c), portalMeterCommand(c), portalParcelCommand(c), portalInsuranceCommand(c))
 	addGroup(cmd, "Firmware and Feature", portalFirmwareCommand(c), portalFeatureCommand(c))
 	return cmd
 }

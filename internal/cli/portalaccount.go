@@ -30,7 +30,7 @@ market_operator and meter. Roles and organisation cannot change later.`,
 	open.Flags().Uint32Var(&o.Organisation, "organisation", 0,
 		"number of the account's organisation; accounts that share one cannot verify each other's services")
 	open.Flags().Uint64Var(&o.Tokens, "tokens", 0, "initial balance, paid from your account")
-	cmd.AddCommand(asUser(open, &registrar, func(ctx context.Context, args []string) (err error) {
+	cmd.AddCommand(withUserFlags(open, &registrar, func(ctx context.Context, args []string) (err error) {
 		o.Portal, o.Registrar = registrar.Portal, registrar.Key
 		if err := o.Check(); err != nil {
 			return usageError{fmt.Errorf("--role: %w", err)}
@@ -40,7 +40,7 @@ market_operator and meter. Roles and organisation cannot change later.`,
 		}
 		number, err := o.Open(ctx)
 		if err == nil {
-			err = c.result(fields{"account": fmt.Sprint(number)}, "%d\n", number)
+			err = c.printResult(fields{"account": fmt.Sprint(number)}, "%d\n", number)
 		}
 		return err
 	}))

@@ -24,7 +24,7 @@ func portalAccountShow(c *common) *cobra.Command {
 	}
 	addPortalFlags(cmd.Flags(), &h.Portal)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account; not needed with ACCOUNT")
-	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
+	return withInterruptibleAction(cmd, func(ctx context.Context, args []string) (err error) {
 		var number uint64
 		if len(args) == 0 {
 			h.Key, err = readSeed(*key)
@@ -42,7 +42,7 @@ func portalAccountShow(c *common) *cobra.Command {
 			fmt.Fprintf(c.err, "warning: a registrar replaces this account's key on %s; "+
 				"to prevent that, run edgebft portal account rekey\n", s.RekeyAt.Format(time.RFC1123))
 		}
-		return c.result(s, "account       %d\nbalance       %d\nfree stake    %d\nroles         %s\n"+
+		return c.printResult(s, "account       %d\nbalance       %d\nfree stake    %d\nroles         %s\n"+
 			"organisation  %d\npublic key    %s\n",
 			s.Account, s.Balance, s.FreeStake, cmp.Or(strings.Join(s.Roles, ", "), "none"), s.Organisation, s.Key)
 	})
@@ -65,7 +65,7 @@ func portalAccountTransfer(c *common) *cobra.Command {
 	}
 	recipient := cmd.Flags().String("to", "", "account number of the recipient")
 	requireFlags(cmd, "to")
-	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &h.User, func(ctx context.Context, args []string) error {
 		amount, errAmount := parsePositiveArg(args[0], "amount")
 		to, errTo := parsePositiveArg(*recipient, "account number")
 		if err := cmp.Or(errAmount, errTo); err != nil {
@@ -75,7 +75,7 @@ func portalAccountTransfer(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"to": fmt.Sprint(to), "amount": fmt.Sprint(amount), "fee": fmt.Sprint(fee)},
+		return c.printResult(fields{"to": fmt.Sprint(to), "amount": fmt.Sprint(amount), "fee": fmt.Sprint(fee)},
 			"transferred %d tokens to account %d; the fee was %d\n", amount, to, fee)
 	})
 }
@@ -94,7 +94,7 @@ never changes or deletes a key file. Rerun it after an interruption.
 ` + rekeyEffectsHelp + replacedChannelsHelp,
 		Example: "  edgebft portal account rekey alice-2.key --key alice.key",
 	}
-	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &h.User, func(ctx context.Context, args []string) error {
 		next, err := founders.DurableSeed(args[0])
 		if err != nil {
 			return err

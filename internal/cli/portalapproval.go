@@ -26,12 +26,12 @@ type approval struct {
 	file   string
 	portal *client.Client
 	admin  *client.Account
-	// check, if set, can refuse the signed transaction before it is stored or sent.
-	check func(*market.Tx) error
+	// validateTx, if set, can refuse the signed transaction before it is stored or sent.
+	validateTx func(*market.Tx) error
 }
 
-// asAdministrator adds the approval flags to cmd, and makes it log in as an administrator before it calls run.
-func asAdministrator(cmd *cobra.Command, a *approval, run action) *cobra.Command {
+// withAdministratorLogin adds the approval flags to cmd, and makes it log in as an administrator before it calls run.
+func withAdministratorLogin(cmd *cobra.Command, a *approval, run action) *cobra.Command {
 	var url string
 	addPortalFlags(cmd.Flags(), &url)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of an administrator's account")
@@ -81,7 +81,7 @@ func (a *approval) submit(ctx context.Context, change market.Payload, out fields
 			return err
 		}
 		out["file"] = a.file
-		return a.result(out, "account %d has signed; more signatures are needed: "+
+		return a.printResult(out, "account %d has signed; more signatures are needed: "+
 			"send %s to another administrator, who runs the same command\n", a.admin.Number, a.file)
 	} else if p.Code != 0 && signed != nil {
 		return fmt.Errorf("%w Delete %s to start over", err, a.file)
@@ -89,7 +89,7 @@ func (a *approval) submit(ctx context.Context, change market.Payload, out fields
 	if err != nil {
 		return err
 	}
-	if err = a.result(out, "%s\n", done); signed != nil {
+	if err = a.printResult(out, "%s\n", done); signed != nil {
 		return errors.Join(err, os.Remove(a.file))
 	}
 	return err
@@ -100,12 +100,12 @@ func (a *approval) sign(ctx context.Context, change market.Payload, signed []byt
 	if err != nil && signed != nil {
 		return nil, usageError{fmt.Errorf("%s: %w; delete the file to start over", a.file, err)}
 	}
-	if err != nil || a.check == nil {
+	if err != nil || a.validateTx == nil {
 		return op, err
 	}
 	x, _, err := market.DecodeTx(op)
 	if err != nil {
 		return nil, err
 	}
-	return op, a.check(x)
+	return op, a.validateTx(x)
 }

@@ -21,9 +21,11 @@ func portalBuyCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-// asBuyer adds the flags, output and signal handling that all buy commands share. It fills in b before it calls run, so
-// b must belong to the agent that run starts.
-func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
+// withBuyerFlags adds the flags, output and signal handling that all buy commands share. It fills in b before it calls
+// run, so b must belong to the agent that run starts.
+func withBuyerFlags(
+	c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra.Command, args []string) error,
+) *cobra.Command {
 	f := cmd.Flags()
 	addPortalFlags(f, &b.Portal)
 	key := f.String("key", defaultKeyFile, "private key file of your account")
@@ -37,7 +39,7 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 		}
 		b.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		b.Ready = func(x portal.Bought) {
-			_ = c.result(fields{
+			_ = c.printResult(fields{
 				"event": "access", "device": fmt.Sprintf("%x", x.Device), "broker": x.Broker, "topic": x.Topic,
 				"user": x.User, "password": x.Password, "until": fmt.Sprint(x.Until), "unit": x.Unit,
 			}, "%x: %s\n  topic %s, user %s, password %s\n", x.Device, x.Broker, x.Topic, x.User, x.Password)
@@ -61,7 +63,7 @@ func portalBuyList(c *common) *cobra.Command {
 on the web page. --save writes their readings to one file. The command pays nothing.`,
 		Example: "  edgebft portal buy list --key alice.key --save readings.csv",
 	}
-	return asBuyer(c, cmd, &p.Buyer, func(cmd *cobra.Command, _ []string) error { return p.Run(cmd.Context()) })
+	return withBuyerFlags(c, cmd, &p.Buyer, func(cmd *cobra.Command, _ []string) error { return p.Run(cmd.Context()) })
 }
 
 func portalBuyAccess(c *common) *cobra.Command {
@@ -74,7 +76,7 @@ access. --save writes the readings to a file. With --for 0s, the command buys no
 	}
 	cmd.Flags().DurationVar(&a.For, "for", time.Hour, "duration of access, rounded up to the unit that the device sells")
 	cmd.Flags().Uint64Var(&a.Most, "max", 0, "maximum total price; 0 accepts the current price")
-	return asBuyer(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) (err error) {
+	return withBuyerFlags(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) (err error) {
 		if a.For < 0 {
 			return usageError{fmt.Errorf("--for: %v is not a valid access duration", a.For)}
 		}
@@ -111,7 +113,7 @@ to resume the pending bids.`,
 	f.DurationVar(&a.Commit, "commit", time.Minute, "duration of the bidding phase; raised to the owner's minimum plus 10s")
 	f.DurationVar(&a.Reveal, "reveal", time.Minute+time.Second, "duration of the reveal phase")
 	f.StringVar(&a.Bids, "bids", "edgebft-bids.json", "file that stores your bids until they are revealed")
-	return asBuyer(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) error {
+	return withBuyerFlags(c, cmd, &a.Buyer, func(cmd *cobra.Command, args []string) error {
 		for _, text := range args {
 			id, err := portal.ParseID(text)
 			if err != nil {
@@ -122,7 +124,7 @@ to resume the pending bids.`,
 		if min(a.Term, a.Commit, a.Reveal) < 0 {
 			return usageError{fmt.Errorf("--for, --commit and --reveal must not be negative")}
 		}
-		a.OnBid = func(u portal.BidUpdate) { _ = c.result(u, "") }
+		a.OnBid = func(u portal.BidUpdate) { _ = c.printResult(u, "") }
 		if a.Bid == 0 && (len(args) > 0 || a.Where != "") {
 			return usageError{fmt.Errorf("--bid is missing: the price for each device")}
 		}

@@ -26,7 +26,7 @@ const maxJSONBody = 16 << 20
 type callOptions struct {
 	portal, key, method, data, output string
 	headers                           []string
-	include                           bool
+	includeHeaders                    bool
 }
 
 func portalCallCommand(c *common) *cobra.Command {
@@ -50,8 +50,8 @@ See docs/marketplace/paid-calls.md.`,
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "request header as 'NAME: VALUE'")
 	f.StringVarP(&o.data, "data", "d", "", "request body; @FILE reads a file unchanged, and @- the standard input")
 	f.StringVarP(&o.output, "output", "o", "", "file for the body of a successful response")
-	f.BoolVarP(&o.include, "include", "i", false, "also print the status and the response headers")
-	return untilInterrupted(cmd, func(ctx context.Context, args []string) error {
+	f.BoolVarP(&o.includeHeaders, "include", "i", false, "also print the status and the response headers")
+	return withInterruptibleAction(cmd, func(ctx context.Context, args []string) error {
 		request, err := o.request(ctx, cmd, args[0])
 		if err != nil {
 			return usageError{err}
@@ -124,14 +124,14 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 		_ = json.NewDecoder(response.Body).Decode(&problem) // if decoding fails, the status is enough
 		quoted := fmt.Sprintf("%.500q", problem.Detail)
 		detail := strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
-		return fmt.Errorf("status %d: %s%s", response.StatusCode, detail, chargeNote(h))
+		return fmt.Errorf("status %d: %s%s", response.StatusCode, detail, chargedFailureNote(h))
 	}
 	if err := o.print(c, response); err != nil {
 		return fmt.Errorf(`the response is incomplete; "portal spending list" shows whether it was charged: %w`, err)
 	}
 	if response.StatusCode >= http.StatusBadRequest {
 		return fmt.Errorf("the service responded with status %d%s",
-			response.StatusCode, cmp.Or(chargeNote(h), "; nothing was charged"))
+			response.StatusCode, cmp.Or(chargedFailureNote(h), "; nothing was charged"))
 	}
 	if to := h.Get("Location"); response.StatusCode >= http.StatusMultipleChoices && to != "" {
 		printChannelNote(c, "Status %d redirects to %q.", response.StatusCode, to)
@@ -139,9 +139,9 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 	return nil
 }
 
-// chargeNote returns a note if a failed call was charged, which happens if the response was lost or the device is
-// dishonest.
-func chargeNote(h http.Header) string {
+// chargedFailureNote returns a note if a failed call was charged, which happens if the response was lost or the device
+// is dishonest.
+func chargedFailureNote(h http.Header) string {
 	if price := h.Get(payer.PriceHeader); price != "0" {
 		return "; the device charged " + price
 	}
@@ -184,7 +184,7 @@ func (o *callOptions) print(c *common, response *http.Response) error {
 		printChannelNote(c, "Price %s, via %s. The device's owner is account %s, and its maker is account %s.",
 			result["price"], result["via"], result["owner"], result["maker"])
 	}
-	if o.include && !c.json {
+	if o.includeHeaders && !c.json {
 		fmt.Fprintf(c.out, "%s %d %s\r\n", response.Proto, response.StatusCode, http.StatusText(response.StatusCode))
 		_ = h.Write(c.out)
 		fmt.Fprint(c.out, "\r\n")
@@ -214,5 +214,5 @@ func (o *callOptions) print(c *common, response *http.Response) error {
 		_, err := io.Copy(c.out, response.Body)
 		return err
 	}
-	return c.result(result, "")
+	return c.printResult(result, "")
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const promisesUsage = "file of the device's unclaimed promises (default: NAME.promises next to NAME.key)"
+const promisesFlagUsage = "file of the device's unclaimed promises (default: NAME.promises next to NAME.key)"
 
 func promisesFile(given, key string) string {
 	return cmp.Or(given, strings.TrimSuffix(key, founders.KeySuffix)+".promises")
@@ -46,7 +46,7 @@ and locks nothing. Channels that you opened with an earlier key start settling.`
 	deposit := cmd.Flags().Uint64("deposit", 0, "tokens to lock; closing the channel refunds the unspent part")
 	requireFlags(cmd, "deposit")
 	var u portal.User
-	return asUser(cmd, &u, withIDArg(func(ctx context.Context, device market.ID) error {
+	return withUserFlags(cmd, &u, withIDArg(func(ctx context.Context, device market.ID) error {
 		api := client.New(u.Portal)
 		payer, err := api.Account(ctx, u.Key)
 		if err != nil {
@@ -73,7 +73,7 @@ and locks nothing. Channels that you opened with an earlier key start settling.`
 		}
 		x := channelFields(ch.ID, ch.ChannelRecord)
 		x["opened"], x["price"] = opened, fmt.Sprint(offer.Price)
-		return c.result(x, "%x\n", ch.ID)
+		return c.printResult(x, "%x\n", ch.ID)
 	}))
 }
 
@@ -141,7 +141,7 @@ offline. After an interruption, rerun the command on any machine with your key; 
 	count := cmd.Flags().Uint64("count", 1, "readings to buy; 0 continues until the deposit is spent")
 	maxPrice := cmd.Flags().Uint64("max-price", 0, "maximum price per reading (default: the price at the opening)")
 	var u portal.User
-	return asUser(cmd, &u, withIDArg(func(ctx context.Context, id market.ID) error {
+	return withUserFlags(cmd, &u, withIDArg(func(ctx context.Context, id market.ID) error {
 		ch, err := findChannel(ctx, u, id)
 		if err != nil {
 			return err
@@ -158,11 +158,11 @@ offline. After an interruption, rerun the command on any machine with your key; 
 			printChannelNote(c, "Resuming with %d of %d tokens spent. Reading %d was %v. The next costs %d.",
 				s.Cum, ch.Deposit, s.Count, s.Value, s.Price)
 		}
-		return payReadings(ctx, c, ch, *count)
+		return payForReadings(ctx, c, ch, *count)
 	}))
 }
 
-func payReadings(ctx context.Context, c *common, ch *client.Channel, count uint64) error {
+func payForReadings(ctx context.Context, c *common, ch *client.Channel, count uint64) error {
 	cause, header := "", "time,device,value\n"
 	ch.OnRetry = func(err error) {
 		if err.Error() != cause {
@@ -180,7 +180,7 @@ func payReadings(ctx context.Context, c *common, ch *client.Channel, count uint6
 			return err
 		}
 		at := time.UnixMilli(s.Time).UTC().Format("2006-01-02T15:04:05.000Z")
-		if err := c.result(fields{
+		if err := c.printResult(fields{
 			"time": at, "device": s.Device, "value": s.Value, "count": fmt.Sprint(s.Count), "cum": fmt.Sprint(s.Cum),
 		}, "%s%s,%s,%s\n", header, at, s.Device, strconv.FormatFloat(s.Value, 'f', -1, 64)); err != nil {
 			return err
@@ -198,7 +198,7 @@ period for one transaction fee. A device that runs without its owner's key start
 refunds the unclaimed deposit by itself.`,
 	}
 	var u portal.User
-	return asUser(cmd, &u, withIDArg(func(ctx context.Context, id market.ID) error {
+	return withUserFlags(cmd, &u, withIDArg(func(ctx context.Context, id market.ID) error {
 		ch, err := findChannel(ctx, u, id)
 		if err != nil {
 			return err
@@ -222,8 +222,8 @@ deposit. To be paid at once, give the owner's key, and the device's file as --pr
 			"  edgebft portal channel claim --key alice.key --promises plug.promises",
 	}
 	var x portal.ChannelClaims
-	file := cmd.Flags().String("promises", "", promisesUsage)
-	return asUser(cmd, &x.User, func(ctx context.Context, args []string) (err error) {
+	file := cmd.Flags().String("promises", "", promisesFlagUsage)
+	return withUserFlags(cmd, &x.User, func(ctx context.Context, args []string) (err error) {
 		if len(args) > 0 {
 			if x.Channel, err = portal.ParseID(args[0]); err != nil {
 				return usageError{err}
@@ -241,9 +241,9 @@ deposit. To be paid at once, give the owner's key, and the device's file as --pr
 
 func printChannel(c *common, id market.ID, r client.ChannelRecord) error {
 	if r.State == "closed" {
-		return c.result(channelFields(id, r), "channel %x is closed: %d paid, %d refunded\n", id, r.Paid, r.Deposit-r.Paid)
+		return c.printResult(channelFields(id, r), "channel %x is closed: %d paid, %d refunded\n", id, r.Paid, r.Deposit-r.Paid)
 	}
-	return c.result(channelFields(id, r), "channel %x is settling: the unclaimed deposit is refunded within %v\n",
+	return c.printResult(channelFields(id, r), "channel %x is settling: the unclaimed deposit is refunded within %v\n",
 		id, time.Duration(r.SettleMS)*time.Millisecond)
 }
 

@@ -78,7 +78,7 @@ func TestChannelManual(t *testing.T) {
 	require.Regexp(t, `^time,device,value\n(\S+Z,`+id+`,[\d.]+\n){2}$`, run(pay))
 	require.Contains(t, run(strings.Replace(pay, "DEVICE", channel, 1)+" --count 1 --json"), `{"count":"3","cum":"6",`)
 
-	// A payer continues with a new key, whether or not "account rekey" installed it.
+	// A payer can still use channels after its account key changes, whether by "account rekey" or by other means.
 	run(open + " --key shop/keys/provider.key")
 	require.Contains(t, run("edgebft portal account rekey second.key --key shop/keys/provider.key"), "up to 100 tokens")
 	require.Contains(t, run(open+" --key second.key"), "Locked 100")

@@ -58,7 +58,7 @@ any price flag replaces the whole tariff.`,
 	f.DurationVar(&car.Takes, "car-time", car.Takes, "duration of a simulated session on the station's clock")
 	f.DurationVar(&car.Real, "car-wait", car.Real, "duration of a simulated session in real time")
 	cmd.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
-	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
+	return withInterruptibleAction(cmd, func(ctx context.Context, args []string) (err error) {
 		if x.Hardware, err = hardware(cmd.Context(), args[0]); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ the hourly price for the length of the reservation, and at least the ledger's ho
 	connector := reserve.Flags().Uint8("connector", 1, "connector number, starting at 1 (the EVSE in OCPP)")
 	duration := reserve.Flags().Duration("for", 15*time.Minute, "duration of the reservation")
 	requireFlags(reserve, "max")
-	cmd.AddCommand(asUser(reserve, &d.User, withIDArg(func(ctx context.Context, station market.ID) error {
+	cmd.AddCommand(withUserFlags(reserve, &d.User, withIDArg(func(ctx context.Context, station market.ID) error {
 		if *connector == 0 {
 			return usageError{errors.New("--connector must be at least 1")}
 		}
@@ -133,10 +133,10 @@ the hourly price for the length of the reservation, and at least the ledger's ho
 		if err != nil {
 			return err
 		}
-		return c.result(chargeFields(x), "%x\n%v\n", x.Session, x)
-	})), chargeStartCommand(c), asUser(&cobra.Command{
+		return c.printResult(chargeFields(x), "%x\n%v\n", x.Session, x)
+	})), chargeStartCommand(c), withUserFlags(&cobra.Command{
 		Use: "show SESSION", Short: "show the status of your session, with its token or bill", Args: cobra.ExactArgs(1),
-	}, &d.User, withIDArg(withChargeOutput(c, d.Show))), asUser(&cobra.Command{
+	}, &d.User, withIDArg(withChargeOutput(c, d.Show))), withUserFlags(&cobra.Command{
 		Use: "pay SESSION", Short: "wait for a session to end and accept the bill", Args: cobra.ExactArgs(1),
 		Long: `Pays the station and refunds the rest of the deposit immediately. Without this command, the session
 settles a day later.`,
@@ -154,12 +154,12 @@ pay for whichever car is at the reserved connector.`,
 	}
 	charger := cmd.Flags().String("charger", "", "URL of the station's charger, as published by its operator")
 	requireFlags(cmd, "charger")
-	return asUser(cmd, &d.User, withIDArg(func(ctx context.Context, session market.ID) error {
+	return withUserFlags(cmd, &d.User, withIDArg(func(ctx context.Context, session market.ID) error {
 		x, err := d.Start(ctx, session, *charger)
 		if err != nil {
 			return err
 		}
-		return c.result(chargeFields(x), "the station has accepted the start\n")
+		return c.printResult(chargeFields(x), "the station has accepted the start\n")
 	}))
 }
 
@@ -172,11 +172,11 @@ func withChargeOutput(
 		if err != nil {
 			return err
 		}
-		return c.result(chargeFields(x), "%v\n", x)
+		return c.printResult(chargeFields(x), "%v\n", x)
 	}
 }
 
-// chargeFields describes a session. As in the HTTP API, 64-bit numbers are strings.
+// chargeFields returns the JSON fields of a charging session. As in the HTTP API, 64-bit numbers are strings.
 func chargeFields(x portal.Charging) fields {
 	t, decimal := x.Tariff, fmt.Sprint
 	return fields{

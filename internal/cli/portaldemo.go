@@ -26,8 +26,8 @@ import (
 // defaultDemoDir is the demo's directory if the command line names none.
 const defaultDemoDir = "edgebft-demo"
 
-// demoAccessDuration is how long the winner of an auction may access a device. Each device's minimum bid is at least a
-// quarter of the cost of this duration at the hourly price.
+// demoAccessDuration is how long the winner of an auction may access a device. The demo's minimum bids depend on it:
+// each is at least a quarter of (hourly price × this duration).
 const demoAccessDuration = 30 * 24 * time.Hour
 
 // demoDevices are the simulated household appliances, all in one street.
@@ -123,9 +123,11 @@ func runDemo(ctx context.Context, c *common, dir string, flags demoFlags) error 
 
 const demoLockFile = ".lock"
 
-// lockDemo prevents a second demo in dir, which would replace the first demo's certificate and stop its validators on
-// exit. It locks both a file and the directory: earlier releases lock only the directory, but a directory lock has no
-// effect across NFS clients.
+// lockDemo prevents a second demo from running in dir. A second demo would replace the first demo's certificate, and
+// would stop the first demo's validators on exit.
+//
+// It locks the directory, because earlier releases check only that lock. It also locks a file, because a directory lock
+// has no effect across NFS clients.
 func lockDemo(dir string) (unlock func(), _ error) {
 	directory, err := os.Open(dir)
 	if err != nil {
@@ -144,10 +146,10 @@ func lockDemo(dir string) (unlock func(), _ error) {
 func demoAnnounce(c *common, l *demoLedger, result fields) {
 	lan := l.lan
 	if lan.leafCert != nil {
-		result["urls"], result["certificate"], result["fingerprint"] = l.urls, lan.certificate, lan.fingerprint()
+		result["urls"], result["certificate"], result["fingerprint"] = l.urls, lan.certFile, lan.fingerprint()
 	}
 	result["url"], result["keys"] = l.url(), l.keysDir()
-	_ = c.result(result, "%s\n", l.url())
+	_ = c.printResult(result, "%s\n", l.url())
 	if !c.quiet {
 		fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", l.keysDir())
 		if lan.leafCert != nil {
@@ -199,10 +201,10 @@ func runDemoDevice(ctx context.Context, i int, keys, url string, logger *slog.Lo
 	switch {
 	case err != nil:
 		return err
-	case record.sold: // the new owner sets the terms
+	case record.sold: // the device's new owner sets its prices
 		d.Least, d.Hour = 0, 0
 	default:
-		d.Term = record.auctionTerm()
+		d.Term = record.accessDuration()
 	}
 	d.Key, d.Maker, d.Owner, d.Signal = h.Key, h.Maker, h.Owner, x.watts
 	return d.Run(ctx)

@@ -89,7 +89,7 @@ func TestDemo(t *testing.T) {
 		}
 		get("/v1/status", &status)
 		applied = status.Applied
-		// Browsers can still open event streams, although each device has one.
+		// Each simulated device holds an event stream open. Browsers must still be able to open further streams.
 		for range 4 {
 			events, err := http.Get(url + "/v1/events")
 			require.NoError(t, err)

@@ -23,13 +23,14 @@ const (
 
 var demoDistrict = market.BBox{MinLat: 52510, MaxLat: 52530, MinLon: 13390, MaxLon: 13420}
 
-// demoCameraScenario simulates a city that repeatedly hires a camera. Each service lasts 20 minutes, and the services
-// rotate through the verification mechanisms. A service's first provider degrades after one good epoch, and is slashed
-// and replaced. All persistent state is in the ledger.
+// demoCameraScenario simulates a city that buys a series of camera service contracts from providers. Each contract
+// lasts 20 minutes and uses the next verification mechanism in turn. The first provider of each contract delivers poor
+// video after one good epoch, so that provider is slashed and replaced. All persistent state is in the ledger.
 type demoCameraScenario struct {
-	client        *demoParty
-	auditor       [32]byte
-	device        market.ID // the city's own camera, if the ledger's rules do not support hiring
+	client     *demoParty
+	auditorKey [32]byte
+	// device is the city's own camera. It is set only if the ledger's rules do not let a client rent a provider's camera.
+	device        market.ID
 	log           *slog.Logger
 	latestService atomic.Pointer[demoService]
 }
@@ -96,14 +97,14 @@ func (s *demoCameraScenario) step(ctx context.Context, c *client.Client) error {
 	if s.device == (market.ID{}) {
 		next.District = demoDistrict
 	}
-	// The later services have longer epochs, which keeps the disk writes of an idle demo low: a vote alone takes seven
-	// transactions.
+	// Services that are not verified by sampling get longer epochs, so that an idle demo writes little to disk. For
+	// example, voting takes seven transactions per epoch.
 	switch latest.Mechanism {
 	case "sampling":
 		next.Mechanism, next.Epoch, next.Epochs = market.Voting, 2*time.Minute, 10
 	case "voting":
 		var auditor struct{ Roles []string }
-		key := [32]byte(founders.Seed(s.auditor).Public())
+		key := [32]byte(founders.Seed(s.auditorKey).Public())
 		if err := c.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", key), &auditor); err != nil {
 			return err
 		}

@@ -17,8 +17,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// These amounts are in tokens. A reading costs one token, so the first channel closes after a minute, and the web page
-// soon shows a claimed payment. Later channels last ten minutes, which keeps the ledger small.
+// These are the amounts for the demo's payment channels, in tokens. A meter reading costs one token. The first deposit
+// lasts only a minute, so that the web page soon shows a claimed payment. Later deposits last ten minutes, which keeps
+// the ledger small.
 const (
 	demoFirstDeposit = 120
 	demoDeposit      = 1200
@@ -35,17 +36,17 @@ func (t *demoTown) runPaymentChannels(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h, err := loadDemoHardware(t.keys, "grid-meter", "garage")
+	h, err := loadDemoHardware(t.keysDir, "grid-meter", "garage")
 	if err != nil {
 		return err
 	}
-	record, err := demoResolveOwner(ctx, t.url, t.keys, &h)
+	record, err := demoResolveOwner(ctx, t.url, t.keysDir, &h)
 	if err != nil {
 		return err
 	}
 	d := portal.Device{
 		Portal: t.url, Key: h.Key, Maker: h.Maker, Owner: h.Owner, Model: market.ID{1}, Title: "Grid meter",
-		Lat: 52520, Lon: 13409, ReadingPrice: 1, Promises: filepath.Join(t.keys, "grid-meter.promises"), Logger: t.log,
+		Lat: 52520, Lon: 13409, ReadingPrice: 1, Promises: filepath.Join(t.keysDir, "grid-meter.promises"), Logger: t.log,
 	}
 	d.Signal = demoGridWatts
 	if !record.sold {
@@ -79,10 +80,10 @@ func (t *demoTown) runPaymentChannels(ctx context.Context) error {
 
 func (t *demoTown) openMachineAccount(ctx context.Context, name string, tokens uint64) (_ *client.Account, err error) {
 	o := portal.Opening{Portal: t.url, Tokens: tokens}
-	if o.Registrar, err = demoKey(t.keys, "registrar"); err != nil {
+	if o.Registrar, err = demoKey(t.keysDir, "registrar"); err != nil {
 		return nil, err
 	}
-	if o.Key, err = demoKey(t.keys, name); err != nil {
+	if o.Key, err = demoKey(t.keysDir, name); err != nil {
 		return nil, err
 	}
 	if _, err := o.Open(ctx); err != nil {

@@ -32,20 +32,20 @@ var demoFarmLimits = payer.Limits{
 // demoFarm is a farm controller that buys the weather station's forecasts.
 type demoFarm struct {
 	*demoTown
-	device  market.ID
-	station *client.Account
-	owner   *[32]byte // nil if the demo lacks the key of the station's owner
+	device          market.ID
+	stationAccount  *client.Account
+	stationOwnerKey *[32]byte // nil if the demo lacks the key of the station's owner
 
 	account   *client.Account
 	transport *payer.Transport
 }
 
-func (f *demoFarm) spendingDir() string { return filepath.Join(f.keys, "farm-controller.spending") }
+func (f *demoFarm) spendingDir() string { return filepath.Join(f.keysDir, "farm-controller.spending") }
 
 // open prepares the controller's account and transport. It sets the spending limits only at the first start, because
 // users may change them.
 func (f *demoFarm) open(ctx context.Context) error {
-	key, err := demoKey(f.keys, "farm-controller")
+	key, err := demoKey(f.keysDir, "farm-controller")
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (f *demoFarm) closeAndRefill(ctx context.Context) error {
 			err = errors.Join(err, ch.Close(ctx))
 		}
 	}
-	sponsors, failure := f.earningsAccounts(ctx, f.station, f.owner)
+	sponsors, failure := f.earningsAccounts(ctx, f.stationAccount, f.stationOwnerKey)
 	for _, sponsor := range sponsors {
 		err = errors.Join(err, f.refillBuyer(ctx, f.account, sponsor))
 	}

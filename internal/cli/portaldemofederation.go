@@ -129,7 +129,7 @@ func (f *demoFederation) openSite(ctx context.Context, l *demoLedger) error {
 		if err != nil {
 			return err
 		}
-		if err := demoAdminister(ctx, sitePortal, l.keysDir(), sponsor, terms); err != nil {
+		if err := demoSendAdminTx(ctx, sitePortal, l.keysDir(), sponsor, terms); err != nil {
 			return err
 		}
 	}
@@ -141,7 +141,7 @@ func (f *demoFederation) openSite(ctx context.Context, l *demoLedger) error {
 	if err != nil {
 		return err
 	}
-	return demoAdminister(ctx, hubPortal, f.hub.keysDir(), sponsor, terms)
+	return demoSendAdminTx(ctx, hubPortal, f.hub.keysDir(), sponsor, terms)
 }
 
 func (f *demoFederation) announce() {

@@ -29,8 +29,8 @@ func TestDemoKeepsItsNumberOfSites(t *testing.T) {
 	single, federated := t.TempDir(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(single, founding.Name), nil, 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(federated, demoSitesFile), []byte("3"), 0o600))
-	require.ErrorContains(t, new(sitesFlag(2)).resume(single), "has 0 sites")
-	require.ErrorContains(t, new(sitesFlag(2)).resume(federated), "has 3 sites")
+	require.ErrorContains(t, new(sitesFlag(2)).loadFromExistingDemo(single), "has 0 sites")
+	require.ErrorContains(t, new(sitesFlag(2)).loadFromExistingDemo(federated), "has 3 sites")
 
 	ledgers, err := planDemoLedgers(new(common), new(demoLAN), federated, demoFlags{listen: "[::1]:8080"})
 	require.NoError(t, err)

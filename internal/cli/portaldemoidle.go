@@ -15,10 +15,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoIdleTick is the time between ticks of the ledger's clock while the demo has no visitors. It is long because each
-// tick costs every validator several disk syncs. The epochs of the camera services need a tick anyway, and last a
-// multiple of this period.
-const demoIdleTick = 20 * time.Second
+// demoIdleTickInterval is the time between ticks of the ledger's clock while the demo has no visitors. It is long
+// because each tick costs every validator several disk syncs. The epochs of the camera services need a tick anyway, and
+// last a multiple of this period.
+const demoIdleTickInterval = 20 * time.Second
 
 // demoTransport marks the simulated participants' requests, so that the portal does not count them as visits.
 type demoTransport struct{ http.RoundTripper }
@@ -45,20 +45,22 @@ func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 	if err != nil || ledger.Params.Rules < market.IdleTickMS.Since() || ledger.Params.Idle != 0 {
 		return err
 	}
-	for lead := uint64(50); ; lead *= 2 { // other transactions may advance the ledger past EffectiveAt first
+	// Other transactions may advance the ledger past EffectiveAt before this change executes. In that case, retry with a
+	// later position.
+	for lead := uint64(50); ; lead *= 2 {
 		change := market.ParamSet{
-			Key: market.IdleTickMS, Value: uint64(demoIdleTick.Milliseconds()), EffectiveAt: ledger.Position + lead,
+			Key: market.IdleTickMS, Value: uint64(demoIdleTickInterval.Milliseconds()), EffectiveAt: ledger.Position + lead,
 		}
 		// Send as the last administrator. Users are least likely to use that account, so nonce conflicts are rare.
-		err := demoAdminister(ctx, c, keys, "administrator-2", &change)
+		err := demoSendAdminTx(ctx, c, keys, "administrator-2", &change)
 		if p := new(client.Problem); !errors.As(err, &p) || market.Code(p.Code) != market.ErrPastHeight {
 			return err
 		}
 	}
 }
 
-// demoAdminister sends an administrative transaction from sender, co-signed by administrator-1.
-func demoAdminister(ctx context.Context, c *client.Client, keys, sender string, change market.Payload) error {
+// demoSendAdminTx sends an administrative transaction from sender, co-signed by administrator-1.
+func demoSendAdminTx(ctx context.Context, c *client.Client, keys, sender string, change market.Payload) error {
 	var op []byte
 	for _, name := range []string{sender, "administrator-1"} {
 		seed, err := readSeed(filepath.Join(keys, name+founders.KeySuffix))

@@ -24,14 +24,14 @@ import (
 
 // demoLAN is the TLS identity of a demo that other machines can reach.
 type demoLAN struct {
-	hosts            []net.IP // the first is advertised
-	certificate, key string   // file paths
-	leafCert         *x509.Certificate
+	hosts             []net.IP // the first is advertised
+	certFile, keyFile string   // file paths
+	leafCert          *x509.Certificate
 }
 
-// demoSubject is the common name of the demo's own certificates. The demo refuses to replace a certificate with another
-// name.
-const demoSubject = "edgebft demo"
+// demoCertSubject is the common name of the demo's own certificates. The demo refuses to replace a certificate with
+// another name.
+const demoCertSubject = "edgebft demo"
 
 // lanHosts returns the addresses at which a listener on host is reachable. The addresses of the interface with the
 // default route come first.
@@ -75,17 +75,17 @@ func (l *demoLAN) ensureCertificate(dir string, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	l.certificate, l.key = filepath.Join(dir, "lan.crt"), filepath.Join(dir, "lan.key")
-	pair, err := tls.LoadX509KeyPair(l.certificate, l.key)
+	l.certFile, l.keyFile = filepath.Join(dir, "lan.crt"), filepath.Join(dir, "lan.key")
+	pair, err := tls.LoadX509KeyPair(l.certFile, l.keyFile)
 	if err != nil {
 		return l.issueCertificate(now)
 	}
 	l.leafCert = pair.Leaf
 	lacks := func(ip net.IP) bool { return l.leafCert.VerifyHostname(ip.String()) != nil }
 	switch {
-	case l.leafCert.Subject.CommonName != demoSubject:
+	case l.leafCert.Subject.CommonName != demoCertSubject:
 		return usageError{fmt.Errorf("%s was not issued by the demo; move it and its key elsewhere, "+
-			"and use them with edgebft portal serve --tls-certificate", l.certificate)}
+			"and use them with edgebft portal serve --tls-certificate", l.certFile)}
 	case now.Before(l.leafCert.NotBefore), now.AddDate(0, 1, 0).After(l.leafCert.NotAfter),
 		slices.ContainsFunc(l.hosts, lacks):
 		return l.issueCertificate(now)
@@ -101,7 +101,7 @@ func (l *demoLAN) issueCertificate(now time.Time) error {
 		return err
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: demoSubject}, NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(1, 0, 0),
+		Subject: pkix.Name{CommonName: demoCertSubject}, NotBefore: now.AddDate(0, 0, -1), NotAfter: now.AddDate(1, 0, 0),
 		DNSNames: []string{"localhost"}, IPAddresses: append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, l.hosts...),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		BasicConstraintsValid: true,
@@ -118,15 +118,15 @@ func (l *demoLAN) issueCertificate(now time.Time) error {
 		return err
 	}
 	return errors.Join(
-		os.WriteFile(l.key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
-		os.WriteFile(l.certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644))
+		os.WriteFile(l.keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
+		os.WriteFile(l.certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644))
 }
 
 // trustCertificate sets SSL_CERT_FILE and NO_PROXY, so that the simulated participants can verify the portal and reach
 // it directly. It must run before the process's first HTTP request, because the standard library reads these
 // environment variables only once.
 func (l *demoLAN) trustCertificate() error {
-	return errors.Join(os.Setenv("SSL_CERT_FILE", l.certificate), os.Setenv("NO_PROXY", "*"))
+	return errors.Join(os.Setenv("SSL_CERT_FILE", l.certFile), os.Setenv("NO_PROXY", "*"))
 }
 
 // host returns the address on which the broker and devices listen.
@@ -137,7 +137,7 @@ func (l *demoLAN) host() string {
 	return l.hosts[0].String()
 }
 
-// urls returns the page's URLs for a listener's address.
+// urls returns the URLs of the demo's web page, given the portal's listen address.
 func (l *demoLAN) urls(address string) (urls []string) {
 	_, port, _ := net.SplitHostPort(address)
 	for _, ip := range l.hosts {
@@ -155,5 +155,5 @@ func (l *demoLAN) printInstructions(w io.Writer, urls []string) {
 		fmt.Fprintf(w, "On a phone, open %s. Anyone on the network can stop a validator there.\n", strings.Join(urls, " or "))
 	}
 	fmt.Fprintf(w, "Browsers warn of the self-signed certificate. Accept it if its SHA-256 fingerprint is\n  %s\n", l.fingerprint())
-	fmt.Fprintf(w, "For commands, export SSL_CERT_FILE=%q and add --portal %s\n", l.certificate, urls[0])
+	fmt.Fprintf(w, "For commands, export SSL_CERT_FILE=%q and add --portal %s\n", l.certFile, urls[0])
 }

@@ -45,7 +45,7 @@ func planDemoLedger(c *common, lan *demoLAN, dir string, flags demoFlags) (l *de
 	l.portal = portal.Options{
 		Dir: filepath.Join(l.cluster.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen,
 		Logger:       slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		SetValidator: validators.setRunning, IdleTick: demoIdleTick,
+		SetValidator: validators.setRunning, IdleTick: demoIdleTickInterval,
 		SaveEvery: 5 * time.Minute,    // after a crash, the validators resend the unsaved blocks
 		Reads:     1000, Streams: 100, // high limits, because all clients share one address
 	}
@@ -70,7 +70,7 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	if err := demoRaiseRules(ctx, quiet, l.portal.Catalog, l.dir, int(l.rules)); err != nil {
+	if err := demoUpgradeRules(ctx, quiet, l.portal.Catalog, l.dir, int(l.rules)); err != nil {
 		return err
 	}
 	return l.serve(ctx, onReady)
@@ -81,9 +81,9 @@ func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 	all, ctx := errgroup.WithContext(ctx)
 	o, keys := l.portal, l.keysDir()
 	if l.lan.leafCert != nil {
-		o.Certificate, o.Key = l.lan.certificate, l.lan.key
+		o.Certificate, o.Key = l.lan.certFile, l.lan.keyFile
 	}
-	names, samples := new(demoNames), &demoSamplePlugs{keys: keys, log: o.Logger}
+	names, samples := new(demoNames), &demoSamplePlugs{keysDir: keys, log: o.Logger}
 	if l.backingTokens == 0 {
 		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, l.lan.host()), names.lookup, samples.next
 	}
@@ -109,7 +109,7 @@ func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 	return all.Wait()
 }
 
-// urlsOf returns the page's URLs for a listener's address.
+// urlsOf returns the URLs of the demo's web page, given the portal's listen address.
 func (l *demoLedger) urlsOf(address string) []string {
 	if l.lan.leafCert != nil {
 		return l.lan.urls(address)

@@ -27,8 +27,8 @@ var demoHouses = []struct {
 }{{-1200, -1200, 30}, {-800, -800, 24}, {900, 900, 10}, {1500, 1000, 20}}
 
 const (
-	// demoTokens is the initial balance of the paying participants. It lasts for several hours.
-	demoTokens = 25_000
+	// demoInitialTokens is the initial balance of the paying participants. It lasts for several hours.
+	demoInitialTokens = 25_000
 	// demoSellerTokens covers a seller's fees and collateral.
 	demoSellerTokens = 1000
 	// demoRoundInterval is the interval between simulated charging sessions, parcels and insurance policies.
@@ -38,12 +38,12 @@ const (
 // demoTown holds the simulated participants that charge cars, trade energy, ship parcels and buy insurance. The
 // registrar opens new accounts for them, which leaves the genesis accounts untouched for the demo's users.
 type demoTown struct {
-	c              *common
-	lan            *demoLAN
-	dir, keys, url string
-	log            *slog.Logger
-	people         map[string]portal.User
-	accounts       map[string]uint64
+	c                 *common
+	lan               *demoLAN
+	dir, keysDir, url string
+	log               *slog.Logger
+	people            map[string]portal.User
+	accounts          map[string]uint64
 }
 
 // runDemoMarkets runs the simulated participants until ctx ends, if the ledger supports the tier 2 markets.
@@ -69,12 +69,12 @@ func (t *demoTown) run(ctx context.Context) error {
 	if err := t.openAccounts(ctx); err != nil {
 		return err
 	}
-	station, err := loadDemoHardware(t.keys, "station", "garage")
+	station, err := loadDemoHardware(t.keysDir, "station", "garage")
 	if err != nil {
 		return err
 	}
 	station.Title, station.Lat, station.Lon = "Charging station", 52522, 13407
-	record, err := demoResolveOwner(ctx, t.url, t.keys, &station)
+	record, err := demoResolveOwner(ctx, t.url, t.keysDir, &station)
 	if err != nil {
 		return err
 	}
@@ -92,13 +92,13 @@ func (t *demoTown) run(ctx context.Context) error {
 	}
 	start("payment channels", t.runPaymentChannels)
 	start("cameras and thermometers", t.runServices)
-	start("parcels", t.everyRound("a parcel", t.shipParcel))
+	start("parcels", t.periodicTask("a parcel", t.shipParcel))
 	start("the charging station", (&portal.Charger{
 		Portal: t.url, Hardware: station, Tariff: tariff, Car: &defaultCar,
-		Charges: filepath.Join(t.keys, "station-charges.json"), Logger: t.log,
+		Charges: filepath.Join(t.keysDir, "station-charges.json"), Logger: t.log,
 		Ready: func(string) {
-			start("charging", t.everyRound("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
-			start("insurance", t.everyRound("an insurance policy", func(ctx context.Context) error { return t.insure(ctx, station.ID()) }))
+			start("charging", t.periodicTask("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
+			start("insurance", t.periodicTask("an insurance policy", func(ctx context.Context) error { return t.insure(ctx, station.ID()) }))
 		},
 	}).Run)
 	return all.Wait()
@@ -106,25 +106,25 @@ func (t *demoTown) run(ctx context.Context) error {
 
 // openAccounts gives each participant a key and an account.
 func (t *demoTown) openAccounts(ctx context.Context) error {
-	registrar, err := readSeed(filepath.Join(t.keys, "registrar"+founders.KeySuffix))
+	registrar, err := readSeed(filepath.Join(t.keysDir, "registrar"+founders.KeySuffix))
 	if err != nil {
 		return err
 	}
 	openings := map[string]portal.Opening{
-		"operator": {Role: "market_operator"}, "garage": {Tokens: 1000}, "driver": {Tokens: demoTokens},
-		"grocer": {Tokens: demoTokens}, "dairy": {}, "insurer": {Tokens: 10_000},
+		"operator": {Role: "market_operator"}, "garage": {Tokens: 1000}, "driver": {Tokens: demoInitialTokens},
+		"grocer": {Tokens: demoInitialTokens}, "dairy": {}, "insurer": {Tokens: 10_000},
 	}
 	for i, h := range demoHouses {
 		o := portal.Opening{Role: "meter"}
 		if h.expectedWh < 0 {
-			o.Tokens = demoTokens
+			o.Tokens = demoInitialTokens
 		}
 		openings[fmt.Sprint("house-", i)] = o
 	}
 	for _, name := range slices.Sorted(maps.Keys(openings)) {
 		o := openings[name]
 		o.Portal, o.Registrar = t.url, registrar
-		if o.Key, err = demoKey(t.keys, name); err != nil {
+		if o.Key, err = demoKey(t.keysDir, name); err != nil {
 			return err
 		}
 		if t.accounts[name], err = o.Open(ctx); err != nil {
@@ -140,8 +140,8 @@ func (t *demoTown) openAccounts(ctx context.Context) error {
 	return nil
 }
 
-// everyRound returns a task that calls round repeatedly, pausing for demoRoundInterval. Failures are only logged.
-func (t *demoTown) everyRound(activity string, round func(context.Context) error) func(context.Context) error {
+// periodicTask returns a task that calls round repeatedly, pausing for demoRoundInterval. Failures are only logged.
+func (t *demoTown) periodicTask(activity string, round func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
 			if err := round(ctx); err != nil && ctx.Err() == nil {

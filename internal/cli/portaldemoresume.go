@@ -30,9 +30,10 @@ type demoDeviceRecord struct {
 	sold        bool
 }
 
-// auctionTerm returns the device's recorded term if the owner has edited it. It returns demoAccessDuration if the term
-// is unset, or is the four hours that earlier releases set.
-func (d demoDeviceRecord) auctionTerm() time.Duration {
+// accessDuration returns how long an auction's winner may access the device. It keeps a duration that the owner has
+// edited. If the recorded duration is unset or is four hours (the default of earlier releases), it returns
+// demoAccessDuration.
+func (d demoDeviceRecord) accessDuration() time.Duration {
 	if term := time.Duration(d.Term) * time.Millisecond; term != 0 && term != 4*time.Hour {
 		return term
 	}
@@ -69,10 +70,10 @@ func demoResolveOwner(ctx context.Context, portalURL, keys string, h *portal.Har
 	return d, err
 }
 
-// demoVerifierState returns the path of a verifier's state file. A demo of release 0.3 has two files, one per camera,
-// so the second file is merged into the first. No record may be lost: a lost observation leaves an epoch unpaid, and a
-// lost sealed vote is fined.
-func demoVerifierState(keys, name string) (string, error) {
+// demoVerifierStateFile returns the path of a verifier's state file. A demo of release 0.3 has two files, one per
+// camera, so the second file is merged into the first. No record may be lost: a lost observation leaves an epoch
+// unpaid, and a lost sealed vote is fined.
+func demoVerifierStateFile(keys, name string) (string, error) {
 	first, second := filepath.Join(keys, name+"-camera-0.json"), filepath.Join(keys, name+"-camera-1.json")
 	if _, err := os.Stat(second); errors.Is(err, fs.ErrNotExist) {
 		return first, nil

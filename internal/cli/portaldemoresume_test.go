@@ -11,14 +11,15 @@ import (
 
 func TestDemoVerifierResumesBothCameras(t *testing.T) {
 	t.Chdir(t.TempDir())
-	// The first file is missing at first, and the last round repeats an interrupted merge.
+	// Each iteration merges the second camera's state file into the main file, which does not exist initially. The last
+	// iteration merges the same record again, as happens after an interrupted merge.
 	for _, second := range []string{`[{"epoch": 1}]`, `null`, `[{"epoch": 2}]`, `[{"epoch": 2}]`} {
 		require.NoError(t, os.WriteFile("voter-camera-1.json", []byte(second), 0o600))
-		_, err := demoVerifierState(".", "voter")
+		_, err := demoVerifierStateFile(".", "voter")
 		require.NoError(t, err)
 		require.NoFileExists(t, "voter-camera-1.json")
 	}
-	path, err := demoVerifierState(".", "voter")
+	path, err := demoVerifierStateFile(".", "voter")
 	require.NoError(t, err)
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
@@ -27,7 +28,7 @@ func TestDemoVerifierResumesBothCameras(t *testing.T) {
 
 func TestDemoAuctionsSellAMonth(t *testing.T) {
 	for recorded, hours := range map[uint64]float64{0: 720, 4: 720, 48: 48} {
-		require.Equal(t, hours, demoDeviceRecord{Term: recorded * 3_600_000}.auctionTerm().Hours())
+		require.Equal(t, hours, demoDeviceRecord{Term: recorded * 3_600_000}.accessDuration().Hours())
 	}
 	for _, x := range demoDevices {
 		require.GreaterOrEqual(t, 4*x.minPrice, 720*x.hourPrice, x.title)

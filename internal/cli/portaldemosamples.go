@@ -23,7 +23,7 @@ const demoMaxSamplePlugs = 20
 // demoSamplePlugs offers one certified smart plug at a time, which visitors can register on the web page. It also
 // simulates the registered plugs.
 type demoSamplePlugs struct {
-	keys        string
+	keysDir     string
 	log         *slog.Logger
 	offeredPlug atomic.Pointer[demoSamplePlug]
 }
@@ -42,14 +42,14 @@ func (s *demoSamplePlugs) next() (certificate []byte, key [32]byte) {
 }
 
 func (s *demoSamplePlugs) run(ctx context.Context, url string) error {
-	if rules, err := ledgerRules(ctx, url); err == nil && rules < 5 { // earlier rules lack device certificates
+	if rules, err := fetchRulesVersion(ctx, url); err == nil && rules < 5 { // earlier rules lack device certificates
 		return nil
 	}
 	var plugs errgroup.Group
 	defer func() { _ = plugs.Wait() }() // nonFatalTask has logged the plugs' errors
 	for i := range demoMaxSamplePlugs {
 		name := fmt.Sprint("sample-", i)
-		h, err := loadDemoHardware(s.keys, name, "maker") // placeholder owner; demoResolveOwner finds the real one
+		h, err := loadDemoHardware(s.keysDir, name, "maker") // placeholder owner; demoResolveOwner finds the real one
 		if err == nil {
 			err = s.offer(ctx, url, &h)
 		}
@@ -57,8 +57,10 @@ func (s *demoSamplePlugs) run(ctx context.Context, url string) error {
 			return err
 		}
 		plugs.Go(nonFatalTask(ctx, s.log, name, func(ctx context.Context) error {
-			if h.Owner == nil { // the owner's key is in a browser, so the plug needs an account to deliver access keys
-				if _, err := (&demoTown{keys: s.keys, url: url}).openMachineAccount(ctx, name, demoFeeReserve); err != nil {
+			// Only the visitor's browser has the owner's key. The plug therefore needs its own account to deliver access keys
+			// to buyers.
+			if h.Owner == nil {
+				if _, err := (&demoTown{keysDir: s.keysDir, url: url}).openMachineAccount(ctx, name, demoFeeReserve); err != nil {
 					return err
 				}
 			}
@@ -73,7 +75,7 @@ func (s *demoSamplePlugs) offer(ctx context.Context, url string, h *portal.Hardw
 	defer s.offeredPlug.Store(nil)
 	maker := portal.Maker{User: portal.User{Portal: url, Key: *h.Maker}}
 	for {
-		record, err := demoResolveOwner(ctx, url, s.keys, h)
+		record, err := demoResolveOwner(ctx, url, s.keysDir, h)
 		if record.sold || err == nil && record.Owner != 0 {
 			return err
 		}

@@ -16,5 +16,5 @@ func TestDemoSkipsSamplesBeforeDeviceCertificates(t *testing.T) {
 		fmt.Fprint(w, `{"params":{"rules_version":"4"}}`)
 	}))
 	defer old.Close()
-	require.NoError(t, (&demoSamplePlugs{keys: t.TempDir()}).run(t.Context(), old.URL))
+	require.NoError(t, (&demoSamplePlugs{keysDir: t.TempDir()}).run(t.Context(), old.URL))
 }

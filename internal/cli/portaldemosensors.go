@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The class and capability numbers come from the vocabulary of founders.Trial. These models have a separate maker, so
-// that the plugs' maker keeps a single model and "portal device" works without --model.
+// These are the device models of the demo's sensors. founders.Trial defines their class and capability numbers. The
+// sensors and the smart plugs have different manufacturers, because "portal device" works without --model only while
+// the plugs' manufacturer has a single model.
 var (
 	demoThermometer = &market.ModelPut{Model: market.ID{0xde, 2}, Class: 2, Caps: 1 << 2}
 	demoCamera      = &market.ModelPut{Model: market.ID{0xde, 3}, Class: 3}
@@ -21,11 +22,11 @@ var (
 
 // demoSensor is a thermometer, or a camera that counts people. Its readings oscillate around a mean.
 type demoSensor struct {
-	key, title, owner   string
-	model               *market.ModelPut
-	lat, lon            int32
-	minPrice, hourPrice uint64
-	mean, amplitude     float64
+	keyName, title, owner string
+	model                 *market.ModelPut
+	lat, lon              int32
+	minPrice, hourPrice   uint64
+	mean, amplitude       float64
 }
 
 var demoSensors = []demoSensor{
@@ -37,7 +38,8 @@ var demoSensors = []demoSensor{
 	{"thermometer-1", "Greenhouse thermometer", "city", demoThermometer, 52521, 13411, 700, 3, 24, 3},
 }
 
-// demoCityCamera exists only in demos that began before rules version 6, in which a client cannot hire a camera.
+// demoCityCamera is a camera that the city owns. It exists only in demos that began before rules version 6, because
+// those older rules do not let a client rent a provider's camera.
 var demoCityCamera = demoSensor{"camera-0", "Crossroads camera", "city", demoCamera, 52522, 13403, 3000, 15, 14, 8}
 
 func (x *demoSensor) reading(now time.Time) float64 {
@@ -50,11 +52,11 @@ func (x *demoSensor) reading(now time.Time) float64 {
 
 // runSensor runs a device, and calls ready once it publishes.
 func (t *demoTown) runSensor(ctx context.Context, x *demoSensor, maker [32]byte, ready func(market.ID)) error {
-	h, err := loadDemoHardware(t.keys, x.key, x.owner)
+	h, err := loadDemoHardware(t.keysDir, x.keyName, x.owner)
 	if err != nil {
 		return err
 	}
-	record, err := demoResolveOwner(ctx, t.url, t.keys, &h)
+	record, err := demoResolveOwner(ctx, t.url, t.keysDir, &h)
 	if err != nil {
 		return err
 	}
@@ -67,7 +69,7 @@ func (t *demoTown) runSensor(ctx context.Context, x *demoSensor, maker [32]byte,
 	}
 	if !record.sold {
 		d.Least, d.Hour = x.minPrice, x.hourPrice
-		d.Term = record.auctionTerm()
+		d.Term = record.accessDuration()
 	}
 	return d.Run(ctx)
 }

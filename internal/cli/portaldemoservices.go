@@ -45,7 +45,7 @@ func (t *demoTown) runServices(ctx context.Context) error {
 		voters = append(voters, &demoParty{name: fmt.Sprint("voter-", i), role: market.Voter, tokens: 1000})
 	}
 	for i, p := range slices.Concat([]*demoParty{maker, city}, providers, voters) {
-		if err := t.admitParty(ctx, p, demoFirstOrg+uint32(i)); err != nil {
+		if err := t.setUpParty(ctx, p, demoFirstOrg+uint32(i)); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
@@ -54,7 +54,7 @@ func (t *demoTown) runServices(ctx context.Context) error {
 			return err
 		}
 	}
-	key, err := demoKey(t.keys, "auditor")
+	key, err := demoKey(t.keysDir, "auditor")
 	if err != nil {
 		return err
 	}
@@ -66,11 +66,12 @@ func (t *demoTown) runServices(ctx context.Context) error {
 	var all errgroup.Group
 	start := func(name string, run func(context.Context) error) { all.Go(nonFatalTask(ctx, t.log, name, run)) }
 	start("the weather station", func(ctx context.Context) error { return t.runWeatherStation(ctx, maker.Key) })
-	scenario := &demoCameraScenario{client: city, auditor: auditor.Key, log: t.log}
+	scenario := &demoCameraScenario{client: city, auditorKey: auditor.Key, log: t.log}
 	if hires {
 		start("the city's camera service", scenario.run)
 	}
-	// A provider offers its own camera for hire, and operates the cameras of the other users.
+	// serve starts the providers for one camera. If a provider owns the camera, only that provider offers it. Otherwise
+	// all providers offer to operate it.
 	serve := func(x *demoSensor, device market.ID) {
 		if x.owner == city.name && !hires {
 			scenario.device = device
@@ -92,7 +93,7 @@ func (t *demoTown) runServices(ctx context.Context) error {
 		}
 	}
 	for _, p := range append([]*demoParty{auditor}, voters...) {
-		state, err := demoVerifierState(t.keys, p.name)
+		state, err := demoVerifierStateFile(t.keysDir, p.name)
 		if err != nil {
 			t.log.Warn("cannot resume the earlier observations of "+p.name, "error", err)
 		}
@@ -110,35 +111,35 @@ func (t *demoTown) runServices(ctx context.Context) error {
 	return all.Wait()
 }
 
-// ledgerRules returns the rules version of a portal's ledger.
-func ledgerRules(ctx context.Context, url string) (int64, error) {
+// fetchRulesVersion returns the rules version of a portal's ledger.
+func fetchRulesVersion(ctx context.Context, url string) (int64, error) {
 	var x struct{ Params map[string]json.Number }
 	err := client.New(url).Get(ctx, "/v1/params", &x)
 	rules, _ := x.Params[market.RulesVersion.String()].Int64()
 	return rules, err
 }
 
-// chooseSensors returns the demo's sensors, and whether the ledger's rules support hiring cameras.
+// chooseSensors returns the demo's sensors, and whether the ledger's rules let a client rent a provider's camera.
 func (t *demoTown) chooseSensors(ctx context.Context) (sensors []demoSensor, hires bool, err error) {
-	rules, err := ledgerRules(ctx, t.url)
+	rules, err := fetchRulesVersion(ctx, t.url)
 	if err != nil {
 		return nil, false, err
 	}
 	sensors, hires = demoSensors, rules >= 6
-	if _, err := os.Stat(filepath.Join(t.keys, demoCityCamera.key+founders.KeySuffix)); err == nil || !hires {
+	if _, err := os.Stat(filepath.Join(t.keysDir, demoCityCamera.keyName+founders.KeySuffix)); err == nil || !hires {
 		sensors = append(slices.Clone(sensors), demoCityCamera)
 	}
 	return sensors, hires, nil
 }
 
-// admitParty creates a party's key and funded account, and deposits a voter's stake. It skips the steps that an earlier
+// setUpParty creates a party's key and funded account, and deposits a voter's stake. It skips the steps that an earlier
 // run completed.
-func (t *demoTown) admitParty(ctx context.Context, p *demoParty, org uint32) (err error) {
+func (t *demoTown) setUpParty(ctx context.Context, p *demoParty, org uint32) (err error) {
 	o := portal.Opening{Portal: t.url, Tokens: p.tokens}
-	if o.Registrar, err = demoKey(t.keys, "registrar"); err != nil {
+	if o.Registrar, err = demoKey(t.keysDir, "registrar"); err != nil {
 		return err
 	}
-	if o.Key, err = demoKey(t.keys, p.name); err != nil {
+	if o.Key, err = demoKey(t.keysDir, p.name); err != nil {
 		return err
 	}
 	p.User = portal.User{Portal: t.url, Key: o.Key}

@@ -18,8 +18,8 @@ import (
 const (
 	// demoSitesFile stores the number of sites. The hub's genesis has the tokens to back exactly that many sites.
 	demoSitesFile = "sites"
-	// demoSupply is the total token supply of a genesis from founders.Trial.
-	demoSupply = 1_000_000
+	// demoTokenSupply is the total token supply of a genesis from founders.Trial.
+	demoTokenSupply = 1_000_000
 )
 
 // sitesFlag is the number of a demo's sites, or 0 if the flag is omitted.
@@ -37,8 +37,9 @@ func (s *sitesFlag) Set(text string) error {
 	return nil
 }
 
-// resume sets the flag to the number of sites of an existing demo. It fails if the flag specifies a different number.
-func (s *sitesFlag) resume(dir string) error {
+// loadFromExistingDemo sets the flag to the number of sites of an existing demo. It fails if the flag specifies a
+// different number.
+func (s *sitesFlag) loadFromExistingDemo(dir string) error {
 	requested, path := *s, filepath.Join(dir, demoSitesFile)
 	if _, err := os.Stat(filepath.Join(dir, founding.Name)); err == nil {
 		*s = 0
@@ -56,7 +57,7 @@ func (s *sitesFlag) resume(dir string) error {
 
 // planDemoLedgers checks the flags before any file is written. It returns one ledger, or the sites and then their hub.
 func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*demoLedger, error) {
-	if err := flags.sites.resume(dir); err != nil {
+	if err := flags.sites.loadFromExistingDemo(dir); err != nil {
 		return nil, usageError{err}
 	}
 	sites := int(flags.sites)
@@ -75,7 +76,7 @@ func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*d
 	for i, address := range addresses {
 		name, backing := fmt.Sprint("site-", i+1), uint64(0)
 		if i == sites {
-			name, backing = "hub", uint64(sites)*demoSupply
+			name, backing = "hub", uint64(sites)*demoTokenSupply
 		}
 		l, err := planDemoLedger(c, lan, filepath.Join(dir, name), flags)
 		if err != nil {

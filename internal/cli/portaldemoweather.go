@@ -33,11 +33,11 @@ func (t *demoTown) runWeatherStation(ctx context.Context, maker [32]byte) error 
 	if _, err := t.openMachineAccount(ctx, "forecaster", demoFeeReserve); err != nil {
 		return err
 	}
-	h, err := loadDemoHardware(t.keys, "weather-station", "forecaster")
+	h, err := loadDemoHardware(t.keysDir, "weather-station", "forecaster")
 	if err != nil {
 		return err
 	}
-	if _, err := demoResolveOwner(ctx, t.url, t.keys, &h); err != nil {
+	if _, err := demoResolveOwner(ctx, t.url, t.keysDir, &h); err != nil {
 		return err
 	}
 	upstream, err := net.Listen("tcp", "127.0.0.1:0") // loopback even with --lan: direct calls would bypass payment
@@ -50,7 +50,7 @@ func (t *demoTown) runWeatherStation(ctx context.Context, maker [32]byte) error 
 	both, ctx := errgroup.WithContext(ctx)
 	d := portal.Device{
 		Portal: t.url, Key: h.Key, Maker: &maker, Owner: h.Owner, Model: demoThermometer.Model, Title: "Weather station",
-		Lat: 52518, Lon: 13411, Promises: filepath.Join(t.keys, "weather-station.promises"), Logger: t.log,
+		Lat: 52518, Lon: 13411, Promises: filepath.Join(t.keysDir, "weather-station.promises"), Logger: t.log,
 		Listen: net.JoinHostPort(t.lan.host(), "0"), Upstream: "http://" + upstream.Addr().String(),
 		Routes: fmt.Sprintf("GET /forecast=%d,GET /status=free", demoForecastPrice),
 	}
@@ -58,7 +58,7 @@ func (t *demoTown) runWeatherStation(ctx context.Context, maker [32]byte) error 
 		if !t.c.quiet {
 			fmt.Fprintf(t.c.err, "Buy a forecast from the weather station:\n  %s\n", t.forecastCommand(id))
 		}
-		farm := &demoFarm{demoTown: t, device: id, station: station, owner: h.Owner}
+		farm := &demoFarm{demoTown: t, device: id, stationAccount: station, stationOwnerKey: h.Owner}
 		both.Go(nonFatalTask(ctx, t.log, "the farm controller", farm.run))
 	}
 	both.Go(func() error { return d.Run(ctx) })
@@ -84,14 +84,14 @@ func demoWeatherService() http.Handler {
 // forecastCommand returns a shell command that buys one forecast. The key's path is absolute, so the command works in
 // any directory.
 func (t *demoTown) forecastCommand(device market.ID) string {
-	key := filepath.Join(t.keys, "bob"+founders.KeySuffix)
+	key := filepath.Join(t.keysDir, "bob"+founders.KeySuffix)
 	if absolute, err := filepath.Abs(key); err == nil {
 		key = absolute
 	}
 	command := fmt.Sprintf("edgebft portal call %x/forecast --portal %s --key %s",
 		device, shellQuote(t.url), shellQuote(key))
 	if t.lan.leafCert != nil {
-		return "SSL_CERT_FILE=" + shellQuote(t.lan.certificate) + " " + command
+		return "SSL_CERT_FILE=" + shellQuote(t.lan.certFile) + " " + command
 	}
 	return command
 }

@@ -27,7 +27,7 @@ func demoWeatherStation(t *testing.T, keys string) *portal.Hardware {
 
 // checkDemoForecasts checks a running demo: the controller buys, the printed command works, and tokens circulate.
 func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
-	ctx, f := t.Context(), &demoFarm{demoTown: &demoTown{lan: new(demoLAN), keys: keys, url: url}}
+	ctx, f := t.Context(), &demoFarm{demoTown: &demoTown{lan: new(demoLAN), keysDir: keys, url: url}}
 	testenv.Eventually(t, "the farm controller buys a forecast", func() (bought bool) {
 		require.NoError(t, payer.New(url, [32]byte{}, f.spendingDir()).Payments(started, func(p payer.Payment) {
 			bought = bought || p.Route == "/forecast" && !p.Unconfirmed && p.Time.After(started)
@@ -41,8 +41,8 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 	require.Contains(t, string(out), "Price 2, via 127.0.0.1:")
 	require.Contains(t, string(out), "rainPercent")
 
-	f.device, f.owner = h.ID(), h.Owner
-	f.station, err = client.New(url).Account(ctx, h.Key)
+	f.device, f.stationOwnerKey = h.ID(), h.Owner
+	f.stationAccount, err = client.New(url).Account(ctx, h.Key)
 	require.NoError(t, err)
 	require.NoError(t, f.open(ctx))
 	defer f.transport.CloseIdleConnections()
@@ -56,14 +56,14 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 }
 
 func TestDemoForecastCommandQuotesPaths(t *testing.T) {
-	lan := &demoLAN{leafCert: new(x509.Certificate), certificate: "/my demo/lan.crt"}
-	town := demoTown{lan: lan, keys: "/bob's $demo", url: "https://[::1]:8080"}
+	lan := &demoLAN{leafCert: new(x509.Certificate), certFile: "/my demo/lan.crt"}
+	town := demoTown{lan: lan, keysDir: "/bob's $demo", url: "https://[::1]:8080"}
 	require.Equal(t, `SSL_CERT_FILE='/my demo/lan.crt' edgebft portal call 00000000000000000000000000000000/forecast `+
 		`--portal 'https://[::1]:8080' --key '/bob'\''s $demo/bob.key'`, town.forecastCommand(market.ID{}))
 }
 
 func TestDemoFarmPrunesOnlyOldPayments(t *testing.T) {
-	f := demoFarm{demoTown: &demoTown{keys: t.TempDir()}}
+	f := demoFarm{demoTown: &demoTown{keysDir: t.TempDir()}}
 	require.NoError(t, os.Mkdir(f.spendingDir(), 0o700))
 	kept := map[string]bool{"2026-03-01.jsonl": false, "2026-03-09.jsonl": true, "00ff.channel.json": true}
 	for name := range kept {

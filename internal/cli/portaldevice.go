@@ -75,7 +75,7 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
 	addFlagAlias(f, "min-price", "least-price")
 	f.Uint64Var(&d.ReadingPrice, "reading-price", 0,
 		"price of a single reading through a payment channel, for this run; the device needs its own account")
-	f.StringVar(&d.Promises, "promises", "", promisesUsage)
+	f.StringVar(&d.Promises, "promises", "", promisesFlagUsage)
 	f.StringVar(&d.Upstream, "upstream", "", "URL of an HTTP service to sell per call; the device needs its own account")
 	routes := f.StringArray("route", nil,
 		"price of a path and everything below it, as '[METHOD ]PATH=PRICE'; PRICE is a number, free or owner")
@@ -106,7 +106,7 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
 		d.Certificate, d.Attributes = h.Certificate, h.Attributes
 		d.Promises = promisesFile(d.Promises, args[0])
 		d.Logger = slog.New(slog.NewTextHandler(c.err, nil))
-		d.Ready = func(id market.ID) { _ = c.result(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
+		d.Ready = func(id market.ID) { _ = c.printResult(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return portalExitError(d.Run(ctx))

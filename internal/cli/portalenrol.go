@@ -49,7 +49,8 @@ func redeemedInvitationsFile(key, legacy string) (string, error) {
 			return legacy, nil
 		}
 	}
-	target, err := realPath(path) // each update replaces the file, which must not overwrite the link
+	// Resolve the symbolic link. Updates replace the whole file, so they would otherwise replace the link itself.
+	target, err := realPath(path)
 	if err != nil {
 		return "", fmt.Errorf("%s points to the file of used invitations, which is missing; restore it or pass its path with --guests: %w", path, err)
 	}
@@ -94,7 +95,7 @@ it.`,
 		code, err := r.Invitation(cmd.Context(), *validity, *tokens)
 		if err == nil {
 			link := invitationLink(r.Portal, code)
-			err = c.result(fields{"link": link, "invitation": code, "tokens": fmt.Sprint(*tokens)}, "%s\n", link)
+			err = c.printResult(fields{"link": link, "invitation": code, "tokens": fmt.Sprint(*tokens)}, "%s\n", link)
 		}
 		return err
 	}
@@ -131,7 +132,7 @@ after a restart.`,
 		r.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		r.Ready = func() {
 			r.Logger.Info("accepting invitations", "portal", r.Portal)
-			_ = c.result(fields{"portal": r.Portal, "guests": r.Guests}, "")
+			_ = c.printResult(fields{"portal": r.Portal, "guests": r.Guests}, "")
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()

@@ -59,7 +59,7 @@ when the period that the owner already has ends.`,
 	cmd.Flags().Uint64Var(&terms.Price, "price", 0, "tokens that the owner pays you")
 	period := cmd.Flags().String("for", "", "period for which the feature is unlocked, such as 720h, or forever")
 	requireFlags(cmd, "price", "for")
-	return asUser(cmd, &maker, failIfInterrupted(func(ctx context.Context, args []string) (err error) {
+	return withUserFlags(cmd, &maker, failIfInterrupted(func(ctx context.Context, args []string) (err error) {
 		if terms.Feature, err = parseFeatureNumber(args[1]); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ when the period that the owner already has ends.`,
 		if err := writeFeatureOffer(args[2], offer); err != nil {
 			return err
 		}
-		return c.result(fields{"file": args[2], "owner": fmt.Sprint(d.Owner), "until": fmt.Sprint(offer.Until)},
+		return c.printResult(fields{"file": args[2], "owner": fmt.Sprint(d.Owner), "until": fmt.Sprint(offer.Until)},
 			"send %s to the owner, account %d, who accepts it with portal feature buy\n", args[2], d.Owner)
 	}))
 }
@@ -105,7 +105,7 @@ offer in FILE. Rerunning the command never pays twice.`,
 		Example: "  edgebft portal feature buy plug.offer --max 300 --key alice.key",
 	}
 	maxPrice := cmd.Flags().Uint64("max", 0, "maximum price")
-	return asUser(cmd, &owner, failIfInterrupted(func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &owner, failIfInterrupted(func(ctx context.Context, args []string) error {
 		offer, err := software.ReadOffer(args[0])
 		if err != nil {
 			return err
@@ -118,9 +118,9 @@ offer in FILE. Rerunning the command never pays twice.`,
 			"device": offer.Device, "feature": offer.Feature, "paid": fmt.Sprint(paid), "until": fmt.Sprint(offer.Until),
 		}
 		if paid == 0 {
-			return c.result(out, "feature %d of device %x is already bought; paid nothing\n", offer.Feature, offer.Device)
+			return c.printResult(out, "feature %d of device %x is already bought; paid nothing\n", offer.Feature, offer.Device)
 		}
-		return c.result(out, "bought feature %d of device %x for %d tokens\n", offer.Feature, offer.Device, paid)
+		return c.printResult(out, "bought feature %d of device %x for %d tokens\n", offer.Feature, offer.Device, paid)
 	}))
 }
 
@@ -142,8 +142,8 @@ it is locked. After any other code, the state is unknown.`,
 		}
 		out := fields{"unlocked": f.Unlocked(), "until": fmt.Sprint(f.Expiry()), "time": fmt.Sprint(f.Now)}
 		if !f.Unlocked() {
-			return c.negativeResult(out, "feature %d is %v", number, f)
+			return c.reportNegativeResult(out, "feature %d is %v", number, f)
 		}
-		return c.result(out, "feature %d is %v\n", number, f)
+		return c.printResult(out, "feature %d is %v\n", number, f)
 	})
 }

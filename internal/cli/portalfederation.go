@@ -45,7 +45,7 @@ func parseChainArg(text string) (uint32, error) {
 func withPortalClient(cmd *cobra.Command, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	var url string
 	addPortalFlags(cmd.Flags(), &url)
-	return untilInterrupted(cmd, failIfInterrupted(func(ctx context.Context, args []string) error {
+	return withInterruptibleAction(cmd, failIfInterrupted(func(ctx context.Context, args []string) error {
 		return run(ctx, client.New(url), args)
 	}))
 }
@@ -73,7 +73,7 @@ account has that key. While an uplink is down, the payment waits and cannot be c
 	chain := cmd.Flags().String("chain", "", `chain id of the recipient's ledger, which "federation status" prints there`)
 	recipient := cmd.Flags().String("to", "", `public key of the recipient, which "account show" prints there`)
 	requireFlags(cmd, "chain", "to")
-	return asUser(cmd, &u, failIfInterrupted(func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &u, failIfInterrupted(func(ctx context.Context, args []string) error {
 		amount, errAmount := parsePositiveArg(args[0], "amount")
 		to, errChain := parseChainArg(*chain)
 		key, errKey := hex.DecodeString(*recipient)
@@ -88,7 +88,7 @@ account has that key. While an uplink is down, the payment waits and cannot be c
 		if err != nil {
 			return err
 		}
-		return c.result(sent, "sent %d tokens to chain %d; the fee was %d; "+
+		return c.printResult(sent, "sent %d tokens to chain %d; the fee was %d; "+
 			"edgebft portal federation payments shows the progress\n", amount, to, sent.Fee)
 	}))
 }
@@ -115,7 +115,7 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"payments": list}, "%s",
+		return c.printResult(fields{"payments": list}, "%s",
 			tabulate("state\ttokens\tchain\tsender\tnonce\trecipient\treason", list,
 				func(p fedapi.RemotePayment) string {
 					return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%.16s...\t%s",
@@ -156,7 +156,7 @@ func federationStatusCommand(c *common) *cobra.Command {
 		if len(f.Peers) > 0 {
 			text += "\n" + tabulate("peer\tstate\tsent\treceived\tbacklog\tbacking\tunclaimed", f.Peers, peerRow)
 		}
-		return c.result(f, "%s", text)
+		return c.printResult(f, "%s", text)
 	})
 }
 
@@ -184,7 +184,7 @@ func federationBacklogCommand(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"backlog": list}, "%s", tabulate("number\ttokens\tfrom\tsender\tto\trecipient\treturn", list,
+		return c.printResult(fields{"backlog": list}, "%s", tabulate("number\ttokens\tfrom\tsender\tto\trecipient\treturn", list,
 			func(p fedapi.Packet) string {
 				return fmt.Sprintf("%d\t%d\t%d\t%d\t%d\t%s\t%s",
 					p.Number, p.Amount, p.From, p.Sender, p.To, p.Key, cmp.Or(p.Reason, "-"))

@@ -43,7 +43,7 @@ The hub's administrators then run "open". A site can join a given hub only once.
 	}
 	a, fingerprint := &approval{common: c}, addFingerprintFlag(cmd, "hub")
 	requireFlags(cmd, "fingerprint")
-	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
+	return withAdministratorLogin(cmd, a, func(ctx context.Context, args []string) error {
 		hub, err := parsePortalURLs("HUB", args)
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ tokens of the site.`,
 	a, fingerprint := &approval{common: c}, addFingerprintFlag(cmd, "site")
 	backing := cmd.Flags().String("backing", "", "tokens that you agree to pay; must equal the site's supply")
 	requireFlags(cmd, "fingerprint", "backing")
-	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
+	return withAdministratorLogin(cmd, a, func(ctx context.Context, args []string) error {
 		agreed, err := parsePositiveArg(*backing, "backing")
 		if err != nil {
 			return err
@@ -103,7 +103,7 @@ tokens of the site.`,
 			return usageError{fmt.Errorf("--backing is %d, but site %d needs %d tokens; agree on the amount with its operator",
 				agreed, t.Site, t.Backing)}
 		}
-		a.check = func(x *market.Tx) error { return fedclient.CheckSponsor(ctx, a.portal, x, t.Backing) }
+		a.validateTx = func(x *market.Tx) error { return fedclient.CheckSponsor(ctx, a.portal, x, t.Backing) }
 		return a.submitTerms(ctx, t, fmt.Sprintf("site %d is open", t.Site))
 	})
 }
@@ -128,7 +128,7 @@ func siteIdentity(ctx context.Context, source string) (*fedapi.LedgerIdentity, e
 
 func federationFreezeCommand(c *common) *cobra.Command {
 	a := &approval{common: c}
-	return asAdministrator(&cobra.Command{
+	return withAdministratorLogin(&cobra.Command{
 		Use: "freeze CHAIN", Short: "end all payments with a site or the hub, permanently", Args: cobra.ExactArgs(1),
 		Long: `Freezes a peer that is compromised, lost or leaving. This cannot be undone, and an outage does not require it.
 At the hub, the site's backing becomes unclaimed money. Unacknowledged payments are not refunded automatically.`,
@@ -160,7 +160,7 @@ func federationPayoutCommand(c *common) *cobra.Command {
 	recipient := cmd.Flags().String("to", "", "number of the recipient's account on this ledger")
 	requireFlags(cmd, "chain", "to")
 	a := &approval{common: c}
-	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
+	return withAdministratorLogin(cmd, a, func(ctx context.Context, args []string) error {
 		amount, errAmount := parsePositiveArg(args[0], "amount")
 		peer, errChain := parseChainArg(*chain)
 		to, errTo := parsePositiveArg(*recipient, "account number")

@@ -50,7 +50,7 @@ func withRegisteredDevice(cmd *cobra.Command, run func(context.Context, *softwar
 ) *cobra.Command {
 	var url string
 	addPortalFlags(cmd.Flags(), &url)
-	return untilInterrupted(cmd, failIfInterrupted(func(ctx context.Context, args []string) error {
+	return withInterruptibleAction(cmd, failIfInterrupted(func(ctx context.Context, args []string) error {
 		d, err := registeredDevice(ctx, url, args[0])
 		if err != nil {
 			return err
@@ -91,12 +91,13 @@ any web server. The release replaces all earlier releases for the model. Rerunni
 	model := cmd.Flags().String("model", "", "name or ID of the model")
 	cmd.Flags().Uint32Var(&p.Version, "version", 0, "number of the release, above all earlier numbers")
 	requireFlags(cmd, "model", "version")
-	return asUser(cmd, &m.User, failIfInterrupted(func(ctx context.Context, args []string) (err error) {
+	return withUserFlags(cmd, &m.User, failIfInterrupted(func(ctx context.Context, args []string) (err error) {
 		p.File, p.Dir = args[0], args[1]
 		if err := checkImageName(p.File); err != nil {
 			return err
 		}
-		if *model == "" { // a default model would come from a list that the client cannot verify
+		// Require an explicit model. A default would have to come from a list of models that this client cannot verify.
+		if *model == "" {
 			return usageError{errors.New("--model is empty: give the name or ID of the model")}
 		}
 		if p.Model, err = m.Model(ctx, *model); err != nil {
@@ -107,7 +108,7 @@ any web server. The release replaces all earlier releases for the model. Rerunni
 			return err
 		}
 		file := filepath.Join(p.Dir, r.Name())
-		return c.result(fields{"latest": r, "file": file}, "version %d is published as %s\n", r.Version, file)
+		return c.printResult(fields{"latest": r, "file": file}, "version %d is published as %s\n", r.Version, file)
 	}))
 }
 
@@ -139,18 +140,18 @@ needs no update.`,
 		case err != nil:
 			return err
 		case r.Version == 0:
-			return c.negativeResult(out, "no update: model %x has no release", d.Model)
+			return c.reportNegativeResult(out, "no update: model %x has no release", d.Model)
 		case r.Version <= *installed:
-			return c.negativeResult(out, "no update: version %d is installed, and the latest is %d", *installed, r.Version)
+			return c.reportNegativeResult(out, "no update: version %d is installed, and the latest is %d", *installed, r.Version)
 		}
-		return c.result(out, "%d\n", r.Version)
+		return c.printResult(out, "%d\n", r.Version)
 	})
 }
 
-// negativeResult reports the answer "no". It prints v if --json is set, and returns an error with the code
+// reportNegativeResult reports the answer "no". It prints v if --json is set, and returns an error with the code
 // exit.Liveness, so that scripts can distinguish this answer from a failure.
-func (c *common) negativeResult(v any, format string, args ...any) error {
-	return cmp.Or(c.result(v, ""), exit.Errorf(exit.Liveness, format, args...))
+func (c *common) reportNegativeResult(v any, format string, args ...any) error {
+	return cmp.Or(c.printResult(v, ""), exit.Errorf(exit.Liveness, format, args...))
 }
 
 func portalFirmwareConfirm(c *common) *cobra.Command {
@@ -169,7 +170,7 @@ The device needs an account, which "portal register" opens. Rerunning the comman
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"installed": r}, "version %d is confirmed\n", r.Version)
+		return c.printResult(fields{"installed": r}, "version %d is confirmed\n", r.Version)
 	})
 }
 
@@ -188,7 +189,7 @@ func portalFirmwareShow(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"model": d.Model, "installed": installed, "latest": latest},
+		return c.printResult(fields{"model": d.Model, "installed": installed, "latest": latest},
 			"model      %x\ninstalled  %s\nlatest     %s\n", d.Model, firmwareText(installed), firmwareText(latest))
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func portalCoverCommand(c *common) *cobra.Command {
+func portalInsuranceCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{Use: "cover", Short: "offer and buy per-minute parametric insurance"}
 	var u portal.Covers
 	var terms market.CoverOpen
@@ -30,7 +30,7 @@ period triggers the full payout. You must trust the device, anyone who holds its
 	f.Uint64Var(&terms.MinutePrice, "minute-price", 0, "premium per minute")
 	f.Uint64Var(&terms.Gateway, "gateway", 0, "the device's appointed gateway account, if its readings also count")
 	requireFlags(open, "insured", "threshold", "sum", "minute-price")
-	asUser(open, &u.User, policyAction(c, func(ctx context.Context, device market.ID) (portal.Cover, error) {
+	withUserFlags(open, &u.User, policyAction(c, func(ctx context.Context, device market.ID) (portal.Cover, error) {
 		terms.Device = device
 		x, err := u.Open(ctx, terms)
 		if err == nil && !c.json {
@@ -41,17 +41,17 @@ period triggers the full payout. You must trust the device, anyone who holds its
 
 	show := &cobra.Command{Use: "show COVER", Short: "show a policy's terms and paid period", Args: cobra.ExactArgs(1)}
 	addPortalFlags(show.Flags(), &u.Portal)
-	untilInterrupted(show, policyAction(c, u.Show))
+	withInterruptibleAction(show, policyAction(c, u.Show))
 
 	pay := &cobra.Command{Use: "pay COVER", Short: "prepay the premium, starting now or extending the paid period", Args: cobra.ExactArgs(1)}
 	pay.Long = `Prepays the premium. If the device has 128 or more paid policies, its owner is also paid
 hold_price (1 token by default) per hour.`
 	minutes := pay.Flags().Uint32("minutes", 0, "number of minutes to pay for")
 	requireFlags(pay, "minutes")
-	asUser(pay, &u.User, policyAction(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
+	withUserFlags(pay, &u.User, policyAction(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
 
 	end := &cobra.Command{Use: "close COVER", Short: "stop accepting premiums and reclaim the locked payout when the paid period ends", Args: cobra.ExactArgs(1)}
-	asUser(end, &u.User, policyAction(c, u.Close))
+	withUserFlags(end, &u.User, policyAction(c, u.Close))
 
 	report := &cobra.Command{
 		Use: "report", Short: "submit a device reading to the ledger", Args: cobra.NoArgs,
@@ -61,12 +61,12 @@ key; the device needs its own account ("portal account open").`,
 	}
 	value, unit := report.Flags().Int64("value", 0, "measured value"), report.Flags().Uint16("unit", 1, "unit number of the reading, as listed at /v1/vocabulary")
 	requireFlags(report, "value")
-	asUser(report, &u.User, func(ctx context.Context, _ []string) error {
+	withUserFlags(report, &u.User, func(ctx context.Context, _ []string) error {
 		number, err := u.Report(ctx, *value, *unit)
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"reading": fmt.Sprint(number)}, "reading %d is in the ledger\n", number)
+		return c.printResult(fields{"reading": fmt.Sprint(number)}, "reading %d is in the ledger\n", number)
 	})
 	cmd.AddCommand(open, show, pay, end, report)
 	return cmd
@@ -84,7 +84,7 @@ func policyAction(c *common, run func(context.Context, market.ID) (portal.Cover,
 		if err != nil {
 			return err
 		}
-		return c.result(fields{
+		return c.printResult(fields{
 			"cover": fmt.Sprintf("%x", x.ID), "state": x.State, "device": x.Device, "gateway": fmt.Sprint(x.Gateway),
 			"insurer": fmt.Sprint(x.Insurer), "insured": fmt.Sprint(x.Insured), "unit": x.Unit,
 			"threshold": fmt.Sprint(x.Threshold), "sum": fmt.Sprint(x.Sum), "minutePrice": fmt.Sprint(x.MinutePrice),

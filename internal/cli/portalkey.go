@@ -39,7 +39,7 @@ Anyone who has the file controls the account, and a lost key cannot be recovered
 	return cmd
 }
 
-const replaceEffectsHelp = `The device keeps its ID, account, prices and buyers. Stop it, overwrite its key file with the
+const keyReplacementHelp = `The device keeps its ID, account, prices and buyers. Stop it, overwrite its key file with the
 new one, and restart it; its promises and charging records are found by that file's name. Open insurance
 policies do not trust the new key. Drivers with a reservation get a new token from "portal charge show".
 If the device's account owns it or has roles besides meter and device, that account keeps the old key.`
@@ -51,11 +51,11 @@ func keyReplaceCommand(c *common) *cobra.Command {
 old key, which the maker and former owners may have, no longer authenticate the device. The old key is not needed. The
 command needs rules version 6 or later, and never changes a key file. Rerun it after an interruption.
 
-` + replaceEffectsHelp + replacedChannelsHelp,
+` + keyReplacementHelp + replacedChannelsHelp,
 		Example: "  edgebft portal key replace 00112233445566778899aabbccddeeff plug-2.key --key alice.key",
 	}
 	var h portal.AccountHolder
-	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &h.User, func(ctx context.Context, args []string) error {
 		device, err := portal.ParseID(args[0])
 		if err != nil {
 			return usageError{err}
@@ -68,6 +68,6 @@ command needs rules version 6 or later, and never changes a key file. Rerun it a
 			return err
 		}
 		return finishRekey(ctx, c, next, fields{"device": fmt.Sprintf("%x", device), "file": args[1]},
-			fmt.Sprintf("Device %x has the key in %s.\n%s\n", device, args[1], replaceEffectsHelp))
+			fmt.Sprintf("Device %x has the key in %s.\n%s\n", device, args[1], keyReplacementHelp))
 	})
 }

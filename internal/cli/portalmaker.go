@@ -33,12 +33,12 @@ func portalMakerModel(c *common) *cobra.Command {
 	class := cmd.Flags().String("class", "", "class of its devices: a name in /v1/vocabulary, or a number")
 	capabilities := cmd.Flags().StringSlice("capability", nil, "capabilities of its devices: names or bit numbers")
 	requireFlags(cmd, "class")
-	return asUser(cmd, &m.User, func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &m.User, func(ctx context.Context, args []string) error {
 		id, err := m.PutModel(ctx, args[0], *class, *capabilities)
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"model": fmt.Sprintf("%x", id)}, "%x\n", id)
+		return c.printResult(fields{"model": fmt.Sprintf("%x", id)}, "%x\n", id)
 	})
 }
 
@@ -51,7 +51,7 @@ no fee. Whoever has both the certificate and the device's private key can regist
 		Example: "  edgebft portal maker certify plug.key plug.cert --key maker.key --model P100",
 	}
 	model := cmd.Flags().String("model", "", "name or ID of the model; optional if you have only one")
-	return asUser(cmd, &m.User, func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &m.User, func(ctx context.Context, args []string) error {
 		key, err := resolvePublicKey(args[0])
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ no fee. Whoever has both the certificate and the device's private key can regist
 			return err
 		}
 		id := market.DeviceID(key)
-		return c.result(fields{"device": fmt.Sprintf("%x", id), "file": args[1]}, "%x\n", id)
+		return c.printResult(fields{"device": fmt.Sprintf("%x", id), "file": args[1]}, "%x\n", id)
 	})
 }
 

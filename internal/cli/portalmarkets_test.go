@@ -77,8 +77,8 @@ func TestMarketsManual(t *testing.T) {
 	}
 	text, err := os.ReadFile("../../docs/marketplace/markets.md")
 	require.NoError(t, err)
-	// Steps are keyed by the two words after "edgebft portal". Each has extra flags, the placeholder that its first
-	// output line replaces, and the expected output.
+	// steps is keyed by the two words after "edgebft portal". The field flags is appended to the command, and prints is
+	// the expected output. In later commands, the placeholder is replaced with this command's first output line.
 	steps := map[string]struct{ flags, placeholder, prints string }{
 		"demo shop":           {"--listen 127.0.0.1:0", "PORTAL", ""},
 		"charger station.key": {"--listen 127.0.0.1:0 --car-wait 0s", "STATION", "/ocpp/station"},

@@ -38,7 +38,7 @@ interrupted and resumes after a restart. The account needs the market_operator r
 	f.Uint32Var(&s.Floor, "floor", 0, "minimum price per kWh, also paid for surplus energy")
 	f.Uint32Var(&s.Cap, "cap", 0, "maximum price per kWh, also charged for a shortfall")
 	requireFlags(cmd, "cap")
-	return asUser(cmd, &s.User, func(ctx context.Context, _ []string) error {
+	return withUserFlags(cmd, &s.User, func(ctx context.Context, _ []string) error {
 		if !f.Changed("gate") {
 			s.Gate = s.Length / 3
 		}
@@ -47,7 +47,7 @@ interrupted and resumes after a restart. The account needs the market_operator r
 		}
 		s.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		s.Opened = func(slot uint64, gate time.Time) {
-			_ = c.result(fields{"market": s.Market, "slot": fmt.Sprint(slot), "gate": gate.UTC()},
+			_ = c.printResult(fields{"market": s.Market, "slot": fmt.Sprint(slot), "gate": gate.UTC()},
 				"slot %d takes orders until %s\n", slot, gate.Format(time.TimeOnly))
 		}
 		return s.Run(ctx)
@@ -78,7 +78,7 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
 	flowed := f.Uint32("flowed", 0, "Wh actually delivered in each slot (default: the amount of --buy or --sell)")
 	price := f.Uint32("price", 0, "limit price per kWh (default: midway between the first slot's floor and cap)")
 	cmd.MarkFlagsMutuallyExclusive("profile", "buy", "sell")
-	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
+	return withInterruptibleAction(cmd, func(ctx context.Context, args []string) (err error) {
 		if m.Profile, err = portal.Simulated(*profile); err != nil {
 			return usageError{fmt.Errorf("--profile: %w", err)}
 		}

@@ -30,7 +30,7 @@ current height as "position", which counts transactions.`,
 		return nil
 	}
 	a := &approval{common: c}
-	return asAdministrator(cmd, a, func(ctx context.Context, _ []string) error {
+	return withAdministratorLogin(cmd, a, func(ctx context.Context, _ []string) error {
 		if err := checkParamChange(ctx, a.portal, change); err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func checkParamChange(ctx context.Context, portal *client.Client, change market.
 		return err
 	}
 	rules, _ := strconv.ParseUint(known.Params[market.RulesVersion.String()], 10, 64)
-	position := max(known.Position, known.Applied) // earlier portals report no position
+	position := max(known.Position, known.Applied) // portals of earlier releases report only Applied
 	switch {
 	case rules < change.Key.Since():
 		return usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.MaxRules())}

@@ -55,7 +55,7 @@ shipping document, which you got from your seller and keep in the directory of -
 		for _, number := range payees {
 			t.Payees = append(t.Payees, uint64(number))
 		}
-		r := &parcelReport{c: c, stream: stream}
+		r := &parcelReport{c: c, streamsJSON: stream}
 		if t.OnEvent = r.add; !c.json {
 			t.Told = c.line
 		}
@@ -63,7 +63,7 @@ shipping document, which you got from your seller and keep in the directory of -
 	}
 	for x, run := range map[*cobra.Command]func(context.Context) error{simulate: t.Ship, receive: t.Receive} {
 		x.Flags().StringVar(&t.Save, "save", "edgebft-events", "directory for the anchored documents")
-		asUser(x, &t.User, func(ctx context.Context, args []string) error {
+		withUserFlags(x, &t.User, func(ctx context.Context, args []string) error {
 			t.Parcel = args[0]
 			if err := t.Check(); err != nil {
 				return usageError{err}
@@ -72,14 +72,15 @@ shipping document, which you got from your seller and keep in the directory of -
 			return run(ctx)
 		})
 	}
-	asUser(anchor, &t.User, func(ctx context.Context, files []string) error {
+	withUserFlags(anchor, &t.User, func(ctx context.Context, files []string) error {
 		events, err := portal.ReadEvents(files...)
 		if err != nil {
 			return usageError{err}
 		}
 		r := prepare(false)
 		defer r.printCost()
-		if err := t.Anchor(ctx, events); err != nil && ctx.Err() != nil { // a cancellation would exit with code 0
+		// Report an interruption as a failure. Returning the cancellation error would give exit code 0.
+		if err := t.Anchor(ctx, events); err != nil && ctx.Err() != nil {
 			return fmt.Errorf("interrupted after %d events: rerun the command to anchor the rest", len(r.Events))
 		} else if err != nil {
 			return err
@@ -98,8 +99,8 @@ type parcelReport struct {
 	Cost      uint64               `json:"cost,string"`
 	Events    []portal.EventResult `json:"events"`
 
-	c      *common
-	stream bool // --json prints one line per event
+	c           *common
+	streamsJSON bool // --json prints one line per event
 }
 
 func (r *parcelReport) add(e portal.EventResult) {
@@ -112,7 +113,7 @@ func (r *parcelReport) add(e portal.EventResult) {
 	default:
 		r.Skipped++
 	}
-	if r.stream && r.c.json {
+	if r.streamsJSON && r.c.json {
 		_ = json.NewEncoder(r.c.out).Encode(e)
 	}
 	if e.Shipper != 0 && !r.c.quiet {
@@ -154,7 +155,7 @@ also locked, and is forfeited without delivery.`,
 	f.Float64Var(&e.Celsius, "max-celsius", 0, "temperature limit, to a tenth of a degree")
 	f.Float64Var(&e.Penalty, "penalty", 0, "percentage of the price refunded if the temperature limit is exceeded")
 	requireFlags(cmd, "price")
-	return asUser(cmd, &e.User, func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &e.User, func(ctx context.Context, args []string) error {
 		if f.Changed("max-celsius") != f.Changed("penalty") {
 			return usageError{errors.New("--max-celsius and --penalty must be used together")}
 		}
@@ -174,7 +175,7 @@ also locked, and is forfeited without delivery.`,
 }
 
 func printParcelOrder(c *common, e *portal.Escrow, o *portal.ParcelOrder) error {
-	err := c.result(fields{
+	err := c.printResult(fields{
 		"parcel": fmt.Sprintf("%x", o.Parcel), "name": e.Parcel, "price": fmt.Sprint(e.Amount),
 		"payee": fmt.Sprint(o.Payee), "deposit": fmt.Sprint(o.Deposit), "deadline": o.Deadline.UTC(),
 	}, "%x\n", o.Parcel)

@@ -24,14 +24,15 @@ unless you name others. Rerun the command after an interruption.`,
 	hardware := addHardwareFlags(cmd.Flags())
 	cmd.Flags().Lookup("title").Hidden = true
 	var registrar portal.User
-	return asUser(cmd, &registrar, failIfInterrupted(func(ctx context.Context, args []string) error {
+	return withUserFlags(cmd, &registrar, failIfInterrupted(func(ctx context.Context, args []string) error {
 		if cmd.Flags().Changed("title") {
 			return usageError{fmt.Errorf("--title is part of a description; set it with: edgebft portal device %s", args[0])}
 		}
 		if _, err := founders.DurableSeed(args[0]); err != nil {
 			return err
 		}
-		if f := cmd.Flags(); f.Changed("model") && !f.Changed("maker") { // the name of a model depends on its maker
+		// A model name can be resolved only together with its maker, so --maker defaults to --key.
+		if f := cmd.Flags(); f.Changed("model") && !f.Changed("maker") {
 			_ = f.Set("maker", f.Lookup("key").Value.String()) // a string flag accepts any value
 		}
 		h, err := hardware(ctx, args[0])
@@ -42,6 +43,6 @@ unless you name others. Rerun the command after an interruption.`,
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id)
+		return c.printResult(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id)
 	}))
 }

@@ -36,5 +36,5 @@ func finishRekey(ctx context.Context, c *common, next portal.User, result fields
 	if err != nil {
 		err = fmt.Errorf("the key is replaced, but you must rerun the command to settle its channels: %w", err)
 	}
-	return cmp.Or(c.result(result, "%s", text), err)
+	return cmp.Or(c.printResult(result, "%s", text), err)
 }

@@ -31,9 +31,10 @@ func (r *rulesFlag) Set(text string) error {
 	return nil
 }
 
-// demoRaiseRules upgrades a demo's running cluster to a version of the rules, and approves that with the demo's keys.
-// It runs before the portal advances ledger time, so the new rules already apply to the time that the demo was stopped.
-func demoRaiseRules(ctx context.Context, w lab.IO, catalog *scenario.Catalog, dir string, rules int) error {
+// demoUpgradeRules upgrades a demo's running cluster to the given version of the ledger rules. It approves the upgrade
+// with the demo's keys. It runs before the portal advances the ledger's clock, so the demo's downtime is processed
+// under the new rules.
+func demoUpgradeRules(ctx context.Context, w lab.IO, catalog *scenario.Catalog, dir string, rules int) error {
 	c, err := deploy.Open(filepath.Join(dir, "cluster"), catalog)
 	if err != nil {
 		return err

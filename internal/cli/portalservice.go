@@ -24,9 +24,11 @@ const (
 	defaultMinPeriod = 500 * time.Millisecond
 )
 
-// asServiceParty adds the flags, the DEVICE argument and the signal handling that the commands of a service's clients,
-// providers and verifiers share. It fills in url, key and device before it calls run.
-func asServiceParty(c *common, cmd *cobra.Command, url *string, key *[32]byte, device *market.ID, run func(cmd *cobra.Command) error) *cobra.Command {
+// withServicePartyFlags sets up a command for a service's client, provider or verifier. It adds the shared flags, the
+// DEVICE argument and signal handling. The command fills in url, key and device before it calls run.
+func withServicePartyFlags(
+	c *common, cmd *cobra.Command, url *string, key *[32]byte, device *market.ID, run func(cmd *cobra.Command) error,
+) *cobra.Command {
 	if cmd.Args == nil {
 		cmd.Args = cobra.ExactArgs(1)
 	}
@@ -85,7 +87,7 @@ and pay only for epochs that meet --uptime.`,
 	f.Uint8Var(&s.Quorum, "quorum", 0,
 		"minimum number of equal votes for a verdict, within the ledger's bounds (default: a majority of all voters)")
 	cmd.AddCommand(serviceShowCommand(c), serviceWatchCommand(c), serviceEndCommand(c), serviceLeaveCommand(c))
-	cmd.AddCommand(asServiceParty(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
+	cmd.AddCommand(withServicePartyFlags(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
 		if !(uptime >= 0 && uptime <= 100) {
 			return usageError{fmt.Errorf("--uptime: %v %% is not a valid uptime", uptime)}
 		}
@@ -149,7 +151,7 @@ and pay only for epochs that meet --uptime.`,
 		if x.Owner != 0 {
 			fmt.Fprint(c.err, nextSteps(&s, x.Owner))
 		}
-		return c.result(fields{
+		return c.printResult(fields{
 			"service": fmt.Sprintf("%x", x.ID), "auditor": fmt.Sprint(x.Auditor), "budget": fmt.Sprint(x.Budget),
 			"intervalMs": fmt.Sprint(x.Interval.Milliseconds()),
 		}, "%x\n", x.ID)
@@ -199,7 +201,7 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 	f.DurationVar(&p.MinInterval, "min-interval", defaultMinPeriod, "decline services that require a shorter interval")
 	uptime := f.Float64("max-uptime", defaultUptime, "decline services that require a higher uptime, in percent")
 	frames := f.String("frames", "", "JPEG or PNG file that the camera replaces with each frame (default: simulated)")
-	return asServiceParty(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
+	return withServicePartyFlags(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
 		if p.Price == 0 {
 			return usageError{errors.New("--price is missing: your price per epoch")}
 		}
@@ -221,7 +223,7 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 		}
 		p.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		p.Judged = func(e portal.Epoch) {
-			_ = c.result(fields{
+			_ = c.printResult(fields{
 				"service": fmt.Sprintf("%x", e.Service), "epoch": e.Epoch, "verdict": e.Verdict.String(),
 				"auditor": fmt.Sprint(e.Auditor), "uptimeBps": e.Uptime, "requiredBps": e.Wanted,
 				"earned": fmt.Sprint(e.Earned), "slashed": fmt.Sprint(e.Lost), "balance": fmt.Sprint(e.Balance),
@@ -246,12 +248,12 @@ organisation. Services that name another auditor are ignored. For camera service
 	cmd.Flags().DurationVar(&a.Slot, "interval", 500*time.Millisecond,
 		"time between two readings, for services that name no interval")
 	a.OnReport = func(r market.UptimeReport, provider uint64) {
-		_ = c.result(fields{
+		_ = c.printResult(fields{
 			"service": fmt.Sprintf("%x", r.Service), "epoch": r.Epoch, "provider": fmt.Sprint(provider),
 			"upMs": fmt.Sprint(r.UpMS), "totalMs": fmt.Sprint(r.TotalMS),
 		}, "")
 	}
-	return asServiceParty(c, cmd, &a.Portal, &a.Key, &a.Device, func(cmd *cobra.Command) error {
+	return withServicePartyFlags(c, cmd, &a.Portal, &a.Key, &a.Device, func(cmd *cobra.Command) error {
 		a.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		return a.Run(cmd.Context())
 	})

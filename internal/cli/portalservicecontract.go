@@ -74,7 +74,7 @@ func serviceShowCommand(c *common) *cobra.Command {
 		Example: "  edgebft portal service show " + exampleService,
 	}
 	addPortalFlags(cmd.Flags(), &x.Portal)
-	return untilInterrupted(cmd, withIDArg(func(ctx context.Context, id market.ID) error {
+	return withInterruptibleAction(cmd, withIDArg(func(ctx context.Context, id market.ID) error {
 		x.Service = id
 		s, err := x.Status(ctx)
 		if err != nil {
@@ -84,7 +84,7 @@ func serviceShowCommand(c *common) *cobra.Command {
 		for _, v := range s.Verdicts {
 			verdicts = append(verdicts, verdictFields(v))
 		}
-		return c.result(fields{
+		return c.printResult(fields{
 			"state": s.State, "client": fmt.Sprint(s.Client), "provider": fmt.Sprint(s.Provider),
 			"camera": fmt.Sprintf("%x", s.Camera), "budget": fmt.Sprint(s.Budget), "epoch": s.Epoch, "epochs": s.Epochs,
 			"offers": s.Offers, "voters": s.Voters, "quorum": s.Quorum, "notice": s.Notice, "verdicts": verdicts,
@@ -100,7 +100,8 @@ type frameSaver struct {
 	lastSavedAt time.Time
 }
 
-// prepare creates the directory and checks that it is writable, because the first frame may be an epoch away.
+// prepare creates the directory and checks that it is writable. Otherwise an error would appear only with the first
+// video frame, which may arrive a whole epoch later.
 func (s *frameSaver) prepare() error {
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
 		return err
@@ -152,28 +153,28 @@ although nothing arrived.`,
 		}
 		return err
 	}
-	x.OnVerdict = func(v portal.ServiceVerdict) error { return c.result(verdictFields(v), "%s", verdictLine(v)) }
+	x.OnVerdict = func(v portal.ServiceVerdict) error { return c.printResult(verdictFields(v), "%s", verdictLine(v)) }
 	x.OnFrame = func(f portal.ServiceFrame) error {
 		file, err := saver.save(&f)
 		if err != nil || file == "" && saver.dir != "" {
 			return err
 		}
-		err = c.result(fields{
+		err = c.printResult(fields{
 			"camera": fmt.Sprintf("%x", f.Camera), "arrived": f.Arrived, "resolution": f.Resolution,
 			"delayMs": f.Delay.Milliseconds(), "file": file,
 		}, "%s: %dp, delay %v\n", cmp.Or(file, fmt.Sprintf("frame from %x", f.Camera)), f.Resolution, f.Delay)
 		return counted(err)
 	}
 	x.OnReading = func(r portal.ServiceReading) error {
-		return counted(c.result(fields{"device": fmt.Sprintf("%x", r.Device), "arrived": r.Arrived, "value": r.Value},
+		return counted(c.printResult(fields{"device": fmt.Sprintf("%x", r.Device), "arrived": r.Arrived, "value": r.Value},
 			"reading %q\n", r.Value))
 	}
 	x.OnAccess = func(b portal.Bought) error {
-		return c.result(fields{
+		return c.printResult(fields{
 			"event": "access", "broker": b.Broker, "topic": b.Topic, "user": b.User, "password": b.Password,
 		}, "%x: %s\n  topic %s, user %s, password %s\n", b.Device, b.Broker, b.Topic, b.User, b.Password)
 	}
-	return asUser(cmd, &x.User, withIDArg(func(ctx context.Context, id market.ID) error {
+	return withUserFlags(cmd, &x.User, withIDArg(func(ctx context.Context, id market.ID) error {
 		if saver.dir != "" {
 			if err := saver.prepare(); err != nil {
 				return usageError{fmt.Errorf("--save: %w", err)}
@@ -189,7 +190,7 @@ although nothing arrived.`,
 }
 
 func serviceEndCommand(c *common) *cobra.Command {
-	return noticeCommand(c, &cobra.Command{
+	return contractNoticeCommand(c, &cobra.Command{
 		Use: "end SERVICE", Short: "give notice as a service's client",
 		Long: `Ends the service after the running epoch, which is verified and paid as usual, or at once if it has not begun.
 The rest of the budget returns to your balance after the last verdict.`,
@@ -198,7 +199,7 @@ The rest of the budget returns to your balance after the last verdict.`,
 }
 
 func serviceLeaveCommand(c *common) *cobra.Command {
-	return noticeCommand(c, &cobra.Command{
+	return contractNoticeCommand(c, &cobra.Command{
 		Use: "leave SERVICE", Short: "give notice as a service's provider or voter",
 		Long: `Withdraws your offer, or gives up your seat as a voter. The active provider is still verified and paid until
 the running epoch ends. Stop "portal verify" first, or it enrols again.`,
@@ -207,15 +208,15 @@ the running epoch ends. Stop "portal verify" first, or it enrols again.`,
 		`notice given; keep "portal provide" running until the epoch ends, in `)
 }
 
-// noticeCommand completes a command that gives notice on a service contract. The command prints the text atOnce if the
-// notice takes effect immediately. Otherwise it prints the parameter later, followed by the remaining time.
-func noticeCommand(
+// contractNoticeCommand completes a command that gives notice on a service contract. The command prints the text atOnce
+// if the notice takes effect immediately. Otherwise it prints the parameter later, followed by the remaining time.
+func contractNoticeCommand(
 	c *common, cmd *cobra.Command, give func(*portal.ServiceContract, context.Context) (time.Duration, error),
 	atOnce, later string,
 ) *cobra.Command {
 	var x portal.ServiceContract
 	cmd.Args = cobra.ExactArgs(1)
-	return asUser(cmd, &x.User, withIDArg(func(ctx context.Context, id market.ID) error {
+	return withUserFlags(cmd, &x.User, withIDArg(func(ctx context.Context, id market.ID) error {
 		x.Service = id
 		remaining, err := give(&x, ctx)
 		if err != nil {
@@ -225,6 +226,6 @@ func noticeCommand(
 		if remaining > 0 {
 			text = later + (remaining.Truncate(time.Second) + time.Second).String()
 		}
-		return c.result(fields{"service": fmt.Sprintf("%x", id), "remainingMs": remaining.Milliseconds()}, "%s\n", text)
+		return c.printResult(fields{"service": fmt.Sprintf("%x", id), "remainingMs": remaining.Milliseconds()}, "%s\n", text)
 	}))
 }

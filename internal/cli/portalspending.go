@@ -28,9 +28,9 @@ clients share. Needs no portal. See docs/marketplace/paid-calls.md.`,
 	return cmd
 }
 
-func asPayer(cmd *cobra.Command, run func(context.Context, *payer.Transport) error) *cobra.Command {
+func withPayerTransport(cmd *cobra.Command, run func(context.Context, *payer.Transport) error) *cobra.Command {
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of the paying account")
-	return untilInterrupted(cmd, failIfInterrupted(func(ctx context.Context, _ []string) error {
+	return withInterruptibleAction(cmd, failIfInterrupted(func(ctx context.Context, _ []string) error {
 		t, err := payer.Open("", *key)
 		if err != nil {
 			return err
@@ -49,7 +49,7 @@ func spendingLimitCommand(c *common) *cobra.Command {
 	f.Uint64("per-call", 0, "highest price of a call (initially 10)")
 	f.Uint64("per-day", 0, "tokens per UTC day, including fees (initially 1000)")
 	f.Uint64("deposit", 0, "tokens to keep in each channel; 0 is the daily limit, but at most half the balance")
-	return asPayer(cmd, func(ctx context.Context, t *payer.Transport) error {
+	return withPayerTransport(cmd, func(ctx context.Context, t *payer.Transport) error {
 		l, used, err := t.Limits(ctx)
 		before := l
 		for name, limit := range map[string]*uint64{"per-call": &l.PerCall, "per-day": &l.PerDay, "deposit": &l.Deposit} {
@@ -67,7 +67,7 @@ func spendingLimitCommand(c *common) *cobra.Command {
 		if l.Deposit == 0 {
 			deposit = "the daily limit, but at most half the balance"
 		}
-		return c.result(struct {
+		return c.printResult(struct {
 			payer.Limits
 			Used uint64 `json:"usedToday,string"`
 		}{l, used}, "per call: %d\nper day:  %d (%d used today)\ndeposit:  %s\n", l.PerCall, l.PerDay, used, deposit)
@@ -82,7 +82,7 @@ path. A call is unconfirmed while it runs or after an interruption, until the ne
 		Example: "  edgebft portal spending list --key controller.key --days 7",
 	}
 	days := cmd.Flags().Uint16("days", 30, "days to list, including today")
-	return asPayer(cmd, func(_ context.Context, t *payer.Transport) error {
+	return withPayerTransport(cmd, func(_ context.Context, t *payer.Transport) error {
 		if *days == 0 {
 			return usageError{errors.New("--days must be at least 1")}
 		}

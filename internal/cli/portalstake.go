@@ -22,7 +22,7 @@ are settled. An amount equal to its losses stays locked for t_unbond_ms (by defa
 whole stake does. Withdrawn stake returns to the balance after the same time.
 
 Prints the stake and when it unlocks.`
-		cmd.AddCommand(asUser(sub, &s.User, func(ctx context.Context, args []string) (err error) {
+		cmd.AddCommand(withUserFlags(sub, &s.User, func(ctx context.Context, args []string) (err error) {
 			var amount uint64
 			if len(args) > 0 {
 				if amount, err = strconv.ParseUint(args[0], 10, 64); err != nil || amount == 0 {
@@ -72,7 +72,7 @@ func printStake(c *common, x portal.StakeStatus) error {
 		unbonding = append(unbonding, fields{"amount": fmt.Sprint(l.Amount), "until": l.Until})
 		text += fmt.Sprintf("%d return to the balance at %s\n", l.Amount, l.Until.Format(layout))
 	}
-	return c.result(fields{
+	return c.printResult(fields{
 		"balance": fmt.Sprint(x.Balance), "free": fmt.Sprint(x.Free), "offered": offered, "unbonding": unbonding,
 	}, "%s", text)
 }

@@ -20,8 +20,8 @@ import (
 // action is the body of a command. It runs until it finishes or ctx is cancelled.
 type action func(ctx context.Context, args []string) error
 
-// untilInterrupted makes cmd call run with a context that SIGINT or SIGTERM cancels.
-func untilInterrupted(cmd *cobra.Command, run action) *cobra.Command {
+// withInterruptibleAction makes cmd call run with a context that SIGINT or SIGTERM cancels.
+func withInterruptibleAction(cmd *cobra.Command, run action) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -30,11 +30,12 @@ func untilInterrupted(cmd *cobra.Command, run action) *cobra.Command {
 	return cmd
 }
 
-// asUser adds the portal flags and --key to cmd. It stores the portal URL and private key in u before it calls run.
-func asUser(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
+// withUserFlags adds the portal flags and --key to cmd. It stores the portal URL and private key in u before it calls
+// run.
+func withUserFlags(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
 	addPortalFlags(cmd.Flags(), &u.Portal)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account")
-	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
+	return withInterruptibleAction(cmd, func(ctx context.Context, args []string) (err error) {
 		if u.Key, err = readSeed(*key); err != nil {
 			return err
 		}

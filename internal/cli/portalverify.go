@@ -68,10 +68,10 @@ Attestation is simulated: ordinary keys stand in for the enclave and its broker.
 		if r.Mechanism == market.TEE {
 			out["attestation"], method = "simulated", method+" (simulated)"
 		}
-		_ = c.result(out, "epoch %d of service %x, provider %d, %s: %d good, %d missing, %d low resolution, %d late\n",
+		_ = c.printResult(out, "epoch %d of service %x, provider %d, %s: %d good, %d missing, %d low resolution, %d late\n",
 			r.Epoch, r.Service, r.Provider, method, r.Good, r.Missing, r.LowResolution, r.Late)
 	}
-	return asServiceParty(c, cmd, &v.Portal, &v.Key, &v.Device, func(cmd *cobra.Command) error {
+	return withServicePartyFlags(c, cmd, &v.Portal, &v.Key, &v.Device, func(cmd *cobra.Command) error {
 		if err := checkLimits(f, "max-stake", "min-delay"); err != nil {
 			return err
 		}

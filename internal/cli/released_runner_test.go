@@ -23,7 +23,7 @@ import (
 // pageRunner runs the commands of one page of a release's documentation, in an empty directory.
 type pageRunner struct {
 	*testing.T
-	dir, programs string
+	dir, programsDir string
 	// replacements maps the page's placeholders to their replacements.
 	replacements map[string]string
 	// portal is the URL of the running portal, or empty.
@@ -32,8 +32,8 @@ type pageRunner struct {
 	// stopServers calls them before it stops the jobs.
 	servers        []*shellJob
 	outcomeWaiters []func()
-	// edgeUp is set while the cluster "edge" runs.
-	edgeUp bool
+	// edgeClusterRunning is set while the cluster "edge" runs.
+	edgeClusterRunning bool
 	// servicePostJob is the last "service post" job. proposalLine is the command line that is waiting for approvals.
 	servicePostJob *shellJob
 	proposalLine   string
@@ -65,9 +65,9 @@ func newPageRunner(t *testing.T) *pageRunner {
 	dir, err := os.MkdirTemp("", "page") // the test's name would make the paths of control sockets too long
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(dir)) })
-	return &pageRunner{T: t, dir: dir, programs: filepath.Dir(binary(t)), replacements: map[string]string{
+	return &pageRunner{T: t, dir: dir, programsDir: filepath.Dir(binary(t)), replacements: map[string]string{
 		"/mnt/usb/edge-$(date +%F)": "edge-2027-01-31",
-		// The method localize later replaces these IP addresses with loopback addresses.
+		// adaptToLocalhost later replaces these IP addresses with loopback addresses.
 		"replica-0,replica-1,replica-2,replica-3": "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4",
 		"HOST1,HOST2,HOST3,HOST4":                 "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4",
 		"/run/camera.jpg":                         "camera.jpg",
@@ -101,13 +101,13 @@ func (r *pageRunner) runLine(line string) *shellJob {
 	if s.before != nil {
 		s.before(r)
 	}
-	r.provideCluster(line)
-	local := r.localize(line) + s.extraFlags
-	if s.remedyFlag != "" {
-		require.Contains(r, r.finish(r.start(local), exit.Usage), s.remedyFlag)
-		require.Regexp(r, regexp.QuoteMeta(strings.TrimPrefix(line, "edgebft "))+"`.*`"+s.remedyFlag,
+	r.ensureCluster(line)
+	local := r.adaptToLocalhost(line) + s.extraFlags
+	if s.newlyRequiredFlag != "" {
+		require.Contains(r, r.finish(r.start(local), exit.Usage), s.newlyRequiredFlag)
+		require.Regexp(r, regexp.QuoteMeta(strings.TrimPrefix(line, "edgebft "))+"`.*`"+s.newlyRequiredFlag,
 			readPage(r.T, "../COMPATIBILITY.md"))
-		local += " " + s.remedyFlag
+		local += " " + s.newlyRequiredFlag
 	}
 	j := r.start(local)
 	switch {
@@ -129,21 +129,23 @@ func (r *pageRunner) runLine(line string) *shellJob {
 }
 
 var (
-	// sshInstallFlags matches the flags that install software on another machine. For a leaf, these include --hosts.
+	// sshInstallFlags matches the flags that install software on another machine over SSH: --user, and also --hosts if it
+	// follows a follower named "leaf-...".
 	sshInstallFlags = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user \w+| --user \w+`)
 	remoteHost      = regexp.MustCompile(`192\.168\.\d+\.\d+`)
 	listenFlag      = regexp.MustCompile(` --listen \S+`)
 )
 
-// localize fills in placeholders, and moves every address to a free loopback port.
-func (r *pageRunner) localize(line string) string {
+// adaptToLocalhost fills in placeholders, and moves every address to a free loopback port.
+func (r *pageRunner) adaptToLocalhost(line string) string {
 	line = listenFlag.ReplaceAllString(line, "")
 	if strings.Contains(line, " --join ") {
-		line += " --listen " + r.freeHost()
+		line += " --listen " + r.freeLoopbackAddress()
 	} else if strings.HasPrefix(line, "edgebft ") {
 		flags := parseLine(r.T, line).Flags()
 		for _, name := range []string{"listen", "mqtt"} {
-			if flags.Lookup(name) != nil && !strings.Contains(line, " portal device ") { // devices have no default port
+			// "portal device" has no default port that would need replacing.
+			if flags.Lookup(name) != nil && !strings.Contains(line, " portal device ") {
 				line += " --" + name + " 127.0.0.1:0"
 			}
 		}
@@ -157,11 +159,11 @@ func (r *pageRunner) localize(line string) string {
 	for placeholder, value := range r.replacements {
 		line = strings.ReplaceAll(line, placeholder, value)
 	}
-	return remoteHost.ReplaceAllStringFunc(sshInstallFlags.ReplaceAllString(line, "$1"), func(string) string { return r.freeHost() })
+	return remoteHost.ReplaceAllStringFunc(sshInstallFlags.ReplaceAllString(line, "$1"), func(string) string { return r.freeLoopbackAddress() })
 }
 
-// freeHost returns a loopback address whose next port is also free, for the metrics.
-func (r *pageRunner) freeHost() string {
+// freeLoopbackAddress returns a loopback address whose next port is also free, for the metrics.
+func (r *pageRunner) freeLoopbackAddress() string {
 	for {
 		pair, err := ports.Free("127.0.0.1", 2)
 		require.NoError(r, err)
@@ -172,11 +174,11 @@ func (r *pageRunner) freeHost() string {
 	}
 }
 
-// provideCluster starts the cluster that a line uses, if the page assumes that an earlier page has created it.
-func (r *pageRunner) provideCluster(line string) {
+// ensureCluster starts the cluster that a line uses, if the page assumes that an earlier page has created it.
+func (r *pageRunner) ensureCluster(line string) {
 	switch {
 	case !strings.HasPrefix(line, "edgebft "), regexp.MustCompile(`cluster (init|up) `).MatchString(line):
-	case regexp.MustCompile(` edge($|[ /])`).MatchString(line) && !r.edgeUp:
+	case regexp.MustCompile(` edge($|[ /])`).MatchString(line) && !r.edgeClusterRunning:
 		if !r.exists("edge/cluster.yaml") {
 			r.sh("edgebft cluster init edge --protocol pbft --f 1")
 		}
@@ -185,7 +187,7 @@ func (r *pageRunner) provideCluster(line string) {
 		if !r.exists("shop") {
 			r.sh("edgebft portal genesis new shop")
 		}
-		r.sh(r.localize("edgebft cluster up --genesis shop/genesis.yaml --keys shop/keys --portals 3"))
+		r.sh(r.adaptToLocalhost("edgebft cluster up --genesis shop/genesis.yaml --keys shop/keys --portals 3"))
 	}
 }
 
@@ -209,7 +211,7 @@ func (r *pageRunner) start(line string) *shellJob {
 	j.cmd.Dir, j.cmd.Stdout, j.cmd.Stderr = r.dir, log, log
 	source, err := filepath.Abs("../..")
 	require.NoError(r, err)
-	j.cmd.Env = append(os.Environ(), "PATH="+r.programs+":"+os.Getenv("PATH"), "GOPROXY=off", "SOURCE="+source)
+	j.cmd.Env = append(os.Environ(), "PATH="+r.programsDir+":"+os.Getenv("PATH"), "GOPROXY=off", "SOURCE="+source)
 	require.NoError(r, j.cmd.Start())
 	go func() {
 		_ = j.cmd.Wait() // finish checks the exit code

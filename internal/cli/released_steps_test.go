@@ -31,13 +31,14 @@ import (
 
 // releasedStep describes how to run the lines that match a pattern. Any other line must just exit with code 0.
 type releasedStep struct {
-	match string
+	linePattern string
 	// skipReason, if set, explains why the line cannot run. Such a line is only parsed.
 	skipReason string
 	// extraFlags is appended to the line, usually to shorten its run time.
 	extraFlags string
-	// remedyFlag is a flag without which the released line now fails. The error message and COMPATIBILITY.md must name it.
-	remedyFlag string
+	// newlyRequiredFlag is a flag without which the released line now fails. The error message and COMPATIBILITY.md must
+	// name it.
+	newlyRequiredFlag string
 	// isServer marks a line that runs until interrupted. needsApprovals marks a line whose first run exits with code 2 to
 	// request approvals.
 	isServer, needsApprovals bool
@@ -57,7 +58,7 @@ const (
 // stepOf returns the first step that matches a line.
 func stepOf(line string) releasedStep {
 	for _, s := range slices.Concat(clusterSteps(), marketSteps()) {
-		if regexp.MustCompile(s.match).MatchString(line) {
+		if regexp.MustCompile(s.linePattern).MatchString(line) {
 			return s
 		}
 	}
@@ -75,150 +76,154 @@ func setupWith(lines ...string) func(*pageRunner) {
 
 func clusterSteps() []releasedStep {
 	// Each section of a page assumes the original members and administrator.
-	discard := func(r *pageRunner, _ *shellJob) { r.discardEdge() }
+	discard := func(r *pageRunner, _ *shellJob) { r.discardEdgeCluster() }
 	return []releasedStep{
-		{match: `cluster (deploy|uninstall) `, skipReason: "it needs SSH and systemd; package remote tests it"},
-		{match: `^(edgebft|\./\w+) load`, extraFlags: " --duration 1s --set window.warmup=0s --set window.cooldown=0s"},
-		{match: `^\./\w+ sim`, extraFlags: " --duration 100ms"},
-		{match: `^\./\w+ check`, extraFlags: " --seeds 5"},
-		{match: `^edgebft new `, extraFlags: ` --edgebft "$SOURCE"`, before: setupWith("rm -rf mine")},
+		{linePattern: `cluster (deploy|uninstall) `, skipReason: "it needs SSH and systemd; package remote tests it"},
+		{linePattern: `^(edgebft|\./\w+) load`, extraFlags: " --duration 1s --set window.warmup=0s --set window.cooldown=0s"},
+		{linePattern: `^\./\w+ sim`, extraFlags: " --duration 100ms"},
+		{linePattern: `^\./\w+ check`, extraFlags: " --seeds 5"},
+		{linePattern: `^edgebft new `, extraFlags: ` --edgebft "$SOURCE"`, before: setupWith("rm -rf mine")},
 		{
-			match:  `up --scenario results/farm`,
-			before: setupWith("edgebft choose farm --no-tune --nodes 3 --faults cross-fault --workload micro"),
+			linePattern: `up --scenario results/farm`,
+			before:      setupWith("edgebft choose farm --no-tune --nodes 3 --faults cross-fault --workload micro"),
 		},
-		{match: `cluster init edge`, before: (*pageRunner).discardEdge},
-		{match: `cluster up edge( |$)`, after: func(r *pageRunner, _ *shellJob) { r.edgeUp = true }},
-		{match: `cluster down --purge`, before: (*pageRunner).stopServers},
-		{match: `cluster watch`, extraFlags: " --count 2"},
-		{match: `backup edge /mnt`, before: setupWith("edgebft load edge"), wantOutput: `[0-9a-f]{64}`, placeholder: "446ae47b2681216c..."},
-		{match: `--offline node`, before: setupWith("edgebft cluster down edge", "cp -a edge/replica-0 node")},
-		{match: `cluster restore`, after: func(r *pageRunner, _ *shellJob) {
+		{linePattern: `cluster init edge`, before: (*pageRunner).discardEdgeCluster},
+		{linePattern: `cluster up edge( |$)`, after: func(r *pageRunner, _ *shellJob) { r.edgeClusterRunning = true }},
+		{linePattern: `cluster down --purge`, before: (*pageRunner).stopServers},
+		{linePattern: `cluster watch`, extraFlags: " --count 2"},
+		{linePattern: `backup edge /mnt`, before: setupWith("edgebft load edge"), wantOutput: `[0-9a-f]{64}`, placeholder: "446ae47b2681216c..."},
+		{linePattern: `--offline node`, before: setupWith("edgebft cluster down edge", "cp -a edge/replica-0 node")},
+		{linePattern: `cluster restore`, after: func(r *pageRunner, _ *shellJob) {
 			setupWith("edgebft cluster up edge2", "edgebft load edge2", "edgebft cluster down edge2")(r)
 		}},
-		{match: `member remove edge 0$`, remedyFlag: "--f 1", after: discard},
-		{match: `member move edge 2`, before: setupWith("edgebft cluster fault kill 2 edge"), after: discard},
-		{match: `member (remove|replace) edge `, after: discard},
-		{match: `admin key mine.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY1"},
-		{match: `admin key second.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY2"},
-		{match: `admin key third.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY3"},
+		{linePattern: `member remove edge 0$`, newlyRequiredFlag: "--f 1", after: discard},
+		{linePattern: `member move edge 2`, before: setupWith("edgebft cluster fault kill 2 edge"), after: discard},
+		{linePattern: `member (remove|replace) edge `, after: discard},
+		{linePattern: `admin key mine.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY1"},
+		{linePattern: `admin key second.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY2"},
+		{linePattern: `admin key third.key`, wantOutput: `[0-9a-f]{64}`, placeholder: "KEY3"},
 		{
-			match: `admin set`, needsApprovals: true,
+			linePattern: `admin set`, needsApprovals: true,
 			before: setupWith("edgebft cluster admin key second.key", "edgebft cluster admin key third.key"),
 		},
-		{match: `approve proposal.yaml$`, before: setupWith("cp edge/proposal.yaml .")},
-		{match: `approve proposal.yaml --key mine.key`, after: func(r *pageRunner, _ *shellJob) {
+		{linePattern: `approve proposal.yaml$`, before: setupWith("cp edge/proposal.yaml .")},
+		{linePattern: `approve proposal.yaml --key mine.key`, after: func(r *pageRunner, _ *shellJob) {
 			setupWith("edgebft cluster admin approve proposal.yaml --key second.key", "cp proposal.yaml edge")(r)
 			r.sh(r.proposalLine)
-			r.discardEdge()
+			r.discardEdgeCluster()
 		}},
-		{match: ` --join `, isServer: true, after: func(r *pageRunner, j *shellJob) {
+		{linePattern: ` --join `, isServer: true, after: func(r *pageRunner, j *shellJob) {
 			data := strings.TrimSuffix(splitShellWords(j.line)[2], ".leaf")
 			testenv.Eventually(r, "the leaf runs", func() bool { return r.exists(data + "/status.json") })
 		}},
-		{match: `follower add edge relay-0`, before: func(r *pageRunner) { r.stopServers(); r.discardEdge() }},
-		{match: `relay-3 --readmit`, before: setupWith("edgebft cluster follower add edge relay-2 relay-3")},
+		{linePattern: `follower add edge relay-0`, before: func(r *pageRunner) { r.stopServers(); r.discardEdgeCluster() }},
+		{linePattern: `relay-3 --readmit`, before: setupWith("edgebft cluster follower add edge relay-2 relay-3")},
 		{
-			match: `^edgebft gateway.*--tls`, isServer: true, wantOutput: printedURL, placeholder: "https://gateway.example:8470",
+			linePattern: `^edgebft gateway.*--tls`, isServer: true, wantOutput: printedURL, placeholder: "https://gateway.example:8470",
 			before: func(r *pageRunner) {
 				r.stopServers()
 				r.sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=gateway -addext subjectAltName=IP:127.0.0.1 " +
 					"-keyout tls.key -out tls.crt")
 			},
 		},
-		{match: `^edgebft gateway`, isServer: true, wantOutput: printedURL, placeholder: "http://127.0.0.1:8470"},
-		{match: `^curl.*https:`, extraFlags: " --fail --noproxy 127.0.0.1 --cacert tls.crt"},
-		{match: `^curl`, extraFlags: " --fail --noproxy 127.0.0.1"},
+		{linePattern: `^edgebft gateway`, isServer: true, wantOutput: printedURL, placeholder: "http://127.0.0.1:8470"},
+		{linePattern: `^curl.*https:`, extraFlags: " --fail --noproxy 127.0.0.1 --cacert tls.crt"},
+		{linePattern: `^curl`, extraFlags: " --fail --noproxy 127.0.0.1"},
 	}
 }
 
-func (r *pageRunner) discardEdge() {
-	if r.edgeUp {
+func (r *pageRunner) discardEdgeCluster() {
+	if r.edgeClusterRunning {
 		r.sh("edgebft cluster down edge")
 	}
-	r.edgeUp = false
+	r.edgeClusterRunning = false
 	require.NoError(r, os.RemoveAll(r.path("edge")))
 }
 
 func marketSteps() []releasedStep {
 	return []releasedStep{
-		{match: `serve .*--mosquitto`, skipReason: "it needs the system's Mosquitto; package portal tests it"},
+		{linePattern: `serve .*--mosquitto`, skipReason: "it needs the system's Mosquitto; package portal tests it"},
 		{
-			match: `portal (demo shop|serve)`, isServer: true, before: (*pageRunner).stopServers, after: (*pageRunner).usePortal,
+			linePattern: `portal (demo shop|serve)`, isServer: true, before: (*pageRunner).stopServers, after: (*pageRunner).usePortal,
 		},
-		{match: `portal demo`, isServer: true, after: func(r *pageRunner, j *shellJob) {
+		{linePattern: `portal demo`, isServer: true, after: func(r *pageRunner, j *shellJob) {
 			r.usePortal(j)
 			r.awaitResponse("/v1/devices", `"checkedIn":true`)
 			r.stopServers()
 		}},
-		{match: `portal clock`, isServer: true, wantOutput: `active|standby`},
-		{match: `portal enrol`, isServer: true, wantOutput: `accepting invitations`},
-		{match: `genesis collect`, before: func(r *pageRunner) {
+		{linePattern: `portal clock`, isServer: true, wantOutput: `active|standby`},
+		{linePattern: `portal enrol`, isServer: true, wantOutput: `accepting invitations`},
+		{linePattern: `genesis collect`, before: func(r *pageRunner) {
 			commandTreeMu.Lock()
 			defer commandTreeMu.Unlock()
 			writeEntries(r.T, r.dir)
 		}},
-		{match: `member replace edgebft-cluster`, needsApprovals: true},
-		{match: `cluster upgrade edgebft-cluster --rules`, needsApprovals: true},
-		{match: `cluster upgrade --rules`, needsApprovals: true, after: func(r *pageRunner, j *shellJob) {
+		{linePattern: `member replace edgebft-cluster`, needsApprovals: true},
+		{linePattern: `cluster upgrade edgebft-cluster --rules`, needsApprovals: true},
+		{linePattern: `cluster upgrade --rules`, needsApprovals: true, after: func(r *pageRunner, j *shellJob) {
 			const approve = "edgebft cluster admin approve edgebft-cluster/proposal.yaml --key shop/keys/administrator-"
 			setupWith(approve+"0.key", approve+"1.key")(r)
 			require.Contains(r, r.sh(j.line), "is at version")
 		}},
-		{match: `portal param`, after: func(r *pageRunner, j *shellJob) {
+		{linePattern: `portal param`, after: func(r *pageRunner, j *shellJob) {
 			r.sh(strings.Replace(j.line, "administrator-0", "administrator-1", 1))
 		}},
 
-		{match: `portal device.*--reading-price`, isServer: true, wantOutput: printedID, placeholder: "DEVICE"},
-		{match: `portal device`, isServer: true, wantOutput: printedID, placeholder: exampleDevice},
+		{linePattern: `portal device.*--reading-price`, isServer: true, wantOutput: printedID, placeholder: "DEVICE"},
+		{linePattern: `portal device`, isServer: true, wantOutput: printedID, placeholder: exampleDevice},
 		{
-			match: `portal key replace`, before: func(r *pageRunner) { r.runLine("edgebft portal demo shop"); r.useStoppedPlug() },
+			linePattern: `portal key replace`, before: func(r *pageRunner) { r.runLine("edgebft portal demo shop"); r.useStoppedPlug() },
 		},
-		{match: `buy (access|list)`, isServer: true, wantOutput: `password`, after: func(r *pageRunner, _ *shellJob) {
+		{linePattern: `buy (access|list)`, isServer: true, wantOutput: `password`, after: func(r *pageRunner, _ *shellJob) {
 			testenv.Eventually(r, "a reading is saved", func() bool {
 				text, _ := os.ReadFile(r.path("power.csv"))
 				return strings.Contains(string(text), r.replacements[exampleDevice])
 			})
-			r.awaitTick() // until then, a bid for the same hour would add no time and be refused
+			// Wait for ledger time to advance. An immediate bid would cover the hour that was just bought, so the ledger
+			// would reject it.
+			r.awaitTick()
 		}},
-		{match: `buy auction`, isServer: true, wantOutput: `reserve=`, after: func(r *pageRunner, j *shellJob) {
+		{linePattern: `buy auction`, isServer: true, wantOutput: `reserve=`, after: func(r *pageRunner, j *shellJob) {
 			r.outcomeWaiters = append(r.outcomeWaiters, func() { r.await(j, `msg=revealed`); r.await(j, `, password `) })
 		}},
-		{match: `channel pay`, wantOutput: `(^\d{4}-.*\n){2}`},
-		{match: `channel close`, after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
+		{linePattern: `channel pay`, wantOutput: `(^\d{4}-.*\n){2}`},
+		{linePattern: `channel close`, after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
 
-		{match: `service post.*--district`, wantOutput: printedID, placeholder: exampleService},
-		{match: `service post --key`, after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
-		{match: `service watch`, extraFlags: " --count 2"},
-		{match: `service end`, after: (*pageRunner).hireProvidersCamera},
-		{match: `service post.*--resolution`, before: (*pageRunner).useGardenCamera, after: func(r *pageRunner, j *shellJob) {
+		{linePattern: `service post.*--district`, wantOutput: printedID, placeholder: exampleService},
+		{linePattern: `service post --key`, after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
+		{linePattern: `service watch`, extraFlags: " --count 2"},
+		{linePattern: `service end`, after: (*pageRunner).postServiceForProviderCamera},
+		{linePattern: `service post.*--resolution`, before: (*pageRunner).useGardenCamera, after: func(r *pageRunner, j *shellJob) {
 			r.servicePostJob = j
-			r.expectVerdict(j, "pass|fail") // a busy host can miss the documented delay
+			// Accept "fail" too, because a busy test machine can exceed the delay limit in the documented command.
+			r.expectVerdict(j, "pass|fail")
 		}},
 		{
-			match: `service post`, before: (*pageRunner).useStoppedPlug, after: func(r *pageRunner, j *shellJob) { r.servicePostJob = j },
+			linePattern: `service post`, before: (*pageRunner).useStoppedPlug, after: func(r *pageRunner, j *shellJob) { r.servicePostJob = j },
 		},
-		{match: `provide.*--frames`, isServer: true, before: (*pageRunner).startCamera, after: (*pageRunner).awaitOffer},
-		{match: `provide.*--from`, isServer: true, before: (*pageRunner).startHomeBroker, after: (*pageRunner).awaitOffer},
-		{match: `portal provide`, isServer: true, after: (*pageRunner).awaitOffer},
-		{match: `portal verify --key shop`, isServer: true, extraFlags: " --state hired.json", wantOutput: `verifying`},
-		{match: `portal verify`, isServer: true, wantOutput: `verifying`},
-		{match: `portal audit`, isServer: true, after: func(r *pageRunner, _ *shellJob) {
-			// The documented service has its first verdict after two hours, so test the payment on a copy with short epochs.
+		{linePattern: `provide.*--frames`, isServer: true, before: (*pageRunner).startCamera, after: (*pageRunner).awaitOffer},
+		{linePattern: `provide.*--from`, isServer: true, before: (*pageRunner).startHomeBroker, after: (*pageRunner).awaitOffer},
+		{linePattern: `portal provide`, isServer: true, after: (*pageRunner).awaitOffer},
+		{linePattern: `portal verify --key shop`, isServer: true, extraFlags: " --state hired.json", wantOutput: `verifying`},
+		{linePattern: `portal verify`, isServer: true, wantOutput: `verifying`},
+		{linePattern: `portal audit`, isServer: true, after: func(r *pageRunner, _ *shellJob) {
+			// The documented service would get its first verdict only after two hours. To test the payment, post the same
+			// service again with short epochs.
 			r.expectVerdict(r.start(r.servicePostJob.line+" --epoch 15s --epochs 8 --uptime 10"), "pass")
 		}},
 
 		{
-			match: `portal charger`, isServer: true, extraFlags: " --car-wait 0s", wantOutput: printedID, placeholder: "STATION",
+			linePattern: `portal charger`, isServer: true, extraFlags: " --car-wait 0s", wantOutput: printedID, placeholder: "STATION",
 		},
-		{match: `charge reserve`, wantOutput: printedID, placeholder: "SESSION"},
-		{match: `charge (pay|show)`, wantOutput: `cost 1178`},
-		{match: `portal slots`, isServer: true, extraFlags: " --slot 4s --gate 0s", wantOutput: `takes orders`},
-		{match: `portal meter`, isServer: true, extraFlags: " --slot 4s", after: func(r *pageRunner, j *shellJob) {
+		{linePattern: `charge reserve`, wantOutput: printedID, placeholder: "SESSION"},
+		{linePattern: `charge (pay|show)`, wantOutput: `cost 1178`},
+		{linePattern: `portal slots`, isServer: true, extraFlags: " --slot 4s --gate 0s", wantOutput: `takes orders`},
+		{linePattern: `portal meter`, isServer: true, extraFlags: " --slot 4s", after: func(r *pageRunner, j *shellJob) {
 			r.outcomeWaiters = append(r.outcomeWaiters, func() { r.await(j, `(sold|bought) 1200 Wh`) })
 		}},
-		{match: `parcel receive`, wantOutput: `the shipper gets 8500, and 1500 go back`},
-		{match: `cover open`, wantOutput: printedID, placeholder: "COVER"},
-		{match: `cover show`, wantOutput: `paidOut: account 12 pays 5000 to account 13`},
+		{linePattern: `parcel receive`, wantOutput: `the shipper gets 8500, and 1500 go back`},
+		{linePattern: `cover open`, wantOutput: printedID, placeholder: "COVER"},
+		{linePattern: `cover show`, wantOutput: `paidOut: account 12 pays 5000 to account 13`},
 	}
 }
 
@@ -258,7 +263,8 @@ func (r *pageRunner) awaitOffer(*shellJob) {
 	r.awaitResponse("/v1/services/"+r.await(r.servicePostJob, printedID)+"/offers", `"provider":"10"`)
 }
 
-// expectVerdict requires that the verifiers give some epoch of a posted service one of the verdicts.
+// expectVerdict registers a check of the service that the job post created. At least one epoch of that service must get
+// a verdict that matches the pattern verdicts.
 func (r *pageRunner) expectVerdict(post *shellJob, verdicts string) {
 	path := "/v1/services/" + r.await(post, printedID)
 	r.outcomeWaiters = append(r.outcomeWaiters, func() {
@@ -293,9 +299,11 @@ func (r *pageRunner) useGardenCamera() {
 	r.awaitResponse("/v1/devices/"+r.replacements[exampleDevice], `"checkedIn":true`)
 }
 
-// hireProvidersCamera registers a camera of the provider, and posts a service in its district.
-func (r *pageRunner) hireProvidersCamera(*shellJob) {
-	setupWith("edgebft portal key new optics.key", // later lines assume that the demo's maker has one model
+// postServiceForProviderCamera registers a camera that the provider owns, and posts a service for the district that
+// contains the camera.
+func (r *pageRunner) postServiceForProviderCamera(*shellJob) {
+	// Create a new maker, because later commands assume that the demo's maker has only one model.
+	setupWith("edgebft portal key new optics.key",
 		"edgebft portal account open optics.key --key shop/keys/registrar.key --role maker --organisation 70 --tokens 500",
 		"edgebft portal maker model C720 --key optics.key --class camera",
 		"edgebft portal key new hired.key",

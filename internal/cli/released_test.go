@@ -22,23 +22,24 @@ type releasedPage struct {
 	name string
 	// lines are the commands from code blocks and the commands that match proseStepPattern, in page order.
 	lines []string
-	// proseCommands are the other commands in sentences, many of them incomplete.
+	// proseCommands are the remaining commands that the page mentions outside code blocks. Many are incomplete.
 	proseCommands []string
 }
 
 var (
 	// proseStepPattern matches the commands that belong to a page's sequence but appear in prose instead of a code block.
 	proseStepPattern = regexp.MustCompile(`^edgebft (portal demo \w|portal param \w|cluster upgrade --rules)`)
-	// sequenceLine matches the lines that TestReleasedSequences runs. It excludes programs such as make, ssh, docker and
-	// sudo, which would change this machine or need other machines.
-	sequenceLine = regexp.MustCompile(
+	// runnableLinePattern matches the lines that TestReleasedSequences runs. It excludes programs such as make, ssh,
+	// docker and sudo, which would change this machine or need other machines.
+	runnableLinePattern = regexp.MustCompile(
 		`^(edgebft (cluster|portal|load|gateway|new) |edgebft gateway$|edgebftd |\./|cd |go build \.|go run |curl |\(umask )`)
 	// completeProseCommand matches a command in a sentence that names a built-in suite, benchmark or list.
 	completeProseCommand = regexp.MustCompile(`^edgebft (sweep|bench|reproduce|list|schema) [^A-Z/]+$`)
 )
 
-// pagesWithOwnTest maps released pages to current pages that have their own test, because they need source edits or a
-// prepared ledger. The current page must still contain every released line.
+// pagesWithOwnTest maps documentation pages of past releases to their current versions. These pages need source edits
+// or a prepared ledger, so a dedicated test runs each current version. The current version must still contain every
+// command of the released page.
 var pagesWithOwnTest = map[string]string{
 	"bft-tutorial.md":      "research/bft-tutorial.md",
 	"instance-tutorial.md": "research/instance-tutorial.md",
@@ -99,7 +100,8 @@ func TestReleasedCommandsParse(t *testing.T) {
 	}
 }
 
-// TestReleasedExperiments runs the released commands that need no cluster, unless the current documents have them too.
+// TestReleasedExperiments runs the commands from the documentation of past releases that need no cluster. It skips
+// commands that also appear in the current documentation.
 func TestReleasedExperiments(t *testing.T) {
 	testenv.Long(t)
 	releasedCampaign(t)
@@ -114,7 +116,7 @@ func TestReleasedExperiments(t *testing.T) {
 		})
 		for _, line := range append(p.lines, mentions...) {
 			key := strings.Join(splitShellWords(line), " ")
-			if strings.HasPrefix(line, "edgebft ") && !sequenceLine.MatchString(line) && !seen[key] {
+			if strings.HasPrefix(line, "edgebft ") && !runnableLinePattern.MatchString(line) && !seen[key] {
 				seen[key], calls = true, append(calls, line)
 			}
 		}
@@ -136,14 +138,14 @@ func TestReleasedSequences(t *testing.T) {
 		if !testenv.IsLong() && !strings.HasPrefix(p.name, last) {
 			continue
 		}
-		lines := slices.DeleteFunc(p.lines, func(s string) bool { return !sequenceLine.MatchString(s) })
+		lines := slices.DeleteFunc(p.lines, func(s string) bool { return !runnableLinePattern.MatchString(s) })
 		text := strings.Join(lines, "\n")
 		if seen[text] || pagesWithOwnTest[filepath.Base(p.name)] != "" {
 			continue
 		}
 		seen[text] = true
 		pages.Go(func() {
-			// Auctions and services mostly wait for deadlines, so their pages start at once.
+			// Pages with auctions or services mostly wait for deadlines, so they are exempt from the concurrency limit.
 			if !strings.Contains(text, "buy auction") && !strings.Contains(text, "service post") {
 				slots <- struct{}{}
 				defer func() { <-slots }()

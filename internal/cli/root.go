@@ -24,7 +24,7 @@ func rootCommand(c *common) *cobra.Command {
 		Version: lab.Program().String(),
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			cmd.SetContext(c.io().WithProgress(cmd.Context()))
-			return exit.Wrap(exit.Usage, cmp.Or(checkListFlags(cmd.Flags(), c.err), checkPlatform(runtime.GOOS, cmd)))
+			return exit.Wrap(exit.Usage, cmp.Or(checkFlagMistakes(cmd.Flags(), c.err), checkPlatform(runtime.GOOS, cmd)))
 		},
 	}
 	root.SetVersionTemplate("edgebft {{.Version}}\n")
@@ -37,7 +37,7 @@ func rootCommand(c *common) *cobra.Command {
 			cmd.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 			err = lab.UnknownFlag(err, name, known)
 		}
-		return usageError{explainFlagValue(err)}
+		return usageError{explainFlagError(err)}
 	})
 	root.PersistentFlags().BoolVar(&c.json, "json", false, "print results as JSON on stdout")
 	root.PersistentFlags().BoolVarP(&c.quiet, "quiet", "q", false, "suppress progress output on stderr")
@@ -53,7 +53,7 @@ func rootCommand(c *common) *cobra.Command {
 	c.shortenHelp(subcommand(root, "portal"), "demo", "key", "account", "device", "buy", "call", "service", "genesis",
 		"serve")
 	for _, sub := range root.Commands() {
-		wrapArgs(sub)
+		wrapArgErrors(sub)
 	}
 	extendDurationFlags(root)
 	c.registerCompletions(root)
@@ -95,8 +95,8 @@ func rejectUnknownCommand(group *cobra.Command, args []string) error {
 	return fmt.Errorf("unknown command %q for %q%s", args[0], group.CommandPath(), hint)
 }
 
-// wrapArgs turns cobra's errors about arguments and mutually exclusive flags into usage errors.
-func wrapArgs(cmd *cobra.Command) {
+// wrapArgErrors turns cobra's errors about arguments and mutually exclusive flags into usage errors.
+func wrapArgErrors(cmd *cobra.Command) {
 	if !cmd.Runnable() { // by default, a command group would print its help and accept any arguments
 		cmd.DisableFlagsInUseLine = true
 		cmd.Args = rejectUnknownCommand
@@ -116,6 +116,6 @@ func wrapArgs(cmd *cobra.Command) {
 		return nil
 	}
 	for _, sub := range cmd.Commands() {
-		wrapArgs(sub)
+		wrapArgErrors(sub)
 	}
 }

@@ -62,8 +62,8 @@ func markShorthand(f *pflag.FlagSet, name, key string) {
 	f.Lookup(name).Annotations = map[string][]string{keyAnnotation: {key}}
 }
 
-// withShorthandFlags rewrites an error message about an override to name the shorthand flag that the user typed.
-func withShorthandFlags(f *pflag.FlagSet, message string) string {
+// replaceKeysWithFlagNames rewrites an error message about an override to name the shorthand flag that the user typed.
+func replaceKeysWithFlagNames(f *pflag.FlagSet, message string) string {
 	overrides, _ := f.GetStringArray("set") // not every command has --set
 	f.Visit(func(flag *pflag.Flag) {
 		for _, key := range flag.Annotations[keyAnnotation] {

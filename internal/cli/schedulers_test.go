@@ -24,14 +24,14 @@ import (
 	"github.com/edgebft/edgebft/internal/system/ports"
 )
 
-// arraySuite has enough cells to give work to each of eight shards.
-const arraySuite = `suite: array
+// jobArraySuite has enough cells to give work to each of eight shards.
+const jobArraySuite = `suite: array
 base: {protocol: pbft, workload: {app: micro, kind: closed}, window: {warmup: 10ms, measure: 50ms, cooldown: 10ms}}
 matrix: {clients: [2, 4], f: [1, 2], seed: {count: 8}}
 `
 
-// derivedFiles returns the indexes and summaries of a directory of results by name.
-func derivedFiles(t *testing.T, dir string) map[string]string {
+// readIndexesAndSummaries returns the indexes and summaries of a directory of results by name.
+func readIndexesAndSummaries(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
 	for _, pattern := range []string{"index.*", "cells/*/summary.json"} {
@@ -245,7 +245,7 @@ func TestSlurmArray(t *testing.T) {
 	dir := t.TempDir()
 	run := startSlurm(t, ctx, dir)
 	suite := filepath.Join(dir, "array.yaml")
-	require.NoError(t, os.WriteFile(suite, []byte(arraySuite), 0o644))
+	require.NoError(t, os.WriteFile(suite, []byte(jobArraySuite), 0o644))
 	script, err := filepath.Abs("../../deploy/slurm/sweep.sh")
 	require.NoError(t, err)
 
@@ -260,7 +260,7 @@ func TestSlurmArray(t *testing.T) {
 	one := filepath.Join(dir, "one")
 	out, err := testenv.Command(t, binary(t), "sweep", suite, "--results", one, "--no-figures", "-q").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	want, got := derivedFiles(t, filepath.Join(one, "array")), derivedFiles(t, filepath.Join(dir, "results", "array"))
+	want, got := readIndexesAndSummaries(t, filepath.Join(one, "array")), readIndexesAndSummaries(t, filepath.Join(dir, "results", "array"))
 	require.Len(t, want, 2+32)
 	require.Equal(t, want, got)
 	logs, err := filepath.Glob(filepath.Join(dir, "edgebft-"+job+"-*.log"))

@@ -65,8 +65,9 @@ func TestInstanceTutorial(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 }
 
-// followTutorial runs a page's commands and edits as printed, in a module outside the repository, and returns the
-// module's directory. wanted maps a part of a command to a pattern that the output of its block must match.
+// followTutorial runs the commands and applies the diffs of a tutorial page, in a module outside the repository. It
+// returns the module's directory. If a code block contains a key of the map wanted, the block's output must match that
+// key's pattern.
 func followTutorial(t *testing.T, page string, wanted map[string]string) string {
 	testenv.Campaign(t)
 	if testing.Short() {

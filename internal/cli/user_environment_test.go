@@ -32,27 +32,27 @@ func TestEmptyFiltersAreAccepted(t *testing.T) {
 	for _, args := range []string{
 		"sweep none --only=", "check --strategy=", "compare a b --metric=", "trace --nodes= --messages= --events=",
 	} {
-		require.NoError(t, checkListFlags(parseLine(t, "edgebft "+args).Flags(), io.Discard), args)
+		require.NoError(t, checkFlagMistakes(parseLine(t, "edgebft "+args).Flags(), io.Discard), args)
 	}
 }
 
 func TestUserDoesNotConsumeAFlag(t *testing.T) {
 	for _, command := range []string{"cluster deploy edge", "cluster member replace edge 2", "sweep marketplace"} {
 		flags := parseLine(t, "edgebft "+command+" --user --dry-run").Flags()
-		require.ErrorContains(t, checkListFlags(flags, io.Discard), "--user has no value before --dry-run")
+		require.ErrorContains(t, checkFlagMistakes(flags, io.Discard), "--user has no value before --dry-run")
 	}
 }
 
 func TestNoFlagConsumesDryRun(t *testing.T) {
 	for _, command := range []string{"sweep stress --results", "sweep stress --only", "cluster deploy edge --program"} {
 		flags := parseLine(t, "edgebft "+command+" --dry-run").Flags()
-		require.ErrorContains(t, checkListFlags(flags, io.Discard), "has no value before --dry-run", command)
+		require.ErrorContains(t, checkFlagMistakes(flags, io.Discard), "has no value before --dry-run", command)
 	}
 }
 
 func TestEmptyGenesisGetsAWarning(t *testing.T) {
 	var stderr strings.Builder
-	require.NoError(t, checkListFlags(parseLine(t, "edgebft cluster init edge --genesis=").Flags(), &stderr))
+	require.NoError(t, checkFlagMistakes(parseLine(t, "edgebft cluster init edge --genesis=").Flags(), &stderr))
 	require.Contains(t, stderr.String(), "--genesis is empty")
 }
 
@@ -84,7 +84,7 @@ func TestNewModuleUsesThePackagedSource(t *testing.T) {
 			"mine/.DS_Store": {},
 		}))
 		o := moduleOptions{name: "mine", dir: filepath.Join(root, "mine")}
-		o.edgebftSource = packagedSource(filepath.Join(root, program))
+		o.edgebftSource = packagedSourceDir(filepath.Join(root, program))
 		require.NoError(t, newModule(&common{out: io.Discard}, o))
 		mod, err := os.ReadFile(filepath.Join(o.dir, "go.mod"))
 		require.NoError(t, err)

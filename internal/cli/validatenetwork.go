@@ -48,7 +48,7 @@ func validateNetwork(cmd *cobra.Command, c *common, file string) error {
 	if builtin {
 		report.Note = netref.BuiltinNote
 	}
-	if err := c.result(report, "%s", report); err != nil {
+	if err := c.printResult(report, "%s", report); err != nil {
 		return err
 	}
 	return report.Err()

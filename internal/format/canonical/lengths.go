@@ -14,7 +14,7 @@ import (
 // ReadStringBytes reads a string.
 func ReadStringBytes(b []byte) (string, []byte, error) {
 	const str32 = 0xdb
-	if exceedsInput(b, str32) {
+	if lengthExceedsInput(b, str32) {
 		return "", b, msgp.ErrShortBytes
 	}
 	return msgp.ReadStringBytes(b)
@@ -22,14 +22,14 @@ func ReadStringBytes(b []byte) (string, []byte, error) {
 
 // ReadBytesZC reads a string of bytes, which aliases b.
 func ReadBytesZC(b []byte) (value, rest []byte, err error) {
-	if exceedsInput(b, bin32) {
+	if lengthExceedsInput(b, bin32) {
 		return nil, b, msgp.ErrShortBytes
 	}
 	return msgp.ReadBytesZC(b)
 }
 
-// exceedsInput reports whether b begins with the type byte lead, followed by a 32-bit length that is too large for the
-// input.
-func exceedsInput(b []byte, lead byte) bool {
+// lengthExceedsInput reports whether b begins with the given MessagePack type byte, followed by a 32-bit length that
+// exceeds len(b).
+func lengthExceedsInput(b []byte, lead byte) bool {
 	return len(b) >= 5 && b[0] == lead && uint64(binary.BigEndian.Uint32(b[1:])) > uint64(len(b))
 }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package csvtable reads tables from users: CSV as spreadsheets, data frames and scripts save it.
+// Package csvtable reads user-supplied CSV tables, in the dialects that spreadsheets, data frames and scripts write.
 //
-// The header names the columns in any order and letter case, and may follow title lines. Extra columns are ignored, unless
-// one resembles a known column that the table lacks: that is likely a misspelling, and an error.
+// The header names the columns in any order and letter case, and may follow title lines. Unknown columns are ignored.
+// However, if an unknown name resembles a known column that is missing, the reader reports a misspelling.
 //
-// The text is UTF-8 or UTF-16. Commas, semicolons, tabs or bars separate the cells: the one that divides the names of
-// the columns, or the one in a line "sep=;". Numbers may have a decimal comma, groups of thousands, an exponent or a
-// redundant ".0"; NaN and the like are empty cells. Empty lines and columns are ignored, and so is a first column
-// without a name that only numbers the rows.
+// The text is UTF-8 or UTF-16. The cell separator is a comma, semicolon, tab or bar. It is detected from the header, or
+// from a line such as "sep=;". Numbers may have a decimal comma, thousands separators, an exponent or a redundant ".0".
+// Placeholders such as NaN count as empty cells. Empty lines, empty columns and an unnamed first column of row numbers
+// are ignored.
 //
-// Ambiguous values are errors, which name line, column and value. Tables that this program writes itself
-// have one form, and are read without this package.
+// An ambiguous value is an error that names the line, column and value. This package is not used for the tables that
+// edgebft itself writes, because they have a fixed format.
 package csvtable
 
 import (
@@ -43,8 +43,8 @@ type Reader struct {
 	csv             *csv.Reader
 	cells           []string // cells of the current row
 	line            int
-	positions       []int    // index of each known column in a row, or -1 if the table lacks it
-	names           []string // header cells as written; "" for a column that must be empty
+	columnPositions []int    // index of each known column in a row, or -1 if the table lacks it
+	headerNames     []string // header cells as written; "" for a column that must be empty
 	rowNumberColumn int      // index of a column that only numbers the rows, or -1
 	decimalMark     byte     // decimal separator, or 0 if it is ambiguous
 	err             error
@@ -94,7 +94,7 @@ func (r *Reader) open(data []byte, score func(tableStart) int) (tableStart, erro
 func (r *Reader) Rewind() {
 	r.csv, r.err = newParser(r.start.text, r.start.separator), nil
 	if r.readLine() && r.isLog {
-		r.names = slices.Clone(r.cells)
+		r.headerNames = slices.Clone(r.cells)
 	}
 }
 
@@ -166,7 +166,7 @@ func (r *Reader) Next() bool {
 	}
 	for at, cell := range r.cells {
 		switch {
-		case cell == "" || at < len(r.names) && r.names[at] != "":
+		case cell == "" || at < len(r.headerNames) && r.headerNames[at] != "":
 		case at == r.rowNumberColumn && strings.Trim(cell, "0123456789") == "":
 		case at == r.rowNumberColumn:
 			r.err = r.errorf("%q is in the first column, which has no name and does not hold row numbers", cell)
@@ -186,7 +186,7 @@ func (r *Reader) Line() int { return r.line }
 // Text returns a cell of the current row, or "" if the cell is empty or the table lacks the column. column is an index
 // into the columns passed to NewReader. The result is valid until the next row.
 func (r *Reader) Text(column int) string {
-	at := r.positions[column]
+	at := r.columnPositions[column]
 	if at < 0 || at >= len(r.cells) {
 		return ""
 	}
@@ -194,7 +194,7 @@ func (r *Reader) Text(column int) string {
 }
 
 // Position returns the position of a column in the file, counted from 1; 0 if the table does not have the column.
-func (r *Reader) Position(column int) int { return r.positions[column] + 1 }
+func (r *Reader) Position(column int) int { return r.columnPositions[column] + 1 }
 
 // Failf records an error about a cell of the current row, unless an error is already recorded.
 func (r *Reader) Failf(column int, format string, args ...any) {
@@ -202,8 +202,8 @@ func (r *Reader) Failf(column int, format string, args ...any) {
 		return
 	}
 	where := r.columns[column].Name
-	if at := r.positions[column]; at >= 0 {
-		where = fmt.Sprintf("%s (column %d)", r.names[at], at+1)
+	if at := r.columnPositions[column]; at >= 0 {
+		where = fmt.Sprintf("%s (column %d)", r.headerNames[at], at+1)
 	}
 	r.err = r.errorf("%s %s", where, fmt.Sprintf(format, args...))
 }

@@ -104,7 +104,7 @@ func Header(data []byte, names ...string) (header []string) {
 }
 
 // Spelling returns the name of a column as the file has it. The table must have the column.
-func (r *Reader) Spelling(column int) string { return r.names[r.positions[column]] }
+func (r *Reader) Spelling(column int) string { return r.headerNames[r.columnPositions[column]] }
 
 // normalizeName returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
 func normalizeName(s string) string {
@@ -114,26 +114,26 @@ func normalizeName(s string) string {
 // parseHeader finds the positions of the known columns. Other named columns are ignored.
 func (r *Reader) parseHeader() error {
 	known := r.knownNames()
-	r.positions = slices.Repeat([]int{-1}, len(known))
-	r.names = slices.Clone(r.cells)
+	r.columnPositions = slices.Repeat([]int{-1}, len(known))
+	r.headerNames = slices.Clone(r.cells)
 	for at, cell := range r.cells {
 		is := normalizeName(cell)
 		switch i := slices.Index(known, is); {
 		case is == "":
-			if r.names[at] = ""; at == 0 {
+			if r.headerNames[at] = ""; at == 0 {
 				r.rowNumberColumn = 0
 			}
 		case i < 0:
-		case r.positions[i] >= 0:
+		case r.columnPositions[i] >= 0:
 			return r.errorf("column %q appears twice", cell)
 		default:
-			r.positions[i] = at
+			r.columnPositions[i] = at
 		}
 	}
 	for at, cell := range r.cells {
 		for i, k := range known {
 			switch {
-			case r.positions[i] >= 0 || slices.Contains(r.positions, at) || !resembles(normalizeName(cell), k):
+			case r.columnPositions[i] >= 0 || slices.Contains(r.columnPositions, at) || !resembles(normalizeName(cell), k):
 			case r.isLog && strings.Contains(normalizeName(cell), "_"):
 				r.notes = append(r.notes, fmt.Sprintf("column %q is ignored; to use it, rename it to %s", cell, k))
 			default:
@@ -141,7 +141,7 @@ func (r *Reader) parseHeader() error {
 			}
 		}
 	}
-	if r.positions[0] < 0 {
+	if r.columnPositions[0] < 0 {
 		return r.errorf("the column %s is missing; there are: %s", known[0], strings.Join(r.cells, ", "))
 	}
 	return nil

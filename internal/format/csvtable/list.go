@@ -13,9 +13,9 @@ func NewListReader(file string, data []byte, isValue func(string) bool, columns 
 	if err != nil || len(r.cells) != 1 {
 		return nil, false
 	}
-	r.positions, r.names = slices.Repeat([]int{-1}, len(columns)), slices.Clone(r.cells)
-	if r.positions[0] = 0; isDigits(r.cells[0][:1]) || isValue != nil && isValue(r.cells[0]) {
-		r.csv, r.names[0] = newParser(s.text, s.separator), columns[0].Name
+	r.columnPositions, r.headerNames = slices.Repeat([]int{-1}, len(columns)), slices.Clone(r.cells)
+	if r.columnPositions[0] = 0; isDigits(r.cells[0][:1]) || isValue != nil && isValue(r.cells[0]) {
+		r.csv, r.headerNames[0] = newParser(s.text, s.separator), columns[0].Name
 	}
 	return r, true
 }

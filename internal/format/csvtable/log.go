@@ -21,11 +21,11 @@ func (r *Reader) isBlockSeparator() bool {
 	if slices.Contains([]string{"#group", "#datatype", "#default"}, r.cells[0]) {
 		return true
 	}
-	for column, at := range r.positions {
-		if at >= 0 && r.Text(column) != r.names[at] {
+	for column, at := range r.columnPositions {
+		if at >= 0 && r.Text(column) != r.headerNames[at] {
 			return false
 		}
 	}
-	r.names = slices.Clone(r.cells)
+	r.headerNames = slices.Clone(r.cells)
 	return true
 }

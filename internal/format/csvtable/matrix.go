@@ -10,8 +10,8 @@ import (
 // maxMatrixRows bounds the rows that are examined to find the layout of a matrix.
 const maxMatrixRows = 256
 
-// maxLabelledRows bounds the examined rows if only the header and the label column are needed.
-const maxLabelledRows = 32
+// maxLabelSearchRows bounds the examined rows if only the header and the label column are needed.
+const maxLabelSearchRows = 32
 
 // Titles of matrix columns that hold row numbers or row summaries instead of data.
 var (
@@ -61,7 +61,7 @@ func (r *Reader) trimUnits(rows [][]string, label int) {
 // select the items themselves.
 func NewLabelled(file string, data []byte, key func(string) string, unit string) (*Reader, []string, error) {
 	r := &Reader{file: file, unit: unit}
-	return r.openMatrix(data, key, maxLabelledRows, func(table [][]string, label int) (items []int) {
+	return r.openMatrix(data, key, maxLabelSearchRows, func(table [][]string, label int) (items []int) {
 		for at, cell := range table[0] {
 			if at != label && cell != "" {
 				items = append(items, at)
@@ -87,16 +87,16 @@ func (r *Reader) openMatrix(
 	}
 	table := readFirstRows(s, rows)
 	label, _ := labelColumn(table, key)
-	r.names = slices.Clone(r.cells)
-	if r.names[label] == "" { // the corner of a table needs no name
-		r.names[label] = "row"
+	r.headerNames = slices.Clone(r.cells)
+	if r.headerNames[label] == "" { // the corner of a table needs no name
+		r.headerNames[label] = "row"
 	}
-	if r.names[0] == "" {
+	if r.headerNames[0] == "" {
 		r.rowNumberColumn = 0
 	}
-	r.positions = append([]int{label}, items(table, label)...)
-	for i, at := range r.positions {
-		r.columns = append(r.columns, Column{Name: r.names[at], Number: i > 0})
+	r.columnPositions = append([]int{label}, items(table, label)...)
+	for i, at := range r.columnPositions {
+		r.columns = append(r.columns, Column{Name: r.headerNames[at], Number: i > 0})
 	}
 	r.findDecimalMark(s)
 	return r, r.knownNames(), nil

@@ -112,7 +112,7 @@ func (r *Reader) normalizeNumber(cell string, whole bool) (string, bool) {
 		switch {
 		case r.decimalMark != 0:
 			mark = r.decimalMark // the other mark separates thousands
-		case mark == ',' || whole: // otherwise, assume a decimal point
+		case mark == ',' || whole: // ambiguous; only a point in a fractional column is assumed to be a decimal mark
 			return "", false
 		}
 	}
@@ -167,7 +167,7 @@ func decimalMarkOf(body string) (mark byte, sure bool) {
 // determined.
 func (r *Reader) detectDecimalMark(text string, separator rune) byte {
 	var sure, doubtful [2]bool // index 0 is the point, and index 1 the comma
-	rows := &Reader{file: r.file, columns: r.columns, csv: newParser(text, separator), positions: r.positions}
+	rows := &Reader{file: r.file, columns: r.columns, csv: newParser(text, separator), columnPositions: r.columnPositions}
 	for rows.readLine() && !(sure[0] && sure[1]) {
 		for i, c := range r.columns {
 			body, _, _ := strings.Cut(strings.ToLower(strings.TrimLeft(r.trimUnit(rows.Text(i)), "+-")), "e")

@@ -17,9 +17,9 @@ type variables map[string]line
 
 var (
 	supportedVariable = regexp.MustCompile(`^ansible_(?:ssh_)?(host|user|port|connection)$`)
-	// taskVariable matches the variables of Ansible that do not affect the connection.
-	taskVariable   = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
-	literalPattern = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
+	// nonConnectionVariable matches the variables of Ansible that do not affect the connection.
+	nonConnectionVariable = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
+	literalPattern        = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
 )
 
 func (v variables) set(assignment string, at line) error {
@@ -30,7 +30,7 @@ func (v variables) set(assignment string, at line) error {
 		return fmt.Errorf("%q is not a valid variable; write KEY=VALUE, and one host per line", key)
 	case m != nil:
 		v[m[1]] = line{strings.Trim(strings.TrimSpace(value), `"'`), at.number}
-	case strings.HasPrefix(key, "ansible_") && !taskVariable.MatchString(key):
+	case strings.HasPrefix(key, "ansible_") && !nonConnectionVariable.MatchString(key):
 		v["unsupported"] = line{key, at.number}
 	}
 	return nil

@@ -18,8 +18,8 @@ import (
 // An error about an unknown name suggests at most maxSuggestions names, within an edit distance of maxEdits.
 const maxSuggestions, maxEdits = 8, 3
 
-// plainLetters replaces the Latin letters that Unicode does not decompose into a base and an accent.
-var plainLetters = strings.NewReplacer("ø", "o", "ł", "l", "đ", "d", "ð", "d", "æ", "ae", "œ", "oe", "þ", "th")
+// asciiReplacer replaces the Latin letters that Unicode does not decompose into a base and an accent.
+var asciiReplacer = strings.NewReplacer("ø", "o", "ł", "l", "đ", "d", "ð", "d", "æ", "ae", "œ", "oe", "þ", "th")
 
 // normalizedWords returns the words of a name in lower case, without accents.
 func normalizedWords(name string) []string {
@@ -30,15 +30,15 @@ func normalizedWords(name string) []string {
 		return c
 	}, norm.NFD.String(siteKey(name)))
 	separates := func(c rune) bool { return !unicode.In(c, unicode.L, unicode.M, unicode.N) }
-	return strings.FieldsFunc(plainLetters.Replace(name), separates)
+	return strings.FieldsFunc(asciiReplacer.Replace(name), separates)
 }
 
 // looseKey returns a comparison key that ignores letter case, accents, spaces and punctuation. "São Paulo", "SaoPaulo"
 // and "sao-paulo" have the same key.
 func looseKey(name string) string { return strings.Join(normalizedWords(name), "") }
 
-// placeName converts the name by which the user selected a site to the site's name in the topology. The result does not
-// depend on the table's spelling, so the user's name also finds the site in the converted topology.
+// placeName converts a site name, as the user typed it, to a valid place name for the topology. It ignores how the
+// table spells the site, so the same user input also finds the site in the generated topology.
 func placeName(selected string) string {
 	name := strings.Join(normalizedWords(selected), "-")
 	if !strict.IsName(name) {
@@ -57,7 +57,8 @@ func Find(wanted string, names []string) (int, error) {
 		func(name string) bool { return siteKey(name) == exact },
 		func(name string) bool { return name == place },
 		similar,
-		// If a table was converted without selecting sites, its names have hyphens in place of accented letters.
+		// Also match the ASCII names that result from converting a whole table, which have hyphens in place of accented
+		// letters.
 		func(name string) bool { return strict.IsName(loose) && name == asciiName(wanted) },
 		func(name string) bool { return slices.ContainsFunc(splitNameParts(name), similar) },
 	} {

@@ -28,8 +28,8 @@ import (
 
 const (
 	maxSites = 64
-	// unit is the optional suffix of the numbers in a matrix.
-	unit = "ms"
+	// rttUnit is the optional suffix of the numbers in a matrix.
+	rttUnit = "ms"
 	// maxRTTMillis is the longest accepted round trip. The shortest is 0.002 ms, or one microsecond each way.
 	maxRTTMillis = 600_000
 	// defaultLocalRTT is the round trip within a site, if it was not measured.
@@ -54,7 +54,7 @@ type rttSamples map[sitePair][]int64
 // Topology converts a table of round trips to a topology file. file is used in error messages. If wanted lists sites
 // (see Find), the topology has only those sites, and the values of other sites are not checked.
 func Topology(file string, data []byte, wanted ...string) (source []byte, err error) {
-	switch columns := listColumns(data); {
+	switch columns := pingListColumns(data); {
 	case columns != nil:
 		source, err = convertList(file, data, columns, wanted)
 	case len(wanted) > 0:
@@ -68,8 +68,8 @@ func Topology(file string, data []byte, wanted ...string) (source []byte, err er
 	return source, err
 }
 
-// listColumns returns the columns of a list of pings, or nil for any other table.
-func listColumns(data []byte) []csvtable.Column {
+// pingListColumns returns the columns of a list of pings, or nil for any other table.
+func pingListColumns(data []byte) []csvtable.Column {
 	from, to, rtt := "from", "to", "rtt_ms"
 	if csvtable.CountColumns(data, from, to, rtt) < 2 {
 		from, to = "source", "destination"
@@ -84,7 +84,7 @@ func listColumns(data []byte) []csvtable.Column {
 }
 
 func convertMatrix(file string, data []byte) ([]byte, error) {
-	r, names, err := csvtable.NewMatrix(file, data, siteKey, unit)
+	r, names, err := csvtable.NewMatrix(file, data, siteKey, rttUnit)
 	if err != nil {
 		return nil, err
 	}
@@ -113,8 +113,8 @@ func convertMatrix(file string, data []byte) ([]byte, error) {
 			twoWay++
 		}
 	}
-	// Only a triangular matrix may lack a row, and only one row. Any other column without a row is ambiguous: it may be a
-	// site or extra data.
+	// Every column needs a matching row, except that a triangular matrix may omit one row. Reject any other column
+	// without a row, because it could be either a site or unrelated data.
 	full := twoWay > 0 && twoWay == len(rows)*(len(rows)-1)/2
 	for at := range s.names {
 		if !rows[at] && (full || len(rows) < len(s.names)-1) {

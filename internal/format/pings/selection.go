@@ -61,7 +61,7 @@ func SelectedTwice(name string) error {
 // convertSubmatrix builds a topology from the wanted sites of a matrix. Each site needs a row or a column, but not
 // both. A cell with the value 0 means that the path was not measured.
 func convertSubmatrix(file string, data []byte, wanted []string) ([]byte, error) {
-	r, names, err := csvtable.NewLabelled(file, data, siteKey, unit)
+	r, names, err := csvtable.NewLabelled(file, data, siteKey, rttUnit)
 	if err != nil {
 		return nil, err
 	}

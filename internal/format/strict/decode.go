@@ -41,7 +41,8 @@ func (v *Value) Errorf(format string, args ...any) error {
 	return e
 }
 
-// Scalar returns a new scalar with the position of v. It is used to expand lists that are written in a short form.
+// Scalar returns a new scalar value with the given text and with v's position in the file. Callers use it to create the
+// elements of a list that the file abbreviates.
 func (v *Value) Scalar(text string) *Value {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: v.Node.Line, Column: v.Node.Column}
 	if o, ok := v.Doc.origins[v.Node]; ok {

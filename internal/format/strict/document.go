@@ -121,20 +121,20 @@ func Parse(file string, data []byte) (*Document, error) {
 		}
 		return nil, &Error{File: file, Line: root.Line, Column: root.Column, Msg: "the file must be a mapping (key: value), not " + kindName(root)}
 	}
-	lowerBooleans(root)
+	lowercaseBooleans(root)
 	d.Root = root
 	return d, nil
 }
 
-// lowerBooleans converts the unquoted values TRUE, True, FALSE and False to lower case. Some code, such as the axes of
-// a suite, compares or prints values as text, and so needs a single spelling.
-func lowerBooleans(n *yaml.Node) {
+// lowercaseBooleans converts the unquoted values TRUE, True, FALSE and False to lower case. Some code, such as the axes
+// of a suite, compares or prints values as text, and so needs a single spelling.
+func lowercaseBooleans(n *yaml.Node) {
 	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!bool" {
 		n.Value = strings.ToLower(n.Value)
 	}
 	for i, child := range n.Content {
 		if isKey := n.Kind == yaml.MappingNode && i%2 == 0; !isKey {
-			lowerBooleans(child)
+			lowercaseBooleans(child)
 		}
 	}
 }
@@ -211,7 +211,7 @@ func (d *Document) Set(path, value, origin string) error {
 	if len(doc.Content) == 0 {
 		return &Error{File: origin, Path: path, Msg: "the value is empty"}
 	}
-	lowerBooleans(&doc)
+	lowercaseBooleans(&doc)
 	return d.SetNode(path, doc.Content[0], origin)
 }
 

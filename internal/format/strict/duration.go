@@ -58,7 +58,7 @@ func parseDuration(s string) (int64, error) {
 	var total int64
 	for rest := whole; rest != ""; {
 		var term string
-		term, rest = cutTerm(rest)
+		term, rest = cutDurationTerm(rest)
 		v, err := parseQuantity(term, "duration", example, durationUnits)
 		if err != nil {
 			if better := suggestNotation(whole, "duration", durationUnits); better != nil { // 1e3s is not 1e followed by 3s
@@ -77,9 +77,9 @@ func parseDuration(s string) (int64, error) {
 	return total, nil
 }
 
-// cutTerm splits the first number and its unit off s, and abbreviates them: "1,000 days" becomes 1000d. A comma counts
-// as a thousands separator only before a spelled-out unit, because 1,500s may mean 1.5s.
-func cutTerm(s string) (term, rest string) {
+// cutDurationTerm splits the first number and its unit off s, and abbreviates them: "1,000 days" becomes 1000d. A comma
+// counts as a thousands separator only before a spelled-out unit, because 1,500s may mean 1.5s.
+func cutDurationTerm(s string) (term, rest string) {
 	name := strings.TrimLeft(s, "0123456789.,")
 	number := s[:len(s)-len(name)]
 	if i := strings.IndexAny(name, "0123456789."); i >= 0 {

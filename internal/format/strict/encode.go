@@ -84,7 +84,8 @@ func encodeText(v, def reflect.Value) any {
 		if v.IsNil() {
 			return nil
 		}
-		if d, ok := reflect.New(v.Type().Elem()).Interface().(Defaulter); ok { // the value before decoding
+		// Compare the value with the defaults that the decoder would start from.
+		if d, ok := reflect.New(v.Type().Elem()).Interface().(Defaulter); ok {
 			d.SetDefaults()
 			return encodeText(v.Elem(), reflect.ValueOf(d).Elem())
 		}

@@ -214,7 +214,7 @@ func (s *syntaxScanner) scanValue(offset int, text string) {
 	case c == '"' || c == '\'':
 		s.scanQuoted(offset)
 	case c == '[' || c == '{':
-		s.scanFlow(offset)
+		s.scanFlowCollection(offset)
 	case c == '|' || c == '>': // a block scalar: skip its indented lines
 		for s.lineIndex+1 < len(s.lines) {
 			next := s.lines[s.lineIndex+1]
@@ -264,8 +264,8 @@ func (s *syntaxScanner) scanQuoted(offset int) {
 	s.fail(offset, "the quotation mark at the start of %.40s is never closed", s.lines[first][offset:])
 }
 
-// scanFlow advances to the end of a list [..] or mapping {..}, which may span several lines.
-func (s *syntaxScanner) scanFlow(offset int) {
+// scanFlowCollection advances to the end of a list [..] or mapping {..}, which may span several lines.
+func (s *syntaxScanner) scanFlowCollection(offset int) {
 	type bracket struct {
 		line, offset int
 		c            byte

@@ -17,7 +17,7 @@ type Scalar interface {
 	ParseScalar(text string) error
 }
 
-// Based is implemented by values whose canonical form is an integer or a
+// Based is implemented by values that [Canonical] encodes as a single integer or string. Base returns that integer or
 // string.
 type Based interface{ Base() any }
 

@@ -20,9 +20,9 @@ import (
 const (
 	// maxDeliveries limits the length of a run, because every trial has to repeat the run.
 	maxDeliveries = 8000
-	// samplesPerShape is the number of deliveries with the same shape that are examined in one run.
+	// samplesPerShape is the number of delivered messages that are examined per deliveryShape in one run.
 	samplesPerShape = 2
-	// maxTrials is the number of statements on which one change of one field is tried.
+	// maxTrials limits how often each kind of tampering is tried on a field. Each trial uses a different message.
 	maxTrials = 3
 )
 
@@ -30,14 +30,15 @@ const (
 // proof (MAC or signature) of its own, and its seal does not cover all of it.
 const unsealedMarker = ".(unsealed)"
 
-// Run executes one deterministic simulation. It must pass its configuration to configure first, and must end without
-// an error if a node panics.
+// Run executes one deterministic simulation. It must call the function configure on its configuration before it starts.
+// It must return nil if a node panics.
 type Run func(configure func(*netsim.Config)) error
 
 // Checker collects the statements of one protocol, which are the structs that hold a MAC or signature. It tampers with
 // their fields and checks that receivers can detect each change.
 type Checker struct {
-	// TrustLinks accepts messages without a seal or a proof, as a crash fault tolerant protocol may send them.
+	// TrustLinks makes the checker accept messages without any MAC or signature. Set it for crash fault tolerant
+	// protocols, which may send such messages.
 	TrustLinks bool
 	// Counts has the number of changes that authentication detected (Bound), and the number for which the receiver did
 	// not verify the proof (Dropped). Check updates it.
@@ -51,8 +52,8 @@ type Checker struct {
 type testedField struct {
 	trials    map[fields.Change][]trial // the cheapest trials for each change
 	lastValue reflect.Value             // the value in the previous statement
-	// missingFromHash records whether the value was ever absent from the hashed input of a statement. The key is the
-	// result of statement.wasChecked.
+	// missingFromHash records whether the field's value was ever missing from the bytes hashed for a MAC or signature.
+	// The key true is for statements that the receiver authenticated, and false for the others.
 	missingFromHash map[bool]bool
 	exempt          bool // see statement.isExempt
 	is64Bit         bool // 64-bit integers are often truncated by mistake
@@ -73,7 +74,7 @@ type deliveryShape struct {
 
 // Record executes a run and collects its statements.
 func (c *Checker) Record(run Run) error {
-	t := &tap{proofs: map[proofPrefix]claim{}, preimages: map[protocols.Digest][]byte{}}
+	t := &tap{proofs: map[proofPrefix]proofInput{}, preimages: map[protocols.Digest][]byte{}}
 	var samples []*delivery
 	counts := map[deliveryShape]int{}
 	t.onDelivery = func(node protocols.Node, d *delivery) {
@@ -102,11 +103,11 @@ func (c *Checker) Record(run Run) error {
 		statements := t.statementsOf(d, all)
 		c.coverage.add(all, statements)
 		for _, s := range statements {
-			if len(s.proofs) == 0 && c.TrustLinks {
+			if len(s.proofPositions) == 0 && c.TrustLinks {
 				continue
 			}
-			c.addChanges(s, all, statements, t.inputsOf(s))
-			c.addReplay(s, all, samples)
+			c.addChangeTrials(s, all, statements, t.hashInputsOf(s))
+			c.addReplayTrials(s, all, samples)
 		}
 	}
 	return nil
@@ -122,14 +123,16 @@ func (c *Checker) fieldNamed(name string) *testedField {
 // nameOf names a field after the type of an enclosing struct, as in "xpaxos.Commit.View".
 func nameOf(outer, f fields.Field) string { return outer.Type().String() + f.Path[len(outer.Path):] }
 
-func (c *Checker) addChanges(s *statement, all []fields.Field, others []*statement, inputs [][]byte) {
-	for i := all[s.position].End - 1; i > s.position; i-- { // backwards: a digest most likely omits a list's last element
+func (c *Checker) addChangeTrials(s *statement, all []fields.Field, others []*statement, inputs [][]byte) {
+	// Iterate backwards to try the last element of each list first, because a faulty digest most likely omits that
+	// element.
+	for i := all[s.position].End - 1; i > s.position; i-- {
 		f := all[i]
-		if len(f.Changes()) == 0 || c.coverage.reasons["any "+nameOf(all[enclosingStruct(all, i)], f)] != "" {
+		if len(f.Changes()) == 0 || c.coverage.exceptionReasons["any "+nameOf(all[enclosingStruct(all, i)], f)] != "" {
 			continue
 		}
 		name := nameOf(all[s.position], f)
-		if len(s.proofs) == 0 {
+		if len(s.proofPositions) == 0 {
 			name = all[0].Type().String() + unsealedMarker + f.Path
 		}
 		sub := c.fieldNamed(name)
@@ -144,37 +147,37 @@ func (c *Checker) addChanges(s *statement, all []fields.Field, others []*stateme
 			continue
 		}
 		if sub.lastValue.IsValid() && !reflect.DeepEqual(sub.lastValue.Interface(), f.Interface()) {
-			sub.add(trial{statement: s, field: i, change: otherValue, value: sub.lastValue, target: s.delivery})
+			sub.add(trial{statement: s, field: i, change: substituteValue, value: sub.lastValue, target: s.delivery})
 		}
 		sub.lastValue, sub.is64Bit = f.Value, f.Kind() == reflect.Uint64 || f.Kind() == reflect.Int64
-		sub.missingFromHash[s.wasChecked()] = sub.missingFromHash[s.wasChecked()] || !s.namesSigner(all, i) &&
+		sub.missingFromHash[s.wasAuthenticated()] = sub.missingFromHash[s.wasAuthenticated()] || !s.isSignerField(all, i) &&
 			!occursIn(f, inputs)
 	}
 }
 
-// addReplay adds trials that replay the statement's message in another instance or epoch. Each trial replaces a sampled
-// message that has the same type but another path.
-func (c *Checker) addReplay(s *statement, all []fields.Field, samples []*delivery) {
-	if len(s.proofs) == 0 || !s.wasChecked() {
+// addReplayTrials adds trials that replay the statement's message in another instance or epoch. Each trial replaces a
+// sampled message that has the same type but another path.
+func (c *Checker) addReplayTrials(s *statement, all []fields.Field, samples []*delivery) {
+	if len(s.proofPositions) == 0 || !s.wasAuthenticated() {
 		return
 	}
 	for _, d := range samples {
 		if d.envelope.Type == s.envelope.Type && d.envelope.Path != s.envelope.Path && len(d.trace.verifications) > 0 {
 			name := all[s.position].Type().String() + ".(path)"
-			c.fieldNamed(name).add(trial{statement: s, change: otherPath, target: d})
+			c.fieldNamed(name).add(trial{statement: s, change: replayOnOtherPath, target: d})
 		}
 	}
 }
 
-// add adds a trial, and keeps only the best maxTrials for its change. It prefers statements that the receiver
-// authenticated, and then deliveries that come early in their runs.
+// add adds a trial, and keeps at most maxTrials trials for each kind of change. It prefers trials on statements that
+// the receiver authenticated. Among those, it prefers messages that are delivered early in a run.
 func (s *testedField) add(x trial) {
 	list := s.trials[x.change]
 	if slices.ContainsFunc(list, func(o trial) bool { return o.delivery == x.delivery }) {
 		return
 	}
 	cost := func(x trial) int {
-		if !x.wasChecked() {
+		if !x.wasAuthenticated() {
 			return x.target.number + 2*maxDeliveries
 		}
 		if len(x.recomputedDigests) == 0 {
@@ -195,7 +198,9 @@ func (c *Checker) Check(ctx context.Context) (findings []string, err error) {
 			return nil, err
 		}
 		if message, _, ok := strings.Cut(name, unsealedMarker); ok && c.coverage.statementTypes[message] {
-			continue // this message type does hold a proof, but the tap missed one that a Byzantine node created
+			// Skip a false finding: this message type does have a MAC or signature. The tap did not recognise it in this
+			// message, because a Byzantine node created it.
+			continue
 		}
 		if s := c.testedFields[name]; !s.exempt && !c.coverage.hasException(name) {
 			finding, err := c.check(s)
@@ -211,31 +216,32 @@ func (c *Checker) Check(ctx context.Context) (findings []string, err error) {
 }
 
 func (c *Checker) check(s *testedField) (finding string, err error) {
-	var changes [bound + 1][]string
+	var changes [resultBound + 1][]string
 	var carrier string
 	for _, change := range slices.Sorted(maps.Keys(s.trials)) {
-		best := dropped
+		best := resultDropped
 		for _, x := range s.trials[change] {
 			r, err := x.perform()
 			if err != nil {
 				return "", err
 			}
-			if best, carrier = max(best, r), x.envelope.Type.Name; best == bound {
+			if best, carrier = max(best, r), x.envelope.Type.Name; best == resultBound {
 				break
 			}
 		}
 		changes[best] = append(changes[best], string(change))
 	}
-	c.Counts.Bound += len(changes[bound])
-	c.Counts.Dropped += len(changes[dropped])
+	c.Counts.Bound += len(changes[resultBound])
+	c.Counts.Dropped += len(changes[resultDropped])
 	missing, checked := s.missingFromHash[true]
 	if !checked {
 		missing = s.missingFromHash[false]
 	}
-	unproven := len(changes[bound]) == 0 || s.is64Bit && slices.Contains(changes[dropped], string(fields.HighBit))
+	unproven := len(changes[resultBound]) == 0 || s.is64Bit &&
+		slices.Contains(changes[resultDropped], string(fields.HighBit))
 	switch {
-	case len(changes[accepted]) > 0:
-		return fmt.Sprintf("%s still verifies after a change (%s)", carrier, strings.Join(changes[accepted], ", ")), nil
+	case len(changes[resultAccepted]) > 0:
+		return fmt.Sprintf("%s still verifies after a change (%s)", carrier, strings.Join(changes[resultAccepted], ", ")), nil
 	case missing && unproven:
 		return fmt.Sprintf("the value is not in the input of any digest that %s authenticates", carrier), nil
 	}

@@ -15,28 +15,29 @@ import (
 
 // Coverage finds the message types, fields and proofs that the protocols define but that no checker has seen.
 type Coverage struct {
-	reasons map[string]string
-	// expected maps the names of types, fields and proofs to the type that they belong to.
+	exceptionReasons map[string]string
+	// expected holds the names of the types, fields and proofs that the runs should cover. It maps each name to the Go
+	// type that it belongs to.
 	expected map[string]reflect.Type
 	seen     map[string]bool
 	// messageTypes and statementTypes hold the names of the types that are already in the map expected.
 	messageTypes, statementTypes map[string]bool
 }
 
-// NewCoverage returns an empty coverage. The parameter reasons lists exceptions in addition to the built-in ones. Each
-// key is the name in a finding, or a prefix of that name that ends before a dot. Each value explains why the finding is
-// harmless.
+// NewCoverage returns an empty Coverage. The parameter reasons lists findings to ignore, in addition to the built-in
+// exceptions. Each key is a dotted name such as "xpaxos.Commit.View", or a prefix such as "xpaxos.Commit". Each value
+// explains why the finding is harmless.
 func NewCoverage(reasons map[string]string) *Coverage {
 	c := &Coverage{
-		reasons: maps.Clone(includedReasons), expected: map[string]reflect.Type{}, seen: map[string]bool{},
+		exceptionReasons: maps.Clone(builtinExceptions), expected: map[string]reflect.Type{}, seen: map[string]bool{},
 		messageTypes: map[string]bool{}, statementTypes: map[string]bool{},
 	}
-	maps.Copy(c.reasons, reasons)
+	maps.Copy(c.exceptionReasons, reasons)
 	return c
 }
 
 func (c *Coverage) hasException(name string) bool {
-	for prefix, reason := range c.reasons {
+	for prefix, reason := range c.exceptionReasons {
 		if fields.Within(name, prefix) && strings.TrimSpace(reason) != "" {
 			return true
 		}
@@ -46,8 +47,9 @@ func (c *Coverage) hasException(name string) bool {
 
 func proofName(t protocols.Tag) string { return fmt.Sprintf("proof %#04x", uint16(t)) }
 
-// addExpected adds a run's message types and kinds of proof to the expected set. A completely sealed message needs no
-// trial unless it holds a proof. Therefore only its byte strings, which could be proofs, are expected.
+// addExpected adds a run's message types and kinds of proof (MAC or signature) to c.expected. If the envelope's seal
+// authenticates a whole message, only the proofs inside that message need testing. For such a message, addExpected adds
+// only the byte string fields, because they could be proofs.
 func (c *Coverage) addExpected(t *tap, trustLinks bool) {
 	for _, mt := range t.table.Types() {
 		typ := reflect.TypeOf(mt.New()).Elem()
@@ -95,10 +97,10 @@ func (c *Coverage) add(all []fields.Field, statements []*statement) {
 		for _, f := range all[s.position:outer.End] {
 			c.seen[nameOf(outer, f)] = true
 		}
-		for _, claim := range s.claims {
+		for _, claim := range s.proofInputs {
 			c.seen[proofName(claim.tag)] = true
 		}
-		if typ := outer.Type(); len(s.proofs) > 0 && !c.statementTypes[typ.String()] {
+		if typ := outer.Type(); len(s.proofPositions) > 0 && !c.statementTypes[typ.String()] {
 			c.statementTypes[typ.String()] = true
 			for _, f := range fields.Of(fields.Example(typ)) {
 				c.expected[typ.String()+f.Path] = typ

@@ -1,35 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package binding tests that MACs and signatures bind every field of the statements that carry them. It needs only the
-// message table and a simulation, so a new message type is tested without any declaration.
+// Package binding tests that MACs and signatures cover every field of the structs that carry them. It needs only the
+// message table and a simulation, so it tests new message types automatically.
 //
 // # Statements
 //
-// A [Checker] taps the correct nodes of some runs and records what they hash, sign and verify. A statement is a struct,
-// at any depth of a delivered message, that holds a MAC or a signature. A list of signers and signatures belongs to the
-// struct around it. A message that its seal does not cover completely is also a statement. The seal never counts for a
-// statement with a proof of its own, because the seal is lost when the statement is forwarded.
+// A proof is a MAC or signature inside a message. A seal is the MAC or signature on the message's envelope. A statement
+// is a struct, at any depth of a delivered message, that holds a proof. A list of signers and signatures counts as the
+// proof of the enclosing struct. A whole message is also a statement if its seal does not cover all fields.
+//
+// A statement with its own proof must not rely on the seal, because the seal is lost when the statement is forwarded.
 //
 // # Trials
 //
-// For each field of each type of statement, the checker repeats a run up to the delivery and falsifies the field: it
-// flips the low bit, flips the high bit, changes the length, or substitutes the value of another statement, which
-// replays the proof under another view, instance, epoch or request. It also delivers whole messages on the path of
-// another instance or epoch. All verifications succeed during that step, so that an inner proof cannot hide a gap in
-// an outer one. A trial has one of three results:
+// A [Checker] first records what the correct nodes of some runs hash, sign and verify. It then tests each field of each
+// statement type in trials. A trial repeats a run up to the statement's delivery, and tampers with the field. It flips
+// the low or high bit, changes the length, or substitutes the value from another statement. The substitution replays
+// the proof for another view, instance, epoch or request. Other trials deliver a whole message to another instance or
+// epoch.
 //
-//   - Bound: the receiver verifies the statement's proof against another digest, signer or path, or it computes another
-//     value for a digest that the statement carries, such as a batch digest.
-//   - Accepted: it verifies and computes the same values as before. This is a finding.
-//   - Dropped: it does not verify the proof, for example because it is in another view. A receiver in that view might
-//     accept the statement, so the field must occur at full width in the hashed input of every recorded proof.
+// All verifications are forced to succeed during that delivery. Otherwise an inner proof could fail first, and hide
+// that the outer proof omits the field. A trial has one of three results:
 //
-// Message types, fields and kinds of proof that no run showed are findings too. reasons.go lists the exceptions.
+//   - Bound: the receiver would detect the change. It verifies the proof against a different digest, signer or path.
+//     Alternatively, it computes a different value for a digest in the statement, such as a batch digest.
+//   - Accepted: the receiver verifies and computes the same values as before. The checker reports this as a finding.
+//   - Dropped: the receiver does not verify the proof, for example because the statement now names another view. A
+//     receiver in that view might accept the statement. The checker therefore requires the field's full value to occur
+//     in the hashed input of every recorded proof.
+//
+// The checker also reports message types, fields and kinds of proof that occurred in no run. reasons.go lists the
+// exceptions.
 //
 // # Limits
 //
 // The checker does not test that a handler acts on a failed verification; mutation testing does. It does not decode
-// statements inside byte strings, and cannot change the inputs of digests that receivers compute from their own state,
-// such as history chains. If all changes of a field are dropped, it cannot check a boolean or a value that is always
-// zero. The digests_test.go of each package therefore also tests the digest functions directly, with [fields.Unbound].
+// statements inside byte strings. It cannot change the inputs of digests that receivers compute from their own state,
+// such as history chains. It cannot check a boolean or always-zero field whose trials all end as Dropped. The
+// digests_test.go of each package therefore also tests the digest functions directly, with [fields.Unbound].
 package binding

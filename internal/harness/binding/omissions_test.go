@@ -58,21 +58,21 @@ type vote = xpaxos.Checkpoint
 
 // voter signs one vote in each of two instances. Its handler verifies the votes of view 7.
 type voter struct {
-	env            protocols.Env
-	omit           func(*vote)
-	signsOuterPath bool // the signatures do not name the instance
+	env               protocols.Env
+	omitFromDigest    func(*vote)
+	omitsInstancePath bool // the signatures do not name the instance
 }
 
 func (v *voter) instance(path string) protocols.Env {
-	if v.signsOuterPath {
+	if v.omitsInstancePath {
 		return v.env
 	}
 	return v.env.Sub(path)
 }
 
 func (v *voter) digest(m vote) protocols.Digest {
-	if v.omit != nil {
-		v.omit(&m)
+	if v.omitFromDigest != nil {
+		v.omitFromDigest(&m)
 	}
 	return v.env.Auth().Digest(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(m.Digest[:], m.View), m.Seq))
 }
@@ -112,10 +112,11 @@ func (v voter) setup() cluster.Setup {
 func TestCheckerFindsOmissionsBehindASeal(t *testing.T) {
 	require.Empty(t, findUnboundFields(t, NewCoverage(nil), voter{}.setup))
 	for field, v := range map[string]voter{
-		"View":   {omit: func(m *vote) { m.View = 0 }}, // the handler drops every changed view
-		"Seq":    {omit: func(m *vote) { m.Seq &= 1<<32 - 1 }},
-		"Digest": {omit: func(m *vote) { clear(m.Digest[16:]) }},
-		"(path)": {signsOuterPath: true},
+		// The handler ignores votes for other views, so it never verifies a vote whose view was changed.
+		"View":   {omitFromDigest: func(m *vote) { m.View = 0 }},
+		"Seq":    {omitFromDigest: func(m *vote) { m.Seq &= 1<<32 - 1 }},
+		"Digest": {omitFromDigest: func(m *vote) { clear(m.Digest[16:]) }},
+		"(path)": {omitsInstancePath: true},
 	} {
 		name := "xpaxos.Checkpoint." + field
 		require.Equal(t, []string{name}, findUnboundFields(t, NewCoverage(map[string]string{name: " "}), v.setup))

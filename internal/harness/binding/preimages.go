@@ -15,23 +15,25 @@ import (
 )
 
 const (
-	// maxDigestDepth is the number of levels of nested digests that inputsOf expands. Without a limit, a hash chain would
-	// lead back to the start of the run.
+	// maxDigestDepth is the number of levels of nested digests that hashInputsOf expands. Without a limit, a hash chain
+	// would lead back to the start of the run.
 	maxDigestDepth = 4
-	// maxDomainBytes is the longest domain separator in front of an encoded message, in bytes.
-	maxDomainBytes = 48
+	// maxDomainSeparatorBytes is the longest domain separator in front of an encoded message, in bytes.
+	maxDomainSeparatorBytes = 48
 )
 
-// inputsOf returns the digests that a statement authenticates, and the bytes that were hashed to compute them.
-func (t *tap) inputsOf(s *statement) (inputs [][]byte) {
+// hashInputsOf returns the digests that a statement authenticates, and the bytes that were hashed to compute them.
+func (t *tap) hashInputsOf(s *statement) (inputs [][]byte) {
 	level, seen := slices.Clone(s.recomputedDigests), map[protocols.Digest]bool{}
-	for _, c := range s.claims {
+	for _, c := range s.proofInputs {
 		level, inputs = append(level, c.digest), append(inputs, c.digest[:])
 	}
 	for _, v := range s.verifications {
 		level = append(level, v.digest)
 	}
-	if s.wasChecked() && len(s.proofs) > 0 { // skip opaque digests: the receiver cannot compare their input with a field
+	// Skip the digests that the receiver did not recompute. The receiver never sees their inputs, so they do not protect
+	// any field.
+	if s.wasAuthenticated() && len(s.proofPositions) > 0 {
 		for _, d := range s.opaqueDigests {
 			seen[d] = true
 		}
@@ -81,7 +83,7 @@ func hasInteger(input []byte, v uint64, size uintptr, encoded []byte) bool {
 
 // encodedMessage returns the MessagePack tuple that follows the printable domain separator of an input, or nil.
 func encodedMessage(input []byte) []byte {
-	for i := 0; i < maxDomainBytes && len(input) > 0 && input[0] < 0x80; i++ {
+	for i := 0; i < maxDomainSeparatorBytes && len(input) > 0 && input[0] < 0x80; i++ {
 		input = input[1:]
 	}
 	if rest, err := msgp.Skip(input); err != nil || len(rest) > 0 || msgp.NextType(input) != msgp.ArrayType {

@@ -22,7 +22,7 @@ type scheduleSet struct {
 	seeds                      int
 }
 
-func requireBound(t *testing.T, coverage *Coverage, list ...scheduleSet) {
+func requireFieldsAuthenticated(t *testing.T, coverage *Coverage, list ...scheduleSet) {
 	t.Helper()
 	c := NewChecker(coverage)
 	for _, s := range list {
@@ -48,26 +48,26 @@ func report(t *testing.T, findings []string) {
 }
 
 func TestChainIsBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil), scheduleSet{protocol: "chain", strategy: "views", seeds: 6})
+	requireFieldsAuthenticated(t, NewCoverage(nil), scheduleSet{protocol: "chain", strategy: "views", seeds: 6})
 }
 
 func TestRBFTIsBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil), scheduleSet{protocol: "rbft", strategy: "members", seeds: 2})
+	requireFieldsAuthenticated(t, NewCoverage(nil), scheduleSet{protocol: "rbft", strategy: "members", seeds: 2})
 }
 
 func TestXPaxosIsBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil),
+	requireFieldsAuthenticated(t, NewCoverage(nil),
 		scheduleSet{protocol: "xpaxos", strategy: "views", option: "detect=true", seeds: 10})
 }
 
 func TestPackedProposalsAndRepliesAreBound(t *testing.T) {
 	for _, name := range []string{"pbft", "xpaxos"} {
-		requireBound(t, NewCoverage(nil), scheduleSet{protocol: name, strategy: "views", option: "edge=true", seeds: 3})
+		requireFieldsAuthenticated(t, NewCoverage(nil), scheduleSet{protocol: name, strategy: "views", option: "edge=true", seeds: 3})
 	}
 }
 
 func TestFollowersAreBound(t *testing.T) {
-	requireBound(t, NewCoverage(nil), scheduleSet{protocol: "pbft", strategy: "followers", seeds: 1})
+	requireFieldsAuthenticated(t, NewCoverage(nil), scheduleSet{protocol: "pbft", strategy: "followers", seeds: 1})
 }
 
 func TestEveryStatementIsSeenAndBound(t *testing.T) {
@@ -96,7 +96,7 @@ func TestEveryStatementIsSeenAndBound(t *testing.T) {
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			ran++
-			requireBound(t, coverage, cases[name]...)
+			requireFieldsAuthenticated(t, coverage, cases[name]...)
 		})
 	}
 	if ran == len(names) {

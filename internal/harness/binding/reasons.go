@@ -4,20 +4,20 @@ package binding
 
 // Reasons that apply to several fields.
 const (
-	reasonOwnProof    = "It carries proofs of its own, and is tested as a separate statement."
-	reasonSealed      = "It is the sender's own claim and is not forwarded, so the seal suffices."
-	reasonTLS         = "Followers share no MAC keys. TLS identifies the sender, and certificates prove the ledger's data."
-	reasonDigest      = "The receiver uses the requests only if their digest occurs in an authenticated statement."
-	reasonDerived     = "The receiver checks the alleged offence against the signed messages inside."
-	reasonMerklePath  = "It only shapes the Merkle path from the reply to the signed root."
-	reasonPlainGossip = "Gossip without accountability authenticates only the updates."
-	reasonRare        = "Few schedules deliver it; digests_test.go of its package tests what is signed."
-	reasonNoProof     = "The bytes are a payload, not a MAC or a signature."
+	reasonOwnProof        = "It carries proofs of its own, and is tested as a separate statement."
+	reasonSealed          = "It is the sender's own claim and is not forwarded, so the seal suffices."
+	reasonTLS             = "Followers share no MAC keys. TLS identifies the sender, and certificates prove the ledger's data."
+	reasonDigest          = "The receiver uses the requests only if their digest occurs in an authenticated statement."
+	reasonDerived         = "The receiver checks the alleged offence against the signed messages inside."
+	reasonMerklePath      = "It only shapes the Merkle path from the reply to the signed root."
+	reasonPlainGossip     = "Gossip without accountability authenticates only the updates."
+	reasonRarelyDelivered = "Few schedules deliver it; digests_test.go of its package tests what is signed."
+	reasonNoProof         = "The bytes are a payload, not a MAC or a signature."
 )
 
-// includedReasons lists the findings that are harmless in the included protocols. A key is the name in a finding, or a
-// prefix that ends before a dot. "any T.F" stands for field F of type T inside any statement.
-var includedReasons = map[string]string{
+// builtinExceptions lists the findings that are harmless in the included protocols. A key is the name in a finding, or
+// a prefix that ends before a dot. "any T.F" stands for field F of type T inside any statement.
+var builtinExceptions = map[string]string{
 	"any protocols.Request.Auth": "One request may have several valid authenticators. Where an outer digest must " +
 		"cover them (PBFT, RBFT, XPaxos), digests_test.go tests it.",
 	"any protocols.Request.Signed": "It only selects how Auth is verified, and a MAC never verifies as a signature.",
@@ -96,13 +96,13 @@ var includedReasons = map[string]string{
 	"unseen follow.State":                 reasonNoProof,
 	"unseen follow.Submit":                reasonNoProof,
 	"unseen blocks.Piece.Proof":           "It encodes an smr.Certificate, which is tested in other messages.",
-	"unseen epoch.Link.Record.Settings":   reasonRare,
-	"unseen pag.Accuse":                   reasonRare,
-	"unseen pag.Answer":                   reasonRare,
-	"unseen pag.Statement":                reasonRare,
-	"unseen roster.Petition":              reasonRare,
-	"unseen tendermint.Proposal.Requests": reasonRare,
+	"unseen epoch.Link.Record.Settings":   reasonRarelyDelivered,
+	"unseen pag.Accuse":                   reasonRarelyDelivered,
+	"unseen pag.Answer":                   reasonRarelyDelivered,
+	"unseen pag.Statement":                reasonRarelyDelivered,
+	"unseen roster.Petition":              reasonRarelyDelivered,
+	"unseen tendermint.Proposal.Requests": reasonRarelyDelivered,
 	"unseen xpaxos.packedVCFinal":         "It needs nine replicas, and is verified as the VC-FINAL that it encodes.",
-	"unseen xpaxos.VCFinal.Set.Confirms":  reasonRare,
-	"unseen xpaxos.ViewChange.Confirms":   reasonRare,
+	"unseen xpaxos.VCFinal.Set.Confirms":  reasonRarelyDelivered,
+	"unseen xpaxos.ViewChange.Confirms":   reasonRarelyDelivered,
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// CheckProtocol records and checks the schedules of one protocol, and returns the findings as an error. Unseen types of
-// this module are not findings here: the tests of this package cover them across all included protocols.
+// CheckProtocol runs a [Checker] on the fault schedules of one protocol, and returns the findings as an error. It
+// reports a type that occurred in no run only if the type is declared outside edgebft. The tests of this package cover
+// edgebft's own types.
 func CheckProtocol(ctx context.Context, cat *scenario.Catalog, name string, seeds int,
 	reasons map[string]string,
 ) error {
@@ -49,7 +50,8 @@ func (c *Checker) RecordSchedules(ctx context.Context, cat *scenario.Catalog, sp
 		if s.Checks.Throughput || s.Checks.Timely {
 			continue
 		}
-		s.Crypto, s.Checks.Restarts = scenario.Default().Crypto, false // both only slow the run down
+		// Use the default cryptography and disable the restart check. Other settings would only slow the run down.
+		s.Crypto, s.Checks.Restarts = scenario.Default().Crypto, false
 		err := c.Record(func(configure func(*netsim.Config)) error {
 			simulator.Configure(configure)
 			if _, err := space.Run(simulator, s); err != nil {

@@ -16,8 +16,10 @@ import (
 type statement struct {
 	*delivery
 	position int
-	proofs   []int   // positions of the proofs; empty if the message is a statement only because its seal is incomplete
-	claims   []claim // the signers, contexts and digests that the proofs authenticate
+	// proofPositions locates the statement's MACs and signatures. It is empty for a message that has none, and that is
+	// tested because its envelope's seal does not cover every field.
+	proofPositions []int
+	proofInputs    []proofInput // the signers, contexts and digests that the proofs authenticate
 	// verifications holds the receiver's checks of the proofs. recomputedDigests holds the digests in the statement that
 	// the receiver also computed itself.
 	verifications     []verification
@@ -26,9 +28,9 @@ type statement struct {
 	opaqueDigests []protocols.Digest
 }
 
-// wasChecked reports whether the receiver authenticated the statement when it arrived.
-func (s *statement) wasChecked() bool {
-	return len(s.verifications) > 0 || len(s.proofs) == 0 && len(s.recomputedDigests) > 0
+// wasAuthenticated reports whether the receiver authenticated the statement when it arrived.
+func (s *statement) wasAuthenticated() bool {
+	return len(s.verifications) > 0 || len(s.proofPositions) == 0 && len(s.recomputedDigests) > 0
 }
 
 func isFullySealed(mt *protocols.MessageType) bool {
@@ -50,10 +52,10 @@ func (t *tap) statementsOf(d *delivery, all []fields.Field) (list []*statement) 
 		}
 		if _, ok := t.proofs[proofPrefix(f.Bytes())]; ok {
 			s := at(statementPosition(all, i))
-			s.proofs = append(s.proofs, i)
+			s.proofPositions = append(s.proofPositions, i)
 			for chunk := range slices.Chunk(f.Bytes(), len(proofPrefix{})) {
 				if c, ok := t.proofs[proofPrefix(chunk)]; ok {
-					s.claims = append(s.claims, c)
+					s.proofInputs = append(s.proofInputs, c)
 				}
 			}
 			for _, v := range d.trace.verifications {
@@ -63,7 +65,7 @@ func (t *tap) statementsOf(d *delivery, all []fields.Field) (list []*statement) 
 			}
 		}
 	}
-	if mt := d.envelope.Type; !isFullySealed(mt) && len(at(0).proofs) == 0 && mt.Seal == protocols.SealNone {
+	if mt := d.envelope.Type; !isFullySealed(mt) && len(at(0).proofPositions) == 0 && mt.Seal == protocols.SealNone {
 		at(0).verifications = d.trace.verifications // the proofs of nested statements may also cover the outer fields
 	}
 	for _, s := range list {
@@ -81,7 +83,7 @@ func (t *tap) statementsOf(d *delivery, all []fields.Field) (list []*statement) 
 // statementPosition returns the position of the statement that a proof belongs to.
 func statementPosition(all []fields.Field, proof int) int {
 	i := enclosingStruct(all, proof)
-	if i > 0 && onlyNamesSigners(all[i].Type()) {
+	if i > 0 && holdsOnlySignersAndProof(all[i].Type()) {
 		return enclosingStruct(all, i)
 	}
 	return i
@@ -96,8 +98,9 @@ func enclosingStruct(all []fields.Field, i int) int {
 	return max(i, 0)
 }
 
-// onlyNamesSigners reports whether a struct with a proof has at most one other field: a node id, a rank or a bitmap.
-func onlyNamesSigners(t reflect.Type) bool {
+// holdsOnlySignersAndProof reports whether a struct with a proof has at most one other field: a node id, a rank or a
+// bitmap.
+func holdsOnlySignersAndProof(t reflect.Type) bool {
 	for f := range t.Fields() {
 		element := f.Type
 		for element.Kind() == reflect.Slice {
@@ -110,25 +113,26 @@ func onlyNamesSigners(t reflect.Type) bool {
 	return t.NumField() <= 2
 }
 
-// isExempt reports whether a field needs no trial for this statement. That is the case if the field is or contains one
-// of the statement's proofs, or if the message is unsealed and the field belongs to a nested statement.
+// isExempt reports whether the checker may skip a field of this statement. It skips a field that is or contains one of
+// the statement's own MACs or signatures. In a message without any authentication of its own, it also skips the fields
+// of nested statements.
 func (s *statement) isExempt(all []fields.Field, field int, others []*statement) bool {
-	if slices.ContainsFunc(s.proofs, func(p int) bool { return fields.Within(all[p].Path, all[field].Path) }) {
+	if slices.ContainsFunc(s.proofPositions, func(p int) bool { return fields.Within(all[p].Path, all[field].Path) }) {
 		return true
 	}
-	return len(s.proofs) == 0 && s.envelope.Type.Seal == protocols.SealNone &&
+	return len(s.proofPositions) == 0 && s.envelope.Type.Seal == protocols.SealNone &&
 		slices.ContainsFunc(others, func(o *statement) bool {
 			return o != s && fields.Within(all[field].Path, all[o.position].Path)
 		})
 }
 
-// namesSigner reports whether a field only selects the key that verifies a proof.
-func (s *statement) namesSigner(all []fields.Field, field int) bool {
+// isSignerField reports whether a field only selects the key that verifies a proof.
+func (s *statement) isSignerField(all []fields.Field, field int) bool {
 	if id, ok := all[field].Interface().(protocols.NodeID); ok &&
-		slices.ContainsFunc(s.claims, func(c claim) bool { return c.signer == id }) {
+		slices.ContainsFunc(s.proofInputs, func(c proofInput) bool { return c.signer == id }) {
 		return true
 	}
 	outer := enclosingStruct(all, field)
-	return outer != s.position && slices.ContainsFunc(s.proofs,
+	return outer != s.position && slices.ContainsFunc(s.proofPositions,
 		func(p int) bool { return enclosingStruct(all, p) == outer })
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// claim holds the inputs of a proof (a MAC or signature): the signer, the context and the digest.
-type claim struct {
+// proofInput holds the inputs of a proof (a MAC or signature): the signer, the context and the digest.
+type proofInput struct {
 	signer  protocols.NodeID
 	signers string // the signers of an aggregate signature
 	path    string
@@ -24,12 +24,12 @@ type claim struct {
 
 // verification is a successful check of a proof.
 type verification struct {
-	claim
+	proofInput
 	proof []byte
 }
 
 func (v verification) equal(o verification) bool {
-	return v.claim == o.claim && bytes.Equal(v.proof, o.proof)
+	return v.proofInput == o.proofInput && bytes.Equal(v.proof, o.proof)
 }
 
 // trace records the hashing and the verifications for one delivery, both in the host's admission checks and in the
@@ -48,18 +48,19 @@ type tap struct {
 	// onDelivery is called in place of each handler, and must call deliver.
 	onDelivery func(node protocols.Node, d *delivery)
 
-	table        *protocols.MessageTable
-	hasher       protocols.Hasher // charges no CPU time
-	correctNodes map[protocols.NodeID]bool
-	deliveries   int
-	currentTrace *trace // nil between deliveries
-	acceptAll    bool
-	// proofs and preimages are nil in trials.
-	proofs    map[proofPrefix]claim
+	table           *protocols.MessageTable
+	hasher          protocols.Hasher // charges no CPU time
+	correctNodes    map[protocols.NodeID]bool
+	deliveryCount   int
+	currentTrace    *trace // nil between deliveries
+	acceptAllProofs bool
+	// proofs maps each MAC or signature to its inputs, and preimages maps each digest to the hashed bytes. Both are nil
+	// when a run is repeated for a trial.
+	proofs    map[proofPrefix]proofInput
 	preimages map[protocols.Digest][]byte
 }
 
-// delivery is a message at its receiver.
+// delivery records the arrival of one message at one node.
 type delivery struct {
 	run      Run
 	number   int // sequence number within the run
@@ -82,18 +83,19 @@ func (d *delivery) message() protocols.WireMessage {
 // endOfRun is the panic that ends a run from inside a handler.
 type endOfRun struct{}
 
-// execute executes a run under the tap.
+// execute runs a simulation with this tap installed.
 func (t *tap) execute(run Run) error {
 	t.correctNodes = map[protocols.NodeID]bool{}
 	return run(func(c *netsim.Config) { c.Tap, t.table, t.hasher = t, c.Table, netsim.KeysOf(c, 0) })
 }
 
-// admit starts a new trace. It records the proofs that the host verifies before the message reaches its handler.
-func (t *tap) admit(d *delivery, m protocols.WireMessage) *trace {
+// traceAdmission starts the trace of a delivery. It records the MACs and signatures that the host verifies before it
+// passes the message to the node's handler.
+func (t *tap) traceAdmission(d *delivery, m protocols.WireMessage) *trace {
 	t.currentTrace = &trace{digestCallSites: map[protocols.Digest]uintptr{}}
 	if parts := d.envelope.Type.Parts; parts != nil {
 		for i, p := range parts(nil, tappedHasher{d.hasher, t}, &d.envelope, m) {
-			t.recordVerification(claimOf(&p), p.Proof, d.verdicts.OK(i))
+			t.recordVerification(proofInputOf(&p), p.Proof, d.verdicts.OK(i))
 		}
 	}
 	return t.currentTrace
@@ -101,20 +103,21 @@ func (t *tap) admit(d *delivery, m protocols.WireMessage) *trace {
 
 // deliver passes m to a node and sets the trace of the delivery.
 func (t *tap) deliver(node protocols.Node, d *delivery, m protocols.WireMessage) {
-	d.trace = t.admit(d, m)
+	d.trace = t.traceAdmission(d, m)
 	envelope := d.envelope
 	node.Receive(&envelope, m, d.verdicts)
 	t.currentTrace = nil
 }
 
-func claimOf(p *protocols.Part) claim {
-	return claim{signer: p.Signer, path: p.Path, tag: p.Type, digest: p.Digest}
+func proofInputOf(p *protocols.Part) proofInput {
+	return proofInput{signer: p.Signer, path: p.Path, tag: p.Type, digest: p.Digest}
 }
 
-func (t *tap) recordVerification(c claim, proof []byte, valid bool) bool {
-	if valid = valid || t.acceptAll; valid && len(proof) > 0 && t.currentTrace != nil {
+func (t *tap) recordVerification(c proofInput, proof []byte, valid bool) bool {
+	if valid = valid || t.acceptAllProofs; valid && len(proof) > 0 && t.currentTrace != nil {
 		t.currentTrace.verifications = append(t.currentTrace.verifications, verification{c, bytes.Clone(proof)})
-		if len(proof) >= len(proofPrefix{}) && t.proofs[proofPrefix(proof)] == (claim{}) { // an aggregate or a Byzantine proof
+		// Record a proof whose creation the tap did not see: an aggregate signature, or a proof from a Byzantine node.
+		if len(proof) >= len(proofPrefix{}) && t.proofs[proofPrefix(proof)] == (proofInput{}) {
 			t.record(c, proof[:len(proofPrefix{})])
 		}
 	} else if t.currentTrace != nil {
@@ -125,7 +128,7 @@ func (t *tap) recordVerification(c claim, proof []byte, valid bool) bool {
 
 // record stores in t.proofs that the proof authenticates c, and returns the proof. A proof may consist of several MACs,
 // so each MAC-sized chunk becomes a key.
-func (t *tap) record(c claim, proof []byte) []byte {
+func (t *tap) record(c proofInput, proof []byte) []byte {
 	for mac := range slices.Chunk(proof, len(proofPrefix{})) {
 		if t.proofs != nil && len(mac) == len(proofPrefix{}) && proofPrefix(mac) != (proofPrefix{}) {
 			t.proofs[proofPrefix(mac)] = c
@@ -153,8 +156,8 @@ func (n tappedNode) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	}
 	body, _ := m.(protocols.WireMessage).MarshalMsg(nil) // cannot fail: the simulator has already encoded m
 	t := n.tap
-	t.deliveries++
-	t.onDelivery(n.Node, &delivery{number: t.deliveries, envelope: *e, body: body, verdicts: v, hasher: t.hasher})
+	t.deliveryCount++
+	t.onDelivery(n.Node, &delivery{number: t.deliveryCount, envelope: *e, body: body, verdicts: v, hasher: t.hasher})
 }
 
 type tappedEnv struct {
@@ -204,7 +207,7 @@ type tappedAuth struct {
 func (a tappedAuth) Digest(data []byte) protocols.Digest { return a.env.tap.digest(a.Auth, data) }
 
 func (a tappedAuth) recordOwnProof(t protocols.Tag, d protocols.Digest, proof []byte) []byte {
-	return a.env.tap.record(claim{signer: a.env.Self(), path: a.env.Path(), tag: t, digest: d}, proof)
+	return a.env.tap.record(proofInput{signer: a.env.Self(), path: a.env.Path(), tag: t, digest: d}, proof)
 }
 
 func (a tappedAuth) Sign(t protocols.Tag, d protocols.Digest) []byte {
@@ -220,10 +223,10 @@ func (a tappedAuth) MACs(t protocols.Tag, group protocols.Group, d protocols.Dig
 }
 
 func (a tappedAuth) VerifyPart(p *protocols.Part, index, size int) bool {
-	return a.env.tap.recordVerification(claimOf(p), p.Proof, a.Auth.VerifyPart(p, index, size))
+	return a.env.tap.recordVerification(proofInputOf(p), p.Proof, a.Auth.VerifyPart(p, index, size))
 }
 
 func (a tappedAuth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
-	c := claim{signer: protocols.Nobody, signers: fmt.Sprint(signers), path: a.env.Path(), tag: t, digest: d}
+	c := proofInput{signer: protocols.Nobody, signers: fmt.Sprint(signers), path: a.env.Path(), tag: t, digest: d}
 	return a.env.tap.recordVerification(c, sum, a.Aggregator.VerifySum(t, signers, d, sum))
 }

@@ -14,17 +14,17 @@ import (
 
 // These changes replay a proof in another context. They complement the changes of package fields.
 const (
-	otherValue fields.Change = "value of another statement"
-	otherPath  fields.Change = "path of another instance or epoch"
+	substituteValue   fields.Change = "value of another statement"
+	replayOnOtherPath fields.Change = "path of another instance or epoch"
 )
 
 // result is the outcome of a trial; see the package comment.
 type result int
 
 const (
-	dropped result = iota
-	accepted
-	bound
+	resultDropped result = iota
+	resultAccepted
+	resultBound
 )
 
 // trial is one attempt to deliver a statement after tampering with it.
@@ -32,17 +32,17 @@ type trial struct {
 	*statement
 	field  int
 	change fields.Change
-	value  reflect.Value // the substitute, if the change is otherValue
+	value  reflect.Value // the substitute, if the change is substituteValue
 	// target is the delivery that the falsified message replaces. It is the statement's own delivery, except for
-	// otherPath.
+	// replayOnOtherPath.
 	target *delivery
 }
 
 func (x trial) falsifiedMessage() protocols.WireMessage {
 	m := x.message()
 	switch f := fields.Of(m)[x.field]; x.change {
-	case otherPath:
-	case otherValue:
+	case replayOnOtherPath:
+	case substituteValue:
 		f.Set(x.value)
 	default:
 		f.Apply(x.change)
@@ -50,20 +50,21 @@ func (x trial) falsifiedMessage() protocols.WireMessage {
 	return m
 }
 
-// perform runs the trial. It first checks the falsified message against the seal and parts in the message table, and
-// repeats the simulation only if those do not detect the change.
+// perform runs the trial. It first tests whether the host's own checks (MessageType.Sealed and MessageType.Parts)
+// detect the tampering. It repeats the simulation only if they do not.
 func (x trial) perform() (result, error) {
 	d := *x.delivery
 	d.envelope.Path = x.target.envelope.Path
 	sealed := d.envelope.Type.Sealed
-	if sealed != nil && len(x.proofs) == 0 && !bytes.Equal(sealed(nil, x.message()), sealed(nil, x.falsifiedMessage())) {
-		return bound, nil
+	if sealed != nil && len(x.proofPositions) == 0 && !bytes.Equal(sealed(nil, x.message()),
+		sealed(nil, x.falsifiedMessage())) {
+		return resultBound, nil
 	}
-	if x.compare((&tap{acceptAll: true}).admit(&d, x.falsifiedMessage())) == bound {
-		return bound, nil
+	if x.compare((&tap{acceptAllProofs: true}).traceAdmission(&d, x.falsifiedMessage())) == resultBound {
+		return resultBound, nil
 	}
-	if !x.wasChecked() {
-		return dropped, nil
+	if !x.wasAuthenticated() {
+		return resultDropped, nil
 	}
 	t := new(tap)
 	t.onDelivery = func(node protocols.Node, next *delivery) {
@@ -72,46 +73,46 @@ func (x trial) perform() (result, error) {
 			return
 		}
 		if bytes.Equal(next.body, x.target.body) {
-			t.acceptAll, d.envelope.Type = true, next.envelope.Type
+			t.acceptAllProofs, d.envelope.Type = true, next.envelope.Type
 			t.deliver(node, &d, x.falsifiedMessage())
 		}
 		panic(endOfRun{})
 	}
 	if err := t.execute(x.run); err != nil {
-		return dropped, err
+		return resultDropped, err
 	}
-	if !t.acceptAll {
-		return dropped, errors.New("a repeated run delivered other messages; the protocol must be deterministic")
+	if !t.acceptAllProofs {
+		return resultDropped, errors.New("a repeated run delivered other messages; the protocol must be deterministic")
 	}
 	return x.compare(d.trace), nil
 }
 
 // compare returns the result of a trial by comparing the trace of the falsified statement with the original trace.
 func (s *statement) compare(after *trace) result {
-	r := accepted
+	r := resultAccepted
 	for _, before := range s.verifications {
 		repeated := false
 		for _, v := range after.verifications {
 			if bytes.Equal(v.proof, before.proof) {
 				if !slices.ContainsFunc(s.trace.verifications, v.equal) {
-					return bound
+					return resultBound
 				}
-				repeated = repeated || v.claim == before.claim
+				repeated = repeated || v.proofInput == before.proofInput
 			}
 		}
 		if !repeated {
-			r = dropped
+			r = resultDropped
 		}
 	}
 	var missing []uintptr // the call sites of digests that are no longer computed
 	for _, d := range s.recomputedDigests {
 		if after.digestCallSites[d] == 0 {
-			r, missing = dropped, append(missing, s.trace.digestCallSites[d])
+			r, missing = resultDropped, append(missing, s.trace.digestCallSites[d])
 		}
 	}
 	for d, site := range after.digestCallSites {
 		if s.trace.digestCallSites[d] == 0 && slices.Contains(missing, site) {
-			return bound
+			return resultBound
 		}
 	}
 	return r

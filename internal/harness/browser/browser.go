@@ -57,7 +57,8 @@ func Look(t *testing.T, page []byte, script string) string {
 func findChromium(t *testing.T) string {
 	t.Helper()
 	testenv.Needs(t, "Chromium")
-	// Debian's headless shell starts with a fifth of the CPU time. Its wrapper in PATH does not forward signals.
+	// Prefer Debian's headless shell, whose startup takes a fifth of Chromium's CPU time. Use the full path, because the
+	// wrapper in PATH does not forward signals.
 	const headlessShell = "/usr/lib/chromium/chromium-headless-shell"
 	for _, name := range []string{headlessShell, "chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {

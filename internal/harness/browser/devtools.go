@@ -56,7 +56,8 @@ func launch(t *testing.T) *devtools {
 	require.NoError(t, err)
 	defer output.Close()
 	cmd.ExtraFiles = []*os.File{input, output}
-	cmd.Stderr = io.Discard // makes Wait wait for the child processes, which write to the profile
+	// With Stderr set, cmd.Wait also waits for Chromium's child processes, which write to the profile directory.
+	cmd.Stderr = io.Discard
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		requests.Close()

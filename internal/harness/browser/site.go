@@ -23,8 +23,8 @@ import (
 // Site serves pages to a browser that can reach no other host. The browser keeps its profile between pages.
 type Site struct {
 	t               *testing.T
-	program         string
-	profile         string
+	chromiumPath    string
+	profileDir      string
 	server          *httptest.Server
 	pages           http.Handler
 	allowedFailures []string
@@ -50,9 +50,9 @@ func withReport(script string) string {
 // Content Security Policy allows them.
 const testPrefix = "/browser-test/"
 
-// watchScript runs first in a page. It records errors in window.faults, and defines until(), which waits for a
+// errorRecorderScript runs first in a page. It records errors in window.faults, and defines until(), which waits for a
 // condition.
-const watchScript = `window.faults = [];
+const errorRecorderScript = `window.faults = [];
 addEventListener('error', e => faults.push(e.message || 'not loaded: ' + (e.target.src || e.target.href)), true);
 addEventListener('unhandledrejection', e => faults.push(String(e.reason)));
 document.addEventListener('securitypolicyviolation', e => faults.push('against the policy: ' + e.violatedDirective + ' ' + e.blockedURI));
@@ -73,7 +73,10 @@ func Open(t *testing.T, pages http.Handler, refused ...string) *Site {
 	if testing.Short() {
 		t.Skip("browsers take long")
 	}
-	s := &Site{t: t, program: findChromium(t), profile: t.TempDir(), pages: pages, allowedFailures: refused, reports: make(chan report, 1)}
+	s := &Site{
+		t: t, chromiumPath: findChromium(t), profileDir: t.TempDir(),
+		pages: pages, allowedFailures: refused, reports: make(chan report, 1),
+	}
 	s.server = httptest.NewServer(s)
 	t.Cleanup(s.server.Close)
 	return s
@@ -98,7 +101,7 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/javascript")
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		fmt.Fprint(w, map[string]string{"watch.js": watchScript, "run.js": s.script}[name])
+		fmt.Fprint(w, map[string]string{"watch.js": errorRecorderScript, "run.js": s.script}[name])
 	default:
 		s.serve(w, r)
 	}
@@ -153,7 +156,7 @@ func (s *Site) Look(path string, width int, script string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()
 	var stderr bytes.Buffer
-	cmd := command(ctx, s.program, s.profile,
+	cmd := command(ctx, s.chromiumPath, s.profileDir,
 		fmt.Sprintf("--window-size=%d,850", max(width, minWindowWidth)), "--remote-debugging-port=0", s.server.URL+path)
 	cmd.Stderr = &stderr
 	require.NoError(s.t, cmd.Start())

@@ -14,9 +14,9 @@ import (
 // screenshotDirVariable is the environment variable that enables Tab.Screenshot.
 const screenshotDirVariable = "EDGEBFT_SCREENSHOTS"
 
-// usableScript defines the JavaScript helper usable(), which waits for a visible, enabled element. It also accepts all
-// confirmation dialogs.
-const usableScript = `window.usable = selector => until(() =>
+// elementHelperScript defines the JavaScript helper usable(), which waits for a visible, enabled element. It also
+// accepts all confirmation dialogs.
+const elementHelperScript = `window.usable = selector => until(() =>
   [...document.querySelectorAll(selector)].find(e => e.checkVisibility() && !e.disabled));
 window.confirm = () => true;
 `
@@ -37,7 +37,7 @@ func NewTab(t *testing.T, origin string) *Tab {
 	}
 	b := &Tab{t: t, origin: origin, tools: launch(t)}
 	b.call("Page.enable", object{}, nil)
-	b.call("Page.addScriptToEvaluateOnNewDocument", object{"source": watchScript + usableScript}, nil)
+	b.call("Page.addScriptToEvaluateOnNewDocument", object{"source": errorRecorderScript + elementHelperScript}, nil)
 	b.resize(1280)
 	return b
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package largestate makes the state of an application large without using memory for it, so that a test measures
-// the memory of everything else.
+// Package largestate pads an application's snapshots without keeping the padding in memory. A test can then measure how
+// much memory the rest of the system needs to handle a large state.
 package largestate
 
 import (

@@ -17,10 +17,10 @@ const processTimeout = 4 * Hang
 // After the timeout, the test fails with the command line. The process receives SIGQUIT, which makes a Go program print
 // its goroutines to standard error. Cleanup functions may run and stop these commands.
 func Command(t testing.TB, program string, args ...string) *exec.Cmd {
-	return commandWithin(t, processTimeout, program, args...)
+	return commandWithTimeout(t, processTimeout, program, args...)
 }
 
-func commandWithin(t testing.TB, limit time.Duration, program string, args ...string) *exec.Cmd {
+func commandWithTimeout(t testing.TB, limit time.Duration, program string, args ...string) *exec.Cmd {
 	ctx, expire := context.WithCancel(context.Background())
 	timer := time.AfterFunc(limit, expire)
 	t.Cleanup(func() { timer.Stop() })

@@ -23,7 +23,7 @@ func TestHungCommandFailsItsTest(t *testing.T) {
 	Unix(t, "signals")
 	r := &failureRecorder{TB: t}
 	for limit := time.Millisecond; ; limit *= 2 { // on a busy machine, a limit can expire before the start
-		cmd := commandWithin(r, limit, "cat")
+		cmd := commandWithTimeout(r, limit, "cat")
 		cmd.Dir, cmd.WaitDelay = t.TempDir(), time.Millisecond
 		_, err := cmd.StdinPipe()
 		require.NoError(t, err)

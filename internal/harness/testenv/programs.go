@@ -35,8 +35,8 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// Program returns the path of a command of this module, built with the given flags. The tests of a package share it and
-// must not change the file. Commands with the same flags are in one directory.
+// Program builds cmd/NAME with the given build flags, and returns the binary's path. All tests of a package share the
+// binary, so they must not modify it. Binaries that are built with the same flags are in the same directory.
 func Program(t testing.TB, name string, flags ...string) string {
 	t.Helper()
 	programs.Lock()

@@ -9,8 +9,8 @@ import (
 
 // These environment variables select the tests that run in addition to the quick ones.
 const (
-	allVariable  = "EDGEBFT_TEST_ALL"
-	longVariable = "EDGEBFT_TEST_LONG"
+	allTestsEnvVar  = "EDGEBFT_TEST_ALL"
+	longTestsEnvVar = "EDGEBFT_TEST_LONG"
 )
 
 func isSet(variable string) bool {
@@ -19,16 +19,16 @@ func isSet(variable string) bool {
 }
 
 // All reports whether the tests of make test-all run. The long tier includes them.
-func All() bool { return isSet(allVariable) || IsLong() }
+func All() bool { return isSet(allTestsEnvVar) || IsLong() }
 
 // IsLong reports whether the long tier runs, as with make test-long.
-func IsLong() bool { return isSet(longVariable) }
+func IsLong() bool { return isSet(longTestsEnvVar) }
 
 // Long skips a test that is too long to run on every change.
 func Long(t testing.TB) {
 	t.Helper()
 	if !IsLong() {
-		t.Skipf("belongs to the long tier: run make test-long, or set %s=1", longVariable)
+		t.Skipf("belongs to the long tier: run make test-long, or set %s=1", longTestsEnvVar)
 	}
 }
 
@@ -36,7 +36,7 @@ func Long(t testing.TB) {
 func Needs(t testing.TB, requirement string) {
 	t.Helper()
 	if !All() {
-		t.Skipf("needs %s: run make test-all, or set %s=1", requirement, allVariable)
+		t.Skipf("needs %s: run make test-all, or set %s=1", requirement, allTestsEnvVar)
 	}
 }
 

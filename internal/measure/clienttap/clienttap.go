@@ -22,14 +22,14 @@ type Listener struct {
 // Load wraps a load generator so that its events also reach the listener. The parameter first is the id of the
 // process's first client.
 func Load(inner protocols.Load, first protocols.NodeID, l Listener) protocols.Load {
-	t := &tapped{Load: inner, listener: l, firstClient: first}
+	t := &tappedLoad{Load: inner, listener: l, firstClient: first}
 	if _, ok := inner.(protocols.Restarter); ok {
 		return restartableLoad{t}
 	}
 	return t
 }
 
-type tapped struct {
+type tappedLoad struct {
 	protocols.Load
 	listener    Listener
 	firstClient protocols.NodeID
@@ -38,7 +38,7 @@ type tapped struct {
 }
 
 // Start implements protocols.Load.
-func (t *tapped) Start(env protocols.LoadEnv, clients int) {
+func (t *tappedLoad) Start(env protocols.LoadEnv, clients int) {
 	t.env, t.clients = env, clients
 	if t.listener.Started != nil {
 		t.listener.Started(env.Now(), clients)
@@ -47,7 +47,7 @@ func (t *tapped) Start(env protocols.LoadEnv, clients int) {
 }
 
 // Completed implements protocols.Load.
-func (t *tapped) Completed(client int, c protocols.Completion) {
+func (t *tappedLoad) Completed(client int, c protocols.Completion) {
 	if t.listener.Completed != nil {
 		t.listener.Completed(t.env.Now(), t.firstClient+protocols.NodeID(client), c)
 	}
@@ -55,7 +55,7 @@ func (t *tapped) Completed(client int, c protocols.Completion) {
 }
 
 // restartableLoad wraps a load that continues after a crash of its clients.
-type restartableLoad struct{ *tapped }
+type restartableLoad struct{ *tappedLoad }
 
 // Restarted implements protocols.Restarter.
 func (t restartableLoad) Restarted() error {
@@ -70,7 +70,7 @@ func (t restartableLoad) Restarted() error {
 // tappedEnv wraps the load's LoadEnv to report invocations to the listener.
 type tappedEnv struct {
 	protocols.LoadEnv
-	t *tapped
+	t *tappedLoad
 }
 
 // Invoke implements protocols.LoadEnv.

@@ -39,12 +39,12 @@ func (s *restartingLoad) Restarted() error {
 // host records the invocations that it receives.
 type host struct {
 	protocols.LoadEnv
-	list *[]string
+	events *[]string
 }
 
 func (h host) Now() protocols.Time { return 7 }
 func (h host) Invoke(client int, id uint64, _ []byte) {
-	*h.list = append(*h.list, fmt.Sprintf("host: %d asks %d", client, id))
+	*h.events = append(*h.events, fmt.Sprintf("host: %d asks %d", client, id))
 }
 
 // The listener receives each event first, with the client's node id. The load and its host then receive it too.
@@ -61,7 +61,7 @@ func TestListenerIsCalledBeforeLoadAndHost(t *testing.T) {
 		},
 		Restarted: func(at protocols.Time, client protocols.NodeID) { note("%d: c%d restarted", at, client-c) },
 	})
-	l.Start(host{list: &s.events}, 2)
+	l.Start(host{events: &s.events}, 2)
 	l.Completed(1, protocols.Completion{ID: 11, Result: []byte("r")})
 	require.NoError(t, l.(protocols.Restarter).Restarted())
 	require.Equal(t, []string{

@@ -36,25 +36,27 @@ func Delay(d Distribution, path uint64, at int64) int64 {
 	return d.Sample(p.Quantile(path, at))
 }
 
-// bandEnds holds the boundaries of the quantile bands, as fractions of 2^64: 1, 511/512, 63/64, 7/8 and 0.
-var bandEnds = [...]uint64{math.MaxUint64, 511 << 55, 63 << 58, 7 << 61, 0}
+// quantileBandBounds holds the boundaries of the quantile bands, as fractions of 2^64: 1, 511/512, 63/64, 7/8 and 0.
+var quantileBandBounds = [...]uint64{math.MaxUint64, 511 << 55, 63 << 58, 7 << 61, 0}
 
-// intervalFactor determines how long a band keeps a random delay: this factor times the largest possible drop in delay
-// afterwards. The value is an assumption. A larger factor reduces the bias from in-order delivery, but runs then take
-// longer to see the whole distribution.
-const intervalFactor = 3
+// redrawIntervalFactor sets how often each quantile band draws a new random delay. The interval between draws is this
+// factor times the difference between the band's largest delay and the minimum delay.
+//
+// The value is an assumption. A larger factor reduces the bias from in-order delivery, but runs then take longer to
+// sample the whole distribution.
+const redrawIntervalFactor = 3
 
 // Process selects a quantile of a distribution as a pure function of path and time.
 type Process struct {
-	frequency [len(bandEnds) - 1]uint64 // intervals per 2^64 ns
+	redrawFrequencies [len(quantileBandBounds) - 1]uint64 // random draws per 2^64 ns, for each quantile band
 }
 
 // New returns the process for a distribution.
 func New(d Distribution) Process {
 	var p Process
-	for i := range p.frequency {
-		spread := max(d.Sample(bandEnds[i])-d.Sample(0), 1)
-		p.frequency[i] = math.MaxUint64 / intervalFactor / uint64(spread)
+	for i := range p.redrawFrequencies {
+		spread := max(d.Sample(quantileBandBounds[i])-d.Sample(0), 1)
+		p.redrawFrequencies[i] = math.MaxUint64 / redrawIntervalFactor / uint64(spread)
 	}
 	return p
 }
@@ -62,10 +64,11 @@ func New(d Distribution) Process {
 // Quantile returns the argument for Distribution.Sample at a time in nanoseconds. path holds 64 uniform bits that
 // identify one direction between two hosts.
 func (p *Process) Quantile(path uint64, at int64) (u uint64) {
-	t := uint64(at) + path>>2 // so that paths do not change their delays simultaneously
-	for i, frequency := range &p.frequency {
+	t := uint64(at) + path>>2 // shift the time per path, so that the paths' delays do not all change at once
+	for i, frequency := range &p.redrawFrequencies {
 		interval, _ := bits.Mul64(t, frequency)
-		if u, _ = bits.Mul64(mix(path+(interval<<2+uint64(i))*0x9e3779b97f4a7c15), bandEnds[i]); u >= bandEnds[i+1] {
+		if u, _ = bits.Mul64(mix(path+(interval<<2+uint64(i))*0x9e3779b97f4a7c15),
+			quantileBandBounds[i]); u >= quantileBandBounds[i+1] {
 			break
 		}
 	}

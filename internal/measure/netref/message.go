@@ -12,18 +12,18 @@ import (
 type kind uint8
 
 const (
-	kindPart    kind = iota // precedes the last message of a request, and is ignored
-	kindRequest             // is answered with a reply
-	kindBatch               // is passed along a chain, whose last host replies to the first
-	kindReply               // completes an operation, once all targets have replied
-	kindVote                // completes a round, once all other hosts have voted
-	kindSample              // completes an operation on arrival
+	kindRequestFragment kind = iota // a non-final message of a request; the receiver ignores it
+	kindRequest                     // is answered with a reply
+	kindBatch                       // travels along a chain of hosts; the last host replies to the first
+	kindReply                       // completes an operation, once all targets have replied
+	kindVote                        // completes a round, once all other hosts have voted
+	kindSample                      // a one-way message, whose arrival completes the operation
 )
 
 const (
 	messageTag protocols.Tag = 0x7f00
 	// The simulator wraps frames in TLS 1.3 records.
-	tlsRecord, tlsOverhead = 16 << 10, 22
+	tlsRecordBytes, tlsOverhead = 16 << 10, 22
 	// minMessageSize leaves room for the frame header and the TLS overhead.
 	minMessageSize = 40
 )
@@ -42,7 +42,7 @@ func (*message) Tag() protocols.Tag { return messageTag }
 // Msgsize returns m.size minus the frame header and TLS overhead that the simulator will add. The reference
 // measurements have no such overhead.
 func (m *message) Msgsize() int {
-	records := 1 + (m.size-1)/(tlsRecord+tlsOverhead)
+	records := 1 + (m.size-1)/(tlsRecordBytes+tlsOverhead)
 	return m.size - records*tlsOverhead - protocols.FrameSize("", 0, protocols.SealNone)
 }
 

@@ -77,7 +77,7 @@ func TestEachMessageIsOneWriteOfItsSize(t *testing.T) {
 	rows, err := parseLine("site-5ghz,,,pair,2,0,40,3,1,1000,1")
 	require.NoError(t, err)
 	rows[0].Profile = "none"
-	sim, err := rows[0].assemble(1, new(meter))
+	sim, err := rows[0].buildSimulation(1, new(meter))
 	require.NoError(t, err)
 	require.NoError(t, sim.Run(1000))
 	stats := sim.Stats()

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// startGap staggers the start: each host begins its first operation this long after the previous host.
-const startGap = 100 * time.Microsecond
+// hostStartStagger staggers the start: each host begins its first operation this long after the previous host.
+const hostStartStagger = 100 * time.Microsecond
 
 // Kinds of timer.
 const (
@@ -26,7 +26,7 @@ type node struct {
 	targets []int
 
 	env          protocols.Env
-	seq          int         // of the latest operation
+	seq          int         // sequence number of the latest operation
 	answerCounts map[int]int // replies or votes per open operation
 	outbox       []outgoing
 }
@@ -42,7 +42,7 @@ func (n *node) Start(env protocols.Env, _ protocols.Boot) {
 		return
 	}
 	for range n.row.Window {
-		env.SetTimer(time.Duration(n.self)*startGap, timerBegin, 0)
+		env.SetTimer(time.Duration(n.self)*hostStartStagger, timerBegin, 0)
 	}
 }
 
@@ -86,7 +86,7 @@ func (n *node) beginOperation() {
 	m := message{seq: n.seq, startedAt: n.env.Now()}
 	for _, to := range n.targets {
 		for range n.row.Count - 1 {
-			n.send(to, kindPart, m)
+			n.send(to, kindRequestFragment, m)
 		}
 		n.send(to, n.kind, m)
 	}
@@ -108,7 +108,8 @@ func (n *node) onReply(m *message) {
 	}
 }
 
-// completeRounds advances while the current round has all votes. Votes can arrive before their round begins here.
+// completeRounds starts the next round once all votes for the current round have arrived. It loops, because the votes
+// for the next round may have arrived already.
 func (n *node) completeRounds() {
 	for n.answerCounts[n.seq] == len(n.targets) {
 		delete(n.answerCounts, n.seq)

@@ -4,7 +4,7 @@ package netref
 
 // pattern defines which hosts begin operations, and how.
 type pattern struct {
-	kind       kind // of the message that begins an operation
+	kind       kind // type of the message that begins an operation
 	minN, maxN int
 	// targets returns the receivers of an operation's first message, or nil if the host begins no operations.
 	targets func(r *Row, host int) []int

@@ -18,15 +18,15 @@ import (
 // Seeds is the number of runs per row that the accuracy targets assume.
 const Seeds = 5
 
-// These are the accuracy targets. At least minCloseRowsPercent of the rows must be within closeErrorPercent of their
-// reference, and all rows must be within maxErrorPercent.
+// These are the accuracy targets. At least minAccurateRowsPercent of the rows must be within targetErrorPercent of
+// their reference, and all rows must be within maxErrorPercent.
 const (
-	minCloseRowsPercent = 95
-	closeErrorPercent   = 20
-	maxErrorPercent     = 30
+	minAccurateRowsPercent = 95
+	targetErrorPercent     = 20
+	maxErrorPercent        = 30
 )
 
-// BuiltinNote states the limits of the embedded rows.
+// BuiltinNote tells users the limitations of the built-in reference measurements.
 const BuiltinNote = "The references are an ideal Wi-Fi channel in ns-3 and Linux TCP on emulated links. " +
 	"No real radio or board was measured."
 
@@ -90,13 +90,13 @@ func (r *Report) add(row *Row, simulated float64) {
 		c.Metric = "mean_ms"
 	}
 	r.Rows = append(r.Rows, c)
-	if math.Abs(permille) <= 10*closeErrorPercent {
+	if math.Abs(permille) <= 10*targetErrorPercent {
 		r.WithinClose++
 	}
 	if math.Abs(permille) <= 10*maxErrorPercent {
 		r.WithinMax++
 	}
-	r.WithinTargets = 100*r.WithinClose >= minCloseRowsPercent*len(r.Rows) && r.WithinMax == len(r.Rows)
+	r.WithinTargets = 100*r.WithinClose >= minAccurateRowsPercent*len(r.Rows) && r.WithinMax == len(r.Rows)
 }
 
 func (r *Row) parameters() string {
@@ -130,7 +130,7 @@ func (r *Report) Err() error {
 
 func (r *Report) summary() string {
 	return fmt.Sprintf("%d of %d rows are within %d %% (target: %d %% of the rows), and %d within %d %% (target: all)",
-		r.WithinClose, len(r.Rows), closeErrorPercent, minCloseRowsPercent, r.WithinMax, maxErrorPercent)
+		r.WithinClose, len(r.Rows), targetErrorPercent, minAccurateRowsPercent, r.WithinMax, maxErrorPercent)
 }
 
 // String returns the table of rows and the summary.

@@ -45,9 +45,9 @@ func (r *Row) hasLinkParameters() bool { return r.Link == privateLink || r.Link 
 
 var links = []string{"site-2.4ghz", "site-5ghz", privateLink, sharedUplink}
 
-// Bounds of a row.
+// Upper limits for the parameters of a [Row].
 const (
-	maxHosts       = 1000 // each for N and Clients
+	maxHosts       = 1000 // applies to Row.N and to Row.Clients separately
 	maxMessageSize = 16 << 20
 	maxInFlight    = 1_000_000 // messages
 )

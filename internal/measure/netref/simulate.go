@@ -20,14 +20,15 @@ const (
 	minMeasureTime = 10 * time.Second
 	// pollInterval is the virtual time between checks for cancellation.
 	pollInterval = 50 * time.Millisecond
-	// privateQueueBytes bounds the queues of a private link, in bytes.
-	privateQueueBytes = 64 << 20
+	// privateLinkQueueBytes bounds the queues of a private link, in bytes.
+	privateLinkQueueBytes = 64 << 20
 )
 
 // meter accumulates the operations that complete after the warm-up.
 type meter struct {
-	warmupEnd    protocols.Time
-	from, to     protocols.Time // the last completions of the warm-up and of the run
+	warmupEnd protocols.Time
+	// from is when the last operation of the warm-up completed, and to is when the latest operation completed.
+	from, to     protocols.Time
 	operations   int
 	totalLatency time.Duration // sum
 	overflow     bool
@@ -46,7 +47,7 @@ func (m *meter) record(began, now protocols.Time) {
 // simulate returns the simulator's counterpart of r.Reference.
 func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
 	m := &meter{warmupEnd: protocols.Time(r.Warmup)}
-	sim, err := r.assemble(seed, m)
+	sim, err := r.buildSimulation(seed, m)
 	if err != nil {
 		return 0, err
 	}
@@ -70,9 +71,9 @@ func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
 	return float64(m.operations) / m.to.Sub(m.from).Seconds(), nil
 }
 
-// assemble builds the simulation of a row. After the row's hosts, it adds a wired host that receives uploads and has no
-// processing costs.
-func (r *Row) assemble(seed uint64, m *meter) (*netsim.Sim, error) {
+// buildSimulation builds the simulation of a row. After the row's hosts, it adds a wired host that receives uploads and
+// has no processing costs.
+func (r *Row) buildSimulation(seed uint64, m *meter) (*netsim.Sim, error) {
 	top, err := r.topology()
 	if err != nil {
 		return nil, err
@@ -116,7 +117,7 @@ func (r *Row) topology() (*topology.Topology, error) {
 	// The reference link serialises each packet once, so only the uplink has a rate.
 	return &topology.Topology{
 		Name:   privateLink,
-		Places: []topology.Place{{Name: "hosts", Link: topology.Link{Up: r.Rate, Queue: privateQueueBytes}}},
+		Places: []topology.Place{{Name: "hosts", Link: topology.Link{Up: r.Rate, Queue: privateLinkQueueBytes}}},
 		Paths:  [][]topology.Path{{{Floor: int64(r.RTT / 2), LossPPM: r.LossPPM}}},
 	}, nil
 }

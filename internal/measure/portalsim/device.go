@@ -20,7 +20,7 @@ const (
 
 const (
 	timerPost uint32 = iota + 1
-	timerWatch
+	timerWatchPortal
 	timerRetry
 )
 
@@ -92,7 +92,7 @@ func (d *device) Timeout(t protocols.Timer) {
 		h.postTimer = 0
 		h.post()
 		h.schedulePost()
-	case timerWatch:
+	case timerWatchPortal:
 		h.watchPortal()
 	}
 }
@@ -104,7 +104,7 @@ func (d *device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 		return
 	}
 	h.silentSince, h.awaitingStatus = h.env.Now(), false
-	if answer.Number != statusNumber {
+	if answer.Number != statusRequestNumber {
 		h.onResponse(answer)
 	} else if answer.Status != statusHasOpenRequests {
 		h.resend(0)
@@ -206,12 +206,12 @@ func (h *host) watchPortal() {
 		wait -= silence
 	case !h.awaitingStatus || h.config.Count == 1:
 		h.awaitingStatus = true
-		h.sendRequest(statusNumber, encode(nil, statusRequestBytes))
+		h.sendRequest(statusRequestNumber, encode(nil, statusRequestBytes))
 	default:
 		h.portal, h.silentSince, h.awaitingStatus = (h.portal+1)%h.config.Count, h.env.Now(), false
 		h.config.AddStats(gateway.Stats{Silent: 1})
 		h.resend(0)
 	}
 	h.resend(max(resendAfter, h.config.Patience))
-	h.env.SetTimer(wait, timerWatch, 0)
+	h.env.SetTimer(wait, timerWatchPortal, 0)
 }

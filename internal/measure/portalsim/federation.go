@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Step is the time between two calls of Uplink.Swap. The simulations of a federation share nothing in between.
+// Step is how long the simulations of a federation's ledgers run independently. After each step, [Uplink.Swap]
+// exchanges their messages.
 const Step = relay.PollInterval
 
 // Federation connects the portals of one simulation to other ledgers.
@@ -54,7 +55,7 @@ type relayService struct {
 	*Federation
 	portal          *portal
 	index           int
-	timers          protocols.Env
+	timerEnv        protocols.Env
 	links           []*link             // only at a site: one link per portal of the hub
 	resultCallbacks map[string][]func() // by relayed operation
 }
@@ -89,8 +90,8 @@ func (r *relayService) source() *relay.Source {
 }
 
 func (r *relayService) start(env protocols.Env) {
-	r.timers = env.Sub(relayPath)
-	r.timers.SetTimer(1, timerStep, 0)
+	r.timerEnv = env.Sub(relayPath)
+	r.timerEnv.SetTimer(1, timerStep, 0)
 	if r.Uplink != nil {
 		r.startLinks()
 	}
@@ -104,13 +105,13 @@ func (r *relayService) onTimeout(t protocols.Timer) {
 		r.poll()
 		return
 	}
-	r.timers.SetTimer(timeToNextStep(r.timers.Now()), timerStep, 0)
+	r.timerEnv.SetTimer(timeToNextStep(r.timerEnv.Now()), timerStep, 0)
 	if h := &r.Portals[r.index]; len(h.queue) > 0 {
 		for _, op := range h.queue {
 			_ = r.portal.batcher.Add(batcher.Submission{Op: op}) // Handle.Submit is best-effort
 		}
 		h.queue = nil
-		r.portal.batcher.Flush(r.timers.Now())
+		r.portal.batcher.Flush(r.timerEnv.Now())
 	}
 	if r.Uplink != nil {
 		r.readResponses()
@@ -124,7 +125,7 @@ func (r *relayService) submit(op []byte, done func()) {
 		done()
 	} else if r.portal.batcher.Add(batcher.Submission{Op: op}) == nil {
 		r.resultCallbacks[string(op)] = append(r.resultCallbacks[string(op)], done)
-		r.portal.batcher.Flush(r.timers.Now())
+		r.portal.batcher.Flush(r.timerEnv.Now())
 	}
 }
 
@@ -139,11 +140,11 @@ func (r *relayService) onResult(op []byte) {
 // chargeCPU accounts for the CPU time of building or checking a relayed operation, apart from its signatures.
 func (r *relayService) chargeCPU(op []byte) {
 	if len(op) > 0 {
-		r.timers.Auth().Charge(protocols.OpApply, len(op)/proofCostDivisor)
+		r.timerEnv.Auth().Charge(protocols.OpApply, len(op)/proofCostDivisor)
 	}
 }
 
-// proofCostDivisor is how many times cheaper a relayed operation is to build or check than transactions of the same
-// size are to execute. BenchmarkHub in package federation measures more than 20. This constant is lower to allow for
-// full deliveries, which execute more slowly.
+// proofCostDivisor scales the CPU cost of building or checking a relayed operation. That cost is the cost of executing
+// transactions of the same size, divided by this constant. BenchmarkHub in package federation measures a ratio above
+// 20. The constant is lower because fully loaded relay operations execute more slowly.
 const proofCostDivisor = 8

@@ -38,7 +38,7 @@ func HostileAttack() protocols.Attack {
 type hostilePortal struct {
 	*portal
 	attackEnd        protocols.Time
-	largeBundlesLeft int // bundles at or just above a size limit
+	largeBundlesLeft int // how many more bundles to send at or just above a size limit
 
 	seenTransactions  [][]byte // candidates for replay and forgery
 	delayedDeliveries []func() // indexed by the timer's argument
@@ -62,7 +62,7 @@ func (h *hostilePortal) Receive(e *protocols.Envelope, m protocols.Message, v pr
 	}
 	h.seenTransactions = append(h.seenTransactions, decode(post.Op)...)
 	r := h.env.Rand()
-	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.drawBundle()}) == nil {
+	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.randomBundle()}) == nil {
 		h.batcher.Flush(h.env.Now())
 	}
 	switch envelope := *e; r.IntN(8) {
@@ -83,8 +83,8 @@ func (h *hostilePortal) Timeout(t protocols.Timer) {
 	}
 }
 
-// drawBundle returns a bundle of replayed and forged transactions, which may itself be invalid.
-func (h *hostilePortal) drawBundle() []byte {
+// randomBundle returns a bundle of replayed and forged transactions, which may itself be invalid.
+func (h *hostilePortal) randomBundle() []byte {
 	r := h.env.Rand()
 	count, paddedSize := 2+r.IntN(6), 0
 	if h.largeBundlesLeft > 0 {

@@ -11,15 +11,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Sizes in bytes. A test in package portal compares them with the traffic of a real portal.
+// These are the sizes of the parts of HTTP messages, in bytes. A test in package portal compares them with the traffic
+// of a real portal.
 const (
 	requestHeaderBytes, responseHeaderBytes = 170, 310
 	// singleBodyBytes is the size of the response body for one transaction. The response body for a batch has
 	// batchBodyBytes, plus batchEntryBytes per transaction.
 	singleBodyBytes, batchBodyBytes, batchEntryBytes = 170, 30, 15
-	// resultFieldsBytes is the size of the JSON around a transaction's hexadecimal result. problemBytes is the size of
-	// the description of a rejection.
-	resultFieldsBytes, problemBytes = 24, 330
+	// resultFieldsBytes is the size of the JSON around a transaction's hexadecimal result. errorDetailsBytes is the size
+	// of the description of a rejection.
+	resultFieldsBytes, errorDetailsBytes = 24, 330
 	// These are the sizes of the request and response with which a client checks that its portal is up.
 	statusRequestBytes, statusResponseBytes = 105, 630
 )
@@ -43,7 +44,7 @@ func ResponseSize(batch bool, results [][]byte) int {
 	}
 	for _, r := range results {
 		if len(r) < 2 || market.CodeOf(r) != market.OK {
-			size += problemBytes
+			size += errorDetailsBytes
 			continue
 		}
 		if !batch {
@@ -56,9 +57,9 @@ func ResponseSize(batch bool, results [][]byte) int {
 	return size
 }
 
-// statusNumber marks a status request and its reply. HTTP exchanges are simulated with the messages of package gateway,
-// whose field Number otherwise identifies one of a host's requests.
-const statusNumber = 0
+// statusRequestNumber is the request number that is reserved for status requests and their replies. It is sent in the
+// Number field of the gateway messages that simulate HTTP exchanges.
+const statusRequestNumber = 0
 
 // statusHasOpenRequests in a status reply means that the portal still has an open request from the host. After any
 // other status, the host resends its requests. This models the broken connection by which a real client detects a lost

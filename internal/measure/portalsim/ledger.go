@@ -18,10 +18,11 @@ import (
 
 // ledger is a portal's copy of the marketplace, as a follow.Machine.
 type ledger struct {
-	app             protocols.Application
-	certificate     smr.Certificate
-	clock           market.Clock
-	validSignatures map[string]*protocols.SigCheck // of the pending transactions, by signature
+	app         protocols.Application
+	certificate smr.Certificate
+	clock       market.Clock
+	// validSignatures caches the successful signature checks of pending transactions, keyed by signature.
+	validSignatures map[string]*protocols.SigCheck
 	onResult        func(op, result []byte)
 	onAdopt         func()
 	execute         func(app protocols.Application, op []byte, verify protocols.Verify) []byte

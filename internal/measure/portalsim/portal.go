@@ -20,7 +20,7 @@ import (
 type Config struct {
 	Gateways *gateway.Config
 	Ledger   *follow.Ledger
-	// Instances is the protocol's Entry.BaseInstances.
+	// Instances names the kinds of instance through which a composed protocol cycles; see protocols.Entry.BaseInstances.
 	Instances []string
 	// Collector is workloads.Workload.Collector.
 	Collector func(inner protocols.Client) protocols.Client
@@ -145,7 +145,7 @@ func (p *portal) Start(env protocols.Env, boot protocols.Boot) {
 
 // Timeout implements protocols.Node.
 func (p *portal) Timeout(t protocols.Timer) {
-	if p.relays != nil && t.Path == p.relays.timers.Path() {
+	if p.relays != nil && t.Path == p.relays.timerEnv.Path() {
 		p.relays.onTimeout(t)
 	} else {
 		p.Follower.Timeout(t)
@@ -164,7 +164,7 @@ func (p *portal) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	case *gateway.Submit:
 		if p.relays != nil && e.From >= FirstDialer {
 			p.relays.serve(e.From, m.Number, slices.Concat(decode(m.Op)...))
-		} else if m.Number == statusNumber {
+		} else if m.Number == statusRequestNumber {
 			p.sendStatus(e.From)
 		} else if ops := decode(m.Op); len(ops) > 0 && !p.openRequests[e.From][m.Number] {
 			p.onPost(&request{host: e.From, number: m.Number, results: make([][]byte, len(ops)), missingResults: len(ops)}, ops)
@@ -173,7 +173,7 @@ func (p *portal) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 }
 
 func (p *portal) sendStatus(to protocols.NodeID) {
-	m := &gateway.Answer{Number: statusNumber, Result: encode(nil, statusResponseBytes)}
+	m := &gateway.Answer{Number: statusRequestNumber, Result: encode(nil, statusResponseBytes)}
 	if len(p.openRequests[to]) > 0 {
 		m.Status = statusHasOpenRequests
 	}

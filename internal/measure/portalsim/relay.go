@@ -11,16 +11,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// pollLead is how long before the end of a step the relays are polled. It is short, so that a request hardly waits for
-// Uplink.Swap.
-const pollLead = 5 * time.Millisecond
+// pollLeadTime is how long before the end of each [Step] the relays are polled. Their requests are forwarded only when
+// the step ends, so a short lead time adds little delay.
+const pollLeadTime = 5 * time.Millisecond
 
 var errTimeout = errors.New("the exchange timed out")
 
 // link is a site portal's relay to one portal of the hub.
 type link struct {
 	*relay.Relay
-	exchangeNumber uint64 // of the exchange in progress, or 0
+	exchangeNumber uint64 // identifies the request in progress; 0 if there is none
 	answered       bool
 	deadline       protocols.Time
 }
@@ -32,13 +32,13 @@ func (r *relayService) startLinks() {
 	for hub := range hubs {
 		r.links = append(r.links, &link{Relay: relay.New(relay.Rank(r.index, len(r.Portals), hub, hubs))})
 	}
-	steps := time.Duration(5 + r.timers.Rand().IntN(10))
-	r.timers.SetTimer(timeToNextStep(r.timers.Now())+steps*Step-pollLead, timerPoll, 0)
+	steps := time.Duration(5 + r.timerEnv.Rand().IntN(10))
+	r.timerEnv.SetTimer(timeToNextStep(r.timerEnv.Now())+steps*Step-pollLeadTime, timerPoll, 0)
 }
 
 func (r *relayService) poll() {
-	now, source := r.timers.Now(), r.source()
-	r.timers.SetTimer(timeToNextStep(now.Add(pollLead)), timerPoll, 0)
+	now, source := r.timerEnv.Now(), r.source()
+	r.timerEnv.SetTimer(timeToNextStep(now.Add(pollLeadTime)), timerPoll, 0)
 	for hub, l := range r.links {
 		if now >= l.deadline {
 			r.finish(l, l.exchangeNumber, errTimeout)
@@ -56,12 +56,12 @@ func (r *relayService) readResponses() {
 		if l.exchangeNumber != m.number || l.answered {
 			continue
 		}
-		l.answered, l.deadline = true, r.timers.Now().Add(relay.Timeout)
+		l.answered, l.deadline = true, r.timerEnv.Now().Add(relay.Timeout)
 		var op []byte
 		response, err := relay.DecodeResponse(m.Body)
 		if err == nil {
 			r.chargeCPU(response.Op)
-			op, err = l.OnResponse(r.source(), response, r.timers.Auth().VerifyApp)
+			op, err = l.OnResponse(r.source(), response, r.timerEnv.Auth().VerifyApp)
 		}
 		r.submit(op, func() { r.finish(l, m.number, err) })
 	}
@@ -71,23 +71,23 @@ func (r *relayService) readResponses() {
 func (r *relayService) finish(l *link, number uint64, err error) {
 	if number != 0 && number == l.exchangeNumber {
 		l.exchangeNumber = 0
-		l.Finish(r.timers.Now(), r.source(), err)
+		l.Finish(r.timerEnv.Now(), r.source(), err)
 	}
 }
 
 // serve answers a relay's request at the hub. An empty body stands for an HTTP error.
 func (r *relayService) serve(from protocols.NodeID, number uint64, body []byte) {
 	respond := func(body []byte, size int) {
-		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encode([][]byte{body}, relayResponseHeader+size)})
+		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encode([][]byte{body}, relayResponseHeaderBytes+size)})
 	}
 	var admitted *relay.Admitted
 	request, err := relay.DecodeRequest(body)
 	if err == nil {
 		r.chargeCPU(request.Op)
-		admitted, err = r.source().Admit(request, r.timers.Auth().VerifyApp)
+		admitted, err = r.source().Admit(request, r.timerEnv.Auth().VerifyApp)
 	}
 	if err != nil {
-		respond(nil, problemBytes)
+		respond(nil, errorDetailsBytes)
 		return
 	}
 	r.submit(admitted.Op, func() {

@@ -24,7 +24,7 @@ type realDevice struct {
 	protocols.Client
 	transport      Transport
 	openExchanges  map[exchange]bool
-	openPostCounts map[protocols.NodeID]int // the open exchanges with transactions, by portal
+	openPostCounts map[protocols.NodeID]int // number of unanswered requests that carry transactions, per portal
 }
 
 type exchange struct {

@@ -13,7 +13,7 @@ import (
 const FirstDialer = protocols.FirstClient + 3<<20
 
 // The sizes of the HTTP headers of a real relay's exchange, in bytes.
-const relayRequestHeader, relayResponseHeader = 86, 117
+const relayRequestHeaderBytes, relayResponseHeaderBytes = 86, 117
 
 // Message is an encoded relay.Request or relay.Response.
 type Message struct {
@@ -21,7 +21,8 @@ type Message struct {
 	SitePortal, HubPortal int
 	Body                  []byte
 
-	number uint64 // identifies the exchange; number modulo the site's portal count equals SitePortal
+	// number matches a response to its request. Modulo the number of portals at the site, it equals SitePortal.
+	number uint64
 }
 
 // Uplink passes messages between the portals in a site's simulation and the site's Dialer in the hub's simulation. The
@@ -30,7 +31,7 @@ type Uplink struct {
 	hub protocols.Group
 
 	// Used by the site's simulation.
-	exchanges      uint64
+	exchangeCount  uint64
 	postedRequests []Message
 	responses      [][]Message // by portal
 
@@ -44,8 +45,8 @@ func NewUplink(sitePortals int, hub protocols.Group) *Uplink {
 }
 
 func (u *Uplink) post(sitePortal, hubPortal int, body []byte) (number uint64) {
-	u.exchanges++
-	number = u.exchanges*uint64(len(u.responses)) + uint64(sitePortal)
+	u.exchangeCount++
+	number = u.exchangeCount*uint64(len(u.responses)) + uint64(sitePortal)
 	u.postedRequests = append(u.postedRequests,
 		Message{SitePortal: sitePortal, HubPortal: hubPortal, Body: body, number: number})
 	return number
@@ -90,7 +91,7 @@ func (d *dialer) Timeout(protocols.Timer) {
 	d.env.SetTimer(timeToNextStep(d.env.Now()), timerStep, 0)
 	for _, m := range d.requests {
 		body := [][]byte{m.Body}
-		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encode(body, relayRequestHeader+len(m.Body))})
+		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encode(body, relayRequestHeaderBytes+len(m.Body))})
 	}
 	d.requests = nil
 }

@@ -40,17 +40,17 @@ func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 		measured := m.rtt[paths[i]].median
 		list = append(list, Comparison{name, "ms", 1e3 * measured.Seconds(), 1e3 * times[i].median.Seconds()})
 	}
-	out, in := m.peerFlows(m.controller())
+	out, in := m.peerFlows(m.controllerIndex())
 	for _, t := range []struct {
 		name     string
 		flows    []flow
 		measured float64
 	}{
 		{"one pair alone", m.ringFlows()[:1], m.pairRates[0]},
-		{"all pairs at once", m.ringFlows(), m.ringRate},
+		{"all pairs at once", m.ringFlows(), m.totalRingGoodput},
 		{"all pairs and this machine", m.allHostsFlows(), m.allHostsRate},
-		{"from this machine", out, m.upRates[m.controller()]},
-		{"to this machine", in, m.downRates[m.controller()]},
+		{"from this machine", out, m.upRates[m.controllerIndex()]},
+		{"to this machine", in, m.downRates[m.controllerIndex()]},
 	} {
 		goodput, err := n.transfer(ctx, t.flows)
 		if err != nil {
@@ -70,7 +70,7 @@ func (x *Model) Warnings(compared []Comparison) (list []string) {
 	if n := m.wirelessBoards(); n > 0 && (n < m.boardCount() || x.Sharing != WiFi) {
 		list = append(list, fmt.Sprintf("%d of %d boards use Wi-Fi, but all are simulated with %s", n, m.boardCount(), x))
 	}
-	if m.longRTT > 0 && m.largeArrivals.PerSecond == 0 {
+	if m.longPingRTT > 0 && m.largeDatagramArrivals.PerSecond == 0 {
 		list = append(list, "too little UDP traffic arrived, so Ethernet framing and a large queue are assumed")
 	}
 	return append(list, m.idleWarnings()...)

@@ -35,7 +35,7 @@ func (b Board) Verify() time.Duration {
 // Sync returns the time to make one record durable.
 func (b Board) Sync() time.Duration { return time.Duration(b.Profile.SyncTime(1, 0, 0) / 1000) }
 
-// RAMDisks returns the names of the machines whose directory is in memory.
+// RAMDisks returns the names of the machines whose Machine.Dir is on a RAM disk.
 func RAMDisks(ctx context.Context, machines []Machine) (names []string, err error) {
 	for _, m := range machines {
 		r, err := m.ask(ctx, hostprobe.Request{Costs: &hostprobe.Costs{Dir: m.Dir, CheckOnly: true}}, 0)

@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// Encode returns the model as a topology file. Each board is a place, so further replicas are copies of the boards.
+// Encode returns the model as a topology file, with one place (network location) per board. If a scenario has more
+// replicas than boards, the extra replicas reuse the boards' parameters.
 func (x *Model) Encode(name string) []byte {
 	m := x.measured
 	var out bytes.Buffer
@@ -30,14 +31,14 @@ func (x *Model) Encode(name string) []byte {
 	for host, place := range places {
 		details := ""
 		if x.Sharing == Separate {
-			details = x.packetKeys("buffer")
+			details = x.formatPacketSettings("buffer")
 		}
 		line("  %s: {up: %s, down: %s%s} # %s",
 			place, bitRate(x.upRates[host]), bitRate(x.downRates[host]), details, m.name(host))
 	}
 	if x.Sharing != Separate {
 		rate := min(max(x.channelRate, minChannelRate), maxChannelRate)
-		line("channels:\n  shared: {kind: %s, rate: %s%s}", x.Sharing, bitRate(rate), x.packetKeys("queue"))
+		line("channels:\n  shared: {kind: %s, rate: %s%s}", x.Sharing, bitRate(rate), x.formatPacketSettings("queue"))
 	}
 	line("places:")
 	for host, place := range places {
@@ -56,7 +57,7 @@ func (x *Model) Encode(name string) []byte {
 	return out.Bytes()
 }
 
-func (x *Model) packetKeys(queueKey string) string {
+func (x *Model) formatPacketSettings(queueKey string) string {
 	key := func(name string, value int64) string {
 		if value == 0 {
 			return ""
@@ -70,7 +71,7 @@ func (x *Model) packetKeys(queueKey string) string {
 // controller, and otherwise the paths between boards.
 func (m *Measurements) medianPath(ofController bool) flow {
 	flows := slices.Concat(m.pingRounds()...)
-	flows = slices.DeleteFunc(flows, func(f flow) bool { return (f.from == m.controller()) != ofController })
+	flows = slices.DeleteFunc(flows, func(f flow) bool { return (f.from == m.controllerIndex()) != ofController })
 	slices.SortStableFunc(flows, func(a, b flow) int { return cmp.Compare(m.rtt[a].median, m.rtt[b].median) })
 	return flows[len(flows)/2]
 }

@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// minIdle is the shortest silence before a ping. It exceeds the time for a delayed TCP ACK plus the 2 s after which
-	// the Raspberry Pi's driver lets the radio sleep.
-	minIdle = 2400 * time.Millisecond
-	// A sleeping radio wakes for beacons, usually every 102.4 ms. idleStep spreads the pings evenly over that interval.
-	idlePings, idleStep = 5, 41 * time.Millisecond
+	// minIdleTime is the shortest silence before a ping. It exceeds the time for a delayed TCP ACK plus the 2 s after
+	// which the Raspberry Pi's driver lets the radio sleep.
+	minIdleTime = 2400 * time.Millisecond
+	// A sleeping radio wakes for beacons, usually every 102.4 ms. idleTimeIncrement spreads the pings evenly over that
+	// interval.
+	idlePings, idleTimeIncrement = 5, 41 * time.Millisecond
 	// MaxIdle is how long Machine.Quietly must keep the link idle.
-	MaxIdle = minIdle + idlePings*idleStep
-	// wakeDelay is the extra delay after a silence that indicates a sleeping radio rather than a sleeping CPU.
-	wakeDelay = 20 * time.Millisecond
+	MaxIdle = minIdleTime + idlePings*idleTimeIncrement
+	// radioWakeThreshold is the extra delay after a silence that indicates a sleeping radio rather than a sleeping CPU.
+	radioWakeThreshold = 20 * time.Millisecond
 
 	powerSavingAdvice = "An idle board can then answer later than XPaxos's delta allows, and than the simulator " +
 		"predicts. Turn it off: sudo iw dev wlan0 set power_save off (to persist, see docs/operations/deployment.md)"
@@ -34,9 +35,9 @@ func PowerSavingWarning(interfaces []string) string {
 	return "Wi-Fi power saving is enabled on " + strings.Join(interfaces, ", ") + ". " + powerSavingAdvice
 }
 
-// measureIdle returns each board's sorted round trips after silence. The controller sends the pings, because a radio
-// wakes at once to send, but receives only after a beacon.
-func (n *realNetwork) measureIdle(ctx context.Context) ([][]time.Duration, error) {
+// measureIdleRTTs returns each board's sorted round trips after silence. The controller sends the pings, because a
+// radio wakes at once to send, but receives only after a beacon.
+func (n *realNetwork) measureIdleRTTs(ctx context.Context) ([][]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, idlePings*(MaxIdle+replyTimeout))
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
@@ -63,7 +64,7 @@ func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Durati
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
-			case <-time.After(minIdle + time.Duration(i)*idleStep):
+			case <-time.After(minIdleTime + time.Duration(i)*idleTimeIncrement):
 				times[i], err = ping()
 				return err
 			}
@@ -78,14 +79,14 @@ func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Durati
 // RoundTrips returns the median round trip from the controller to a board whose link is active, and the median and
 // the maximum after silence.
 func (m *Measurements) RoundTrips(board int) (active, idle, maxIdle time.Duration) {
-	return m.rtt[flow{m.controller(), board}].median, m.idleRTTs[board][idlePings/2], m.idleRTTs[board][idlePings-1]
+	return m.rtt[flow{m.controllerIndex(), board}].median, m.idleRTTs[board][idlePings/2], m.idleRTTs[board][idlePings-1]
 }
 
 // idleWarnings names the boards that answer late after silence.
 func (m *Measurements) idleWarnings() []string {
 	var late []string
 	for board := range m.idleRTTs {
-		if active, idle, _ := m.RoundTrips(board); idle > m.rtt[flow{m.controller(), board}].p90+wakeDelay {
+		if active, idle, _ := m.RoundTrips(board); idle > m.rtt[flow{m.controllerIndex(), board}].p90+radioWakeThreshold {
 			late = append(late, fmt.Sprintf("%s (%.0f ms instead of %.1f)",
 				m.name(board), 1e3*idle.Seconds(), 1e3*active.Seconds()))
 		}

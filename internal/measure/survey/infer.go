@@ -18,21 +18,22 @@ import (
 const (
 	segmentBytes, tcpHeaderBytes, udpHeaderBytes = 1448, 52, 28
 	packetBytes                                  = segmentBytes + tcpHeaderBytes
-	ethernetFraming                              = 38
-	// maxFraming allows for a tunnel. A larger result means that a CPU limited the small packets.
-	maxFraming = 128
+	ethernetFramingBytes                         = 38
+	// maxFramingBytes is the largest plausible overhead per packet, including tunnel headers. A larger estimate means
+	// that a CPU, not the link, limited the rate of small packets.
+	maxFramingBytes = 128
 )
 
 const (
-	// sharedRatio is the threshold between separate links and a shared channel. It applies to the goodput of all pairs at
-	// once, divided by the sum of their individual goodputs. That ratio is near 1 on separate links, and at most 1/2 on
-	// one channel.
-	sharedRatio = 0.65
+	// sharedChannelThreshold is the threshold between separate links and a shared channel. It applies to the goodput of
+	// all pairs at once, divided by the sum of their individual goodputs. That ratio is near 1 on separate links, and at
+	// most 1/2 on one channel.
+	sharedChannelThreshold = 0.65
 	// A host whose goodput is at most slowHostRatio times the channel's goodput is taken to have a bottleneck of its own.
 	slowHostRatio = 0.75
-	// A host is taken to be wired to the access point if its goodput is at least oneHopRatio times the goodput between
-	// two wireless stations.
-	oneHopRatio = 1.4
+	// A host is taken to be wired to the access point if its goodput is at least wiredHostGoodputRatio times the goodput
+	// between two wireless stations.
+	wiredHostGoodputRatio = 1.4
 
 	// Bounds of the topology format.
 	minRTT                         = 2 * time.Microsecond
@@ -70,7 +71,7 @@ func Infer(ctx context.Context, m *Measurements, costs *profile.Profile) (*Model
 	}
 	x.inferRates()
 	x.burstBytes = x.inferBurst()
-	if wait := m.largeArrivals.FullQueue; wait > 0 {
+	if wait := m.largeDatagramArrivals.FullQueue; wait > 0 {
 		x.queueBytes = max(int64(wait.Seconds()*x.lineRate(m.downRates[0])/8), 2*packetBytes)
 	}
 	if x.Sharing == WiFi {
@@ -78,7 +79,7 @@ func Infer(ctx context.Context, m *Measurements, costs *profile.Profile) (*Model
 			return nil, err
 		}
 	}
-	return x, x.inferPaths(ctx)
+	return x, x.inferPathDelays(ctx)
 }
 
 func (m *Measurements) wirelessBoards() (n int) {
@@ -96,7 +97,7 @@ func (m *Measurements) inferSharing() Sharing {
 		alone += rate
 	}
 	switch {
-	case m.ringRate > sharedRatio*alone:
+	case m.totalRingGoodput > sharedChannelThreshold*alone:
 		return Separate
 	case 2*m.wirelessBoards() >= m.boardCount():
 		return WiFi
@@ -107,12 +108,12 @@ func (m *Measurements) inferSharing() Sharing {
 // inferFraming returns the link's overhead per packet in bytes, or 0 if it is unknown. It assumes that the trains of
 // large and small packets arrived at the same bit rate, and solves for the overhead.
 func (m *Measurements) inferFraming() int64 {
-	large, small := m.largeArrivals.PerSecond, m.smallArrivals.PerSecond
+	large, small := m.largeDatagramArrivals.PerSecond, m.smallDatagramArrivals.PerSecond
 	if large == 0 || small <= large {
 		return 0
 	}
-	bytes := math.Round((large*largeDatagram-small*float64(m.smallBytes))/(small-large)) - udpHeaderBytes
-	if bytes < -udpHeaderBytes || bytes > maxFraming {
+	bytes := math.Round((large*largeDatagramBytes-small*float64(m.smallDatagramBytes))/(small-large)) - udpHeaderBytes
+	if bytes < -udpHeaderBytes || bytes > maxFramingBytes {
 		return 0
 	}
 	return max(int64(bytes), 1)
@@ -120,7 +121,7 @@ func (m *Measurements) inferFraming() int64 {
 
 // wireBytes returns the size on a link of a TCP packet with the given payload.
 func (x *Model) wireBytes(payload float64) float64 {
-	return payload + tcpHeaderBytes + float64(cmp.Or(x.framingBytes, ethernetFraming))
+	return payload + tcpHeaderBytes + float64(cmp.Or(x.framingBytes, ethernetFramingBytes))
 }
 
 // lineRate returns the rate of a link that carries the given goodput.
@@ -130,18 +131,20 @@ func (x *Model) lineRate(goodput float64) float64 {
 
 func (x *Model) inferRates() {
 	m := x.measured
-	controller := m.controller()
+	controller := m.controllerIndex()
 	switch x.Sharing {
-	case Plain: // a controller that bypasses the channel adds its own goodput to the total
-		x.ControllerShares = m.allHostsRate < m.ringRate+m.upRates[controller]/2
+	// If the controller had its own link, its traffic would raise the total goodput. If the total hardly rises, the
+	// controller shares the boards' channel.
+	case Plain:
+		x.ControllerShares = m.allHostsRate < m.totalRingGoodput+m.upRates[controller]/2
 	case WiFi:
-		x.ControllerShares = max(m.upRates[controller], m.downRates[controller]) < oneHopRatio*m.ringRate
+		x.ControllerShares = max(m.upRates[controller], m.downRates[controller]) < wiredHostGoodputRatio*m.totalRingGoodput
 	}
 	// The channel also carries one TCP acknowledgement for every two segments.
-	x.channelRate = x.lineRate(m.ringRate) + m.ringRate*x.wireBytes(0)/(2*segmentBytes)
+	x.channelRate = x.lineRate(m.totalRingGoodput) + m.totalRingGoodput*x.wireBytes(0)/(2*segmentBytes)
 	for host := range controller + 1 {
 		limit := func(goodput float64) float64 {
-			if (x.isOnChannel(host) || x.Sharing == WiFi) && goodput > slowHostRatio*m.ringRate {
+			if (x.isOnChannel(host) || x.Sharing == WiFi) && goodput > slowHostRatio*m.totalRingGoodput {
 				return 0
 			}
 			return x.lineRate(goodput)
@@ -151,25 +154,27 @@ func (x *Model) inferRates() {
 }
 
 func (x *Model) isOnChannel(host int) bool {
-	return x.Sharing != Separate && (host != x.measured.controller() || x.ControllerShares)
+	return x.Sharing != Separate && (host != x.measured.controllerIndex() || x.ControllerShares)
 }
 
-// inferBurst returns the size of the bottleneck's token bucket, up to the size of a long ping. On a physical link a
-// full packet takes its serialisation time, and the result is 0.
+// inferBurst estimates the size of the bottleneck's token bucket, in bytes. The estimate cannot exceed the size of the
+// longest ping. It returns 0 if even a single packet is delayed by its serialisation time, which indicates a physical
+// link without a token bucket.
 func (x *Model) inferBurst() int64 {
 	m := x.measured
 	delayedBytes := func(rtt time.Duration) float64 {
-		return max(rtt-m.shortRTT, 0).Seconds() * x.lineRate(m.pairRates[m.boardCount()-1]) / 8
+		return max(rtt-m.shortPingRTT, 0).Seconds() * x.lineRate(m.pairRates[m.boardCount()-1]) / 8
 	}
-	if m.longRTT == 0 || delayedBytes(m.packetRTT) > packetPingBytes/2 {
+	if m.longPingRTT == 0 || delayedBytes(m.packetPingRTT) > packetPingBytes/2 {
 		return 0
 	}
 	packet := x.wireBytes(segmentBytes)
-	return int64(max(longPingBytes/segmentBytes*packet-delayedBytes(m.longRTT), packet))
+	return int64(max(longPingBytes/segmentBytes*packet-delayedBytes(m.longPingRTT), packet))
 }
 
-// fitRadioRate finds the physical rate at which simulated pairs reach the measured total. Contention and aggregation
-// leave no closed form, but goodput is nearly proportional to the rate.
+// fitRadioRate adjusts the Wi-Fi channel's bit rate so that the simulated total goodput matches the measured total. It
+// iterates, because contention and frame aggregation rule out a formula. Each step assumes that goodput is proportional
+// to the bit rate, which is nearly true.
 func (x *Model) fitRadioRate(ctx context.Context) error {
 	const steps, hops = 4, 2
 	x.channelRate *= hops
@@ -182,13 +187,14 @@ func (x *Model) fitRadioRate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		x.channelRate *= x.measured.ringRate / goodput
+		x.channelRate *= x.measured.totalRingGoodput / goodput
 	}
 	return nil
 }
 
-// inferPaths subtracts from each round trip the time that the simulator adds for links, channels and CPUs.
-func (x *Model) inferPaths(ctx context.Context) error {
+// inferPathDelays computes the delay of each path for the topology. The simulator adds its own delays for links,
+// channels and CPUs, so these are subtracted from the measured round-trip times.
+func (x *Model) inferPathDelays(ctx context.Context) error {
 	for f, t := range x.paths {
 		t.median = max(t.median, minRTT)
 		x.paths[f] = roundTrip{t.median, t.median}

@@ -30,13 +30,13 @@ default: {rtt: {median: 10ms}}
 replicas: [a]
 clients: [e]`, channel, board, thirdBoard, controller))
 	require.NoError(t, err)
-	m := &Measurements{names: []string{"a", "b", "c", "d"}, wireless: []bool{wireless, wireless, wireless, wireless}}
+	m := &Measurements{boardNames: []string{"a", "b", "c", "d"}, wireless: []bool{wireless, wireless, wireless, wireless}}
 	n := simulatedNetwork{topology: top}
 	require.NoError(t, m.measureDelays(t.Context(), n))
 	require.NoError(t, m.measureRates(t.Context(), n, func(string) {}))
 	if !wireless {
-		require.NoError(t, m.measureSizes(t.Context(), n))
-		m.largeArrivals.FullQueue = 80 * time.Millisecond
+		require.NoError(t, m.measureRTTsBySize(t.Context(), n))
+		m.largeDatagramArrivals.FullQueue = 80 * time.Millisecond
 	}
 	return m
 }
@@ -103,26 +103,26 @@ func TestFramingFollowsFromPacketRates(t *testing.T) {
 		"UDP blocked":    {0, 0, 0},
 	} {
 		m := Measurements{
-			largeArrivals: hostprobe.Arrivals{PerSecond: c.large}, smallArrivals: hostprobe.Arrivals{PerSecond: c.small},
-			smallBytes: 100,
+			largeDatagramArrivals: hostprobe.Arrivals{PerSecond: c.large}, smallDatagramArrivals: hostprobe.Arrivals{PerSecond: c.small},
+			smallDatagramBytes: 100,
 		}
 		require.Equal(t, c.want, m.inferFraming(), name)
 	}
 }
 
 func TestControllerOnABoardTransfersNothingOverLoopback(t *testing.T) {
-	m := Measurements{names: make([]string, 3), localBoards: []int{1}}
-	out, in := m.peerFlows(m.controller())
+	m := Measurements{boardNames: make([]string, 3), localBoards: []int{1}}
+	out, in := m.peerFlows(m.controllerIndex())
 	require.ElementsMatch(t, []flow{{3, 0}, {3, 2}, {0, 3}, {2, 3}}, append(out, in...))
 	require.Equal(t, m.ringFlows(), m.allHostsFlows())
 }
 
 func TestPingRoundsCoverEveryPairOnce(t *testing.T) {
 	for _, n := range []int{MinBoards, 3, 4, 7, MaxBoards} {
-		m, seen := Measurements{names: make([]string, n)}, map[flow]bool{}
+		m, seen := Measurements{boardNames: make([]string, n)}, map[flow]bool{}
 		for _, round := range m.pingRounds() {
 			for _, f := range round {
-				require.False(t, seen[f] || seen[flow{f.to, f.from}] || f.to == m.controller(), "%v", f)
+				require.False(t, seen[f] || seen[flow{f.to, f.from}] || f.to == m.controllerIndex(), "%v", f)
 				seen[f] = true
 			}
 		}
@@ -137,6 +137,6 @@ func TestSteadySlopeIgnoresSlowStartAndLossRecovery(t *testing.T) {
 		"stall in between": {0, 10, 20, 30, 30, 30, 30, 70, 80},
 		"stalls at ends":   {0, 0, 0, 30, 40, 50, 60, 60, 60},
 	} {
-		require.InDelta(t, 10, steadySlope(samples), 0.01, name)
+		require.InDelta(t, 10, steadyBytesPerSample(samples), 0.01, name)
 	}
 }

@@ -27,9 +27,9 @@ const (
 // Machine is a board with a running probe.
 type Machine struct {
 	Name    string
-	Address string // at which its probe will listen
-	Dir     string // on the disk of its replica
-	Kernel  string // equal for machines that share their CPUs
+	Address string // listen address for the machine's probe
+	Dir     string // a directory on the disk that the machine's replica will use
+	Kernel  string // identifies the running kernel; machines with the same value share their CPUs
 	Local   bool   // the controller runs on this machine
 	Do      func(context.Context, hostprobe.Request) (hostprobe.Reply, error)
 	// Quietly calls f, and sends nothing to the machine during the first MaxIdle of that call.
@@ -66,7 +66,7 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	}
 	m := &Measurements{wireless: n.wireless}
 	for i, b := range boards {
-		m.names = append(m.names, b.Name)
+		m.boardNames = append(m.boardNames, b.Name)
 		if b.Local {
 			m.localBoards = append(m.localBoards, i)
 		}
@@ -75,31 +75,33 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	if err := m.measureDelays(ctx, n); err != nil {
 		return nil, err
 	}
-	if len(boards) == 2 { // only sending a ping reveals whether a board is wireless, and the second has sent none
+	// A board reports whether it uses Wi-Fi only when it sends a ping. With two boards, the second board has not sent any
+	// yet, so make it send now.
+	if len(boards) == 2 {
 		if _, err := n.ping(ctx, []flow{{1, 0}}, shortPingBytes, pingPause); err != nil {
 			return nil, err
 		}
 	}
 	progress("delays after silence")
-	if m.idleRTTs, err = n.measureIdle(ctx); err != nil {
+	if m.idleRTTs, err = n.measureIdleRTTs(ctx); err != nil {
 		return nil, err
 	}
 	if err := m.measureRates(ctx, n, progress); err != nil {
 		return nil, err
 	}
-	if m.wirelessBoards() > 0 || m.downRates[0] > maxDetailedGoodput {
+	if m.wirelessBoards() > 0 || m.downRates[0] > maxGoodputForPacketTiming {
 		return m, nil
 	}
 	progress("queue size and cost of small packets")
-	if err := m.measureSizes(ctx, n); err != nil {
+	if err := m.measureRTTsBySize(ctx, n); err != nil {
 		return nil, err
 	}
 	_, senders := m.peerFlows(0)
-	if m.largeArrivals, err = n.runPacketTrain(ctx, senders, largeDatagram, m.downRates[0]); err != nil {
+	if m.largeDatagramArrivals, err = n.runPacketTrain(ctx, senders, largeDatagramBytes, m.downRates[0]); err != nil {
 		return nil, err
 	}
-	if m.smallBytes = max(minSmallDatagram, int(m.downRates[0]/8/maxPacketRate)); m.smallBytes <= largeDatagram/2 {
-		m.smallArrivals, err = n.runPacketTrain(ctx, senders, m.smallBytes, m.downRates[0])
+	if m.smallDatagramBytes = max(minSmallDatagramBytes, int(m.downRates[0]/8/maxPacketRate)); m.smallDatagramBytes <= largeDatagramBytes/2 {
+		m.smallDatagramArrivals, err = n.runPacketTrain(ctx, senders, m.smallDatagramBytes, m.downRates[0])
 	}
 	return m, err
 }
@@ -184,7 +186,7 @@ func (n *realNetwork) transfer(ctx context.Context, flows []flow) (float64, erro
 			total[i] += r.Samples[i]
 		}
 	}
-	rate := 8 * steadySlope(total) / hostprobe.SampleInterval.Seconds()
+	rate := 8 * steadyBytesPerSample(total) / hostprobe.SampleInterval.Seconds()
 	if rate <= 0 {
 		return 0, fmt.Errorf("no data arrived from %s at %s within %v; check the link and its MTU",
 			n.hosts[flows[0].from].Name, n.hosts[flows[0].to].Name, duration.Round(time.Second))
@@ -192,10 +194,10 @@ func (n *realNetwork) transfer(ctx context.Context, flows []flow) (float64, erro
 	return rate, nil
 }
 
-// steadySlope returns the growth per sample of a cumulative byte count after slow start. While TCP repairs a loss, the
-// count falls behind the bytes that have crossed the link, but it is never ahead. The result is therefore the slope of
-// the upper convex hull, in the middle of the samples.
-func steadySlope(samples []int64) float64 {
+// steadyBytesPerSample estimates the rate of a transfer after TCP slow start, from cumulative counts of received bytes.
+// While TCP recovers from a loss, the counts are too low, but they are never too high. The estimate therefore follows
+// the highest samples: it is the slope of their upper convex hull at the midpoint.
+func steadyBytesPerSample(samples []int64) float64 {
 	samples = samples[len(samples)/8:]
 	middle, height, result := len(samples)/2, math.Inf(-1), 0.0
 	for i := range middle {

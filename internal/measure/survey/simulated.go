@@ -16,10 +16,10 @@ import (
 
 const (
 	simulatedPings = 101
-	// A simulated transfer keeps minChunks messages of chunkBytes in each connection, plus the amount that the connection
-	// carries in windowTime. Like the send buffer of a real socket, this keeps a large queue from growing throughout the
-	// measurement.
-	chunkBytes, minChunks, maxChunks, windowTime = 8 << 10, 8, 512, 500 * time.Millisecond
+	// A simulated transfer sends chunks of chunkBytes bytes. Each connection has minChunks chunks in flight, plus as much
+	// data as it transmits in sendBufferDuration. This limit models a socket's send buffer. Without it, a large network
+	// queue would keep growing during the measurement.
+	chunkBytes, minChunks, maxChunks, sendBufferDuration = 8 << 10, 8, 512, 500 * time.Millisecond
 	// The warm-up and the measurement of a transfer each end after phaseDuration or phaseBytes.
 	phaseDuration, phaseBytes = 5 * time.Second, 32 << 20
 	simulationStep            = time.Millisecond
@@ -38,7 +38,8 @@ type simulatedNetwork struct {
 
 func (n simulatedNetwork) ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]roundTrip, error) {
 	result := make([]roundTrip, len(flows))
-	for i, f := range flows { // in turn, because simulated hosts would stay in lockstep and always collide
+	// Simulate one flow at a time. Concurrent simulated pings would stay in lockstep and always collide.
+	for i, f := range flows {
 		var times []time.Duration
 		var sent protocols.Time
 		nodes := make([]node, len(n.topology.Places))
@@ -76,7 +77,7 @@ func (n simulatedNetwork) transfer(ctx context.Context, flows []flow) (goodput f
 				if f.from != host {
 					continue
 				}
-				window := min(minChunks+delivered[f]*int64(windowTime)/int64(env.Now()+1), maxChunks)
+				window := min(minChunks+delivered[f]*int64(sendBufferDuration)/int64(env.Now()+1), maxChunks)
 				for ; sent[f]-delivered[f] < window; sent[f]++ {
 					env.Send(protocols.NodeID(f.to), &message{chunkBytes})
 				}
@@ -146,7 +147,7 @@ func (n *node) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.V
 	}
 }
 
-// message occupies a number of bytes in a TCP stream, including the framing that the simulator adds.
+// message is a dummy message that has only a size. The size includes the framing that the simulator adds.
 type message struct{ bytes int }
 
 const messageTag protocols.Tag = 0x7f01

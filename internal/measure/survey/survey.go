@@ -28,11 +28,11 @@ const (
 	shortPingBytes, packetPingBytes, longPingBytes = hostprobe.PongBytes, 1400, 9 * segmentBytes
 	pingPause                                      = 2 * time.Millisecond
 
-	// maxDetailedGoodput is the rate in bit/s above which single packets are too short to time from user space.
-	maxDetailedGoodput = 120e6
+	// maxGoodputForPacketTiming is the rate in bit/s above which single packets are too short to time from user space.
+	maxGoodputForPacketTiming = 120e6
 	// These are the datagram sizes of packet trains, in bytes. maxPacketRate bounds the small datagrams per second, so
 	// that the network is the bottleneck rather than a CPU.
-	largeDatagram, minSmallDatagram, maxPacketRate = 1400, 100, 8000
+	largeDatagramBytes, minSmallDatagramBytes, maxPacketRate = 1400, 100, 8000
 )
 
 // flow is traffic from one host to another.
@@ -50,25 +50,26 @@ type network interface {
 
 // Measurements describes a network. Rates are TCP goodput in bit/s.
 type Measurements struct {
-	names              []string           // of the boards
+	boardNames         []string           // of the boards
 	localBoards        []int              // the board on which the controller runs, if any
 	wireless           []bool             // by host
 	rtt                map[flow]roundTrip // for the flows of pingRounds
-	idleRTTs           [][]time.Duration  // by board; see measureIdle
-	pairRates          []float64          // from each board to the next, one pair at a time
-	ringRate           float64            // total when all those pairs send at once
-	allHostsRate       float64            // total when the controller sends as well
-	upRates, downRates []float64          // by host, with several peers
+	idleRTTs           [][]time.Duration  // round-trip times after a period of silence, by board
+	pairRates          []float64          // goodput from each board to the next, measured separately
+	totalRingGoodput   float64            // total goodput when every board sends to the next at once
+	allHostsRate       float64            // total goodput when all boards and the controller send at once
+	upRates, downRates []float64          // each host's goodput to and from several peers at once
 
-	// The remaining fields describe the bottleneck in front of the first board. They are zero if it was not examined.
+	// The remaining fields describe the bottleneck on the path to the first board. They are zero if that measurement was
+	// skipped.
 
-	shortRTT, packetRTT, longRTT time.Duration // medians for the three sizes of pings
-	largeArrivals, smallArrivals hostprobe.Arrivals
-	smallBytes                   int
+	shortPingRTT, packetPingRTT, longPingRTT     time.Duration // medians for the three sizes of pings
+	largeDatagramArrivals, smallDatagramArrivals hostprobe.Arrivals
+	smallDatagramBytes                           int
 }
 
-func (m *Measurements) boardCount() int { return len(m.names) }
-func (m *Measurements) controller() int { return len(m.names) }
+func (m *Measurements) boardCount() int      { return len(m.boardNames) }
+func (m *Measurements) controllerIndex() int { return len(m.boardNames) }
 
 // pingRounds returns every pair of hosts once. Each host sends at most once per round, and the controller, which
 // accepts no connections, only sends.
@@ -76,7 +77,7 @@ func (m *Measurements) pingRounds() [][]flow {
 	n := m.boardCount()
 	rounds := make([][]flow, n)
 	for r := range rounds {
-		rounds[r] = []flow{{m.controller(), r}}
+		rounds[r] = []flow{{m.controllerIndex(), r}}
 		for i := range n {
 			if distance := r + 1; 2*distance < n || 2*distance == n && i < distance {
 				rounds[r] = append(rounds[r], flow{i, (i + distance) % n})
@@ -98,7 +99,7 @@ func (m *Measurements) ringFlows() (flows []flow) {
 func (m *Measurements) peerFlows(host int) (out, in []flow) {
 	for i := range min(m.boardCount(), maxPeers) {
 		peer := (host + 1 + i) % m.boardCount()
-		if loopback := peer == host || host == m.controller() && slices.Contains(m.localBoards, peer); !loopback {
+		if loopback := peer == host || host == m.controllerIndex() && slices.Contains(m.localBoards, peer); !loopback {
 			out, in = append(out, flow{host, peer}), append(in, flow{peer, host})
 		}
 	}
@@ -106,10 +107,10 @@ func (m *Measurements) peerFlows(host int) (out, in []flow) {
 }
 
 func (m *Measurements) allHostsFlows() []flow {
-	if m.localBoards != nil { // the ring already fills the controller's link
+	if m.localBoards != nil { // the controller runs on a board, whose own flow already saturates the link
 		return m.ringFlows()
 	}
-	out, _ := m.peerFlows(m.controller())
+	out, _ := m.peerFlows(m.controllerIndex())
 	return slices.Concat(m.ringFlows(), out)
 }
 
@@ -144,8 +145,8 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 	// A shared channel's rate is inferred only from the ring measurement, so take the median of three transfers.
 	rings := []float64{goodput(m.ringFlows()...), goodput(m.ringFlows()...), goodput(m.ringFlows()...)}
 	slices.Sort(rings)
-	m.ringRate, m.allHostsRate = rings[1], goodput(m.allHostsFlows()...)
-	for host := 0; host <= m.controller() && err == nil; host++ {
+	m.totalRingGoodput, m.allHostsRate = rings[1], goodput(m.allHostsFlows()...)
+	for host := 0; host <= m.controllerIndex() && err == nil; host++ {
 		progress(fmt.Sprintf("bandwidth of %s (%d of %d)", m.name(host), host+1, m.boardCount()+1))
 		out, in := m.peerFlows(host)
 		m.upRates, m.downRates = append(m.upRates, goodput(out...)), append(m.downRates, goodput(in...))
@@ -153,17 +154,17 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 	if err != nil {
 		return err
 	}
-	// Raise each host's rates to the rates of its pairs. Disturbances only lower a measured rate, and a link is at least
-	// as fast as any transfer that used it.
+	// A host's link is at least as fast as any transfer that used it, and interference can only lower a measurement. So
+	// if a transfer between two boards was faster than a host's measured rate, use the faster rate.
 	for i, f := range m.ringFlows() {
 		m.upRates[f.from], m.downRates[f.to] = max(m.upRates[f.from], m.pairRates[i]), max(m.downRates[f.to], m.pairRates[i])
 	}
 	return nil
 }
 
-// measureSizes times pings of three sizes, with pauses in which a token bucket can refill.
-func (m *Measurements) measureSizes(ctx context.Context, n network) error {
-	results := []*time.Duration{&m.shortRTT, &m.packetRTT, &m.longRTT}
+// measureRTTsBySize times pings of three sizes, with pauses in which a token bucket can refill.
+func (m *Measurements) measureRTTsBySize(ctx context.Context, n network) error {
+	results := []*time.Duration{&m.shortPingRTT, &m.packetPingRTT, &m.longPingRTT}
 	for i, bytes := range []int{shortPingBytes, packetPingBytes, longPingBytes} {
 		refill := time.Duration(1.5 * 8 * float64(bytes) / m.pairRates[m.boardCount()-1] * float64(time.Second))
 		times, err := n.ping(ctx, []flow{{m.boardCount() - 1, 0}}, bytes, max(refill, pingPause))
@@ -178,10 +179,10 @@ func (m *Measurements) measureSizes(ctx context.Context, n network) error {
 const controllerName = "this machine"
 
 func (m *Measurements) name(host int) string {
-	if host == m.controller() {
+	if host == m.controllerIndex() {
 		return controllerName
 	}
-	return m.names[host]
+	return m.boardNames[host]
 }
 
 func quantiles(times []time.Duration) roundTrip {

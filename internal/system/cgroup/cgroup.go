@@ -144,7 +144,7 @@ type Throttling struct {
 	Time    time.Duration
 }
 
-// Throttling sums the counters of the group and its ancestors, skipping groups without a limit.
+// Throttling sums the CPU throttling counters of the group and its ancestors. It skips groups without a CPU limit.
 func (g Group) Throttling() (t Throttling) {
 	for _, d := range g.dirs {
 		if _, ok := g.cpuLimit(d); !ok {

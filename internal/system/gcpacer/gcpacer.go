@@ -19,8 +19,8 @@ const (
 	maxGCPercent       = 400      // maximum garbage, as a percentage of the live heap
 	minGCPercent       = 100      // minimum garbage, as a percentage of the live heap
 	pollInterval       = 2 * time.Second
-	// maxIdleBytes is how much an idle daemon may allocate per pollInterval, for heartbeats and metrics.
-	maxIdleBytes = 2 << 20
+	// maxIdleAllocBytes is how much an idle daemon may allocate per pollInterval, for heartbeats and metrics.
+	maxIdleAllocBytes = 2 << 20
 	// A collection is forced only after the process has allocated more than 1/minGarbageDivisor of the live heap's
 	// size, because the cost of a collection grows with the live heap.
 	minGarbageDivisor = 8
@@ -43,7 +43,7 @@ func (r *idleDetector) observe(allocated, alive uint64) (release bool) {
 	since := allocated - r.lastAllocated
 	r.lastAllocated = allocated
 	r.bytesSinceRelease += since
-	if since > maxIdleBytes || r.bytesSinceRelease <= max(maxIdleBytes, alive/minGarbageDivisor) {
+	if since > maxIdleAllocBytes || r.bytesSinceRelease <= max(maxIdleAllocBytes, alive/minGarbageDivisor) {
 		return false
 	}
 	r.bytesSinceRelease = 0

@@ -53,7 +53,7 @@ func TestLightLoadRarelyCollectsALargeHeap(t *testing.T) {
 	const alive = 1 << 30
 	var r idleDetector
 	collections := 0
-	for allocated := uint64(0); allocated < alive; allocated += maxIdleBytes / 2 {
+	for allocated := uint64(0); allocated < alive; allocated += maxIdleAllocBytes / 2 {
 		if r.observe(allocated, alive) {
 			collections++
 		}

@@ -183,8 +183,8 @@ func (j *Files) rewritePanics() {
 	j.reportError(err)
 }
 
-// Compacted implements protocols.Journal. It prunes the panic records only up to the previous log compaction, because
-// the compaction at index is not durable yet.
+// Compacted implements protocols.Journal. The log compaction at index is not durable yet, so Compacted prunes j.panics
+// only up to the index of the previous compaction.
 func (j *Files) Compacted(index uint64) {
 	before := len(j.panics)
 	maps.DeleteFunc(j.panics, func(i uint64, _ []protocols.Digest) bool { return i <= j.compactedIndex })

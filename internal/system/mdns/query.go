@@ -18,16 +18,16 @@ import (
 const (
 	maxAttempts    = 3 // queries are repeated because Wi-Fi does not retransmit multicast frames
 	attemptTimeout = 500 * time.Millisecond
-	// gatherTime is how long a lookup waits for answers on other interfaces after the first answer. It waits because a
-	// machine's own name has an address on each interface.
-	gatherTime     = 50 * time.Millisecond
-	maxPacketBytes = 9000 // RFC 6762, section 17
-	maxAddresses   = 32   // this many addresses fit into one DNS response
+	// extraAnswerWait is how long a lookup waits for answers on other interfaces after the first answer. It waits because
+	// a machine's own name has an address on each interface.
+	extraAnswerWait = 50 * time.Millisecond
+	maxPacketBytes  = 9000 // RFC 6762, section 17
+	maxAddresses    = 32   // this many addresses fit into one DNS response
 )
 
-// queryLinks sends a multicast query on every network interface, and returns the addresses in the order of the
+// queryAllInterfaces sends a multicast query on every network interface, and returns the addresses in the order of the
 // interfaces.
-func queryLinks(name dnsmessage.Name) []netip.Addr {
+func queryAllInterfaces(name dnsmessage.Name) []netip.Addr {
 	return queryFrom(sourceAddresses(), netip.MustParseAddrPort("224.0.0.251:5353"), name)
 }
 
@@ -63,7 +63,7 @@ func queryFrom(sources []net.IP, group netip.AddrPort, name dnsmessage.Name) []n
 			}
 			context.AfterFunc(ctx, func() { _ = socket.Close() })
 			if found[i] = querySocket(socket, group, name); found[i] != nil {
-				time.AfterFunc(gatherTime, cancel)
+				time.AfterFunc(extraAnswerWait, cancel)
 			}
 		})
 	}

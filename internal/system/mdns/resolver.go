@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	sharedCache = &cache{query: queryLinks}
+	sharedCache = &cache{query: queryAllInterfaces}
 	installOnce sync.Once
 )
 
@@ -50,7 +50,7 @@ type exchange struct {
 	cache      *cache
 	unicastErr error
 	query      dnsmessage.Message
-	multicast  *lookup // nil for other names
+	multicast  *lookup // nil unless the query is for a .local name
 }
 
 // Write sends the query.

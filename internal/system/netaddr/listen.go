@@ -114,7 +114,9 @@ func (l *namedListener) rebind(ctx context.Context, addresses []net.IPAddr) (fai
 	slices.SortStableFunc(addresses, func(a, b net.IPAddr) int { return rank(a) - rank(b) })
 	for _, a := range addresses {
 		if a.IP.IsUnspecified() || a.IP.IsLoopback() && !old.IP.IsLoopback() {
-			continue // resolvers return these for a blocked name, and for the machine's own name while it is offline
+			// Ignore unspecified and loopback addresses. Resolvers return them for a blocked name, and for the machine's own
+			// name while the machine is offline.
+			continue
 		}
 		next, unchanged := net.TCPAddr{IP: a.IP, Port: old.Port, Zone: a.Zone}, a.IP.Equal(old.IP)
 		if unchanged {

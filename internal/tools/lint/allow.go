@@ -26,13 +26,13 @@ type allowComment struct {
 
 // reporter reports findings, except those that an allow comment covers.
 type reporter struct {
-	pass  *analysis.Pass
-	rule  string
-	files map[string][]*allowComment
+	pass                *analysis.Pass
+	rule                string
+	allowCommentsByFile map[string][]*allowComment
 }
 
 func newReporter(pass *analysis.Pass, files []*ast.File) *reporter {
-	r := &reporter{pass: pass, rule: pass.Analyzer.Name, files: make(map[string][]*allowComment)}
+	r := &reporter{pass: pass, rule: pass.Analyzer.Name, allowCommentsByFile: make(map[string][]*allowComment)}
 	for _, f := range files {
 		r.collectAllowComments(f)
 	}
@@ -70,7 +70,7 @@ func (r *reporter) collectAllowComments(f *ast.File) {
 			default:
 				a.line = r.pass.Fset.Position(c.Pos()).Line
 			}
-			r.files[name] = append(r.files[name], a)
+			r.allowCommentsByFile[name] = append(r.allowCommentsByFile[name], a)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (r *reporter) collectAllowComments(f *ast.File) {
 // reportf reports a finding at pos unless it is allowed there.
 func (r *reporter) reportf(pos token.Pos, format string, args ...any) {
 	p := r.pass.Fset.Position(pos)
-	for _, a := range r.files[r.pass.Fset.File(pos).Name()] {
+	for _, a := range r.allowCommentsByFile[r.pass.Fset.File(pos).Name()] {
 		if a.line != 0 && (p.Line == a.line || p.Line == a.line+1) ||
 			a.line == 0 && a.start <= pos && pos < a.end {
 			a.used = true
@@ -91,7 +91,7 @@ func (r *reporter) reportf(pos token.Pos, format string, args ...any) {
 // reportUnused reports the comments that silenced nothing.
 func (r *reporter) reportUnused(files []*ast.File) {
 	for _, f := range files {
-		for _, a := range r.files[r.pass.Fset.File(f.FileStart).Name()] {
+		for _, a := range r.allowCommentsByFile[r.pass.Fset.File(f.FileStart).Name()] {
 			if !a.used {
 				r.pass.Reportf(a.at, "%s%s allows nothing here; remove it", allowPrefix, r.rule)
 			}

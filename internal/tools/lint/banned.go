@@ -81,8 +81,8 @@ var bannedVars = map[string]string{
 // read during setup.
 var bannedOSFuncs = []string{"Getenv", "LookupEnv", "Environ", "ExpandEnv", "Hostname", "Getpid", "Getppid", "Getuid", "Geteuid", "Getgid", "Getegid", "Getgroups", "Getwd", "TempDir", "Executable", "UserHomeDir", "UserCacheDir", "UserConfigDir", "Getpagesize"}
 
-// exactMath lists the functions of package math whose results are specified exactly, down to the last bit.
-var exactMath = map[string]bool{
+// exactMathFuncs lists the functions of package math whose results are specified exactly, down to the last bit.
+var exactMathFuncs = map[string]bool{
 	"Float64bits": true, "Float64frombits": true, "Float32bits": true, "Float32frombits": true,
 	"IsNaN": true, "IsInf": true, "Inf": true, "NaN": true, "Signbit": true, "Copysign": true,
 	"Abs": true, "Floor": true, "Ceil": true, "Trunc": true, "Round": true, "RoundToEven": true,
@@ -136,7 +136,7 @@ func useBanReason(obj types.Object) string {
 		}
 		switch obj.Pkg().Path() {
 		case "math":
-			if !exactMath[obj.Name()] {
+			if !exactMathFuncs[obj.Name()] {
 				return "its last bits differ between architectures; use integer tables or fixed-point arithmetic"
 			}
 		case "math/rand/v2":

@@ -18,9 +18,9 @@ import (
 )
 
 var (
-	// notePattern matches references to private working notes. Readers lack those notes, so a text must state the rule
-	// itself.
-	notePattern = regexp.MustCompile(`(?i)\b(fact|edge|design|requirements?) sheets?\b|\bthe sheets?\b|\b(facts|shared)/[a-z]+\.md\b|\bself-check \d|\bscenarios? \d|\brules? \d+ of\b`)
+	// privateNotePattern matches references to private working notes. Readers lack those notes, so a text must state the
+	// rule itself.
+	privateNotePattern = regexp.MustCompile(`(?i)\b(fact|edge|design|requirements?) sheets?\b|\bthe sheets?\b|\b(facts|shared)/[a-z]+\.md\b|\bself-check \d|\bscenarios? \d|\brules? \d+ of\b`)
 	// labelPattern matches labels like (W7) or "S12: ", which are meaningless without the list that defines them.
 	labelPattern = regexp.MustCompile(`\(([A-Z]{1,2}\d{1,2}(?:\.\d+)?)(?:, [A-Z]{1,2}\d{1,2})*\)|(?:^|\. )([A-Z]{1,2}\d{1,2}): `)
 	// sectionPattern matches section numbers, which are allowed only in a text that also names a publication.
@@ -39,7 +39,7 @@ func danglingReferences(text, known string) []string {
 		}
 		return ""
 	}
-	found := notePattern.FindAllString(ifContains("sheet", "facts/", "shared/", "self-check", "scenario", "rule"), -1)
+	found := privateNotePattern.FindAllString(ifContains("sheet", "facts/", "shared/", "self-check", "scenario", "rule"), -1)
 	for _, m := range labelPattern.FindAllStringSubmatch(ifContains("(", ": "), -1) {
 		if defined := regexp.MustCompile(`(?m)^[\s*-]*` + regexp.QuoteMeta(m[1]+m[2]) + `\b`); !defined.MatchString(known) {
 			found = append(found, m[0])

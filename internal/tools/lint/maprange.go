@@ -14,9 +14,9 @@ type effect struct {
 	target ast.Expr // the changed variable or field
 	op     string   // class of the operator; effects of one class commute
 	block  ast.Node // the innermost enclosing block
-	// ownEntry is true if the effect changes only the map entry of the current iteration's key. Reading that entry then
-	// does not depend on other iterations.
-	ownEntry bool
+	// onlyCurrentKey is true if the effect changes only the map entry of the current iteration's key. Reading that entry
+	// then does not depend on other iterations.
+	onlyCurrentKey bool
 }
 
 // loop holds the analysis of one range statement over a map.
@@ -25,14 +25,14 @@ type loop struct {
 	stmt      *ast.RangeStmt
 	key       types.Object
 	localVars map[types.Object]bool // declared inside the loop
-	// depth counts the breakable statements between the loop and the current statement.
-	depth          int
-	block          ast.Node
-	effects        []effect
-	reads          []ast.Expr // pure expressions the body evaluates
-	exits          []ast.Node // blocks that hold a break or return
-	callsReadState bool       // a condition reads state through a function
-	failureReason  string
+	// breakableDepth counts the breakable statements between the loop and the current statement.
+	breakableDepth        int
+	block                 ast.Node
+	effects               []effect
+	reads                 []ast.Expr // pure expressions the body evaluates
+	exits                 []ast.Node // blocks that hold a break or return
+	callsStateReadingFunc bool       // a condition reads state through a function
+	failureReason         string
 }
 
 // orderDependence returns the reason why the order of iteration may be visible from outside, or "".
@@ -132,14 +132,14 @@ func (l *loop) checkStmt(s ast.Stmt) bool {
 }
 
 func (l *loop) checkNestedBody(body *ast.BlockStmt) bool {
-	l.depth++
-	defer func() { l.depth-- }()
+	l.breakableDepth++
+	defer func() { l.breakableDepth-- }()
 	return l.checkStmts(body, body.List)
 }
 
 func (l *loop) checkClauses(body *ast.BlockStmt) bool {
-	l.depth++
-	defer func() { l.depth-- }()
+	l.breakableDepth++
+	defer func() { l.breakableDepth-- }()
 	for _, s := range body.List {
 		clause := s.(*ast.CaseClause)
 		if obj := l.c.info.Implicits[clause]; obj != nil {
@@ -218,7 +218,7 @@ func (l *loop) checkBranch(s *ast.BranchStmt) bool {
 	switch {
 	case s.Tok == token.CONTINUE && s.Label == nil:
 		return true
-	case s.Tok == token.BREAK && s.Label == nil && l.depth > 0:
+	case s.Tok == token.BREAK && s.Label == nil && l.breakableDepth > 0:
 		return true
 	case s.Tok == token.BREAK, s.Tok == token.CONTINUE:
 		l.exits = append(l.exits, l.block)
@@ -263,7 +263,7 @@ func (l *loop) checkAssign(s *ast.AssignStmt) bool {
 	}
 	if len(s.Lhs) != len(s.Rhs) { // v, ok := m[k] and the like
 		for _, x := range s.Lhs {
-			if !isBlank(x) && !l.isLocal(x) {
+			if !isBlank(x) && !l.isLoopLocalVar(x) {
 				return l.fail(s, "assigns a value that depends on the iteration to %s", types.ExprString(x))
 			}
 		}
@@ -278,7 +278,7 @@ func (l *loop) checkAssign(s *ast.AssignStmt) bool {
 }
 
 func (l *loop) checkSingleAssign(s ast.Stmt, x, e ast.Expr) bool {
-	if isBlank(x) || l.isLocal(x) {
+	if isBlank(x) || l.isLoopLocalVar(x) {
 		return l.checkPure(e)
 	}
 	name := types.ExprString(x)
@@ -330,7 +330,7 @@ func (l *loop) checkSingleAssign(s ast.Stmt, x, e ast.Expr) bool {
 
 // checkAccumulation examines x op= e.
 func (l *loop) checkAccumulation(s ast.Stmt, x ast.Expr, class string) bool {
-	if l.isLocal(x) {
+	if l.isLoopLocalVar(x) {
 		return true
 	}
 	b, ok := l.c.info.TypeOf(x).Underlying().(*types.Basic)
@@ -363,7 +363,7 @@ func (l *loop) checkDelete(s *ast.ExprStmt) bool {
 
 func (l *loop) addEffect(x ast.Expr, op string) { l.addEntryEffect(x, op, false) }
 func (l *loop) addEntryEffect(x ast.Expr, op string, own bool) {
-	l.effects = append(l.effects, effect{target: x, op: op, block: l.block, ownEntry: own})
+	l.effects = append(l.effects, effect{target: x, op: op, block: l.block, onlyCurrentKey: own})
 }
 
 // verdict checks all recorded effects together. It returns the reason why the order matters, or "".
@@ -376,11 +376,11 @@ func (l *loop) verdict() string {
 			}
 		}
 		for _, r := range l.reads {
-			if l.mentions(r, name, e.ownEntry) {
+			if l.mentions(r, name, e.onlyCurrentKey) {
 				return fmt.Sprintf("line %d reads %s, which the loop changes", l.c.pass.Fset.Position(r.Pos()).Line, name)
 			}
 		}
-		if l.callsReadState && !l.isVariable(e.target) {
+		if l.callsStateReadingFunc && !l.isFuncLocalVar(e.target) {
 			return fmt.Sprintf("a condition calls a function that may read %s, which the loop changes", name)
 		}
 		if e.op == "append" {
@@ -433,7 +433,7 @@ func (l *loop) checkPure(e ast.Expr) bool {
 		return l.fail(e, "evaluates %s, which may have effects", types.ExprString(e))
 	}
 	if level == readsState {
-		l.callsReadState = true
+		l.callsStateReadingFunc = true
 	}
 	l.reads = append(l.reads, e)
 	return true
@@ -466,7 +466,7 @@ func (l *loop) isLoopInvariant(e ast.Expr) bool {
 	return true
 }
 
-func (l *loop) isLocal(x ast.Expr) bool {
+func (l *loop) isLoopLocalVar(x ast.Expr) bool {
 	id, ok := ast.Unparen(x).(*ast.Ident)
 	return ok && l.localVars[l.c.info.ObjectOf(id)]
 }
@@ -476,9 +476,9 @@ func (l *loop) isKey(x ast.Expr) bool {
 	return ok && l.key != nil && l.c.info.Uses[id] == l.key
 }
 
-// isVariable reports whether x is a function-local variable. Functions called from the loop cannot read such a
+// isFuncLocalVar reports whether x is a function-local variable. Functions called from the loop cannot read such a
 // variable, except through closures and pointers, which the analysis ignores.
-func (l *loop) isVariable(x ast.Expr) bool {
+func (l *loop) isFuncLocalVar(x ast.Expr) bool {
 	id, ok := ast.Unparen(x).(*ast.Ident)
 	if !ok {
 		return false

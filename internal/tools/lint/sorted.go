@@ -81,7 +81,7 @@ func (s *sortSearch) descend(n ast.Node) bool {
 				s.end("", n)
 			case until == 0 || !s.isLocalVar:
 				s.end(partly, n)
-			default: // acceptable if the slice is used only in that branch
+			default: // the sort is conditional, which is enough if the slice is used only in the same branch
 				s.sortedUntil, s.verdict = until, ""
 			}
 			return false
@@ -99,7 +99,7 @@ func (s *sortSearch) descend(n ast.Node) bool {
 			}
 		}
 	case *ast.ReturnStmt:
-		if n.Pos() >= s.pos && !s.isLocalVar { // a field outlives the call
+		if n.Pos() >= s.pos && !s.isLocalVar { // the caller could read a non-local slice while it is unsorted
 			s.end("%s is not sorted when line %d returns", n)
 			return false
 		}
@@ -112,10 +112,11 @@ func (s *sortSearch) descend(n ast.Node) bool {
 	return true
 }
 
-// isAlwaysReached reports whether the last node of s.path always executes after s.pos. For that, the node must be in
-// the same statement list as s.pos or in an enclosing list. Its only permitted guard is a check that the slice has
-// several elements. If the first result is false, the second is the end of the branch that contains the node, or 0 if
-// that is unknown.
+// isAlwaysReached reports whether the sort call (the last node of s.path) always executes after s.pos. The call must be
+// in the same statement list as s.pos, or in an enclosing list. It may be guarded only by a check that the slice has
+// several elements.
+//
+// For a conditional call, the second result is the end of the call's branch, or 0 if that is unknown.
 func (s *sortSearch) isAlwaysReached() (always bool, until token.Pos) {
 	for i, n := range s.path {
 		var next ast.Node

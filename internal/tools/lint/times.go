@@ -15,8 +15,8 @@ var eventTypes = []string{"Node", "Client", "Env", "Application", "Load", "LoadE
 
 // floatChecker finds floating-point values that could affect the events of a simulation.
 type floatChecker struct {
-	message *types.Interface   // protocols.Message
-	events  []*types.Interface // eventTypes
+	messageInterface *types.Interface   // protocols.Message
+	eventInterfaces  []*types.Interface // eventTypes
 }
 
 func newFloatChecker(pass *analysis.Pass) *floatChecker {
@@ -25,10 +25,10 @@ func newFloatChecker(pass *analysis.Pass) *floatChecker {
 	if scope == nil {
 		return t
 	}
-	t.message = interfaceNamed(scope, "Message")
+	t.messageInterface = interfaceNamed(scope, "Message")
 	for _, name := range eventTypes {
 		if i := interfaceNamed(scope, name); i != nil {
-			t.events = append(t.events, i)
+			t.eventInterfaces = append(t.eventInterfaces, i)
 		}
 	}
 	return t
@@ -99,7 +99,7 @@ func (t *floatChecker) checkFields(c *checker, spec *ast.TypeSpec) {
 	}
 	var what string
 	switch typ := obj.Type(); {
-	case implements(typ, t.message):
+	case implements(typ, t.messageInterface):
 		what = "message"
 	case t.affectsEvents(typ):
 		what = "type that decides events"
@@ -162,7 +162,7 @@ func (c *checker) unconvertedType(e ast.Expr) types.Type {
 
 // affectsEvents reports whether a type implements one of the event interfaces.
 func (t *floatChecker) affectsEvents(typ types.Type) bool {
-	for _, i := range t.events {
+	for _, i := range t.eventInterfaces {
 		if implements(typ, i) {
 			return true
 		}

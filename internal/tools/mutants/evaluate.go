@@ -59,7 +59,7 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 	if e.overlay, err = writeOverlay(o.root, work, mutants); err != nil {
 		return nil, err
 	}
-	e.checkJobs = sync.OnceValues(e.buildCheck)
+	e.checkJobs = sync.OnceValues(e.buildCheckJobs)
 	for _, m := range mutants {
 		dir := cmp.Or(o.testPackage, m.dir)
 		e.testJobs[dir] = sync.OnceValues(func() ([]*job, error) { return e.buildTests(dir) })
@@ -82,7 +82,7 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 // try runs the tests that reach a mutant. If the mutant survives them, try runs the fault schedules of "edgebft check"
 // that reach it.
 func (e *evaluator) try(id string, m *mutant) (result, error) {
-	r := result{mutant: m, foreignTests: cmp.Or(e.testPackage, m.dir) != m.dir}
+	r := result{mutant: m, ranOtherPackageTests: cmp.Or(e.testPackage, m.dir) != m.dir}
 	jobs, err := e.testJobs[cmp.Or(e.testPackage, m.dir)]()
 	if err == nil {
 		err = e.tryJobs(&r, id, jobs, len(jobs))
@@ -169,7 +169,7 @@ func (e *evaluator) buildTests(dir string) ([]*job, error) {
 	if _, err := os.Stat(binary); errors.Is(err, os.ErrNotExist) { // the package has no tests
 		return nil, nil
 	}
-	names, err := e.output(binary, "-test.list", e.tests)
+	names, err := e.output(binary, "-test.list", e.testPattern)
 	if err != nil {
 		return nil, err
 	}
@@ -188,9 +188,9 @@ func (e *evaluator) buildTests(dir string) ([]*job, error) {
 	return jobs, nil
 }
 
-// buildCheck builds edgebft, and returns jobs that run "edgebft check" on the first seeds of every protocol that the
-// simulator supports.
-func (e *evaluator) buildCheck() ([]*job, error) {
+// buildCheckJobs builds edgebft, and returns jobs that run "edgebft check" on the first seeds of every protocol that
+// the simulator supports.
+func (e *evaluator) buildCheckJobs() ([]*job, error) {
 	binary := filepath.Join(e.workDir, "edgebft")
 	if _, err := e.output("go", "build", "-ldflags=-s", "-overlay", e.overlay, "-o", binary, "./cmd/edgebft"); err != nil {
 		return nil, err

@@ -36,26 +36,26 @@ var defaultPackages = []string{
 }
 
 type options struct {
-	root                    string // of the module
-	packages                []string
-	sample, schedules, jobs int
-	seed                    uint64
-	tests, retry, kinds     string
-	testPackage, only       string
-	list                    bool
+	root                          string // of the module
+	packages                      []string
+	sampleSize, schedules, jobs   int
+	seed                          uint64
+	testPattern, retryFile, kinds string
+	testPackage, mutantListFile   string
+	list                          bool
 }
 
 func main() {
 	o := options{root: "."}
-	flag.IntVar(&o.sample, "sample", 300, "number of mutants; 0 means all")
+	flag.IntVar(&o.sampleSize, "sample", 300, "number of mutants; 0 means all")
 	flag.Uint64Var(&o.seed, "seed", 1, "seed of the sample")
 	flag.IntVar(&o.schedules, "schedules", 300, "maximum number of check schedules per mutant; 0 runs only the tests")
 	flag.IntVar(&o.jobs, "jobs", runtime.GOMAXPROCS(0), "number of mutants run in parallel")
-	flag.StringVar(&o.tests, "run", ".", "run only the tests that match this regular expression")
-	flag.StringVar(&o.retry, "retry", "", "run only the unexplained survivors in this file of earlier output")
+	flag.StringVar(&o.testPattern, "run", ".", "run only the tests that match this regular expression")
+	flag.StringVar(&o.retryFile, "retry", "", "run only the unexplained survivors in this file of earlier output")
 	flag.StringVar(&o.kinds, "kinds", "", "run only these kinds of mutant, of "+strings.Join(kinds, ","))
 	flag.StringVar(&o.testPackage, "tests-of", "", "run the tests of this directory instead of the mutant's package")
-	flag.StringVar(&o.only, "only", "", "run only the mutants in this file: a directory, a tab and a key on each line")
+	flag.StringVar(&o.mutantListFile, "only", "", "run only the mutants in this file: a directory, a tab and a key on each line")
 	flag.BoolVar(&o.list, "list", false, "list the mutants without running them")
 	flag.Parse()
 	if o.packages = flag.Args(); len(o.packages) == 0 {
@@ -71,17 +71,17 @@ func main() {
 }
 
 func run(ctx context.Context, w io.Writer, o options) error {
-	if o.sample < 0 || o.schedules < 0 || o.jobs < 1 {
+	if o.sampleSize < 0 || o.schedules < 0 || o.jobs < 1 {
 		return errors.New("-sample and -schedules must be at least 0, and -jobs at least 1")
 	}
-	if _, err := regexp.Compile(o.tests); err != nil {
+	if _, err := regexp.Compile(o.testPattern); err != nil {
 		return fmt.Errorf("-run: %w", err)
 	}
 	all, err := generate(o.root, o.packages)
 	if err != nil {
 		return err
 	}
-	if err := readReasons(o.root, all); err != nil {
+	if err := readSurvivorReasons(o.root, all); err != nil {
 		return err
 	}
 	selected := slices.Clone(all)
@@ -94,14 +94,14 @@ func run(ctx context.Context, w io.Writer, o options) error {
 		}
 		selected = slices.DeleteFunc(selected, func(m *mutant) bool { return !slices.Contains(wanted, m.kind) })
 	}
-	if o.only != "" {
-		if selected, err = mutantsListedIn(o.only, selected); err != nil {
+	if o.mutantListFile != "" {
+		if selected, err = mutantsListedIn(o.mutantListFile, selected); err != nil {
 			return err
 		}
 	}
 	population := len(selected)
-	if o.retry != "" {
-		earlier, err := os.ReadFile(o.retry)
+	if o.retryFile != "" {
+		earlier, err := os.ReadFile(o.retryFile)
 		if err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func run(ctx context.Context, w io.Writer, o options) error {
 			return !regexp.MustCompile(regexp.QuoteMeta(m.file) + `:\d+\t` + regexp.QuoteMeta(m.key) + `\t` + unexplained).Match(earlier)
 		})
 	}
-	selected = sample(selected, o.sample, o.seed)
+	selected = sample(selected, o.sampleSize, o.seed)
 	fmt.Fprintf(w, "%d of %d mutants, seed %d\n", len(selected), population, o.seed)
 	if o.list {
 		for _, m := range selected {

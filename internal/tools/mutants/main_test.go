@@ -15,7 +15,7 @@ func TestRunReportsEachMutant(t *testing.T) {
 	var out strings.Builder
 	err := run(t.Context(), &out, options{
 		root: "../../..", packages: []string{"./internal/tools/mutants/testdata/counter"}, jobs: 2,
-		tests: ".", kinds: "reject,verify,quorum,log",
+		testPattern: ".", kinds: "reject,verify,quorum,log",
 	})
 	require.ErrorContains(t, err, "2 mutants survived")
 	for _, line := range []string{
@@ -34,7 +34,7 @@ func TestRunReportsEachMutant(t *testing.T) {
 
 func TestRunMutatesDigestsBoundsAndExtrema(t *testing.T) {
 	var out strings.Builder
-	o := options{root: "../../..", packages: []string{"./internal/tools/mutants/testdata/digest"}, jobs: 2, tests: "."}
+	o := options{root: "../../..", packages: []string{"./internal/tools/mutants/testdata/digest"}, jobs: 2, testPattern: "."}
 	require.ErrorContains(t, run(t.Context(), &out, o), "3 mutants survived")
 	for _, line := range []string{
 		"omit unsigned.View\tkilled by TestVote",
@@ -50,7 +50,7 @@ func TestRunMutatesDigestsBoundsAndExtrema(t *testing.T) {
 }
 
 func TestReportFailsOnlyForNewOrGoneSurvivors(t *testing.T) {
-	unknown, harmless, untested := &mutant{}, &mutant{reason: "Implied."}, &mutant{reason: "Untested: a full queue."}
+	unknown, harmless, untested := &mutant{}, &mutant{survivalReason: "Implied."}, &mutant{survivalReason: "Untested: a full queue."}
 	const gone = "1 known survivors were killed"
 	for name, c := range map[string]struct {
 		result       result
@@ -61,7 +61,7 @@ func TestReportFailsOnlyForNewOrGoneSurvivors(t *testing.T) {
 		"harmless":         {result{mutant: harmless}, "0 | 0 | 1 | 0 | 0 | 0.0", ""},
 		"untested":         {result{mutant: untested}, "0 | 0 | 0 | 1 | 0 | 0.0", ""},
 		"now tested":       {result{mutant: untested, killer: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", gone},
-		"tested elsewhere": {result{mutant: untested, killer: "TestA", foreignTests: true}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
+		"tested elsewhere": {result{mutant: untested, killer: "TestA", ranOtherPackageTests: true}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
 		"only checked":     {result{mutant: untested, killer: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", ""},
 		"not harmless":     {result{mutant: harmless, killer: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", gone},
 	} {
@@ -98,6 +98,6 @@ func TestSampleDependsOnSeedAndSurvivesEdits(t *testing.T) {
 }
 
 func TestReadReasonsRejectsStaleEntries(t *testing.T) {
-	err := readReasons(".", []*mutant{{dir: "testdata/counter", key: "another"}})
+	err := readSurvivorReasons(".", []*mutant{{dir: "testdata/counter", key: "another"}})
 	require.ErrorContains(t, err, `there is no mutant "counter.onVote: reject e.From < -1"`)
 }

@@ -13,8 +13,8 @@ import (
 // writerFuncName matches the functions that write their other arguments into their first one.
 var writerFuncName = regexp.MustCompile(`^(append|copy|(Append|Put)Uint\d+)$`)
 
-// addOmissions adds a mutant for each input of a digest function, which is any function that returns a digest. Signers
-// and verifiers share such functions, so correct nodes still agree under the mutant.
+// addOmissions handles a function that returns a digest. For each input of the digest, it adds a mutant that omits that
+// input. Signers and verifiers call the same mutated function, so correct nodes still accept each other's messages.
 func (f *finder) addOmissions(fn *ast.FuncDecl) {
 	returnsDigest := func(r *ast.Field) bool { return isDigest(f.pkg.TypesInfo.TypeOf(r.Type)) }
 	if fn.Type.Results == nil || !slices.ContainsFunc(fn.Type.Results.List, returnsDigest) {
@@ -25,14 +25,14 @@ func (f *finder) addOmissions(fn *ast.FuncDecl) {
 			for _, input := range f.inputs(call) {
 				f.addOmission(fn, input)
 			}
-			f.omitFields(fn, call)
+			f.addFieldOmissions(fn, call)
 		}
 	}
 }
 
 // inputs returns the arguments that a call encodes or hashes.
 func (f *finder) inputs(call *ast.CallExpr) []ast.Expr {
-	info, name := f.pkg.TypesInfo, lastName(call.Fun)
+	info, name := f.pkg.TypesInfo, lastIdentifier(call.Fun)
 	switch {
 	case writerFuncName.MatchString(name) && isBytes(info.TypeOf(call.Args[0])):
 		return call.Args[1:]
@@ -74,13 +74,13 @@ func (f *finder) addOmission(fn *ast.FuncDecl, input ast.Expr) {
 		}
 	}
 	t := info.TypeOf(input)
-	if isBytes(t) || isDigest(t) || isDigests(t) || f.hasBasicType(input, types.IsInteger|types.IsBoolean) {
+	if isBytes(t) || isDigest(t) || isDigestList(t) || f.hasBasicType(input, types.IsInteger|types.IsBoolean) {
 		f.add(omission, input)
 	}
 }
 
-// omitFields adds a mutant for each field of a struct that a call encodes as a whole.
-func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
+// addFieldOmissions adds a mutant for each field of a struct that a call encodes as a whole.
+func (f *finder) addFieldOmissions(fn *ast.FuncDecl, call *ast.CallExpr) {
 	var encoded []ast.Expr
 	if method, ok := call.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "MarshalMsg" {
 		encoded = []ast.Expr{method.X}
@@ -94,11 +94,11 @@ func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
 			t = pointer.Elem()
 		}
 		s, ok := t.Underlying().(*types.Struct)
-		if ok && isMessage(t) && (indirect || lastName(call.Fun) == "MarshalMsg") {
+		if ok && isMessage(t) && (indirect || lastIdentifier(call.Fun) == "MarshalMsg") {
 			for field := range s.Fields() {
 				text := strings.TrimPrefix(types.ExprString(e), "&") + "." + field.Name()
-				if field.Exported() && !clearsField(fn, text) && !leavesOut(e, field.Name()) {
-					m := f.addAs(omission, e, text)
+				if field.Exported() && !clearsField(fn, text) && !literalOmitsField(e, field.Name()) {
+					m := f.addWithText(omission, e, text)
 					if m.field = field.Name(); !indirect {
 						m.op = "&"
 					}
@@ -108,15 +108,15 @@ func (f *finder) omitFields(fn *ast.FuncDecl, call *ast.CallExpr) {
 	}
 }
 
-// leavesOut reports whether an expression is a struct literal, or its address, that does not set a field.
-func leavesOut(e ast.Expr, field string) bool {
+// literalOmitsField reports whether an expression is a struct literal, or its address, that does not set a field.
+func literalOmitsField(e ast.Expr, field string) bool {
 	if address, ok := ast.Unparen(e).(*ast.UnaryExpr); ok {
 		e = address.X
 	}
 	literal, ok := e.(*ast.CompositeLit)
 	return ok && !slices.ContainsFunc(literal.Elts, func(element ast.Expr) bool {
 		pair, keyed := element.(*ast.KeyValueExpr)
-		return !keyed || lastName(pair.Key) == field
+		return !keyed || lastIdentifier(pair.Key) == field
 	})
 }
 
@@ -126,7 +126,7 @@ func clearsField(fn *ast.FuncDecl, field string) bool {
 		if a, ok := n.(*ast.AssignStmt); ok && len(a.Lhs) == len(a.Rhs) {
 			for i, right := range a.Rhs {
 				_, literal := right.(*ast.CompositeLit)
-				if types.ExprString(a.Lhs[i]) == field && (literal || lastName(right) == "nil") {
+				if types.ExprString(a.Lhs[i]) == field && (literal || lastIdentifier(right) == "nil") {
 					return true
 				}
 			}
@@ -142,7 +142,7 @@ func isDigest(t types.Type) bool {
 	return types.Identical(t.Underlying(), types.NewArray(types.Typ[types.Byte], 32))
 }
 
-func isDigests(t types.Type) bool {
+func isDigestList(t types.Type) bool {
 	s, ok := t.Underlying().(*types.Slice)
 	return ok && isDigest(s.Elem())
 }

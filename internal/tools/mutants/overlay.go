@@ -42,15 +42,15 @@ func writeOverlay(root, dir string, mutants []*mutant) (string, error) {
 			if m.op == "&" { // the result must be addressable, like the variable
 				before, after = "(*"+before+"&", "))"
 			}
-		case extremum:
+		case minMaxSwap:
 			before, after = fmt.Sprintf(`toggle.Swap(%d, "`, id), ""
-			p[m.opAt] = `", `
-		case quorumComparison, bound:
-			if before = fmt.Sprintf("toggle.Compare(%d, %t, ", id, m.quorumIsLeft); m.kind == bound {
+			p[m.opOffset] = `", `
+		case quorumComparison, boundaryComparison:
+			if before = fmt.Sprintf("toggle.Compare(%d, %t, ", id, m.quorumIsLeft); m.kind == boundaryComparison {
 				before = fmt.Sprintf("toggle.Bound(%d, ", id)
 			}
-			p[m.opAt] = `, "` + p[m.opAt]
-			p[m.opAt+len(m.op)-1] += `",`
+			p[m.opOffset] = `, "` + p[m.opOffset]
+			p[m.opOffset+len(m.op)-1] += `",`
 		}
 		p[m.start] = before + p[m.start]
 		p[m.end-1] += after

@@ -13,22 +13,23 @@ import (
 )
 
 const (
-	// reasonsFile lists the known survivors of a package: the key of a mutant on one line, and the reason on the
+	// survivorsFile lists the known survivors of a package: the key of a mutant on one line, and the reason on the
 	// following lines, indented.
-	reasonsFile = "testdata/survivors.txt"
+	survivorsFile = "testdata/survivors.txt"
 	// untestedPrefix begins the reason of a survivor that shows a gap in the package's quick tests. All other known
 	// survivors are harmless.
 	untestedPrefix = "Untested: "
 	unexplained    = "SURVIVED"
 )
 
-// readReasons attaches the reasons to the known survivors. An entry without a mutant or without a reason is an error.
-func readReasons(root string, all []*mutant) error {
+// readSurvivorReasons attaches the reasons to the known survivors. An entry without a mutant or without a reason is an
+// error.
+func readSurvivorReasons(root string, all []*mutant) error {
 	for i, first := range all {
 		if i > 0 && all[i-1].dir == first.dir {
 			continue
 		}
-		path := filepath.Join(root, first.dir, reasonsFile)
+		path := filepath.Join(root, first.dir, survivorsFile)
 		text, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
@@ -42,7 +43,7 @@ func readReasons(root string, all []*mutant) error {
 			if at < 0 {
 				return fmt.Errorf("%s: there is no mutant %q; update or remove the entry", path, key)
 			}
-			if all[at].reason = strings.Join(strings.Fields(reason), " "); reason == "" {
+			if all[at].survivalReason = strings.Join(strings.Fields(reason), " "); reason == "" {
 				return fmt.Errorf("%s: %q has no reason; add it on the next line, indented", path, key)
 			}
 		}
@@ -54,19 +55,19 @@ type result struct {
 	*mutant
 	killer                 string // the job that failed; empty for a survivor
 	reached, killedByCheck bool
-	foreignTests           bool // the tests were those of another package
+	ranOtherPackageTests   bool // the tests came from a package other than the mutant's
 }
 
-func (r result) isUntested() bool { return strings.HasPrefix(r.reason, untestedPrefix) }
+func (r result) isUntested() bool { return strings.HasPrefix(r.survivalReason, untestedPrefix) }
 
 // hasObsoleteEntry reports whether a known survivor was killed, which makes its entry obsolete. An "Untested" entry
 // stays valid if the killer is another package's test or a check schedule, because every change of the generator draws
 // different schedules.
 func (r result) hasObsoleteEntry() bool {
-	if r.isUntested() && (r.killedByCheck || r.foreignTests) {
+	if r.isUntested() && (r.killedByCheck || r.ranOtherPackageTests) {
 		return false
 	}
-	return r.reason != "" && r.killer != ""
+	return r.survivalReason != "" && r.killer != ""
 }
 
 func (r result) String() string {
@@ -77,9 +78,9 @@ func (r result) String() string {
 	case r.killer != "":
 		verdict = "killed by " + r.killer
 	case r.isUntested():
-		verdict = "untested: " + strings.TrimPrefix(r.reason, untestedPrefix)
-	case r.reason != "":
-		verdict = "harmless: " + r.reason
+		verdict = "untested: " + strings.TrimPrefix(r.survivalReason, untestedPrefix)
+	case r.survivalReason != "":
+		verdict = "harmless: " + r.survivalReason
 	case !r.reached:
 		verdict += " (no test reaches it)"
 	}
@@ -87,21 +88,21 @@ func (r result) String() string {
 }
 
 // score counts mutants by outcome. Known survivors lower the mutation score just as new survivors do.
-type score struct{ mutants, byTests, byCheck, harmless, untested, unexplained, obsolete int }
+type score struct{ mutants, killedByTests, killedByCheck, harmless, untested, unexplained, obsoleteEntries int }
 
 func (s *score) add(r result) {
 	s.mutants++
 	if r.hasObsoleteEntry() {
-		s.obsolete++
+		s.obsoleteEntries++
 	}
 	switch {
 	case r.killedByCheck:
-		s.byCheck++
+		s.killedByCheck++
 	case r.killer != "":
-		s.byTests++
+		s.killedByTests++
 	case r.isUntested():
 		s.untested++
-	case r.reason != "":
+	case r.survivalReason != "":
 		s.harmless++
 	default:
 		s.unexplained++
@@ -109,8 +110,8 @@ func (s *score) add(r result) {
 }
 
 func (s score) print(w io.Writer, name string) {
-	fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %d | %d | %.1f %% |\n", name, s.mutants, s.byTests, s.byCheck, s.harmless,
-		s.untested, s.unexplained, 100*float64(s.byTests+s.byCheck)/float64(max(s.mutants, 1)))
+	fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %d | %d | %.1f %% |\n", name, s.mutants, s.killedByTests, s.killedByCheck, s.harmless,
+		s.untested, s.unexplained, 100*float64(s.killedByTests+s.killedByCheck)/float64(max(s.mutants, 1)))
 }
 
 // report prints the scores as a Markdown table. The results must be sorted by package.
@@ -130,10 +131,10 @@ func report(w io.Writer, results []result) error {
 	var failures []error
 	if total.unexplained > 0 {
 		failures = append(failures, fmt.Errorf("%d mutants survived; add a test for each, or give the reason in %s of its package",
-			total.unexplained, reasonsFile))
+			total.unexplained, survivorsFile))
 	}
-	if total.obsolete > 0 {
-		failures = append(failures, fmt.Errorf("%d known survivors were killed; remove them from %s", total.obsolete, reasonsFile))
+	if total.obsoleteEntries > 0 {
+		failures = append(failures, fmt.Errorf("%d known survivors were killed; remove them from %s", total.obsoleteEntries, survivorsFile))
 	}
 	return errors.Join(failures...)
 }

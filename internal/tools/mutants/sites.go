@@ -23,8 +23,8 @@ const (
 	// A rejection is a condition that depends on a message and whose branch only leaves the function or the loop
 	// iteration. Each operand of || is a rejection of its own. The mutant makes it false.
 	rejection = "reject"
-	// A verification is a call that checks a signature, a certificate or the verdicts of admission. The mutant makes it
-	// true.
+	// A verification is a call that checks a signature or certificate, or that reads the results of the host's signature
+	// checks. The mutant makes the call return true.
 	verification = "verify"
 	// A quorum comparison has f or a quorum size on one side. The mutant lowers that side by one.
 	quorumComparison = "quorum"
@@ -32,14 +32,14 @@ const (
 	durableWrite = "log"
 	// An omission replaces one input of a digest by its zero value, so that no MAC or signature over the digest binds it.
 	omission = "omit"
-	// A bound is any other inequality of integers. The mutant exchanges < and <=, or > and >=. Loop conditions,
-	// comparisons with 0 and comparisons of times, which would change by a nanosecond, are not mutated.
-	bound = "bound"
-	// An extremum is a call of min or max. The mutant calls the other function.
-	extremum = "swap"
+	// A boundary comparison is any other inequality of integers. The mutant exchanges < and <=, or > and >=. Loop
+	// conditions, comparisons with 0 and comparisons of times, which would change by a nanosecond, are not mutated.
+	boundaryComparison = "bound"
+	// A min-max swap replaces a call of min with max, or a call of max with min.
+	minMaxSwap = "swap"
 )
 
-var kinds = []string{rejection, verification, quorumComparison, durableWrite, omission, bound, extremum}
+var kinds = []string{rejection, verification, quorumComparison, durableWrite, omission, boundaryComparison, minMaxSwap}
 
 var (
 	// excludedFiles matches the files with attacks, injected bugs and observers, which are not part of a running replica.
@@ -50,19 +50,19 @@ var (
 	logFuncName      = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
 )
 
-// mutant is one changed rule.
+// mutant is one small change to a protocol's source code, which the tests should detect.
 type mutant struct {
 	kind      string
 	dir, file string // relative to the module's root
 	line      int
 	// key identifies the mutant in its package by function, kind and text, so that unrelated edits do not change it.
 	key string
-	// start and end are byte offsets in the file; op and opAt are the operator of a comparison and its offset.
-	start, end, opAt int
-	op               string
-	quorumIsLeft     bool   // the quorum size is the left operand
-	field            string // the omitted field, if the expression is a struct (op is "&") or a pointer to one
-	reason           string // why the mutant survives, if it is a known survivor
+	// start and end are byte offsets in the file; op and opOffset are the operator of a comparison and its offset.
+	start, end, opOffset int
+	op                   string
+	quorumIsLeft         bool   // the quorum size is the left operand
+	field                string // the omitted field, if the expression is a struct (op is "&") or a pointer to one
+	survivalReason       string // why the mutant survives, if it is a known survivor
 }
 
 func (m *mutant) String() string { return fmt.Sprintf("%s:%d\t%s", m.file, m.line, m.key) }
@@ -104,8 +104,8 @@ func bySource(a, b *mutant) int {
 		cmp.Compare(a.op, b.op), cmp.Compare(a.field, b.field))
 }
 
-// sample returns the n mutants with the lowest seeded hashes, so that the sample stays mostly the same when the sources
-// are edited.
+// sample selects n mutants pseudo-randomly. It takes the mutants whose keys have the lowest seeded hashes, so the
+// selection stays mostly the same when the sources are edited.
 func sample(all []*mutant, n int, seed uint64) []*mutant {
 	if n == 0 || n >= len(all) {
 		return all
@@ -126,8 +126,8 @@ type finder struct {
 	keys  map[string]int
 
 	funcName      string                // the function being scanned
-	tainted       map[types.Object]bool // that function's variables that depend on a message
-	negatedCalls  map[ast.Expr]bool     // calls whose negation is a rejection already
+	tainted       map[types.Object]bool // local variables whose values depend on a received message
+	negatedCalls  map[ast.Expr]bool     // negated calls that already have a mutant of the kind "reject"
 	loopCondition ast.Expr              // the condition of the latest for statement
 }
 
@@ -221,32 +221,32 @@ func (f *finder) visit(n ast.Node) bool {
 	case *ast.ForStmt:
 		f.loopCondition = n.Cond
 	case *ast.CallExpr:
-		if name := lastName(n.Fun); (name == "min" || name == "max") && f.pkg.TypesInfo.Types[n.Fun].IsBuiltin() &&
+		if name := lastIdentifier(n.Fun); (name == "min" || name == "max") && f.pkg.TypesInfo.Types[n.Fun].IsBuiltin() &&
 			f.pkg.TypesInfo.Types[n].Value == nil {
-			m := f.add(extremum, n)
-			m.op, m.opAt = name, f.pkg.Fset.Position(n.Lparen).Offset
+			m := f.add(minMaxSwap, n)
+			m.op, m.opOffset = name, f.pkg.Fset.Position(n.Lparen).Offset
 		}
-		if verifierFuncName.MatchString(lastName(n.Fun)) && f.hasBasicType(n, types.IsBoolean) && !f.negatedCalls[n] {
+		if verifierFuncName.MatchString(lastIdentifier(n.Fun)) && f.hasBasicType(n, types.IsBoolean) && !f.negatedCalls[n] {
 			f.add(verification, n)
 		}
 	case *ast.BinaryExpr:
 		if n.Op.Precedence() == token.EQL.Precedence() && f.hasBasicType(n.X, types.IsInteger) && isThreshold(n.X) != isThreshold(n.Y) &&
 			f.pkg.TypesInfo.Types[n.X].Value == nil && f.pkg.TypesInfo.Types[n.Y].Value == nil {
 			m := f.add(quorumComparison, n)
-			m.op, m.opAt, m.quorumIsLeft = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset, isThreshold(n.X)
-		} else if f.isBound(n) {
-			m := f.add(bound, n)
-			m.op, m.opAt = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset
+			m.op, m.opOffset, m.quorumIsLeft = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset, isThreshold(n.X)
+		} else if f.isBoundaryComparison(n) {
+			m := f.add(boundaryComparison, n)
+			m.op, m.opOffset = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset
 		}
 	case *ast.ExprStmt:
-		if call, ok := n.X.(*ast.CallExpr); ok && logFuncName.MatchString(lastName(call.Fun)) {
+		if call, ok := n.X.(*ast.CallExpr); ok && logFuncName.MatchString(lastIdentifier(call.Fun)) {
 			f.add(durableWrite, call)
 		}
 	}
 	return true
 }
 
-func (f *finder) isBound(e *ast.BinaryExpr) bool {
+func (f *finder) isBoundaryComparison(e *ast.BinaryExpr) bool {
 	return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op) && e != f.loopCondition &&
 		f.hasBasicType(e.X, types.IsInteger) && !timeType.MatchString(f.pkg.TypesInfo.TypeOf(e.X).String()) &&
 		f.pkg.TypesInfo.Types[e].Value == nil && types.ExprString(e.X) != "0" && types.ExprString(e.Y) != "0"
@@ -296,13 +296,13 @@ func isThreshold(e ast.Expr) bool {
 	case *ast.BinaryExpr:
 		return isThreshold(e.X) || isThreshold(e.Y)
 	case *ast.CallExpr:
-		return thresholdName.MatchString(lastName(e.Fun))
+		return thresholdName.MatchString(lastIdentifier(e.Fun))
 	}
-	return thresholdName.MatchString(lastName(e))
+	return thresholdName.MatchString(lastIdentifier(e))
 }
 
-// lastName returns c for the expression a.b.c.
-func lastName(e ast.Expr) string {
+// lastIdentifier returns c for the expression a.b.c.
+func lastIdentifier(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:
 		return e.Name
@@ -312,9 +312,11 @@ func lastName(e ast.Expr) string {
 	return ""
 }
 
-func (f *finder) add(kind string, e ast.Expr) *mutant { return f.addAs(kind, e, types.ExprString(e)) }
+func (f *finder) add(kind string, e ast.Expr) *mutant {
+	return f.addWithText(kind, e, types.ExprString(e))
+}
 
-func (f *finder) addAs(kind string, e ast.Expr, text string) *mutant {
+func (f *finder) addWithText(kind string, e ast.Expr, text string) *mutant {
 	start := f.pkg.Fset.Position(e.Pos())
 	file := strings.TrimPrefix(start.Filename, f.pkg.Module.Dir+"/")
 	key := fmt.Sprintf("%s: %s %s", f.funcName, kind, text)

@@ -21,8 +21,8 @@ var (
 	decoderPattern   = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
 	replaceableReads = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
 	msgpReads        = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
-	// singleFormReads matches the msgp readers that accept only one encoding.
-	singleFormReads = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
+	// singleEncodingReaders matches the msgp readers that accept only one encoding.
+	singleEncodingReaders = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
 )
 
 func main() {
@@ -61,7 +61,7 @@ func makeDecodersStrict(data []byte, source *ast.File) ([]byte, error) {
 		name := decoderPattern.FindSubmatch(f)[1]
 		rewritten := replaceableReads.ReplaceAll(f, []byte("canonical.$1"))
 		for _, read := range msgpReads.FindAll(rewritten, -1) {
-			if !singleFormReads.Match(read) {
+			if !singleEncodingReaders.Match(read) {
 				lax[string(name)] = true
 				return bytes.ReplaceAll(f, []byte("msgp.ReadStringBytes"), []byte("canonical.ReadStringBytes"))
 			}
@@ -70,7 +70,7 @@ func makeDecodersStrict(data []byte, source *ast.File) ([]byte, error) {
 		return rewritten
 	})
 	data = bytes.Replace(data, []byte("import (\n"), []byte("import (\n\t\"github.com/edgebft/edgebft/internal/format/canonical\"\n"), 1)
-	addContainers(lax, source)
+	addContainingTypes(lax, source)
 	for _, name := range types {
 		if lax[name] {
 			data = fmt.Appendf(data, "\n// Canonical returns nil, because a field of z accepts several encodings.\n"+
@@ -82,9 +82,9 @@ func makeDecodersStrict(data []byte, source *ast.File) ([]byte, error) {
 	return format.Source(data)
 }
 
-// addContainers extends the set types with every type in source that contains a type of the set, directly or
+// addContainingTypes extends the set types with every type in source that contains a type of the set, directly or
 // indirectly.
-func addContainers(types map[string]bool, source *ast.File) {
+func addContainingTypes(types map[string]bool, source *ast.File) {
 	for before := 0; before < len(types); {
 		before = len(types)
 		for n := range ast.Preorder(source) {

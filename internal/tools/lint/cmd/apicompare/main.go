@@ -65,8 +65,8 @@ func compare(before, after *apidiff.Module) apidiff.Report {
 			continue
 		}
 		for _, name := range old.Scope().Names() {
-			adoptAliased(old, name)
-			adoptAliased(after.Packages[i], name)
+			moveAliasedType(old, name)
+			moveAliasedType(after.Packages[i], name)
 		}
 	}
 	dropInternal(before)
@@ -74,8 +74,8 @@ func compare(before, after *apidiff.Module) apidiff.Report {
 	return apidiff.ModuleChanges(before, after)
 }
 
-// adoptAliased treats an internal type as declared in p, if p exports it as an alias with the same name.
-func adoptAliased(p *types.Package, name string) {
+// moveAliasedType treats an internal type as declared in p, if p exports it as an alias with the same name.
+func moveAliasedType(p *types.Package, name string) {
 	alias, ok := p.Scope().Lookup(name).(*types.TypeName)
 	if !ok || !alias.Exported() {
 		return
