@@ -117,8 +117,9 @@ type Part struct {
 	// Size is the size of the group that a PartMAC was made for, and Index is the receiver's position in it. Size 0 means
 	// all replicas.
 	Index, Size int
-	// Outside indicates that parties outside the cluster also verify the signature, with crypto/ed25519. That rule then
-	// applies instead of the cluster's verification rule. The value is the same for all parts of a type.
+	// Outside indicates that parties outside the cluster also verify the signature, with crypto/ed25519. Replicas then
+	// verify it in the same way, regardless of the cluster's verification rule. The field has the same value in all parts
+	// of a type.
 	Outside bool
 	// Key is the Ed25519 key that verifies the signature. Zero means the host's key for the signer.
 	Key [32]byte
@@ -194,7 +195,8 @@ type MessageType struct {
 	Likely func(dst []Part, h Hasher, e *Envelope, m WireMessage) []Part
 	// Round returns the message's view, slot and phase. nil means the zero round.
 	Round func(m WireMessage) Round
-	// Trace feeds the content to the trace hash; nil feeds the round and size.
+	// Trace adds the message's content to the hash of the run's trace. If Trace is nil, only the message's round and size
+	// are added.
 	Trace func(m WireMessage, t TraceHash)
 	// Once marks a message type on which a correct node never equivocates. It returns the subject of a message, such as
 	// the view and slot of a vote. Across all its incarnations, a correct node never sends two messages of this type and
@@ -218,8 +220,9 @@ type MessageType struct {
 	Asks bool
 	// Record marks a type that is only logged, never sent.
 	Record bool
-	// Since is the version of the wire protocol that introduced the type; 0 stands for the first. During a rolling
-	// upgrade a host silently drops such a message for a peer of an older version, so a protocol has to be live without it.
+	// Since is the version of the wire protocol that introduced the type; 0 stands for the first version. During a
+	// rolling upgrade, a host silently drops such messages if the receiver has an older version. A protocol must
+	// therefore make progress without them.
 	Since uint16
 }
 

@@ -35,9 +35,11 @@ type NativeHost interface {
 type NativeLog interface {
 	// Damaged reports that the replica's stored data is corrupt.
 	Damaged()
-	// Found reports, during Start, the log from which the replica resumes. createdIn is the incarnation that created the
-	// log, which is higher than for any lost log, and position is its durable position. If peers have recorded a later
-	// position, the host fails and the replica restarts as after a disk loss.
+	// Found is called during Start to describe the log from which the replica resumes. The parameter createdIn is the
+	// incarnation that created the log; a log that replaces a lost log has a higher number. The parameter position is the
+	// log's durable position.
+	//
+	// If peers have recorded a later position, the host fails and the replica restarts as after a disk loss.
 	Found(createdIn, position uint64)
 	// Reached reports the current durable position of the log. Positions never decrease, even if entries at the end of
 	// the log are removed.

@@ -35,15 +35,16 @@ type Option struct {
 	// Weakens indicates that non-default values give up a guarantee. Such an option exists to measure the cost of that
 	// guarantee, so random schedule exploration does not vary it.
 	Weakens bool
-	// Memory indicates that the duration is a validity or retention period, not a timeout: its expiry does not unblock
-	// a stalled cluster.
+	// Memory marks a duration option as a validity or retention period rather than a timeout. Unlike a timeout, such a
+	// period cannot unblock a stalled cluster by expiring.
 	Memory bool
 	// Hops and ClientHops scale a duration with the topology. If a scenario omits the option, its value is at least Hops
 	// worst-case message delays between replicas plus ClientHops such delays between a client and a replica. Default is
 	// used if it is longer.
 	Hops, ClientHops int
-	// Legacy names the choice that matches the behaviour of releases without this option, if it differs from Default. New
-	// scenarios record the default explicitly, so a stored scenario that lacks the option gets Legacy.
+	// Legacy names the choice that reproduces the behaviour from before this option existed. It is set only if that
+	// choice differs from Default. New scenarios always record the option, so a stored scenario without it is old and
+	// gets the Legacy choice.
 	Legacy string
 	// Tune lists the values that edgebft tune may try, in ascending order; Default is always tried too. A protocol has
 	// at most five options with such a list, each with at most eight values. Declare it only for options that affect

@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-type recordingHasher struct{ charged []int }
+type recordingHasher struct{ chargedSizes []int }
 
 func (s *recordingHasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
-func (s *recordingHasher) Charge(_ protocols.Op, n int)     { s.charged = append(s.charged, n) }
+func (s *recordingHasher) Charge(_ protocols.Op, n int)     { s.chargedSizes = append(s.chargedSizes, n) }
 
 // Any two quorums intersect in a correct replica, and the correct replicas alone form a quorum.
 func TestQuorumsIntersectInACorrectReplica(t *testing.T) {
@@ -35,11 +35,11 @@ func TestRequestDigest(t *testing.T) {
 	h := &recordingHasher{}
 	r := &protocols.Request{Client: protocols.FirstClient, Timestamp: 7, Op: []byte("op"), Auth: []byte{1}}
 	d := r.Digest(h)
-	require.Empty(t, h.charged, "the first call leaves charging to the hasher")
+	require.Empty(t, h.chargedSizes, "the first call leaves charging to the hasher")
 	require.Equal(t, d, r.Digest(h))
-	require.Len(t, h.charged, 1, "a cached digest is charged like a computed digest")
+	require.Len(t, h.chargedSizes, 1, "a cached digest is charged like a computed digest")
 	require.Equal(t, d, r.Known(h))
-	require.Len(t, h.charged, 1, "Known does not charge again")
+	require.Len(t, h.chargedSizes, 1, "Known does not charge again")
 
 	other := r.Clone()
 	other.Auth, other.Signed = []byte{2}, true
@@ -56,7 +56,7 @@ func TestRequestDigest(t *testing.T) {
 	ident := &protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Ident: d[:]}
 	require.Equal(t, d, ident.Digest(h), "the identifier form has the digest of the body")
 	ident.Digest(h)
-	require.Len(t, h.charged, 1, "the identifier form is not charged")
+	require.Len(t, h.chargedSizes, 1, "the identifier form is not charged")
 
 	fresh := r.Clone()
 	var both [2][]int
@@ -68,7 +68,7 @@ func TestRequestDigest(t *testing.T) {
 		}
 		r.Digest(counted)
 		r.Known(counted)
-		both[i] = h.charged
+		both[i] = h.chargedSizes
 	}
 	require.Equal(t, both[0], both[1], "the charge is the same with and without a cached digest")
 }

@@ -80,7 +80,7 @@ type Config struct {
 	// and state transfer (package smr). The lane that executes requests calls it. It may only read the application.
 	OnStateChange func(Application)
 	// SingleRelease declares that all nodes run this release, and that no other release has written their logs, as in a
-	// simulation. A protocol may then use rules that otherwise need a cluster version.
+	// simulation. A protocol may then use features that otherwise require a minimum ClusterVersion.
 	SingleRelease bool
 	// ClusterVersion is the version that all members of the current epoch support, or 0 without reconfiguration.
 	ClusterVersion uint32
@@ -111,7 +111,7 @@ type ThroughputShare struct {
 	// Byzantine is the percentage while up to f replicas run any attack other than "questions". The first leader is not
 	// among those replicas.
 	Byzantine int
-	// Reason explains a share that is low by design.
+	// Reason explains why a percentage is low, if that follows from the protocol's design.
 	Reason string
 }
 
@@ -140,7 +140,8 @@ type Entry struct {
 	Replicas   func(f int) int
 	FaultModel FaultModel
 	Finality   Finality
-	// Complete is false for an instance that is usable only inside a composition.
+	// Complete is true if the protocol can run on its own, and false if it is only a building block of a composed
+	// protocol.
 	Complete bool
 	// Instances names the kinds of protocol instance through which a composed protocol cycles, in order. It is empty for
 	// other protocols.

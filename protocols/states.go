@@ -35,8 +35,8 @@ type StateEnv interface {
 	NewState() State
 }
 
-// NewState creates a state in the host's storage, or returns nil if there is none: the node then keeps the state
-// in its own memory. A wrapping Env forwards the call.
+// NewState creates an empty State on the host's disk. It returns nil if the host has no storage; the node must then
+// keep its snapshot in memory. An Env that wraps another Env must forward this call.
 func NewState(env Env) State {
 	if e, ok := env.(StateEnv); ok {
 		return e.NewState()
@@ -45,8 +45,10 @@ func NewState(env Env) State {
 }
 
 // StateHolder is implemented by log records that may refer to a State. The host makes the state durable before the
-// record, and returns both at the next start. The state is removed with the record. A state belongs to one record, but
-// the record that replaces that record through Env.Compact may take the state over.
+// record, and returns both at the next start.
+//
+// A state belongs to one record, and is removed with that record. When Env.Compact replaces the record, the new record
+// may take the state over.
 type StateHolder interface {
 	WireMessage
 	// Held returns the state, nil if there is none; Hold sets it in a record that was read from the log.

@@ -31,7 +31,8 @@ type SystemEvent struct {
 	Node, Peer NodeID
 	// Message is an increasing sequence number per sender, shared by all copies of a message.
 	Message uint64
-	// Boot is the boot kind of a restarting replica; it is Fresh for injected amnesia.
+	// Boot is the boot kind of a restarting replica. It is Fresh if an injected fault has erased the replica's log
+	// without the replica noticing (amnesia).
 	Boot BootKind
 }
 

@@ -9,7 +9,7 @@ import "github.com/edgebft/edgebft/protocols"
 type fairnessMonitor struct {
 	key              protocols.RequestKey
 	watched          bool
-	overtaken        bool // another client has been served twice meanwhile
+	overtaken        bool // another client was served twice while the watched request waited
 	forwarded        bool
 	forwardArrivalAt protocols.Time // when the primary should have the forwarded copy
 	// per client: the requests that were ordered ahead of the watched request

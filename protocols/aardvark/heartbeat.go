@@ -12,7 +12,7 @@ import (
 type heartbeat struct {
 	minPeriod, maxPeriod time.Duration
 	period               time.Duration
-	roundTripFloor       time.Duration  // the minimum timeout for the measured round trip
+	roundTripFloor       time.Duration  // a lower bound on the timeout, derived from the measured round trip
 	lastBeatAt           protocols.Time // the last heartbeat, or the start of the wait for one
 	extendedUntil        protocols.Time // the timeout does not expire before this time
 	longestPause         time.Duration  // in this view

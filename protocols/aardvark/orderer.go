@@ -138,7 +138,8 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 // has returned, because a view must not be left in the middle of a delivery.
 func (o *Orderer) updateMonitors() {
 	o.heartbeat.roundTripFloor = minHeartbeatRoundTrips * o.RoundTrip()
-	if o.timer != 0 && o.tickAt.Sub(o.env.Now()) > o.heartbeat.timeout()/4 { // the tick was set for a slower network
+	// The heartbeat timeout has shrunk since the timer was set, so the timer would fire too late.
+	if o.timer != 0 && o.tickAt.Sub(o.env.Now()) > o.heartbeat.timeout()/4 {
 		o.env.CancelTimer(o.timer)
 		o.timer = 0
 	}

@@ -48,7 +48,7 @@ func (s monitoringShell) Deliver(slot, view uint64, digest protocols.Digest, bat
 		o.complain(NoteSlow)
 	}
 	if ahead > o.maxOvertakes {
-		o.fairness = fairnessMonitor{} // the request will be forwarded again
+		o.fairness = fairnessMonitor{} // start over, so that the ignored request is forwarded again
 		o.complain(NoteUnfair)
 	}
 }

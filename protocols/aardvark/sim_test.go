@@ -71,7 +71,7 @@ func TestHeartbeatAdaptsToAWideArea(t *testing.T) {
 }
 
 func TestClientThatSkipsThePrimaryCausesNoViewChange(t *testing.T) {
-	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 5, Taps: actors{protocols.FirstClient: cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m wire) wire {
+	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 5, Taps: actors{protocols.FirstClient: cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m wireMessage) wireMessage {
 		if to == 0 {
 			return nil
 		}
@@ -85,7 +85,7 @@ func TestClientThatSkipsThePrimaryCausesNoViewChange(t *testing.T) {
 func TestAnUnfairPrimaryIsReplaced(t *testing.T) {
 	// The backups cannot distinguish a primary that ignores the first client from a primary that never receives its
 	// requests.
-	w := newWorld(t, cluster.Setup{Plan: []cluster.Shift{{Ops: 1}, {Ops: 100}}, Taps: hookAllNodes(func(env protocols.Env, to protocols.NodeID, m wire) wire {
+	w := newWorld(t, cluster.Setup{Plan: []cluster.Shift{{Ops: 1}, {Ops: 100}}, Taps: hookAllNodes(func(env protocols.Env, to protocols.NodeID, m wireMessage) wireMessage {
 		if to == 0 && (env.Self().IsClient() || m.Tag() == TagForward) {
 			return nil
 		}

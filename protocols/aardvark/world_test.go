@@ -16,9 +16,9 @@ import (
 const ms = time.Millisecond
 
 type (
-	actors  = map[protocols.NodeID]protocols.Adversary
-	options = map[string]int64
-	wire    = protocols.WireMessage
+	actors      = map[protocols.NodeID]protocols.Adversary
+	options     = map[string]int64
+	wireMessage = protocols.WireMessage
 )
 
 // world is a cluster that counts its replicas' suspicions, and records when replica 2 entered each view.
@@ -64,7 +64,7 @@ func hookAllNodes(h cluster.Hook) actors {
 
 // messageCountingHooks returns hooks that count all sent messages, by tag, in the given map.
 func messageCountingHooks(sent map[protocols.Tag]int) actors {
-	return hookAllNodes(func(_ protocols.Env, _ protocols.NodeID, m wire) wire {
+	return hookAllNodes(func(_ protocols.Env, _ protocols.NodeID, m wireMessage) wireMessage {
 		sent[m.Tag()]++
 		return m
 	})

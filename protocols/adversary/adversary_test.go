@@ -152,7 +152,7 @@ func TestBadMACs(t *testing.T) {
 	bad := countsByNode{}
 	for _, s := range b.takeSent() {
 		require.Same(t, m, s.m)
-		if s.bad {
+		if s.hasBadSeal {
 			bad[s.to]++
 		}
 	}
@@ -423,7 +423,7 @@ func TestAnyAttack(t *testing.T) {
 		for _, s := range b.takeSent() {
 			require.Contains(t, []string{"", "inner"}, s.path)
 			if s.to == 5 && a.Name != "stale" && a.Name != "replay" {
-				require.False(t, s.bad)
+				require.False(t, s.hasBadSeal)
 			}
 		}
 	})

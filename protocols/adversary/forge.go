@@ -121,7 +121,7 @@ func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 	sendUnchanged(e, others, m)
 	f.ownNode.afterHandler(func() {
 		if sendUnchanged(e, victims, forged); l.chance(600) {
-			// also send the original, so that the attacker keeps its role
+			// Also send the original, so that the attacker is not replaced, for example as the leader.
 			sendUnchanged(e, victims, m)
 		}
 	})
@@ -169,7 +169,7 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 		f.injectFakeCopies(l, e.Path, mt, m, from)
 	case env != nil && f.shouldUseKind(l, forgeUsurp, 3):
 		f.attackCounts[mt.Tag]++
-		// wait until the handler has recorded the signed digests
+		// Let the node handle m first. That records the digests that m's signatures cover, which the forger needs.
 		f.ownNode.afterHandler(func() { f.resendAsOwn(l, env, mt, m, from) })
 	}
 }
@@ -219,7 +219,8 @@ func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m pr
 	changed := len(kinds) == 0
 	for _, i := range r.Perm(len(kinds)) {
 		if ed.apply(kinds[i], c) {
-			if c = copyOf(mt, c); c == nil { // drops cached digests and memory shared with ed.donor
+			// Copy the message again, to drop stale cached digests and to stop sharing memory with the donor message.
+			if c = copyOf(mt, c); c == nil {
 				return nil
 			}
 			if changed = true; !l.chance(250) {
@@ -278,7 +279,8 @@ func (p *deceivableNode) run(handler func()) {
 	p.deferredActions = nil
 }
 
-// maxDeferred bounds the deferred actions per step. Invented votes could otherwise let the node decide slots endlessly.
+// maxDeferred limits how many deferred actions run after one handler call. Each fake vote can make the node send a
+// message that triggers more fake votes, so without a limit the node could decide slots endlessly.
 const maxDeferred = 256
 
 func (p *deceivableNode) Start(e protocols.Env, b protocols.Boot) {

@@ -94,7 +94,7 @@ type fieldEditor struct {
 	*rand.Rand
 	hasher   protocols.Hasher
 	n        int                   // the number of replicas
-	donor    protocols.WireMessage // the source of stale values
+	donor    protocols.WireMessage // another message, from which stale field values are copied
 	replaced []replacement
 }
 
@@ -126,7 +126,8 @@ func (ed *fieldEditor) apply(kind string, m protocols.WireMessage) bool {
 		for _, d := range findFields(ed.donor, func(f field) bool { return !isScalar(f) }) {
 			donors[d.Type()] = append(donors[d.Type()], d.Value)
 		}
-		if ed.IntN(4) == 0 { // one more entry, even in a list that correct replicas leave empty
+		// Sometimes append an entry to a list. This also reaches lists that correct replicas always leave empty.
+		if ed.IntN(4) == 0 {
 			return some(func(f field) {
 				f.Set(reflect.Append(f.Value, pickRandom(append(donors[f.Type().Elem()], reflect.Zero(f.Type().Elem())), ed.Rand)))
 			}, func(f field) bool {

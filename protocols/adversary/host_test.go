@@ -25,10 +25,10 @@ type fakeHost struct {
 
 // sentMessage is one copy of a message.
 type sentMessage struct {
-	to   protocols.NodeID
-	path string
-	m    protocols.WireMessage
-	bad  bool
+	to         protocols.NodeID
+	path       string
+	m          protocols.WireMessage
+	hasBadSeal bool
 }
 
 type timer struct {
@@ -67,7 +67,7 @@ func (e *fakeEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 func (e *fakeEnv) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func(protocols.NodeID) bool) {
 	for _, id := range to {
 		if id != e.h.self {
-			e.h.sent = append(e.h.sent, sentMessage{to: id, path: e.path, m: m, bad: bad(id)})
+			e.h.sent = append(e.h.sent, sentMessage{to: id, path: e.path, m: m, hasBadSeal: bad(id)})
 		}
 	}
 }

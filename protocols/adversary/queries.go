@@ -90,7 +90,7 @@ func (a *queryAttack) timeout(l *lane, _ uint64) {
 		l.resend(q)
 	}
 	if len(a.kinds) == 0 {
-		a.sendsLeft-- // a lane without questions must not keep its timer running forever
+		a.sendsLeft-- // count down even with no queries to send, so that the timer eventually stops
 	}
 	if a.sendsLeft > 0 && (l.until == 0 || l.age() < l.until) {
 		l.setTimer(a.interval, 0)

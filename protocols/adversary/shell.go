@@ -123,7 +123,7 @@ func (l *lane) isActive() bool {
 	return age >= l.after && (l.until == 0 || age < l.until)
 }
 
-// isOutsider reports whether id may be attacked.
+// isOutsider reports whether id is neither this node nor a colluding node, and so may be attacked.
 func (l *lane) isOutsider(id protocols.NodeID) bool {
 	return id != l.self() && l.peers.Index(id) < 0
 }
@@ -186,8 +186,8 @@ func (e *env) Auth() protocols.Auth {
 	return e.Env.Auth()
 }
 
-// Emit implements protocols.Env. It drops a forger's EventUnfit: a forger corrupts its own log, and the host must not
-// stop because of that.
+// Emit implements protocols.Env. Under the attack "forge" it drops EventUnfit, which would make the host stop the node.
+// That attack is expected to corrupt the node's own log.
 func (e *env) Emit(ev protocols.Event) {
 	if _, forges := e.lane.attacker.(*forger); !forges || ev.Kind != protocols.EventUnfit {
 		e.Env.Emit(ev)

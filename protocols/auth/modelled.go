@@ -44,7 +44,8 @@ func fastDigest(data []byte) (out protocols.Digest) {
 		a, b, c, d = absorb(a, b, c, d, w0, w1, w2, w3)
 		data = data[32:]
 	}
-	if len(data) > 0 { // the length is in the state already, so zero padding is unambiguous
+	// Pad the last bytes with zeros. This is unambiguous, because the input length is already part of the hash state.
+	if len(data) > 0 {
 		var tail [32]byte
 		copy(tail[:], data)
 		w0, w1 := binary.LittleEndian.Uint64(tail[:]), binary.LittleEndian.Uint64(tail[8:])

@@ -95,7 +95,8 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 			if have.Has(id) || v == nil || !v.isCertified() {
 				continue
 			}
-			if !v.hasAllBatches() { // the requester may have the batches and lack only the certificate
+			// This replica lacks the batches, so send only the certificate. That may be all that the requester needs.
+			if !v.hasAllBatches() {
 				cert := v.Cert
 				o.kit.Resend(from, &cert, r.number, uint64(id))
 				continue

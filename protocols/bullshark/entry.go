@@ -76,7 +76,8 @@ func messageTypes() []protocols.MessageType {
 	batch := kit.Bulk(kit.WithBatch(kit.Message("BATCH", func(*Batch) (round, digest) { return round{}, digest{} },
 		kit.Mutation("drop request", func(m *Batch) { m.Requests = slots.Shorter(m.Requests) }),
 	), func(m *Batch) []protocols.Request { return m.Requests }))
-	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte { // the digest in a header covers the content
+	// The MAC covers only the number of requests. The batch digest in the author's header authenticates the content.
+	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte {
 		return binary.BigEndian.AppendUint32(dst, uint32(len(m.(*Batch).Requests)))
 	}
 	types := []protocols.MessageType{

@@ -52,7 +52,8 @@ const (
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
 	faulty, quorum := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(c.N)), correct)), protocols.Quorum(c.N, c.F)
-	if c.N == 1 || faulty > c.F { // a lone replica sends nothing, and over f faults void the rules
+	// There is nothing to check if a single replica sends no messages, or if more than f replicas are faulty.
+	if c.N == 1 || faulty > c.F {
 		return nil
 	}
 	return []protocols.Observer{&ruleChecker{
@@ -187,7 +188,8 @@ func (e *ruleChecker) headerOf(p *dagPosition, id protocols.Digest) *Header {
 	return nil
 }
 
-// countLink applies the rule for direct commits to a newly certified header.
+// countLink counts the link from a newly certified header to the previous round's anchor, if there is such a link. Once
+// the anchor has enough links for a direct commit, its causal history is marked as ordered.
 func (e *ruleChecker) countLink(h *Header) {
 	if h == nil || h.Round%2 == 1 {
 		return

@@ -218,9 +218,9 @@ func (o *Orderer) attachBatches(v *vertex) {
 	})
 }
 
-// collectGarbage drops old rounds. It keeps the rounds that a replica needs to resume from the stable checkpoint, or
-// from one checkpoint interval earlier. While a state transfer is pending, it uses the latest checkpoint that f+1
-// replicas have sent instead.
+// collectGarbage drops the rounds that are more than one checkpoint interval older than the rounds needed to resume
+// from a checkpoint. That checkpoint is normally the stable checkpoint. While a state transfer is pending, it is the
+// latest checkpoint that f+1 replicas have sent.
 func (o *Orderer) collectGarbage() {
 	mark := o.Stable()
 	if o.kit.NeedsState() {

@@ -14,14 +14,14 @@ import (
 
 // authorState is the state with which a replica creates its own headers.
 type authorState struct {
-	lastRound    uint64        // the round of its latest header
-	lastNonEmpty *vertex       // its latest header with requests
+	lastRound    uint64        // the round of this replica's latest header
+	lastNonEmpty *vertex       // this replica's latest header that contains requests
 	sentBatches  []hashedBatch // batches already sent for the next header
 	// inFlightUntil tracks the queued requests that are already in a header. It maps each request to the anchor round
 	// at which that header counts as abandoned, so that the request may be proposed again. Obsolete entries are removed
 	// periodically.
 	inFlightUntil  map[protocols.RequestKey]uint64
-	lastSweepRound uint64 // the anchor round at the last sweep
+	lastSweepRound uint64 // the anchor round in which inFlightUntil was last pruned
 	backlogScanned int    // the queue length at the last scan that found no full batch
 
 	timer *kit.Timer
@@ -192,7 +192,8 @@ func (o *Orderer) tryCreateHeader() bool {
 	stays := before != nil && o.timedOutRound != o.lastCompleteRound && !o.mayLeave(before)
 	if earlier := o.lookupRound(o.lastCompleteRound - 1); stays &&
 		max(o.lastRound, o.silentUntil) < o.lastCompleteRound && (o.lastCompleteRound == 1 || earlier != nil && earlier.certifiedCount >= o.Quorum) {
-		// the round completed without this replica's header, but may be waiting for it
+		// The last round reached a quorum without this replica's header. Create that header late, because the other
+		// replicas may be waiting for it.
 		number, before = o.lastCompleteRound, earlier
 	} else if stays {
 		o.waitingRound = o.lastCompleteRound

@@ -12,7 +12,8 @@ import (
 // commit delivers the directly committed anchors, oldest first, together with the earlier anchors that they reach.
 func (o *Orderer) commit() {
 	o.changed, o.missingForCommit = false, false
-	for o.lowestRound <= o.cutoffRound() { // otherwise the delivery records are pruned, and a state transfer is needed
+	// Stop if deliverable rounds have already been garbage collected. The replica then needs a state transfer.
+	for o.lowestRound <= o.cutoffRound() {
 		from, _ := o.findRoundIndex(o.lastAnchorRound + 2)
 		at := slices.IndexFunc(o.rounds[from:], func(r *round) bool { return r.anchorLinkCount >= o.linksToCommit })
 		if at < 0 {
@@ -137,8 +138,9 @@ func (o *Orderer) decide(v *vertex, anchor uint64) {
 	o.kit.Decide(v.Round, v.id, v.requests(), &Delivered{v.toMessage(), anchor})
 }
 
-// encodeCheckpoint returns the protocol's checkpoint data, which lists the delivered headers. The list suffices even if
-// an anchor's history is only partly delivered, because a replica that resumes repeats the same traversal.
+// encodeCheckpoint returns the protocol's checkpoint data, which lists the delivered headers. A checkpoint may fall in
+// the middle of an anchor's causal history. A replica that resumes there repeats the same traversal, and skips the
+// listed headers.
 func (o *Orderer) encodeCheckpoint() []byte {
 	n := Note{Anchor: o.lastAnchorRound, First: o.cutoffRound()}
 	from, _ := o.findRoundIndex(n.First)

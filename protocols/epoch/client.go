@@ -10,11 +10,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Client is a client of a reconfigurable cluster. It runs one client of the wrapped protocol per epoch. A replica that
-// receives a request for an ended epoch replies with the links from that epoch on. The client verifies them and resends
-// its requests with the same timestamps, so each is executed once.
+// Client is a client of a reconfigurable cluster. It runs one client of the wrapped protocol per epoch.
+//
+// If a request is for an epoch that has ended, the replica replies with proofs of the later epoch changes (see [Link]).
+// The client verifies the proofs and resends its requests. The requests keep their timestamps, so each is executed
+// once.
 type Client struct {
-	askBackoff backoff.Repeats[protocols.NodeID] // rate-limits replicas that repeat a request for links
+	askBackoff backoff.Repeats[protocols.NodeID] // rate-limits the answers to a replica that repeats ASK
 
 	*system
 	cfg    protocols.Config
@@ -36,7 +38,7 @@ type Client struct {
 
 	// onOperatorMessage, if set, receives the messages of this package that are meant for an Operator.
 	onOperatorMessage func(from protocols.NodeID, m protocols.Message)
-	// Attend sets pollsEpochs, and Read sets newReader.
+	// pollsEpochs makes the client poll for later epochs while it is idle; see [Attend]. newReader is set by [Read].
 	pollsEpochs bool
 	newReader   NewReader
 }

@@ -13,7 +13,7 @@ type draftState struct {
 	operator     protocols.NodeID
 	ready        *Ready
 	readySent    bool // READY was sent since the last DRAFT arrived
-	// statePrepared is true once the state has been written for the next epoch, as far as that is possible in advance.
+	// statePrepared is true once READY no longer has to wait for a snapshot to be written; see prepareState.
 	statePrepared bool
 	idleTicks     int // timer ticks since the last DRAFT arrived
 }
@@ -52,9 +52,12 @@ func (x *Replica) prepareState(next *Record) bool {
 	exec := x.Executor()
 	rule, hasRule := x.ownEnv.Auth().(interface{ UsesSingle() bool })
 	switch {
-	case exec == nil, next.Version > x.newestVersion(): // the operator must learn of an unsupported version immediately
+	// Skip the snapshot if there is no state. Also skip it if the next version is unsupported, so that READY reports this
+	// to the operator immediately.
+	case exec == nil, next.Version > x.newestVersion():
 		return true
-	// a log replay would verify READY by the wrong signature rule
+	// Skip the snapshot if the signature verification rule is about to change. A log replay from that snapshot would
+	// verify the READY signatures by the wrong rule.
 	case hasRule && rule.UsesSingle() && next.Version >= Seated:
 		return true
 	}
@@ -91,7 +94,7 @@ func (x *Replica) onHail(from protocols.NodeID, m *Hail) {
 	}
 	if at := d.record.rank(from); at >= 0 && !d.connected[at] {
 		d.connected[at] = true
-		// reply, because the peer ignored any HAIL that preceded the draft
+		// Send HAIL again. The peer ignored this node's first HAIL if that arrived before the peer's copy of DRAFT.
 		x.ownEnv.Send(from, &Hail{Record: d.recordDigest})
 		x.maybeSendReady()
 	}

@@ -21,7 +21,7 @@ func TestOutdatedDraftIsAnsweredWithTheMissingLinks(t *testing.T) {
 	c := newFixture(4, 1)
 	links := c.buildLinkChain(t, 2)
 	for epoch, want := range [][]Link{links, links, links[1:]} {
-		x := hostReplica(t, c, stubProtocol(), 3, protocols.Fresh)
+		x := newHostedReplica(t, c, stubProtocol(), 3, protocols.Fresh)
 		x.deliver(2, &Links{Links: links})
 		x.host.Sends = nil
 		x.deliver(operatorID, &Draft{Record: Record{Epoch: uint64(epoch)}})
@@ -72,7 +72,7 @@ func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
 		{Seated - 1, true, true},
 		{Seated, true, false},
 	} {
-		x, app, plan := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), new(snapshotCounter), updatePlan()
+		x, app, plan := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh), new(snapshotCounter), planWithMembers()
 		exec := smr.NewExecutor(x.env, func() protocols.Application { return app }, 1, true, 0)
 		x.inner, x.ownEnv, plan.Version = &executingStub{exec: exec}, signatureRuleEnv{x.ownEnv, tc.single}, tc.version
 		x.deliverDraft(c.approvedChange(t, c.founding, plan))
@@ -82,11 +82,11 @@ func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
 }
 
 func TestDraftMustFitTheLanesOfTheNode(t *testing.T) {
-	c, inner, plan := newFixture(4, 1), stubProtocol(), updatePlan()
+	c, inner, plan := newFixture(4, 1), stubProtocol(), planWithMembers()
 	inner.Options = []protocols.Option{{Name: "lanes", Kind: protocols.OptionInt, Default: 2, Max: 8}}
 	inner.Lanes = func(c *protocols.Config) []string { return make([]string, c.Options.Int("lanes")) }
 	for _, lanes := range []int64{1, 2, 3} {
-		x := hostReplica(t, c, inner, 1, protocols.Fresh)
+		x := newHostedReplica(t, c, inner, 1, protocols.Fresh)
 		require.Nil(t, x.host.Posts[0].Message.(*epochOpened).lane, "the stub leaves the second lane idle")
 		plan.Settings = []Setting{{"lanes", lanes}}
 		x.deliverDraft(c.approvedChange(t, c.founding, plan))

@@ -17,7 +17,8 @@ func (x *Replica) handOver() {
 		Epoch: x.record.Epoch, Applied: x.epochEnd.Applied, State: x.epochEnd.Digest, Next: x.nextRecord.Digest(auth),
 	}
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))
-	if x.ownHandover = m; x.verifyHandover(x.rank(), m) { // false if the node started with its next epoch's key
+	// Count this node's own vote only if it verifies. It does not if the node already uses its key for the next epoch.
+	if x.ownHandover = m; x.verifyHandover(x.rank(), m) {
 		x.handoverVotes[x.rank()] = m
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})
@@ -127,7 +128,8 @@ func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
 // followLinks enters the epoch to which the links lead. The caller has verified the links.
 func (x *Replica) followLinks(newLinks []Link) {
 	old, end, late := x.record, x.epochEnd, x.lateClients
-	if end != nil && end.Digest != newLinks[0].State { // the quorum signed another state, which must be fetched
+	// The quorum signed a final state that differs from this replica's state. The signed state must be fetched.
+	if end != nil && end.Digest != newLinks[0].State {
 		x.reportDivergence()
 	}
 	if x.inner != nil {
@@ -156,7 +158,8 @@ func (x *Replica) followLinks(newLinks []Link) {
 	default:
 		x.beginEpoch(nil)
 	}
-	if len(newLinks) == 1 { // forward the link: some members may have missed the votes, and the signers may leave now
+	// Forward the proof of the epoch change. Some members may have missed the HANDOVERs, whose senders may now shut down.
+	if len(newLinks) == 1 {
 		x.ownEnv.Multicast(x.record.Group().Without(x.env.Self()), &Links{Links: x.linksFrom(old.Epoch)})
 	}
 	for _, c := range late {

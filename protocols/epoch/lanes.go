@@ -124,7 +124,8 @@ func (x *sideLane) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 		x.earlyPosts = append(x.earlyPosts, lanePost{*e, m})
 	case !x.epochKnown: // drop the message, as if it had arrived before Start
 	case n != x.epoch:
-		if !e.Local && len(x.otherEpochSenders) < maxLateClients { // further nodes are reported when they retransmit
+		// Report the sender, which is in another epoch. If the list is full, the sender is reported when it retransmits.
+		if !e.Local && len(x.otherEpochSenders) < maxLateClients {
 			x.otherEpochSenders = append(x.otherEpochSenders, otherEpochSender{e.From, n})
 			x.reportOtherEpochs()
 		}
@@ -135,7 +136,8 @@ func (x *sideLane) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	}
 }
 
-// reportOtherEpochs sends otherEpochSenders to the first lane, unless the previous report is unacknowledged.
+// reportOtherEpochs passes the collected senders of messages from other epochs to the node's first lane (event loop).
+// It does nothing while the previous report is unacknowledged.
 func (x *sideLane) reportOtherEpochs() {
 	if !x.reportPending && len(x.otherEpochSenders) > 0 {
 		x.env.Sub(Path).Post(0, &otherEpochReport{x.env.Lane(), x.otherEpochSenders})
@@ -170,8 +172,8 @@ func backlogOf(n protocols.Node) int {
 	return 0
 }
 
-// laneNames returns the names of a node's lanes. Hosts fix the lanes at startup, so there are as many as the largest
-// epoch can need. An unused lane costs one idle goroutine.
+// laneNames returns the names of a node's lanes (event loops). A host cannot add lanes after startup, so the list is
+// long enough for the largest possible membership. An unused lane costs one idle goroutine.
 func (x *system) laneNames(c *protocols.Config) []string {
 	if x.entry.Lanes == nil {
 		return []string{"main"}

@@ -122,10 +122,11 @@ type Handover struct {
 	Signature      []byte `msg:",zerocopy,limit=64"`
 }
 
-// Links (LINKS) carries some or all of the links that the receiver lacks.
+// Links (LINKS) carries proofs of epoch changes to a node that is in an earlier epoch. It may hold only some of the
+// missing proofs.
 type Links struct{ Links []Link }
 
-// Ask (ASK) asks for the links from an epoch on.
+// Ask (ASK) requests a [Link] for each epoch change since the given epoch.
 type Ask struct{ Epoch uint64 }
 
 // Chain is the log record of a node's verified links. Lost means that the node lost its log, and may therefore have
@@ -135,9 +136,9 @@ type Chain struct {
 	Lost  bool
 }
 
-// Over is a log record with two uses. At the path of an ended epoch's protocol instance, it supersedes all records of
-// that instance. At the Replica's own path, it marks that this node has ended the epoch, so replaying the log reaches
-// that end again.
+// Over is a log record that marks the end of an epoch. Its meaning depends on the path under which it is logged:
+//   - Under the path of the epoch's protocol instance, it makes all records of that instance obsolete.
+//   - Under the Replica's own path, it shows that replaying the log will reach the end of the epoch.
 type Over struct{}
 
 // Tag implements protocols.Message.

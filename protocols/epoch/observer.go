@@ -33,7 +33,8 @@ type epochObservers struct {
 	group     protocols.Group
 	observers []protocols.Observer
 	// The set emitted holds the replicas that have emitted an event in this epoch. The set restarted holds the replicas
-	// that have restarted since then. A replica that lost its disk passes through earlier epochs again.
+	// that restarted after such an event. Both matter even after the epoch has ended, because a replica that lost its
+	// disk passes through earlier epochs again.
 	restarted, emitted map[protocols.NodeID]bool
 }
 
@@ -125,7 +126,8 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 			o.lastRequest = make(map[protocols.NodeID]protocols.Event)
 		}
 		o.lastRequest[node] = own
-		for _, later := range o.epochs[n+1:] { // the client is still in an ended epoch
+		// The client may still be in an ended epoch, so show its request to the observers of later epochs too.
+		for _, later := range o.epochs[n+1:] {
 			if later != nil {
 				later.observeEarlierRequest(at, node, &own)
 			}

@@ -23,9 +23,10 @@ type Plan struct {
 	Lead protocols.NodeID
 	// Version is the new cluster version; 0 leaves it unchanged.
 	Version uint32
-	// Settings lists the settings to add or change. From cluster version 6, the option "block" (the block length) can
-	// take any positive value. If a speculative protocol began with a block length of 0, the option can also change from
-	// 0 and back to 0.
+	// Settings lists the settings to add or change.
+	//
+	// From cluster version 6, the block length (option "block") can be changed to any positive value. A speculative
+	// protocol that began without blocks (length 0) can also enable blocks, and disable them again.
 	Settings []Setting
 	// Unset names the settings that are removed before Settings are applied.
 	Unset []string
@@ -257,7 +258,7 @@ func (o *Operator) maybeSubmitChange() {
 		if asked := o.proposedAt; first > 0 {
 			o.chosenLeader = r.Members[first].ID
 			o.propose()
-			o.proposedAt = asked // do not wait for the absent members again
+			o.proposedAt = asked // keep the original deadline for the members that are not ready
 			return
 		}
 	}
@@ -275,7 +276,8 @@ func (o *Operator) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	before := o.record.Epoch
 	o.Client.Receive(e, m, v)
 	if _, asks := m.(*Ask); asks && o.planInProgress && !o.changeSubmitted && o.record.Epoch == before {
-		o.ownEnv.Send(e.From, o.draft) // the member was behind, and has just been sent the links
+		// Resend DRAFT. The member was in an earlier epoch, and Client.Receive has just sent it the proofs to catch up.
+		o.ownEnv.Send(e.From, o.draft)
 	}
 	switch {
 	case !o.planInProgress || o.record.Epoch == before:
@@ -283,7 +285,8 @@ func (o *Operator) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 		if o.record.Epoch >= o.draft.Record.Epoch {
 			o.finish(o.heldReply)
 		}
-	case !o.changeSubmitted: // a concurrent change won, or this operator had missed an epoch
+	// The epoch has advanced, because a concurrent change won or this operator was behind. Propose the plan again.
+	case !o.changeSubmitted:
 		o.propose()
 	}
 }

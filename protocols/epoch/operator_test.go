@@ -76,9 +76,10 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 	rotate := func(m *Member) { m.Verify[0]++ }
 	move := func(m *Member) { m.Address += "0" }
 	for _, tc := range []struct {
-		name                    string
-		edit                    func(*Member)
-		members, edited, ready  int // numbers of members; each set starts at member 0
+		name string
+		edit func(*Member)
+		// The cluster size, and how many members are edited and ready. Both subsets start at member 0.
+		members, edited, ready  int
 		force, founded, ordered bool
 		refusal                 string
 	}{
@@ -93,7 +94,7 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 		{name: "only member", edit: move, members: 1, edited: 1, ready: 1, ordered: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, plan := newFixture(tc.members, tc.members/4), updatePlan()
+			c, plan := newFixture(tc.members, tc.members/4), planWithMembers()
 			c.buildLinkChain(t, 0)
 			for _, m := range c.founding.Members[:tc.edited] {
 				tc.edit(&m)
@@ -123,9 +124,9 @@ func TestChangeWaitsForTheQuorumOfTheProtocol(t *testing.T) {
 	c, inner := newFixture(6, 1), stubProtocol()
 	inner.Quorum = func(n, f int) int { return n - f }
 	for running := 4; running <= 5; running++ {
-		change := c.approvedChange(t, c.founding, updatePlan(), protocols.Replicas(running)...)
-		o, h := startOperatorOf(t, inner, c, updatePlan())
-		x := hostReplica(t, c, inner, 0, protocols.Fresh)
+		change := c.approvedChange(t, c.founding, planWithMembers(), protocols.Replicas(running)...)
+		o, h := startOperatorOf(t, inner, c, planWithMembers())
+		x := newHostedReplica(t, c, inner, 0, protocols.Fresh)
 		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
 		for _, v := range change.Ready {
 			if h.Deliver(o, v.Member, Path, &v); v.Member != 0 {
@@ -136,14 +137,14 @@ func TestChangeWaitsForTheQuorumOfTheProtocol(t *testing.T) {
 		require.Equal(t, running == 5, o.changeSubmitted, "ordered")
 		require.Equal(t, running == 5, len(scripted.Sent[*Ready](x.host)) > 0, "READY")
 	}
-	rotation := updatePlan(Member{ID: 0, Verify: protocols.Digest{1}}, Member{ID: 1, Verify: protocols.Digest{2}})
+	rotation := planWithMembers(Member{ID: 0, Verify: protocols.Digest{1}}, Member{ID: 1, Verify: protocols.Digest{2}})
 	_, h := startOperatorOf(t, inner, c, rotation)
 	require.Len(t, h.Completions, 1)
 	require.ErrorContains(t, Verdict(h.Completions[0].Result), "2 members; at most 1")
 }
 
 func TestClientDropsUncheckedRepliesAndOtherEpochs(t *testing.T) {
-	o, _ := startOperator(t, newFixture(4, 1), updatePlan())
+	o, _ := startOperator(t, newFixture(4, 1), planWithMembers())
 	inner := o.inner.(*stubClient)
 	o.Receive(&protocols.Envelope{Path: epochLabel(1)}, new(protocols.Reply), protocols.Verdicts{})
 	o.Receive(new(protocols.Envelope), new(protocols.Reply), protocols.Unchecked())
@@ -178,7 +179,7 @@ func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
 		{0, 8, true, false},
 		{1, 0, true, false},
 	} {
-		c, inner, plan := newFixture(4, 1), stubProtocol(), updatePlan()
+		c, inner, plan := newFixture(4, 1), stubProtocol(), planWithMembers()
 		inner.Options = []protocols.Option{{Name: "block", Kind: protocols.OptionInt, Default: tc.from, Max: 8}}
 		if tc.speculative {
 			inner.Finality = protocols.Speculative
@@ -187,7 +188,7 @@ func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
 		_, h := startOperatorOf(t, inner, c, plan)
 		require.Equal(t, tc.allowed, len(scripted.Sent[*Draft](h)) > 0, "operator: %+v", tc)
 
-		change, x := c.approvedChange(t, c.founding, plan), hostReplica(t, c, inner, 1, protocols.Fresh)
+		change, x := c.approvedChange(t, c.founding, plan), newHostedReplica(t, c, inner, 1, protocols.Fresh)
 		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
 		require.Equal(t, tc.allowed, len(scripted.Sent[*Hail](x.host)) > 0, "member: %+v", tc)
 	}
@@ -232,7 +233,7 @@ func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {
 		from, to, supported uint32
 		refused             bool
 	}{{2, 3, 3, false}, {2, 3, 2, true}, {3, 3, 2, false}} {
-		c, plan := newFixture(4, 1), updatePlan()
+		c, plan := newFixture(4, 1), planWithMembers()
 		c.founding.Version, plan.Version = tc.from, tc.to
 		o, h := startOperator(t, c, plan)
 		v := &Ready{Record: o.draftDigest, Member: 2, Newest: tc.supported}

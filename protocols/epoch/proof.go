@@ -15,7 +15,8 @@ import (
 // Prove verifies a chain of links from the founding record and returns the last record. An error identifies the first
 // invalid link.
 func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error) {
-	founding.applySignatureRule(auth) // the caller may pass a later epoch's record as the starting point
+	// The chain may start at a later epoch than the first, and that epoch may use another signature verification rule.
+	founding.applySignatureRule(auth)
 	if _, err := founding.verifyLinks(links, auth); err != nil {
 		return nil, err
 	}
@@ -48,7 +49,8 @@ func (r *Record) verifyLinks(links []Link, auth protocols.Auth) (good int, err e
 			for len(of) < len(parts) {
 				of = append(of, good)
 			}
-			if next := &links[good].Record; r.Version < next.Version { // the signature rule may change after this link
+			// End the batch at a version upgrade, because later signatures may need another verification rule.
+			if next := &links[good].Record; r.Version < next.Version {
 				end = good + 1
 			}
 			r = &links[good].Record

@@ -24,7 +24,8 @@ func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers 
 	}
 	same := func(a, b protocols.Digest) bool { return a == b && !a.IsZero() } // simulated members have no keys
 	for _, m := range r.Members {
-		if old.Member(m.ID) != nil && !old.isAlteredBy(&m) { // an existing duplicate must not block other changes
+		// Skip unchanged members, so that a key that two members already share does not block other changes.
+		if old.Member(m.ID) != nil && !old.isAlteredBy(&m) {
 			continue
 		}
 		for _, other := range r.Members {

@@ -162,7 +162,8 @@ func (p *rankEnv) pruneLog() {
 	}
 }
 
-// pruneLogBefore removes the records of earlier epochs that a previous incarnation left in a lane's log.
+// pruneLogBefore removes the log records of all epochs before the given epoch. The parameter records holds the log as
+// it was found at startup.
 func pruneLogBefore(lane protocols.Env, records []protocols.Record, epoch uint64) {
 	held := make(map[string]bool)
 	var paths []string
@@ -196,8 +197,8 @@ func loggedInEpoch(r protocols.Record, epoch uint64) bool {
 	return !over && r.Path != Path && OfPath(r.Path) == epoch
 }
 
-// epochEnv returns the Env for the protocol instance of the given epoch, derived from the lane's root Env. Epoch 0 uses
-// the root Env itself.
+// epochEnv returns the Env in which the wrapped protocol runs during an epoch. That is the given root Env for epoch 0,
+// and a sub-Env for each later epoch.
 func epochEnv(lane protocols.Env, epoch uint64) protocols.Env {
 	if l := epochLabel(epoch); l != "" {
 		return lane.Sub(l)

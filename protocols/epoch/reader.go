@@ -28,8 +28,8 @@ func (c *Client) pollEpoch() {
 // stopped. The parameter verify is the function to use as smr.Reader.Verify.
 type NewReader func(cfg *protocols.Config, verify func(*smr.Certificate) error) protocols.Client
 
-// Read makes a client run a reader in each epoch instead of invoking operations. cfg is the client's configuration.
-// With fixed membership, Read returns a single reader.
+// Read turns c into a client that fetches certified blocks instead of invoking operations. It calls newReader once per
+// epoch, or only once if the membership is fixed. The parameter cfg is the client's configuration.
 func Read(c protocols.Client, cfg *protocols.Config, newReader NewReader) protocols.Client {
 	x, ok := c.(*Client)
 	if !ok {

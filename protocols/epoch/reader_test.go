@@ -91,17 +91,17 @@ func TestSettingsOfTheApplication(t *testing.T) {
 // ruleSwitchRecorder records how many signatures were verified before SwitchToBatch.
 type ruleSwitchRecorder struct {
 	protocols.Auth
-	checked, checkedAtSwitch int
+	verifiedCount, verifiedCountAtSwitch int
 }
 
 func (s *ruleSwitchRecorder) VerifyPart(p *protocols.Part, index, size int) bool {
-	s.checked++
+	s.verifiedCount++
 	return s.Auth.VerifyPart(p, index, size)
 }
 
 func (s *ruleSwitchRecorder) SwitchToBatch() {
-	if s.checkedAtSwitch == 0 {
-		s.checkedAtSwitch = s.checked
+	if s.verifiedCountAtSwitch == 0 {
+		s.verifiedCountAtSwitch = s.verifiedCount
 	}
 }
 
@@ -119,13 +119,13 @@ func TestSignatureRuleSwitchesAfterItsLink(t *testing.T) {
 	a := &ruleSwitchRecorder{Auth: c.auth(9)}
 	_, err := Prove(c.founding, links, a)
 	require.NoError(t, err)
-	require.Equal(t, 3*3, a.checkedAtSwitch)
+	require.Equal(t, 3*3, a.verifiedCountAtSwitch)
 
 	links[2].Signatures[0] = links[1].Signatures[0]
 	a = &ruleSwitchRecorder{Auth: c.auth(9)}
 	_, err = Prove(c.founding, links, a)
 	require.Error(t, err)
-	require.Zero(t, a.checkedAtSwitch, "a forged link switches nothing")
+	require.Zero(t, a.verifiedCountAtSwitch, "a forged link switches nothing")
 }
 
 func TestReadersFollowTheRecord(t *testing.T) {

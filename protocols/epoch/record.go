@@ -38,16 +38,16 @@ const (
 	// support version 5 of the marketplace's rules, and certificates in speculative protocols. From this version on,
 	// Options.LegacyBatchDigest has no effect.
 	Cofactored = 4
-	// versionAdaptive lets a speculative protocol enable blocks of any length. Its members also support the option
-	// "switching" of package abstract, and version 6 of the marketplace's rules. From this version on,
-	// Options.LegacySnapshots has no effect.
+	// versionAdaptive is the cluster version from which a speculative protocol can enable blocks of any length. Replicas
+	// at this version also support the option "switching" of package abstract, and version 6 of the marketplace's rules.
+	// From this version on, Options.LegacySnapshots has no effect.
 	versionAdaptive = 5
-	// versionBundling lets every protocol change its block length. Its members also support version 7 of the
-	// marketplace's rules.
+	// versionBundling is the cluster version from which every protocol can change its block length. Replicas at this
+	// version also support version 7 of the marketplace's rules.
 	versionBundling = 6
 	maxVersion      = versionBundling
 
-	// Newest is the highest version in release acca9340.
+	// Newest is the highest cluster version that release 0.2 supports.
 	//
 	// Deprecated: A released constant keeps its value. Use MaxVersion.
 	Newest = Extended
@@ -179,9 +179,10 @@ func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func
 }
 
 // Stay returns how many of n members must remain, with their keys, in the following epoch. The parameters f and next
-// are the old and new fault thresholds. A quorum signs the end of the old epoch. Whichever members are outside that
-// quorum, and whichever fail afterwards, at least one remaining member has the state. Removed members can therefore be
-// shut down immediately.
+// are the old and new fault thresholds.
+//
+// Only the quorum that signs the end of the old epoch is sure to have the final state. The result is large enough that
+// at least one correct signer remains a member. Removed members can therefore be shut down immediately.
 func Stay(model protocols.FaultModel, n, f, next int) int {
 	return n - quorum(model, n, f) + protocols.WeakQuorum(max(f, next))
 }
@@ -229,8 +230,8 @@ func memberSignaturePart(m *Member, t protocols.Tag, d protocols.Digest, signatu
 	return &protocols.Part{Kind: protocols.PartSignature, Signer: m.ID, Path: Path, Type: t, Digest: d, Proof: signature, Outside: true, Key: m.Verify}
 }
 
-// signer returns the entry whose key a member signs with before r takes effect. That is its entry in the old record or,
-// for a new member, its entry in r.
+// signer returns the Member entry that holds a node's signing key before r takes effect. The entry comes from the old
+// record or, for a new member, from r.
 func (r *Record) signer(old *Record, id protocols.NodeID) *Member {
 	if m := old.Member(id); m != nil {
 		return m
@@ -301,8 +302,9 @@ func parseChange(op []byte) (c *Change, ok bool, err error) {
 	return c, true, nil
 }
 
-// Prefixes of the reply to a change. Replicas give no reason for a rejection, because replies are part of the state,
-// which must not differ between releases. The operator determines the reason and appends it.
+// Prefixes of the reply to a reconfiguration request. Replies are part of the replicated state, so they must be
+// identical in all releases. Replicas therefore give no reason for a rejection. The Operator determines the reason and
+// appends it.
 const (
 	acceptedPrefix = "edgebft: epoch "
 	refusedPrefix  = "edgebft: refused"

@@ -49,7 +49,7 @@ func TestRecordMustFollowItsPredecessor(t *testing.T) {
 		{"skipped ID", func(r *Record) { r.Members[3].ID, r.Next = 6, 7 }, "without gaps"},
 		{"duplicate setting", func(r *Record) { r.Settings = []Setting{{"a", 1}, {"a", 2}} }, "not in order"},
 	} {
-		r := c.approvedChange(t, &old, updatePlan()).Record
+		r := c.approvedChange(t, &old, planWithMembers()).Record
 		tc.spoil(&r)
 		on32Bits := func(f int) int { return int(3*int32(f) + 1) }
 		requireRefusal(t, r.checkFollows(&old, r.Former, on32Bits), tc.refusal, tc.name)
@@ -71,7 +71,7 @@ func TestChangeRequiresValidSignatures(t *testing.T) {
 		{"READY for another record", func(x *Change) { x.Ready[0] = c.signReady(c.founding, 0) }, "member 0"},
 		{"forged READY", func(x *Change) { x.Ready[0].Member = 3 }, "member 3"},
 	} {
-		x := c.approvedChange(t, c.founding, updatePlan(Member{ID: 2, Verify: protocols.Digest{1}}), 0, 1, 2)
+		x := c.approvedChange(t, c.founding, planWithMembers(Member{ID: 2, Verify: protocols.Digest{1}}), 0, 1, 2)
 		tc.spoil(x)
 		_, _, err := c.founding.validateChange(x.Record.Former, x.Op(), c.auth(0), minMembers)
 		requireRefusal(t, err, tc.refusal, tc.name)
@@ -86,13 +86,13 @@ func TestDraftRejectsInvalidPlans(t *testing.T) {
 		plan    Plan
 		refusal string
 	}{
-		{"valid", updatePlan(Member{ID: 4, Verify: key}), ""},
+		{"valid", planWithMembers(Member{ID: 4, Verify: key}), ""},
 		{"unknown member", replacementPlan(7, 4), "no member 7"},
 		{"no members left", Plan{Remove: c.founding.Group()}, "cannot remove all"},
-		{"new member with a used key", updatePlan(Member{ID: 4, Verify: taken}), "members 4 and 3 have the same key"},
-		{"rotation to a used key", updatePlan(Member{ID: 0, Verify: taken}), "members 0 and 3 have the same key"},
-		{"shared TLS key", updatePlan(Member{ID: 4, TLS: key}, Member{ID: 5, TLS: key}), "same key"},
-		{"shared agreement key", updatePlan(Member{ID: 4, Agree: key}, Member{ID: 5, Agree: key}), "same key"},
+		{"new member with a used key", planWithMembers(Member{ID: 4, Verify: taken}), "members 4 and 3 have the same key"},
+		{"rotation to a used key", planWithMembers(Member{ID: 0, Verify: taken}), "members 0 and 3 have the same key"},
+		{"shared TLS key", planWithMembers(Member{ID: 4, TLS: key}, Member{ID: 5, TLS: key}), "same key"},
+		{"shared agreement key", planWithMembers(Member{ID: 4, Agree: key}, Member{ID: 5, Agree: key}), "same key"},
 	} {
 		_, err := tc.plan.Draft(c.founding, c.auth(0), minMembers)
 		requireRefusal(t, err, tc.refusal, tc.name)
@@ -103,18 +103,18 @@ func TestDraftRejectsInvalidPlans(t *testing.T) {
 // verify, and must not block later changes.
 func TestOrderedChangeWithASharedKeyStaysValid(t *testing.T) {
 	c := keyedFixture(t)
-	x := c.approvedChange(t, c.founding, updatePlan(Member{ID: 4, Verify: c.founding.Members[3].Verify}), 0, 1, 2, 3)
+	x := c.approvedChange(t, c.founding, planWithMembers(Member{ID: 4, Verify: c.founding.Members[3].Verify}), 0, 1, 2, 3)
 	_, next, err := c.founding.validateChange(x.Record.Former, x.Op(), c.auth(0), minMembers)
 	require.NoError(t, err)
 	_, err = Prove(c.founding, []Link{c.signLink(c.founding, next, 0, 1, 2)}, c.auth(0))
 	require.NoError(t, err)
-	later := updatePlan()
+	later := planWithMembers()
 	_, err = later.Draft(next, c.auth(0), minMembers)
 	require.NoError(t, err)
 }
 
 func TestNoEpochIsProposedThatCannotBeStored(t *testing.T) {
-	c, plan := newFixture(4, 1), updatePlan()
+	c, plan := newFixture(4, 1), planWithMembers()
 	for extra, refusal := range []string{"", "epoch 16385 exceeds the limit of 16384"} {
 		links := make([]Link, 16384+extra)
 		encoded, _ := (&Chain{Links: links}).MarshalMsg(nil)
@@ -126,7 +126,7 @@ func TestNoEpochIsProposedThatCannotBeStored(t *testing.T) {
 		_, err = plan.Draft(&old, c.auth(0), minMembers)
 		requireRefusal(t, err, refusal, "operator")
 
-		x, change := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.approvedChange(t, &old, plan)
+		x, change := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.approvedChange(t, &old, plan)
 		x.enterEpoch(&old, change.Record.Former)
 		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
 		require.Len(t, scripted.Sent[*Hail](x.host), 1-extra)
@@ -136,7 +136,7 @@ func TestNoEpochIsProposedThatCannotBeStored(t *testing.T) {
 func TestRecordSizeLimitsAreInclusive(t *testing.T) {
 	c := newFixture(4, 1)
 	for extra, refusal := range []string{"", "65 administrators"} {
-		r := c.approvedChange(t, c.founding, updatePlan()).Record
+		r := c.approvedChange(t, c.founding, planWithMembers()).Record
 		r.Administrators = nil
 		for i := range MaxAdministrators + extra {
 			r.Administrators = append(r.Administrators, protocols.Digest{byte(i)})
@@ -146,7 +146,7 @@ func TestRecordSizeLimitsAreInclusive(t *testing.T) {
 	// Use duplicate members, because validating this many distinct members is slow. The record that is within the size
 	// limit then fails too, but at its first duplicate.
 	for extra, refusal := range []string{"twice", "16385 members"} {
-		r := c.approvedChange(t, c.founding, updatePlan()).Record
+		r := c.approvedChange(t, c.founding, planWithMembers()).Record
 		r.Members = make([]Member, protocols.MaxReplicas+extra)
 		requireRefusal(t, r.checkFollows(c.founding, r.Former, minMembers), refusal, "members")
 	}
@@ -157,7 +157,7 @@ func TestKeyRotationUnderCrossFaultsNeedsVersion4(t *testing.T) {
 	c.founding.Model = uint8(protocols.CrossFault)
 	for i, refusal := range []string{"2 members stay", ""} {
 		c.founding.Version = Extended + uint32(i)
-		r := c.approvedChange(t, c.founding, updatePlan(Member{ID: 2, Verify: protocols.Digest{1}})).Record
+		r := c.approvedChange(t, c.founding, planWithMembers(Member{ID: 2, Verify: protocols.Digest{1}})).Record
 		requireRefusal(t, r.checkFollows(c.founding, r.Former, func(f int) int { return 2*f + 1 }), refusal, "rotation")
 	}
 }
@@ -169,14 +169,14 @@ func TestChangeNeedsTheConfiguredApprovalsAndAtLeastOne(t *testing.T) {
 		valid           bool
 	}{{0, 0, false}, {0, 1, true}, {1, 1, true}, {2, 1, false}} {
 		c.founding.Need = tc.need
-		x, a := c.approvedChange(t, c.founding, updatePlan()), c.auth(0)
+		x, a := c.approvedChange(t, c.founding, planWithMembers()), c.auth(0)
 		err := x.Record.checkApprovals(x.Record.Digest(a), c.founding, x.Approvals[:tc.approvals], a)
 		require.Equal(t, tc.valid, err == nil, "%+v", tc)
 	}
 }
 
 func TestChangeMayRaiseTheVersionToTheHighestSupported(t *testing.T) {
-	c, plan := newFixture(4, 1), updatePlan()
+	c, plan := newFixture(4, 1), planWithMembers()
 	for extra, refusal := range []string{"", "0 of 4 members are ready"} {
 		plan.Version = maxVersion + uint32(extra)
 		x := c.approvedChange(t, c.founding, plan, 0, 1, 2)

@@ -53,11 +53,11 @@ type Replica struct {
 	lateClients   []protocols.NodeID // clients whose requests the next epoch will answer
 
 	draft         *draftState
-	lostFlagStale bool // the node has recovered, but the log still has Chain.Lost
+	lostFlagStale bool // the node has recovered from a disk loss, but has not logged that yet
 	isLearner     bool // the inner replica has reported that it may not vote yet
 	ticks         int  // number of timer ticks since Start
 	lastContact   map[protocols.NodeID]contact
-	linksBudget   *budget.Budget // limits the links sent in reply to other nodes
+	linksBudget   *budget.Budget // limits the LINKS messages sent in reply to other nodes
 	tickInterval  time.Duration
 	tickTimer     protocols.TimerID
 }
@@ -110,7 +110,8 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	x.announceMembers()
 	if boot.Kind == protocols.Wiped {
-		x.logLinks() // persist diskLost, which is still needed after a restart to enter another epoch
+		// Log the disk loss. Even after another restart, the node must take the loss into account when it enters an epoch.
+		x.logLinks()
 	}
 	pruneLogBefore(env, x.boot.Records, x.record.Epoch)
 	x.resumeEpoch()
@@ -158,8 +159,8 @@ func (x *Replica) resumeEpoch() {
 	known, state, own := false, x.record.Epoch == 0, false
 	for _, r := range boot.Records {
 		if loggedInEpoch(r, x.record.Epoch) {
-			// After a disk loss, a record that was received from peers does not prove that this node has recovered its votes,
-			// because the log may end right after that record.
+			// After a disk loss, only a record that this node created itself counts as a sign of recovery. A record received
+			// from peers does not count, because the node may have crashed right after logging it.
 			known, state = known || !x.diskLost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
 			own = own || r.Path != at.Path() || !smr.Given(r.Message)
 			at.markLogged(innerPath(x.record.Epoch, r.Path))
@@ -169,7 +170,8 @@ func (x *Replica) resumeEpoch() {
 		boot.Kind = protocols.Wiped
 	}
 	x.startInner(at, boot, !state, nil)
-	if x.epochEnd == nil && (!own || x.isLearner) { // the protocol keeps no log, so replay cannot reach a signed end
+	// Without log records of its own, the protocol cannot replay up to the end of the epoch. Do not wait for that.
+	if x.epochEnd == nil && (!own || x.isLearner) {
 		x.replayTicksLeft = 0
 	}
 	if known && !x.isLearner && x.numLanes == 1 { // the node had recovered, but crashed before logging its recovery
@@ -204,7 +206,8 @@ func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *
 		x.notifySideLanes(nil, boot)
 		return
 	}
-	inner, err := firstLane(nodes) // can fail, because the function Of checked only the default options
+	// This can fail despite the check at startup, which covered only the protocol's default options.
+	inner, err := firstLane(nodes)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
 		x.notifySideLanes(nil, boot)
@@ -297,8 +300,10 @@ func (x *Replica) filterEvent(ev *protocols.Event) bool {
 	return true
 }
 
-// onRecovered clears diskLost once the inner replica has recovered from a disk loss. This is safe for later epochs too.
-// Recovery is impossible in an epoch that had ended before the loss, so the node cannot have voted in any later epoch.
+// onRecovered clears diskLost once the inner replica has recovered from a disk loss.
+//
+// The node need not recover again in later epochs. Recovery succeeds only in an epoch that had not ended when the disk
+// was lost, so none of the lost votes can belong to a later epoch.
 func (x *Replica) onRecovered() {
 	if x.diskLost {
 		x.diskLost, x.lostFlagStale = false, true
@@ -397,13 +402,15 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	}
 }
 
-// runDeferred does the work that the inner replica's callbacks have triggered, after its handler has returned.
+// runDeferred runs after a handler of the inner replica has returned. It acts on what that handler reported: the end of
+// the epoch, or the recovery from a disk loss.
 func (x *Replica) runDeferred() {
-	// Links were ignored until replay reached this end.
+	// Log replay has just reached the end of the epoch. Proofs of later epochs were ignored until now, so load them.
 	if x.epochEnd != nil && x.ownHandover == nil && x.replayTicksLeft > 0 {
 		x.loadSavedLinks()
 	}
-	if x.lostFlagStale && x.ownHandover == nil && !x.endSigned { // otherwise compaction would drop the Over record
+	// Log the recovery, unless this node has signed the end of the epoch. Compaction would erase the record of that.
+	if x.lostFlagStale && x.ownHandover == nil && !x.endSigned {
 		x.lostFlagStale = false
 		x.ownEnv.Compact(&Chain{Links: x.links, Lost: x.diskLost})
 	}
@@ -412,7 +419,7 @@ func (x *Replica) runDeferred() {
 	}
 }
 
-// logLinks logs the links and diskLost.
+// logLinks persists the proofs of all epoch changes so far, and whether this node has lost its disk.
 func (x *Replica) logLinks() {
 	if len(x.links) > 0 || x.diskLost {
 		x.ownEnv.Compact(&Chain{Links: x.links, Lost: x.diskLost})

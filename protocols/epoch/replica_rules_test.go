@@ -38,10 +38,10 @@ type hostedReplica struct {
 	host *scripted.Host
 }
 
-func hostReplica(t *testing.T, c *fixture, inner protocols.Entry, id protocols.NodeID, kind protocols.BootKind) *hostedReplica {
+func newHostedReplica(t *testing.T, c *fixture, inner protocols.Entry, id protocols.NodeID, kind protocols.BootKind) *hostedReplica {
 	e, err := Of(&inner, c.founding, Options{})
 	require.NoError(t, err)
-	cfg := &protocols.Config{Self: id, NewApplication: func() protocols.Application { return checkingApp{} }}
+	cfg := &protocols.Config{Self: id, NewApplication: func() protocols.Application { return signatureCheckingApp{} }}
 	cfg.Options, err = protocols.ResolveOptions(e.Options, nil)
 	require.NoError(t, err)
 	x := &hostedReplica{e.NewReplica(cfg)[0].(*Replica), scripted.NewHost(c.ring.Keys(id), e.Messages(), 4)}
@@ -66,8 +66,10 @@ func (x *hostedReplica) finishEpoch(l Link) {
 	x.runDeferred()
 }
 
-// updatePlan returns a plan that adds members or changes their keys and addresses.
-func updatePlan(members ...Member) Plan { return Plan{F: -1, Lead: protocols.Nobody, Add: members} }
+// planWithMembers returns a plan that adds members or changes their keys and addresses.
+func planWithMembers(members ...Member) Plan {
+	return Plan{F: -1, Lead: protocols.Nobody, Add: members}
+}
 
 // firstLink returns a link that replaces member 0 by member 4.
 func (c *fixture) firstLink(t *testing.T) Link {
@@ -76,7 +78,7 @@ func (c *fixture) firstLink(t *testing.T) Link {
 
 func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 	c := newFixture(4, 1)
-	key, unknown := protocols.Digest{1}, updatePlan()
+	key, unknown := protocols.Digest{1}, planWithMembers()
 	unknown.Settings = []Setting{{"unknown", 1}}
 	for _, tc := range []struct {
 		name                                             string
@@ -85,17 +87,17 @@ func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 		fromReplica, unapproved, otherHail, wiped, ready bool
 	}{
 		{name: "valid", plan: replacementPlan(0, 4), ready: true},
-		{name: "sent by a replica", plan: updatePlan(), fromReplica: true},
-		{name: "not approved", plan: updatePlan(), unapproved: true},
+		{name: "sent by a replica", plan: planWithMembers(), fromReplica: true},
+		{name: "not approved", plan: planWithMembers(), unapproved: true},
 		{name: "gap in the member IDs", plan: replacementPlan(0, 5)},
 		{name: "receiver is removed", plan: replacementPlan(1, 4)},
 		{name: "unknown option", plan: unknown},
-		{name: "distinct keys", plan: updatePlan(Member{ID: 4, Verify: key}, Member{ID: 5}), hails: protocols.Group{2, 3, 4}, ready: true},
-		{name: "shared key", plan: updatePlan(Member{ID: 4, Verify: key}, Member{ID: 5, Verify: key}), hails: protocols.Group{2, 3, 4}},
-		{name: "one member hails twice", plan: updatePlan(), hails: protocols.Group{2, 2}},
+		{name: "distinct keys", plan: planWithMembers(Member{ID: 4, Verify: key}, Member{ID: 5}), hails: protocols.Group{2, 3, 4}, ready: true},
+		{name: "shared key", plan: planWithMembers(Member{ID: 4, Verify: key}, Member{ID: 5, Verify: key}), hails: protocols.Group{2, 3, 4}},
+		{name: "one member hails twice", plan: planWithMembers(), hails: protocols.Group{2, 2}},
 		{name: "a removed member hails", plan: replacementPlan(0, 4), hails: protocols.Group{0, 2}},
-		{name: "hails for another draft", plan: updatePlan(), otherHail: true},
-		{name: "disk lost", plan: updatePlan(), wiped: true},
+		{name: "hails for another draft", plan: planWithMembers(), otherHail: true},
+		{name: "disk lost", plan: planWithMembers(), wiped: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			change, from, boot := c.approvedChange(t, c.founding, tc.plan), operatorID, protocols.Fresh
@@ -113,7 +115,7 @@ func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 			if tc.hails == nil {
 				tc.hails = protocols.Group{2, 3}
 			}
-			x := hostReplica(t, c, stubProtocol(), 1, boot)
+			x := newHostedReplica(t, c, stubProtocol(), 1, boot)
 			x.deliver(from, &Draft{Record: change.Record, Approvals: change.Approvals})
 			for _, id := range tc.hails {
 				x.deliver(id, hail)
@@ -125,7 +127,7 @@ func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 
 func TestDraftOfAnotherEpochTriggersCatchUp(t *testing.T) {
 	c := newFixture(4, 1)
-	x, links := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), &Links{Links: []Link{c.firstLink(t)}}
+	x, links := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh), &Links{Links: []Link{c.firstLink(t)}}
 	x.deliver(operatorID, &Draft{Record: Record{Epoch: 2}})
 	require.Equal(t, []*Ask{{}}, scripted.Sent[*Ask](x.host))
 	x.deliver(operatorID, links)
@@ -160,7 +162,7 @@ func TestLinkRequiresAQuorumOfMatchingHandovers(t *testing.T) {
 		{"other state", 3, vote(3, func(m *Handover) { m.State[0]++ }), 0},
 		{"other record", 3, vote(3, func(m *Handover) { m.Next[0]++ }), 0},
 	} {
-		x, second := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), vote(2, valid)
+		x, second := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh), vote(2, valid)
 		x.finishEpoch(link)
 		x.deliver(2, second)
 		x.deliver(tc.from, tc.third)
@@ -186,7 +188,7 @@ func TestReplicaFollowsOnlyValidLinks(t *testing.T) {
 		{"missing signature", func(l *Link) { l.Signatures = l.Signatures[:2] }, 0},
 		{"skipped epoch", func(l *Link) { l.Record.Epoch++; *l = c.signLink(c.founding, &l.Record, 0, 1, 2) }, 0},
 	} {
-		x, link := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.firstLink(t)
+		x, link := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.firstLink(t)
 		tc.spoil(&link)
 		x.deliver(2, &Links{Links: []Link{link}})
 		require.Len(t, x.Links(), tc.links, tc.name)
@@ -194,7 +196,7 @@ func TestReplicaFollowsOnlyValidLinks(t *testing.T) {
 }
 
 func TestUnknownReplicaCanOnlyExchangeLinks(t *testing.T) {
-	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
+	x := newHostedReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	x.deliver(9, &Handover{Epoch: 1})
 	require.Empty(t, x.host.Sends)
 	x.deliver(9, &Ask{Epoch: 1})
@@ -203,7 +205,7 @@ func TestUnknownReplicaCanOnlyExchangeLinks(t *testing.T) {
 
 // In the first epoch, the replicated state and the cost per message are the same as in a cluster without epochs.
 func TestFirstEpochIsTransparent(t *testing.T) {
-	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
+	x := newHostedReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	require.Empty(t, x.stub().changes.Own)
 	e := &protocols.Envelope{From: 2, To: 1}
 	translated, _ := x.innerEnv.translateEnvelope(e)
@@ -236,7 +238,7 @@ func TestOnlyOldClustersBelowVersion4UseTheLegacyBatchDigest(t *testing.T) {
 	c := newFixture(4, 1)
 	for _, old := range []bool{false, true} {
 		for _, version := range []uint32{Extended, Cofactored} {
-			x := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh)
+			x := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh)
 			x.opt.LegacyBatchDigest = old
 			x.restart()
 			require.Equal(t, old, x.stub().changes.LegacyBatchDigest)
@@ -253,7 +255,7 @@ func TestOnlyOldClustersBelowVersion4UseTheLegacyBatchDigest(t *testing.T) {
 func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
 	for _, differs := range []bool{false, true} {
 		c := newFixture(4, 1)
-		x, own := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.firstLink(t)
+		x, own := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.firstLink(t)
 		if differs {
 			own.State[0]++
 		}
@@ -267,7 +269,7 @@ func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
 
 func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
 	c := newFixture(4, 1)
-	x, link := hostReplica(t, c, stubProtocol(), 3, protocols.Fresh), c.firstLink(t)
+	x, link := newHostedReplica(t, c, stubProtocol(), 3, protocols.Fresh), c.firstLink(t)
 	x.finishEpoch(link)
 	for peer, reports := range []int{0, 1, 1} {
 		a := c.auth(protocols.NodeID(peer))
@@ -285,7 +287,7 @@ func TestLegacySnapshotsEndAtVersion5(t *testing.T) {
 	for _, version := range []uint32{Cofactored, versionAdaptive} {
 		c := newFixture(4, 1)
 		c.founding.Version = version
-		x := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh)
+		x := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh)
 		x.opt.LegacySnapshots = true
 		x.restart()
 		require.Equal(t, version == Cofactored, x.stub().changes.LegacySnapshots)
@@ -293,7 +295,7 @@ func TestLegacySnapshotsEndAtVersion5(t *testing.T) {
 }
 
 func TestReplicaBoundsTheClientsThatAwaitTheNextEpoch(t *testing.T) {
-	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
+	x := newHostedReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	for i := range protocols.NodeID(maxLateClients + 1) {
 		x.stub().changes.Late(protocols.FirstClient + i)
 	}
@@ -301,7 +303,7 @@ func TestReplicaBoundsTheClientsThatAwaitTheNextEpoch(t *testing.T) {
 }
 
 func TestNextUnusedReplicaIDIsUnknown(t *testing.T) {
-	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
+	x := newHostedReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	x.host.Deliver(x, 4, epochLabel(1), new(smr.FetchState))
 	x.deliver(4, new(Ask))
 	require.Empty(t, x.host.Sends)

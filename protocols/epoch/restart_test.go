@@ -16,15 +16,15 @@ import (
 	"github.com/edgebft/edgebft/protocols/tendermint"
 )
 
-// checkingApp is a stateless application that requests a signature check before each operation.
-type checkingApp struct{ protocols.Application }
+// signatureCheckingApp is a stateless application that requests a signature check before each operation.
+type signatureCheckingApp struct{ protocols.Application }
 
-func (checkingApp) Apply([]byte, protocols.Verify) []byte { return nil }
-func (checkingApp) Version() uint64                       { return 0 }
-func (checkingApp) Snapshot(io.Writer) error              { return nil }
-func (checkingApp) Root() protocols.Digest                { return protocols.Digest{} }
+func (signatureCheckingApp) Apply([]byte, protocols.Verify) []byte { return nil }
+func (signatureCheckingApp) Version() uint64                       { return 0 }
+func (signatureCheckingApp) Snapshot(io.Writer) error              { return nil }
+func (signatureCheckingApp) Root() protocols.Digest                { return protocols.Digest{} }
 
-func (checkingApp) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck {
+func (signatureCheckingApp) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck {
 	return append(dst, protocols.SigCheck{})
 }
 
@@ -56,7 +56,7 @@ func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
 	c := newFixture(4, 1)
 	var nodes []*hostedReplica
 	for id := range protocols.NodeID(4) {
-		nodes = append(nodes, hostReplica(t, c, tendermint.Protocol(), id, protocols.Fresh))
+		nodes = append(nodes, newHostedReplica(t, c, tendermint.Protocol(), id, protocols.Fresh))
 	}
 	x := nodes[1]
 	givesHorizon := func() bool {
@@ -70,7 +70,7 @@ func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
 	require.True(t, givesHorizon(), "before the end")
 
 	client := auth.New(c.ring.Keys(operatorID), "", nil)
-	r := &protocols.Request{Client: operatorID, Timestamp: 1, Signed: true, Op: c.approvedChange(t, c.founding, updatePlan(), 0, 1, 2).Op()}
+	r := &protocols.Request{Client: operatorID, Timestamp: 1, Signed: true, Op: c.approvedChange(t, c.founding, planWithMembers(), 0, 1, 2).Op()}
 	r.Auth = client.Sign(protocols.TagRequest, r.Digest(client))
 	for _, n := range nodes {
 		n.host.Deliver(n, operatorID, "", r)
@@ -93,7 +93,7 @@ func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
 func TestSignedEndSurvivesASlowReplay(t *testing.T) {
 	c := newFixture(4, 1)
 	link := c.firstLink(t)
-	x := hostReplica(t, c, stubProtocol(), 1, protocols.Wiped)
+	x := newHostedReplica(t, c, stubProtocol(), 1, protocols.Wiped)
 	x.innerEnv.Log(new(protocols.Request))
 	x.finishEpoch(link)
 	for range 2 {
@@ -107,7 +107,7 @@ func TestSignedEndSurvivesASlowReplay(t *testing.T) {
 func TestNewEpochAndItsStateAreDurable(t *testing.T) {
 	c := newFixture(4, 1)
 	link := c.firstLink(t)
-	x := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh)
+	x := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh)
 	vote := protocols.Record{Path: smr.OrdererPath, Message: new(Ask)}
 	x.innerEnv.Sub(vote.Path).Log(vote.Message)
 	x.restart()
@@ -125,7 +125,7 @@ func TestNewEpochAndItsStateAreDurable(t *testing.T) {
 }
 
 func TestDiskLossIsRememberedUntilRecovery(t *testing.T) {
-	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Wiped)
+	x := newHostedReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Wiped)
 	x.restart()
 	require.Equal(t, protocols.Wiped, x.stub().boot.Kind)
 	x.stub().changes.Recovered()

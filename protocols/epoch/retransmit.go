@@ -22,7 +22,8 @@ func (x *Replica) armTickTimer() {
 func (x *Replica) onTick() {
 	x.replayTicksLeft = max(x.replayTicksLeft-1, 0)
 	x.expirePreparedState()
-	if x.ticks++; x.ticks%ticksPerLinkReload == 0 { // polling is not enough if all known members have left
+	// Periodically reload the saved epoch changes. Polling alone fails if all members known to this node have left.
+	if x.ticks++; x.ticks%ticksPerLinkReload == 0 {
 		x.loadSavedLinks()
 	}
 	if x.ownHandover != nil {
@@ -41,7 +42,8 @@ func (x *Replica) loadSavedLinks() {
 	}
 }
 
-// syncEpoch requests links from a node in a later epoch, or sends links to a node in an earlier epoch.
+// syncEpoch reacts to a node that is in another epoch. If that node is ahead, this replica requests the proofs of the
+// missed epoch changes. If that node is behind, this replica sends it the proofs.
 func (x *Replica) syncEpoch(node protocols.NodeID, epoch uint64) {
 	if epoch > x.record.Epoch {
 		x.requestLinks(node)

@@ -14,7 +14,7 @@ import (
 )
 
 func TestIdleReplicaAsksForLinksWithBoundedBackoff(t *testing.T) {
-	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
+	x := newHostedReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	for i, wait := range []time.Duration{minTickInterval, 2 * minTickInterval, 4 * minTickInterval, 8 * minTickInterval, 16 * minTickInterval, maxTickInterval, maxTickInterval} {
 		x.host.Advance(x, wait)
 		require.Len(t, scripted.Sent[*Ask](x.host), i+1)
@@ -36,7 +36,7 @@ func TestRestartedSignerDefersLinksUntilTheLastReplayTick(t *testing.T) {
 }
 
 func TestRateLimitOfLinksExemptsOnlyLaterEpochs(t *testing.T) {
-	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
+	x := newHostedReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	for i, step := range []struct {
 		wait    time.Duration
 		epoch   uint64

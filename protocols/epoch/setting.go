@@ -81,7 +81,8 @@ func (x *system) checkBlockLength(founding protocols.Options, old, next *Record)
 		return nil
 	}
 	optional := x.entry.Finality == protocols.Speculative && founding.Int(blockOption) == 0
-	migrated := x.opt.Application != nil && x.opt.Application(old) != nil // a migration cannot be reversed
+	// Blocks cannot be disabled once the application has been migrated, because a migration cannot be reversed.
+	migrated := x.opt.Application != nil && x.opt.Application(old) != nil
 	switch {
 	case after == 0 && (!optional || migrated):
 		return fmt.Errorf("the option block cannot change from %d to 0, because readers may depend on the blocks", before)

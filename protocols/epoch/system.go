@@ -24,16 +24,16 @@ type system struct {
 
 // Options holds the host's settings and callbacks.
 type Options struct {
-	// Known, if set, returns saved links. Nodes verify them like links from peers. A client calls it again when a request
-	// stalls, because all replicas of its epoch may have left while it was idle.
+	// Known, if set, returns saved proofs of epoch changes. Nodes verify them like proofs from peers. A client calls
+	// Known again when a request stalls, because all replicas of its epoch may have left while the client was idle.
 	Known func() []Link
 	// Newest is the highest cluster version that the nodes support; 0 selects MaxVersion.
 	Newest uint32
-	// LegacyBatchDigest is true for a cluster that a release up to acca9340 created. RBFT then keeps that release's batch
-	// digest in epochs below version Cofactored.
+	// LegacyBatchDigest is true for a cluster that was created by release 0.2 or earlier. RBFT then computes batch
+	// digests in the old way until the cluster version reaches [Cofactored].
 	LegacyBatchDigest bool
-	// LegacySnapshots is true for a cluster that a release up to 306e23b5 created. While the cluster version is below 5,
-	// replicas then write logs that the old release can read, so that an upgrade can be rolled back.
+	// LegacySnapshots is true for a cluster that was created by release 0.3 or earlier. While the cluster version is
+	// below 5, replicas then write logs that the old release can read, so that an upgrade can be rolled back.
 	LegacySnapshots bool
 	// MaxFaults is the largest f of any epoch, or 0 if unknown. In protocols whose number of lanes grows with f, setting
 	// MaxFaults avoids creating lanes that would never be used.
@@ -52,8 +52,8 @@ type Options struct {
 	// constructor. If the application changes between epochs, Migrate converts the state: see smr.Changes.Migrate.
 	Application func(r *Record) func() protocols.Application
 	Migrate     func(app protocols.Application, next *Record) protocols.Application
-	// Beside returns the first client of the process that a client belongs to. The clients of a process share their
-	// verified links. If Beside is nil, all clients belong to one process.
+	// Beside identifies the process in which a client runs, by returning the ID of that process's first client. The
+	// clients of a process share a cache of verified epoch changes. If Beside is nil, all clients belong to one process.
 	Beside func(client protocols.NodeID) protocols.NodeID
 	// Readers, if set, returns the nodes that may fetch certified blocks in the epoch of a record, in addition to
 	// protocols.Config.Readers. It must be the same function on all replicas.
@@ -149,7 +149,7 @@ func firstLane(lanes []protocols.Node) (innerReplica, error) {
 // lane, which executes requests.
 type innerReplica interface {
 	protocols.Node
-	// Follow is called before Start.
+	// Follow gives the replica its settings and callbacks for reconfiguration. It is called before Start.
 	Follow(c *smr.Changes)
 	// Close releases the replica's snapshots. The replica receives no further input.
 	Close()

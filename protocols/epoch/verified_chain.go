@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Trail is the chain of epochs that a node has verified. It is for nodes that follow a cluster without being its
-// clients, and receive links from untrusted peers. It holds one link per change.
+// Trail is the chain of epochs that a node has verified, with one [Link] per reconfiguration. It is for nodes that
+// track a cluster's membership but are not its clients. Such nodes receive the links from untrusted peers.
 type Trail struct {
 	founding *Record
 	links    []Link
@@ -60,7 +60,7 @@ func (t *Trail) Learn(m *Links, auth protocols.Auth) (more bool, err error) {
 	return err == nil && good > 0 && len(m.Links) == maxLinksPerMessage, err
 }
 
-// Ask returns a request for later links.
+// Ask returns a message that requests the proofs of all epoch changes after the last known epoch.
 func (t *Trail) Ask() *Ask { return &Ask{Epoch: uint64(len(t.links))} }
 
 // Answer returns the links that the sender of m lacks, or nil.
@@ -85,8 +85,8 @@ func (t *Trail) Certified(c *smr.Certificate, auth protocols.Auth) error {
 	return smr.VerifyCertificate(c, auth, r.Certified(auth), len(r.Members), int(r.F))
 }
 
-// Current returns an error unless f+1 of the keys that signed a valid certificate still belong to members of the last
-// known epoch. The fault threshold does not cover retired keys, so any other certificate may be forged.
+// Current checks that a valid certificate can still be trusted. It returns an error unless f+1 of the signing keys
+// belong to members of the last known epoch. Retired keys do not count, because any number of them may be compromised.
 func (t *Trail) Current(c *smr.Certificate) error {
 	last := t.Record()
 	if c.Epoch >= last.Epoch {

@@ -47,7 +47,7 @@ type byzantineReplica struct {
 	usesAggregates bool
 
 	recentCertified []certifiedBlock // the last blocks with their QCs
-	heights         []Block          // recent blocks' heights; the Parent field holds the block's own ID
+	heights         []Block          // the heights of recent blocks; Parent is reused to hold each block's own ID
 	heldProposal    *Propose         // a proposal that is withheld until the previous view has a TC
 	timeouts        []Timeout
 }

@@ -60,7 +60,7 @@ func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 		return
 	}
 	if to == o.layout.root && o.layout.isInner(o.Self) {
-		o.sendVote(o.lastVoted, to) // this replica may have restarted and lost its tally
+		o.sendVote(o.lastVoted, to) // count this replica's own vote again, in case a restart lost it
 		o.sendVotesToRoot(o.lastVoted.View, true)
 	} else if len(o.layout.innerNodes) == 0 && o.collectors(o.lastVoted).Index(to) >= 0 {
 		o.Env.Send(to, o.vote(o.lastVoted))
@@ -161,8 +161,8 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	}
 }
 
-// onBlocks handles BLOCKS. Ancestors of a certified block are authenticated by their IDs. Ancestors of an uncertified
-// proposal are accepted only one at a time.
+// onBlocks handles BLOCKS. It accepts the missing block and its ancestors, and checks each block's hash against the
+// expected ID. If the blocks are needed only for an uncertified proposal, it accepts one block per message.
 func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks, credits []Credit) {
 	id, certified, taken := o.missingBlockID(), !o.missingForCommit.IsZero(), 0
 	for i := range m.Blocks {

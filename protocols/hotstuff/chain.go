@@ -18,7 +18,7 @@ type chain struct {
 
 	changed                bool             // the blocks or the highest QC have changed since commit last ran
 	hasUncommittedRequests bool             // a certified block with requests is not committed
-	mustAnnounceQC         bool             // only this replica has the QC that committed some requests
+	mustAnnounceQC         bool             // a QC has committed requests, and no other replica has that QC yet
 	missingForCommit       protocols.Digest // the first missing ancestor of the highest QC's block
 }
 

@@ -29,7 +29,7 @@ type ruleChecker struct {
 	// hashers are the hash functions that the run may use. The first vote for a known block reveals the actual
 	// function.
 	hashers []protocols.Hasher
-	batch   []protocols.Request // scratch copy, because hashing writes to a request
+	batch   []protocols.Request // scratch copy of a batch, because hashing caches a digest in each request
 
 	genesis      sentBlock
 	views        []*sentView // ascending
@@ -79,7 +79,8 @@ func (k kind) observers(c *protocols.Config, correct func(protocols.NodeID) bool
 
 func (r *rules) observers(correct func(protocols.NodeID) bool) []protocols.Observer {
 	faulty := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(r.n)), correct))
-	if r.n == 1 || faulty > r.f { // a lone replica sends nothing, and over f faults void the rules
+	// There is nothing to check if a single replica sends no messages, or if more than f replicas are faulty.
+	if r.n == 1 || faulty > r.f {
 		return nil
 	}
 	return []protocols.Observer{&ruleChecker{
@@ -138,7 +139,8 @@ func (e *ruleChecker) mayHaveQC(replica protocols.NodeID, ref Ref) bool {
 	return b == &e.genesis || votes >= e.need || votes+1 == e.need && !b.voters.Has(replica)
 }
 
-// mayHaveTC reports whether enough TIMEOUTs were sent for a replica to have a TC that names no QC above maxHigh.
+// mayHaveTC reports whether enough TIMEOUTs were sent for a replica to hold a timeout certificate of a view. A TIMEOUT
+// counts only if the QC view that it reports is at most maxHigh.
 func (e *ruleChecker) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) bool {
 	count, timeouts := 0, e.ensureView(view).timeouts
 	for id := range protocols.NodeID(e.schedule.n) {
@@ -173,7 +175,8 @@ func (e *ruleChecker) Sent(
 	case *Propose:
 		if ref := e.recordProposal(from, m); correct {
 			e.report(at, from, e.checkCertificates(from, QC{m.Block.Justify, m.Votes}, &m.TC))
-			if len(e.hashers) == 1 { // a leader votes for its own block
+			// Count the proposal as the leader's vote. This needs the block's ID, so the run's hash function must be known.
+			if len(e.hashers) == 1 {
 				e.report(at, from, e.recordVote(from, ref))
 			}
 		}
@@ -209,7 +212,7 @@ func (e *ruleChecker) report(at protocols.Time, replica protocols.NodeID, err er
 // recordProposal records a block under its id for each possible hash function, and returns the last of these ids.
 func (e *ruleChecker) recordProposal(from protocols.NodeID, m *Propose) (ref Ref) {
 	if m.Leader < 0 || int(m.Leader) >= e.schedule.n || m.Leader != from && e.isCorrect(m.Leader) {
-		return ref // a copy or a forgery
+		return ref // ignore a proposal that was relayed or forged
 	}
 	v, header := e.ensureView(m.Block.View), m.Block
 	header.Requests = nil
@@ -322,7 +325,8 @@ func (e *ruleChecker) checkLeader(b, certified *sentBlock) error {
 // checkEarlierVotes checks a vote against the voter's earlier votes.
 func (e *ruleChecker) checkEarlierVotes(voter protocols.NodeID, b, certified *sentBlock) error {
 	last := e.highestVotes[voter]
-	if e.schedule.kind == twoChain || b.View <= last.View { // aggregates and QCs can reveal votes out of order
+	// Jolteon has no lock to check. An older vote is skipped too: an aggregate or a QC can reveal it after newer votes.
+	if e.schedule.kind == twoChain || b.View <= last.View {
 		return nil
 	}
 	if b.Justify.View < e.locks[voter] {

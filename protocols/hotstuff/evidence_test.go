@@ -26,7 +26,8 @@ func newTranscript(t *testing.T, k kind, s settings) transcript {
 
 func (x transcript) send(m protocols.WireMessage, senders ...protocols.NodeID) {
 	for _, id := range senders {
-		if mt := x.kind.entry("", "", "").Messages().Lookup(m.Tag()); mt.Once != nil { // as in the simulator
+		// Like the simulator, pass a message to the observer only if its type sets MessageType.Once.
+		if mt := x.kind.entry("", "", "").Messages().Lookup(m.Tag()); mt.Once != nil {
 			x.observer.Sent(0, id, "", mt, m)
 		}
 	}

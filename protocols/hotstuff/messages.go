@@ -61,7 +61,7 @@ type Ref struct {
 type Block struct {
 	View, Height uint64
 	Parent       protocols.Digest
-	// Justify is the last ancestor that the leader had a QC for: the parent, unless blocks are in flight.
+	// Justify is the latest ancestor for which the leader had a QC. That is the parent, unless blocks are pipelined.
 	Justify  Ref
 	Requests []protocols.Request `msg:",limit=8192"`
 }

@@ -47,8 +47,8 @@ type Orderer struct {
 	missedProposals, adoptions int
 }
 
-// timerGather is the timer kind for an inner node's wait for votes. The two lower kinds belong to the timers that
-// newProtocol creates.
+// timerGather is the kind of the timer with which an inner tree node waits for its children's votes. The offset of 2
+// skips the timers that newProtocol creates.
 const timerGather = slots.FirstTimer + 2
 
 // viewSlack widens the range of accepted views. A proposal may be late, and a vote early, by the pipeline depth plus
@@ -193,7 +193,8 @@ func (o *Orderer) persist(path []*node) {
 	o.kit.Persist(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.arrivalOrder, true) })
 }
 
-// promiseRecord returns a Promise record with the blocks whose logged flag equals the argument, and marks them as
+// promiseRecord returns a log record with the voting state and some of the given blocks. If the parameter logged is
+// true, the record holds the blocks that are already in the log. Otherwise it holds the other blocks, and marks them as
 // logged.
 func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessage {
 	m := &CreditedPromise{Promise: Promise{Voted: o.lastVoted, Lock: o.lockedView, TimedOut: o.timedOutView, High: o.reportedQCView, Sync: Sync{o.qc, o.tc}}}
@@ -211,14 +212,19 @@ func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessa
 // tryFinishRecovery lets a replica that lost its disk resume voting, once it has committed a block above every view in
 // which it may have voted.
 //
-// The recovery horizon is a view that a quorum had not passed when the disk was lost. A replica enters a view only with
-// a certificate of the previous view, and every quorum contains a correct signer of that certificate. The earlier
-// incarnation was therefore at most one pipeline depth or one turn ahead of the horizon, and voted at most one pipeline
-// depth beyond that. A QC that far ahead in the same turn proves that the turn had not yet ended. Under Jolteon the
-// replica must also not vote in a turn in which it may have sent TIMEOUT.
+// The bound on those views follows from the recovery horizon, a view that a quorum had not passed when the disk was
+// lost:
+//   - A replica enters a view only with a certificate of the previous view. Every quorum contains a correct signer of
+//     that certificate.
+//   - Before the loss, this replica was therefore at most one pipeline depth or one leader turn ahead of the horizon.
+//   - It voted at most one pipeline depth beyond its own view.
+//   - If the horizon's turn has a QC beyond these two pipeline depths, that turn had not ended at the time of the loss.
+//
+// Under Jolteon the replica must also not vote in a turn in which it may have sent TIMEOUT.
 func (o *Orderer) tryFinishRecovery() {
 	above, ok := o.kit.RecoveryHorizon()
-	if !ok || above >= o.root.View { // a Byzantine replica may have reported any position
+	// A Byzantine replica may have reported a huge view, so compare first to keep the sums below from overflowing.
+	if !ok || above >= o.root.View {
 		return
 	}
 	switch {

@@ -57,9 +57,9 @@ func (o *Orderer) advanceView() {
 	}
 }
 
-// resumeTurn is called when a new QC shows that the current leader still makes progress. It drops old TIMEOUTs, because
-// TIMEOUTs from unrelated partitions would otherwise accumulate to f+1. If this replica has timed out but at most f
-// other replicas have, this replica may vote again.
+// resumeTurn is called when a new QC shows that the current leader still makes progress. It drops old TIMEOUTs, which
+// could otherwise add up to f+1 over several unrelated outages. It also lets this replica vote again after its own
+// timeout, provided that at most f other replicas have timed out.
 func (o *Orderer) resumeTurn() {
 	last, others, oldest := o.lastViewOfTurn(o.view), 0, o.Env.Now().Add(-o.timeout())
 	for i := range o.timeouts {
@@ -104,7 +104,8 @@ func (o *Orderer) ownTimeout() *Timeout {
 // onTimeout handles TIMEOUT.
 func (o *Orderer) onTimeout(from protocols.NodeID, m *Timeout) {
 	old := &o.timeouts[from]
-	repeated := m.View == old.View && (o.kind == twoChain || m.High <= old.High) // a replica that resumed may time out again
+	// Except under Jolteon, a replica may resume voting and time out again. A TIMEOUT with a higher QC is therefore new.
+	repeated := m.View == old.View && (o.kind == twoChain || m.High <= old.High)
 	if m.View < o.view || m.View < old.View || repeated || m.View != o.lastViewOfTurn(m.View) ||
 		!o.kit.Verify(TagTimeout, from, timeoutSubject(o.Env.Auth(), m.View, m.High), m.Signature) {
 		return
@@ -169,12 +170,13 @@ func (o *Orderer) tick() {
 	if o.isRequestCensored() || o.shouldRetryTree() {
 		o.abandonTurn()
 	}
-	if o.kit.NeedsState() { // state transfer replaces the blocks that a correct replica has committed
+	// Drop blocks that a correct replica has already committed. The pending state transfer makes them unnecessary.
+	if o.kit.NeedsState() {
 		o.prune(o.Ahead().Slot-o.Window, 0)
 		o.changed = true
 	}
 	if !o.requestedBlock.IsZero() && o.Env.Now() >= o.retryAt {
-		// a separate rotation, since an attacker can influence likelySource
+		// Retries go to all replicas in turn. They do not continue from likelySource, which an attacker can influence.
 		o.lastRetryPeer = o.nextReplica(o.lastRetryPeer)
 		o.likelySource = o.lastRetryPeer
 		o.fetch()

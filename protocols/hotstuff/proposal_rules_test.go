@@ -146,7 +146,7 @@ func TestKauriVotesForOneChainInFlight(t *testing.T) {
 		{"child", true, func(f *fixture, b1 *Propose) *Propose { return f.proposal(2, b1, nil) }},
 		{"skipped view", false, func(f *fixture, b1 *Propose) *Propose { return f.proposal(3, b1, nil) }},
 		{"child of a sibling", false, func(f *fixture, _ *Propose) *Propose {
-			f.start(f.host.Crash()) // so that it stores a second proposal of view 1
+			f.start(f.host.Crash()) // restart, so that the replica stores a second proposal of view 1
 			sibling := f.proposal(1, nil, nil)
 			sibling.Block.Requests = requests(0)
 			require.False(t, f.deliverAndCheckVote(sibling))
@@ -178,7 +178,7 @@ func TestKauriCommitsThreeBlocksLinkedByQCsInOneTurn(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		views     []uint64
-		qcs       []int // the height whose QC each block carries
+		qcs       []int // for each block, the height of the block that its QC certifies
 		committed uint64
 	}{
 		{"consecutive", []uint64{1, 2, 3}, []int{0, 1, 2}, 1},

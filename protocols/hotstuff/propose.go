@@ -86,7 +86,8 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 		return
 	}
 	admitted := o.kind == kauriTree && o.Admitted(b.Requests)
-	if !admitted && from != m.Leader { // an uncorrupted copy may still arrive
+	// Drop a relayed proposal with invalid requests. The relay may have corrupted it, and an intact copy may follow.
+	if !admitted && from != m.Leader {
 		return
 	}
 	auth := o.Env.Auth()
@@ -103,8 +104,9 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	o.forward(x)
 }
 
-// mayRelay reports whether this replica accepts a proposal from the given sender. The leader's signature covers neither
-// the TC nor the clients' signatures, so other senders could corrupt a copy.
+// mayRelay reports whether this replica accepts a proposal from the given sender. The sender must be the leader or, if
+// this replica is a leaf, an inner node of the tree. Senders are restricted because they can corrupt the TC and the
+// clients' signatures, which the leader's signature does not cover.
 func (o *Orderer) mayRelay(from protocols.NodeID, m *Propose) bool {
 	_, first := o.groupOf(o.turnOf(m.Block.View))
 	inGroup := func(id protocols.NodeID) bool {

@@ -36,9 +36,9 @@ func (r *rules) commitStreakLength() uint8 {
 // have skipped views at most once since its last commit.
 func (s *electionState) usesReputation() bool { return s.streak > 1 && s.gaps < 2 }
 
-// elect returns the election state after a block. Reputation gives the next turn to the first replica after the author
-// that signed the block's QC and is not a recent author. Such a replica exists, because a quorum has more than f
-// signers.
+// elect returns the state of the leader election after block n. With reputation, the candidates are tried in ID order,
+// starting after the block's author. The first candidate that signed the block's QC and is not a recent author leads
+// the next turn. Such a candidate exists, because a quorum has more than f signers.
 func (r *rules) elect(parent, n *node) *electionState {
 	old := parent.election
 	s := &electionState{streak: min(old.streak+1, r.commitStreakLength()), gaps: old.gaps, nextLeader: r.leader(n.View + 1), authors: old.authors}

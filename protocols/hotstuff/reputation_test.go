@@ -146,7 +146,8 @@ func TestForgedProposalIsRejected(t *testing.T) {
 				return m
 			}
 			forged = append(forged, p)
-			if original, ok := m.(*Propose); ok { // so that the receiver has the QC, and need not check it
+			// Send the genuine QC first. The receivers might then skip verifying the QC in the forged proposal.
+			if original, ok := m.(*Propose); ok {
 				env.Multicast(protocols.Group{0, 2, 3}, &Sync{QC: QC{original.Block.Justify, original.Votes}})
 			}
 			env.Multicast(protocols.Group{0, 2, 3}, p)

@@ -82,7 +82,7 @@ type layout struct {
 	root       protocols.NodeID
 	innerNodes protocols.Group // empty in a star
 	parent     protocols.NodeID
-	children   protocols.Group // all replicas, for the root of a star
+	children   protocols.Group // in a star, the root has all replicas as children
 	voters     []voter         // for an inner node: itself and its children, except adopted leaves
 }
 

@@ -96,7 +96,7 @@ func TestReplicaResumesIfAtMostFOthersTimedOut(t *testing.T) {
 		b := f.deliverChain(1)
 		f.expire()
 		for id := range others {
-			f.deliver(id, f.timeout(id, 4, 0)) // of a later turn, so that no TC forms
+			f.deliver(id, f.timeout(id, 4, 0)) // these TIMEOUTs are for a later leader turn, so they form no TC
 		}
 		require.Equal(t, others <= 1, f.deliverAndCheckVote(f.proposal(2, b[1], b[1])), "%d others", others)
 	}

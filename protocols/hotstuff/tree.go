@@ -23,9 +23,9 @@ func (o *Orderer) sendProposal(to protocols.Group, x *storedProposal) {
 	}
 }
 
-// probationFactor sets how long an inner node stops waiting for a voter that has missed a deadline, in multiples of the
-// option "gather". A child that alternates between voting and silence thus delays the tree for only a small share of
-// the time.
+// probationFactor is the length of a child's probation, in multiples of the option "gather". Probation begins when the
+// child misses a vote deadline, and its parent does not wait for its votes during that time. A child that alternates
+// between voting and silence thus delays the tree for only a small share of the time.
 const probationFactor = 16
 
 // voter tracks whether an inner node should wait for a replica's votes. The replica is one of the node's assigned

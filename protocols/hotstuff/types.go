@@ -24,8 +24,8 @@ func (b *Block) id(h protocols.Hasher, batch protocols.Digest) protocols.Digest 
 // subject returns the digest that a vote for the block signs.
 func (r Ref) subject(h protocols.Hasher) protocols.Digest { return kit.Subject(h, r.ID, r.View) }
 
-// timeoutSubject returns the digest that a TIMEOUT signs. It includes the QC's view, which a leader could otherwise
-// understate.
+// timeoutSubject returns the digest that a TIMEOUT signs. It covers the view of the sender's highest QC, so that a
+// leader cannot claim a lower view for that sender.
 func timeoutSubject(h protocols.Hasher, view, high uint64) protocols.Digest {
 	return kit.Subject(h, protocols.Digest{}, view, high)
 }
@@ -81,7 +81,9 @@ func (k kind) messageTypes() []protocols.MessageType {
 		binary.BigEndian.PutUint64(high[:], m.High)
 		return round{View: m.View, Phase: phaseTimeout}, high
 	}, kit.Mutation("view+1", func(m *Timeout) { m.View++ }), kit.Mutation("high 0", func(m *Timeout) { m.High = 0 }))
-	if k == kauriTree { // only the root receives requests from clients
+	// In Kauri, clients send only to the root. A proposal's requests are thus new to the other replicas, so their hosts
+	// verify the requests on receipt.
+	if k == kauriTree {
 		propose, forward = slots.Admitting(propose), slots.Admitting(forward)
 	}
 	if k == twoChain {

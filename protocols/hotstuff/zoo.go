@@ -64,7 +64,7 @@ func withRoundRobin(e protocols.Entry) protocols.Entry {
 	return e
 }
 
-// observeShortTurns gives the observers of an entry the leader schedule of replicas whose turns last one view.
+// observeShortTurns makes the observers of a registry entry expect a new leader in every view.
 func (k kind) observeShortTurns(e protocols.Entry) protocols.Entry {
 	e.Observers = func(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
 		r := k.rules(c)

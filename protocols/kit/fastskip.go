@@ -9,12 +9,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// FastSkip tracks the leaders that a replica does not wait for: the last f that missed a turn and have been silent
-// since.
+// FastSkip tracks the leaders that a replica does not wait for. These are leaders that missed a turn and have been
+// silent since. Only the last f such leaders are tracked.
 //
-// Skipping is safe because it only ends a local timer early, which an asynchronous network can do as well; the leader
-// schedule is unchanged, so replicas need not agree on whom they skip. It is live because a correct replica takes part
-// in the turns of the others, which clears its entry, and is listed again only after a full timeout.
+// Skipping preserves safety because it only ends a local timer early, which is no different from a slow network. The
+// leader schedule is unchanged, so replicas need not agree on which leaders they skip.
+//
+// Skipping preserves liveness because a correct replica takes part in the turns of other leaders, which removes it from
+// the list. It is listed again only after a full timeout.
 type FastSkip struct {
 	maxSkipped    int
 	silentLeaders protocols.Group // oldest first

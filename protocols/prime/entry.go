@@ -46,8 +46,8 @@ func (m *Summary) subject(h protocols.Hasher) protocols.Digest {
 	return kit.Subject(h, renew, append([]uint64{m.Era}, m.Seqs...)...)
 }
 
-// progressRank returns a number that shows which of a correct replica's summaries in an era is newer. Sequence numbers
-// count double, so the rank increases even if a restart has cleared the Renew flag.
+// progressRank orders a correct replica's summaries within an era: a newer summary has a higher rank. Each batch adds 2
+// and the Renew flag adds 1. A new batch thus raises the rank even if a restart has cleared the flag.
 func (m *Summary) progressRank() (sum uint64) {
 	for _, seq := range m.Seqs {
 		sum += 2 * seq

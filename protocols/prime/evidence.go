@@ -12,7 +12,7 @@ import (
 type ruleChecker struct {
 	phases.Audit
 	era         uint64
-	acks        []phases.Tally // per originator; a slot is a sequence number
+	acks        []phases.Tally // the PO-ACKs for each originator's batches, by sequence number
 	checkedSeqs []uint64       // per originator, the highest sequence number in a summary
 }
 

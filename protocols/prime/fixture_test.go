@@ -43,11 +43,11 @@ func requests(timestamps ...uint64) (list []protocols.Request) {
 // countingKeys counts signature verifications.
 type countingKeys struct {
 	auth.Keys
-	verified int
+	verifyCount int
 }
 
 func (k *countingKeys) CheckSignature(s auth.Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool {
-	k.verified++
+	k.verifyCount++
 	return k.Keys.CheckSignature(s, signer, d, sig)
 }
 
@@ -88,7 +88,7 @@ func (r *replica) deliver(from protocols.NodeID, m protocols.WireMessage) {
 func (r *replica) requireIgnored(t *testing.T, from protocols.NodeID, m protocols.WireMessage, why string) {
 	t.Helper()
 	e, verdicts := r.host.Admit(from, smr.OrdererPath, m)
-	work := func() [3]int { return [3]int{r.keys.verified, len(r.host.Sends), len(r.host.Records)} }
+	work := func() [3]int { return [3]int{r.keys.verifyCount, len(r.host.Sends), len(r.host.Records)} }
 	before := work()
 	r.node.Receive(e, m, verdicts)
 	require.Equal(t, before, work(), why)
@@ -104,8 +104,8 @@ func requestBy(signer protocols.NodeID, n Name, list []protocols.Request) *POReq
 	return &PORequest{n, list, ackBy(signer, n, list).Signature}
 }
 
-// preordered returns a batch with the PO-ACKs of replicas 0 to 2.
-func preordered(n Name, list []protocols.Request) *Preordered {
+// preorderedBatch returns a batch with the PO-ACKs of replicas 0 to 2.
+func preorderedBatch(n Name, list []protocols.Request) *Preordered {
 	a := authOf(0)
 	return &Preordered{n, list, signatures(TagPOAck, n.subject(a, kit.BatchDigest(a, list)), 0, 1, 2)}
 }

@@ -63,7 +63,7 @@ func TestProposalValidation(t *testing.T) {
 				tc.value(&v)
 			}
 			r := newReplica(t, 3)
-			r.deliver(0, preordered(firstBatch, requests(1)))
+			r.deliver(0, preorderedBatch(firstBatch, requests(1)))
 			r.deliver(0, &phases.PrePrepare{Slot: 1, Value: v})
 			require.Len(t, scripted.Sent[*phases.Prepare](r.host), tc.prepares)
 		})

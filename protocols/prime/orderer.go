@@ -157,7 +157,9 @@ func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
 		wait := timeoutsBetweenEras * o.Patience
 		o.wantsNewEra, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
 	}
-	if max(s.Decided, o.kit.Decided())-min(s.Decided, o.kit.Decided()) < slots.Burst { // otherwise decisions carry the batches
+	// Request missing batches only from a peer at about the same slot. A replica that is far behind receives the batches
+	// with the decisions.
+	if max(s.Decided, o.kit.Decided())-min(s.Decided, o.kit.Decided()) < slots.Burst {
 		o.Budget.SendCharged(to, &Fetch{o.state.Era, slices.Clone(o.preorderedSeqs)})
 	}
 }
@@ -248,7 +250,7 @@ func (o *Orderer) selectBatches(reach []uint64) (upTo []uint64, requests []proto
 	return upTo, requests, true
 }
 
-// Make implements phases.Rules. PRE-PREPARE has the matrix, and no requests.
+// Make implements phases.Rules. The transmitted value contains the summary matrix, but not the requests.
 func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
 	if o.proposalTimer.Running() || !needed && !o.Due() {
 		return whole, sent, false
@@ -292,7 +294,8 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 	upTo, requests, ok := o.selectBatches(reach)
 	switch {
 	case !ok:
-		for i := range order.Matrix.Rows { // the rows identify the replicas to fetch from
+		// A batch is missing. Record the proposal's summaries, which show from which replicas it can be fetched.
+		for i := range order.Matrix.Rows {
 			o.onSummary(&order.Matrix.Rows[i])
 		}
 		return phases.Later

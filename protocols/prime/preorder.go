@@ -19,10 +19,10 @@ type preordering struct {
 	backlogScanned int // the queue length at the last scan that found no full batch
 
 	log     protocols.Env
-	records int // since the last compaction
+	records int // the number of log records since the last compaction
 
 	hasMissing     bool // a matrix needs a batch that this replica lacks
-	missingBatch   Name // the name of that batch
+	missingBatch   Name // identifies the missing batch while hasMissing is set
 	firstFetchPeer int  // the replica that is asked first
 	fetchTimer     *kit.Timer
 	// isWithholding marks the originators that seem to withhold batches. An entry is set when one of the originator's
@@ -258,7 +258,9 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 		return
 	}
 	for i, s := range o.streams {
-		size := 0 // per originator, so that a stream with a permanent gap cannot use up the whole limit
+		// The size limit applies per originator. Otherwise an originator with a permanently missing batch could fill every
+		// answer.
+		size := 0
 		for _, b := range s {
 			send := func(answer protocols.WireMessage) {
 				o.kit.Resend(from, answer, m.Era*uint64(o.N)+uint64(i), b.Name.Seq)

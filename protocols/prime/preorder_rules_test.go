@@ -71,10 +71,10 @@ func TestSummaryNeedsQuorumOfAcks(t *testing.T) {
 }
 
 func TestPreorderedValidation(t *testing.T) {
-	r, valid := newReplica(t, 3), preordered(firstBatch, requests(1))
-	r.requireIgnored(t, 1, preordered(firstBatch, requests(1, 2, 3)), "oversized batch")
-	r.requireIgnored(t, 1, preordered(Name{Origin: 3, Seq: 1}, requests(1)), "own batch that was never introduced")
-	r.requireIgnored(t, 1, preordered(Name{Era: 1, Seq: 1}, requests(1)), "another era")
+	r, valid := newReplica(t, 3), preorderedBatch(firstBatch, requests(1))
+	r.requireIgnored(t, 1, preorderedBatch(firstBatch, requests(1, 2, 3)), "oversized batch")
+	r.requireIgnored(t, 1, preorderedBatch(Name{Origin: 3, Seq: 1}, requests(1)), "own batch that was never introduced")
+	r.requireIgnored(t, 1, preorderedBatch(Name{Era: 1, Seq: 1}, requests(1)), "another era")
 	r.deliver(1, &Preordered{firstBatch, requests(2), valid.Acks})
 	require.Empty(t, scripted.Sent[*Summary](r.host), "PO-ACKs for another batch")
 	r.deliver(1, valid)
@@ -85,7 +85,7 @@ func TestPreorderedValidation(t *testing.T) {
 
 func TestFetchValidation(t *testing.T) {
 	r, valid := newReplica(t, 3), &Fetch{Seqs: make([]uint64, 4)}
-	r.deliver(0, preordered(firstBatch, requests(1)))
+	r.deliver(0, preorderedBatch(firstBatch, requests(1)))
 	r.requireIgnored(t, protocols.FirstClient, valid, "from a client")
 	r.requireIgnored(t, 1, &Fetch{Era: 1, Seqs: valid.Seqs}, "another era")
 	r.requireIgnored(t, 1, &Fetch{Seqs: valid.Seqs[:3]}, "too few originators")

@@ -16,8 +16,8 @@ var (
 	pointHurriedElection = protocols.Point{Name: "raft/hurried-election", Doc: "a replica uses a quarter of its election timeout and may disrupt a leader"}
 )
 
-// failpoints returns the failpoints of the orderer and the shell, except those that need signed requests or retained
-// batches.
+// failpoints returns the failpoints of this package and of package smr. It omits the failpoints that need signed
+// requests or retained batches.
 func failpoints() []protocols.Point {
 	all := append(smr.Points(), pointSplitBatch, pointHurriedElection)
 	return slices.DeleteFunc(all, func(p protocols.Point) bool { return p.Name == "smr/relay-now" || p.Name == "smr/whole-state" })

@@ -14,7 +14,7 @@ type log struct {
 	prevIndex, prevTerm uint64
 	entries             []*raftpb.Entry // starting at index prevIndex+1
 	bytes               int             // total size of entries
-	snapshot            SnapshotRecord  // of the last durable state; Index 0 is genesis
+	snapshot            SnapshotRecord  // describes the last durable application state; Index 0 is genesis
 	// The initial state of a node that is built from this log.
 	hardState raftpb.HardState
 	members   Members

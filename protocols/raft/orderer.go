@@ -71,12 +71,12 @@ type Orderer struct {
 	leader               protocols.NodeID // the leader's replica ID, or Nobody
 	isLeader             bool
 	view                 uint64
-	deliveredSlot        uint64           // slots delivered to the shell
+	deliveredSlot        uint64           // the last slot that was passed on for execution
 	appliedIndex         uint64           // the last entry that Raft counts as applied; may lag behind deliveredSlot
 	stableSlot           uint64           // slot of the last checkpoint
 	durableSlot          uint64           // slot of the durable state
 	compactedSlot        uint64           // slot that the durable log begins at
-	requestedCheckpoints []checkpoint     // checkpoints requested from the shell, ascending
+	requestedCheckpoints []checkpoint     // checkpoints requested from the smr.Replica, ascending
 	announcedSnapshots   []SnapshotRecord // snapshots whose state has not arrived, oldest first
 	unansweredSnapshot   *Snapshot        // the latest SNAPSHOT, to be answered when its state arrives
 	pending              *smr.Pending
@@ -89,10 +89,10 @@ type Orderer struct {
 	pacer           backoff.Pacer
 	ticking         bool
 	durableDigest   protocols.Digest
-	recovering      bool   // reported to observers as not yet voting after disk loss
-	rejoining       bool   // the message rejoined was posted, and no view has been reported since
+	recovering      bool   // observers were told that this replica lost its disk and cannot vote yet
+	rejoining       bool   // the end of recovery was announced, but no view has been reported since
 	confChangeIndex uint64 // index of the last proposed membership change
-	awaitingState   bool   // the shell has no state yet: see AwaitState
+	awaitingState   bool   // the replica has no application state yet: see AwaitState
 	snapshotTicks   []int  // per replica: the ticks for which it has been waiting for a snapshot
 }
 
@@ -124,8 +124,9 @@ func (o *Orderer) Begin(shell smr.Shell, slot uint64, digest protocols.Digest) {
 	o.deliveredSlot, o.stableSlot, o.durableSlot, o.durableDigest = slot, slot, slot, digest
 }
 
-// AwaitState is called after Begin if the shell has no state yet, not even the initial state. Until Jump provides a
-// state, this replica logs and votes, but delivers nothing and avoids becoming the leader.
+// AwaitState is called after Begin if the replica has no application state, not even the initial state. Until a state
+// transfer completes (see [Orderer.Jump]), the replica logs and votes. It passes nothing on for execution, and avoids
+// becoming the leader.
 func (o *Orderer) AwaitState() { o.awaitingState = true }
 
 // EachPending calls f for every request that waits to be delivered here.
@@ -208,8 +209,8 @@ func (o *Orderer) Holds(k protocols.RequestKey) bool {
 	return appended || o.pending.Get(k) != nil
 }
 
-// Submit implements smr.Orderer. A follower queues nothing: the shell forwards the request to the leader, and the
-// client retransmits it if it is lost.
+// Submit implements smr.Orderer. A follower does not queue the request, because smr.Replica forwards it to the leader.
+// If the forwarded request is lost, the client retransmits it.
 func (o *Orderer) Submit(r *protocols.Request) {
 	o.roundTripMeter.NoteRequest(len(r.Op))
 	if _, ok := o.inFlight[r.Key()]; ok || o.leader != protocols.Nobody && !o.isLeader {
@@ -232,8 +233,9 @@ func (o *Orderer) Least() uint64 {
 	return o.deliveredSlot + 1
 }
 
-// Vouched implements smr.Orderer. A state is accepted if a leader has announced it. A replica without state also
-// accepts any state whose entry it has applied, because Raft assumes no Byzantine faults.
+// Vouched implements smr.Orderer. It accepts a transferred snapshot if a leader has announced that snapshot. A replica
+// without application state also accepts any snapshot up to its applied index, because Raft assumes no Byzantine
+// faults.
 func (o *Orderer) Vouched(slot uint64, digest protocols.Digest) bool {
 	return o.awaitingState && slot <= o.appliedIndex || o.findAnnounced(slot, digest) != nil
 }
@@ -309,8 +311,8 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 // step hands a message of a peer to Raft.
 func (o *Orderer) step(in *raftpb.Message) {
 	if t := in.GetType(); t == raftpb.MsgVote || t == raftpb.MsgPreVote {
-		// A replica with a live leader votes for no other candidate. The library's clock does not tick on followers, so the
-		// leader's expiry is checked here.
+		// The library rejects candidates while it considers the leader alive. It cannot detect a silent leader, because its
+		// clock does not tick on followers, so the timeout is checked here.
 		if o.env.Now().Sub(o.lastContact) >= o.electionTimeout() {
 			_ = o.node.ForgetLeader()
 		}
@@ -405,7 +407,7 @@ type stored struct {
 // Tag implements protocols.Message.
 func (*stored) Tag() protocols.Tag { return TagStored }
 
-// store logs term, vote and entries, and answers when they are durable.
+// store logs the term, vote and entries in m. The responses attached to m are delivered once that write is durable.
 func (o *Orderer) store(m *raftpb.Message) {
 	l := &o.log
 	entries, changed := m.GetEntries(), false
@@ -430,7 +432,7 @@ func (o *Orderer) store(m *raftpb.Message) {
 	}
 }
 
-// deliver applies the next committed entry, and passes it to the shell.
+// deliver applies the next committed entry, and passes its requests on for execution.
 func (o *Orderer) deliver(e *raftpb.Entry) {
 	slot := e.GetIndex()
 	var batch []protocols.Request
@@ -441,7 +443,8 @@ func (o *Orderer) deliver(e *raftpb.Entry) {
 	if slot == o.durableSlot && o.log.snapshot.Index < slot {
 		o.log.snapshot = SnapshotRecord{Index: slot, Term: e.GetTerm(), Members: o.members, Digest: o.durableDigest}
 	}
-	if slot <= o.deliveredSlot || o.awaitingState { // the shell's state already includes the slot, or is still missing
+	// Skip execution if the application state already includes this slot, or if there is no application state yet.
+	if slot <= o.deliveredSlot || o.awaitingState {
 		return
 	}
 	o.deliveredSlot = slot

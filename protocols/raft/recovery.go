@@ -44,7 +44,8 @@ func (o *Orderer) recover(boot protocols.Boot) {
 	if a := o.findAnnounced(o.durableSlot, o.durableDigest); a != nil && !l.matches(a.Index, a.Term) {
 		l.install(a)
 	}
-	if l.snapshot.Index == o.durableSlot { // the log lacks the digest, which followers need to verify the state
+	// Fill in the snapshot's digest, which is not logged. Followers need the digest to verify a state transfer.
+	if l.snapshot.Index == o.durableSlot {
 		l.snapshot.Digest = o.durableDigest
 	}
 	if o.durableSlot > l.lastIndex() || o.durableSlot < l.prevIndex {
@@ -146,7 +147,9 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 		}
 		if o.findAnnounced(m.Index, m.Digest) == nil {
 			o.addAnnounced(&s)
-			o.env.Log(&s) // must be durable before the state: see recover
+			// The announcement must be durable before the fetched state is, because a restart needs both; see
+			// Orderer.recover.
+			o.env.Log(&s)
 		}
 		o.unansweredSnapshot = m
 		if m.Head.From == o.leaderMember {
@@ -186,7 +189,8 @@ func (o *Orderer) Settle() {
 
 // Jump implements smr.Orderer.
 func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
-	if o.awaitingState && slot <= o.appliedIndex { // the log has all later entries
+	// The log already holds all entries after this state, so keep the log and resume execution from the given slot.
+	if o.awaitingState && slot <= o.appliedIndex {
 		o.awaitingState = false
 		o.deliveredSlot, o.stableSlot, o.durableSlot, o.durableDigest = slot, slot, slot, digest
 		o.rebuildNode()
@@ -195,7 +199,7 @@ func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
 	}
 	a := o.findAnnounced(slot, digest)
 	if a == nil || o.fatalErr != nil {
-		return // the shell accepts only vouched states
+		return // smr.Replica installs only states that Orderer.Vouched has accepted
 	}
 	o.deliveredSlot, o.stableSlot, o.durableSlot, o.durableDigest, o.awaitingState = slot, slot, slot, digest, false
 	clear(o.requestedCheckpoints)

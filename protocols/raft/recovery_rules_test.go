@@ -63,7 +63,7 @@ func TestDurableStateCompactsLog(t *testing.T) {
 	for name, reach := range map[string]func(*ordererFixture){
 		"checkpoint during delivery": func(r *ordererFixture) { r.replicate(4) },
 		"checkpoint after delivery": func(r *ordererFixture) {
-			r.lateCheckpoints = true
+			r.manualCheckpoints = true
 			r.replicate(4)
 			r.o.Checkpoint(4, stateDigest)
 		},
@@ -95,7 +95,8 @@ func TestInstallKeepsOnlyEntriesThatFollowSnapshot(t *testing.T) {
 func TestRecoveryIsReportedOnceAfterJointConfiguration(t *testing.T) {
 	r := newOrdererFixture(1)
 	r.start(protocols.Boot{Kind: protocols.Wiped, Incarnation: 5}, 0)
-	// install transfers a state in which the replica is a voter, and counts the reports of this incarnation.
+	// install transfers a snapshot in which the replica is a voter. It returns how often the replica has reported its
+	// recovery since it started.
 	install := func(slot uint64, outgoing []uint64) (reports int) {
 		m := r.snapshot(slot)
 		m.Members.Voters[1], m.Members.Outgoing = r.o.self, outgoing

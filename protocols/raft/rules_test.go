@@ -17,15 +17,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// ordererFixture runs a single orderer of a cluster of three, and acts as its shell. The checkpoint interval is 4.
+// ordererFixture runs a single orderer of a cluster of three, and stands in for its smr.Replica. The checkpoint
+// interval is 4.
 type ordererFixture struct {
 	smr.Shell
-	id              protocols.NodeID
-	h               *scripted.Host
-	o               *Orderer
-	delivered       uint64
-	fetchedSlot     uint64 // slot of the last state transfer
-	lateCheckpoints bool   // the test calls Checkpoint
+	id                protocols.NodeID
+	h                 *scripted.Host
+	o                 *Orderer
+	delivered         uint64
+	fetchedSlot       uint64 // slot of the last state transfer
+	manualCheckpoints bool   // the test calls Checkpoint
 }
 
 var stateDigest = protocols.Digest{1}
@@ -39,7 +40,7 @@ func (*ordererFixture) Stable(uint64, protocols.Digest) bool              { retu
 func (*ordererFixture) Done(protocols.RequestKey) bool                    { return false }
 
 func (r *ordererFixture) CheckpointDue(slot uint64) {
-	if !r.lateCheckpoints {
+	if !r.manualCheckpoints {
 		r.o.Checkpoint(slot, stateDigest)
 	}
 }
@@ -174,7 +175,8 @@ func TestRequestInFlightIsAppendedOnce(t *testing.T) {
 	}
 }
 
-// A leader steps down when its state arrives, so its uncommitted entries may be overwritten.
+// A leader steps down when it completes a state transfer, so its uncommitted entries may be overwritten. Once
+// re-elected, it must append a request from such an entry again.
 func TestRequestLostInStateTransferIsAppendedAgain(t *testing.T) {
 	r, q := newLeader(), &protocols.Request{Client: protocols.FirstClient, Timestamp: 1}
 	r.o.AwaitState()

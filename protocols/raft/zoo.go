@@ -76,8 +76,8 @@ func (o *Orderer) injectBug(x *smr.Replica, rule func(o *Orderer) zoo.Rule) []pr
 	return zoo.Replica(r, x)
 }
 
-// deliverTo delivers entries that are not known to be committed. It stops at membership changes and checkpoints: Raft
-// still needs the entries that a checkpoint would replace.
+// deliverTo makes a leader execute the entries up to a slot, even if they are not committed. It stops before a
+// membership change. It also stops before a checkpoint, which would discard entries that Raft still needs.
 func (o *Orderer) deliverTo(slot uint64) {
 	for o.isLeader && o.deliveredSlot < min(slot, o.log.lastIndex()) {
 		e := o.log.entries[o.deliveredSlot-o.log.prevIndex]

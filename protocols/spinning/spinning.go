@@ -65,7 +65,7 @@ type Orderer struct {
 	phases.Engine
 	kit           *kit.Replica
 	view          uint64          // the view of round 0 of the current slot
-	nextCandidate int             // the first candidate for primary in that round
+	nextCandidate int             // the first candidate for primary in round 0 of the current slot
 	blacklist     protocols.Group // oldest first
 	primaryOrder  protocols.Group // the replicas that are not blacklisted, starting at nextCandidate
 }

@@ -17,8 +17,8 @@ type Orderer struct {
 	// field stays empty.
 	state            Promise
 	validValue       *value
-	loggedValidValue *value // the valid value in the log
-	polkaSentFor     uint64 // the round whose proposer has been sent the valid value
+	loggedValidValue *value // the validValue that was logged last
+	polkaSentFor     uint64 // the last round to whose proposer this replica sent POLKA
 	current          *heightState
 	next             *heightState
 	recoveredVotes   Promise // logged before a restart, for a height that this incarnation has not reached

@@ -51,7 +51,7 @@ func (o *Orderer) enterRound(in uint64) {
 	o.kit.ReportViewChange()
 }
 
-// sendPolka sends the valid value to the proposer of a round.
+// sendPolka sends validValue, with its quorum of PREVOTEs, to the proposer of the given round.
 func (o *Orderer) sendPolka(in uint64) {
 	if to := proposer(o.state.Height, in, o.N); o.validValue != nil && o.polkaSentFor != in && to != o.Self {
 		o.polkaSentFor = in

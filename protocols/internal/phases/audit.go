@@ -34,11 +34,11 @@ func NewAudit(c *protocols.Config, correct func(protocols.NodeID) bool) Audit {
 // Correct reports whether a node is a correct replica.
 func (a *Audit) Correct(node protocols.NodeID) bool { return a.correct.Has(node) }
 
-// Supports reports whether enough of the votes v were sent for the given correct replica to hold a quorum. It returns
-// true if v is nil, which means that the votes are unknown.
+// Supports reports whether the given correct replica can hold a quorum of the votes v, judging by the votes that were
+// sent. It returns true if v is nil, which means that the votes are unknown.
 //
-// The replica's own vote counts even if it was not sent: it may be waiting for the disk, or the replica may have
-// crashed after logging it. Once the result is true, it is true for every replica, because certificates can be
+// The replica's own vote counts even if it was not sent. That vote may be waiting for the disk, or the replica may have
+// crashed after logging it. Once one replica can hold a quorum, all replicas can, because certificates can be
 // forwarded.
 func (a *Audit) Supports(v *Votes, node protocols.NodeID) bool {
 	if v == nil || v.certified {

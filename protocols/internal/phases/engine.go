@@ -15,23 +15,25 @@ type Rules interface {
 	// Leader returns the primary of a round. ViewOf returns the view number under which observers see the round.
 	Leader(round uint64) protocols.NodeID
 	ViewOf(round uint64) uint64
-	// Due reports whether this replica waits for a value.
+	// Due reports whether this replica expects the primary to propose a value.
 	Due() bool
 	// Make creates a value for the primary to propose. It returns the complete value and the part of it that is
 	// transmitted, or false if no value is available yet. If the parameter needed is true, the value may be empty.
 	Make(needed bool) (whole, sent Value, ok bool)
-	// Judge validates the transmitted part of a new value, and fills in the rest.
+	// Judge validates a newly proposed value. It also reconstructs the parts of the value that were not transmitted.
 	Judge(v *Value) Verdict
 	// Apply updates the protocol's state with a decided value.
 	Apply(v *Value)
 
-	// Act runs the protocol's own rules in each step. Active, Assist and Period correspond to Busy, Retransmit and OnTick
-	// in package kit.
+	// Act runs the protocol's own rules in each step. The next three methods have counterparts in package kit:
+	//   - Active is like Protocol.Busy.
+	//   - Assist is like Protocol.Retransmit.
+	//   - Period is like Replica.OnTick.
 	Act()
 	Active() bool
 	Assist(to protocols.NodeID, s *slots.Status)
 	Period()
-	// Save and Load correspond to Checkpoint and Restore in package kit.
+	// Save returns the protocol's data for a checkpoint. Load resumes from such data.
 	Save() []byte
 	Load(note []byte)
 }

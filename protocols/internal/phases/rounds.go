@@ -112,7 +112,8 @@ func (x *Engine) justification() (merges slots.Reports, carried *certifiedValue,
 	return merges, carried, len(merges.Numbers) == x.Quorum
 }
 
-// propose lets the primary propose the value that may already have been decided, or else a new value.
+// propose sends PRE-PREPARE if this replica is the primary. If an earlier round may have decided a value, the primary
+// proposes that value again. Otherwise it proposes a new value.
 func (x *Engine) propose(r *round) bool {
 	if x.Primary() != x.Self || x.state.Proposed || !x.kit.InWindow(false) {
 		return false

@@ -185,7 +185,7 @@ func (b *Base) Member(id protocols.NodeID) bool { return id >= 0 && int(id) < b.
 const maxRecordsBeforeCompaction = 256
 
 // Promise logs a vote record, which becomes durable before any later message is sent. Periodically it compacts the log
-// instead. It then calls the function whole, whose result replaces this record and all earlier records.
+// instead, by replacing this record and all earlier records with the summary that the callback returns.
 func (b *Base) Promise(record protocols.WireMessage, whole func() protocols.WireMessage) {
 	if !b.Log {
 		return
@@ -231,7 +231,8 @@ func (t *Timer) Runs() bool { return t.id != 0 }
 
 // Bounds implements protocols.Bounded.
 func (b *Base) Bounds(dst []protocols.Bound) []protocols.Bound {
-	if b.stable.Slot >= b.loadedStateSlot { // otherwise the checkpoint data for the loaded state is still missing
+	// This bound does not apply while the checkpoint that belongs to a loaded state is still missing.
+	if b.stable.Slot >= b.loadedStateSlot {
 		dst = append(dst, Bound("delivered slots that are kept", len(b.entries)-int(b.decided-min(b.decided, b.delivered)), int(b.Window+b.Interval)))
 	}
 	return append(

@@ -18,7 +18,7 @@ type checkpoints struct {
 	ownCheckpoints        []Mark // this replica's checkpoints above stable, ascending
 	peersAtNextCheckpoint int    // the number of peers that have reached ownCheckpoints[0]
 	diverged              bool
-	tallies               map[protocols.Digest]*tally // keyed by a digest of the whole mark
+	tallies               map[protocols.Digest]*tally // keyed by a digest of the whole CHECKPOINT message
 	vouchedCheckpoints    []*tally                    // checkpoints sent by f+1 replicas, ascending
 }
 
@@ -55,7 +55,8 @@ func (b *Base) Checkpoint(slot uint64, digest protocols.Digest) {
 	if b.replaying {
 		return
 	}
-	b.Settle() // peers prune their slots in reliance on this CHECKPOINT
+	// Make the decisions durable first, because peers may prune their copies once they receive this CHECKPOINT.
+	b.Settle()
 	b.Env.Multicast(b.Replicas, &m)
 	for _, t := range b.vouchedCheckpoints {
 		b.checkDivergence(t)
@@ -140,7 +141,8 @@ func (b *Base) Ahead() *Mark {
 // Lost reports whether this replica is so far behind that it needs a state transfer.
 func (b *Base) Lost() bool { return b.Ahead().Slot > b.delivered+b.Window }
 
-// fetchState asks the shell to fetch the latest vouched state, if that is ahead of the local state.
+// fetchState starts a state transfer to the latest checkpoint that f+1 replicas have sent, if that checkpoint is ahead
+// of the local state.
 func (b *Base) fetchState() {
 	if b.Ahead().Slot > b.delivered {
 		t := b.vouchedCheckpoints[len(b.vouchedCheckpoints)-1]
@@ -165,7 +167,8 @@ func (b *Base) stabilise() {
 		if b.Log {
 			b.log.LogLazily(&Stable{m})
 		}
-		if b.decided >= b.lowWatermark()+b.Window { // deliver later, since the shell may be executing now
+		// The window is about to open. Resume delivery from a timer, because this call may come from within execution.
+		if b.decided >= b.lowWatermark()+b.Window {
 			b.Env.SetTimer(1, timerDeferredDelivery, 0)
 		}
 		b.makeStable(m)

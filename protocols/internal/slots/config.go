@@ -77,7 +77,7 @@ type Config struct {
 	NoteMax                       int
 	Patience, MaxPatience, Resend time.Duration // options round_timeout, round_timeout_max and resend
 	Log                           bool
-	// Relay makes the shell forward requests to the primary.
+	// Relay makes a replica forward client requests to the primary.
 	Relay bool
 }
 

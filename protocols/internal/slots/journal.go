@@ -16,7 +16,7 @@ type journal struct {
 	decided         uint64
 	delivered       uint64
 	loadedStateSlot uint64 // the slot of the state that was loaded at startup or by state transfer
-	awaitingState   bool   // the shell has no state at all
+	awaitingState   bool   // the replica has no application state yet
 
 	delivering, replaying bool
 }
@@ -66,7 +66,8 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 	b.decided++
 	e := entry{view: view, digest: digest, batch: batch, record: record}
 	if b.decided%b.Interval == 0 {
-		if e.note = b.protocol.Note(); len(e.note) > b.NoteMax { // the peers would drop the checkpoint
+		// Stop the replica if its checkpoint data is too large, because the peers would drop its CHECKPOINT.
+		if e.note = b.protocol.Note(); len(e.note) > b.NoteMax {
 			Refuse(b, fmt.Sprintf("Protocol.Checkpoint returned %d bytes; the limit is %d", len(e.note), b.NoteMax))
 		}
 	}
@@ -79,7 +80,7 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 	if !b.replaying {
 		b.Env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: view, Seq: b.decided, Digest: digest})
 		if b.Log {
-			b.log.LogLazily(record) // a quorum has already logged the votes for this decision
+			b.log.LogLazily(record) // no sync is needed: a quorum has already logged its votes
 		}
 		b.Budget.Ordered(batch...)
 		b.recordSlotDuration()
@@ -108,8 +109,8 @@ func (b *Base) deliver() {
 	b.delivering = false
 }
 
-// AwaitState is called after Begin if the shell has no state yet, not even the initial state. Until Jump provides a
-// state, the replica votes but delivers nothing.
+// AwaitState is called after Begin if the replica has no application state, not even the initial state. Until a state
+// transfer completes (see [Base.Jump]), the replica votes but passes nothing on for execution.
 func (b *Base) AwaitState() { b.awaitingState = true }
 
 // Settle makes all decisions durable before any further message is sent.

@@ -83,8 +83,9 @@ func (b *Base) Take(underWay func(protocols.RequestKey) bool) (batch []protocols
 
 func requestSize(r *protocols.Request) int { return len(r.Op) + len(r.Auth) }
 
-// Plain reports whether all requests of a batch have the form in which clients send them. A request in another form
-// could have the same digest as a valid request, but an arbitrary size.
+// Plain reports whether all requests of a batch have the form in which clients send them: a client ID, no Ident, and an
+// authenticator of bounded size. Without this check, an oversized request could pass for a valid request with the same
+// digest.
 func (b *Base) Plain(batch []protocols.Request) bool {
 	maxAuth := protocols.SignatureSize
 	if b.Requests == MACs {
@@ -172,7 +173,8 @@ func batchDigest(h protocols.Hasher, batch []protocols.Request, of func(*protoco
 	return h.Digest(all)
 }
 
-// pruneDone drops the requests that no longer need ordering.
+// pruneDone drops the queued requests that no longer need ordering. Unless the parameter all is true, it stops at the
+// first request that still needs ordering.
 func (b *Base) pruneDone(all bool) {
 	b.pending.Each(func(r *protocols.Request) bool {
 		done := b.shell.Done(r.Key())
@@ -195,7 +197,7 @@ func (b *Base) sendReminderIfDue() {
 	case r.Key() != b.oldestRequest:
 		b.oldestRequest, b.oldestSince, b.reminderDelay = r.Key(), b.Env.Now(), b.Patience/2
 	case b.Starved() < max(b.reminderDelay, roundTripsPerTimeout*b.roundTrip):
-		// on a slow link a copy for each replica is costly
+		// Wait longer. The delay grows with the round trip, because a broadcast is costly on a slow link.
 	case b.Requests == MACs && !r.Signed:
 		b.pending.Remove(b.oldestRequest)
 	default:

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Timer durations, in multiples of the measured round trip. The first two have the same ratio as the defaults of the
-// options "resend" and "round_timeout".
+// Timer durations, in multiples of the measured round trip. The round timeout is four times the retransmission period,
+// as with the defaults of the options "round_timeout" and "resend".
 const (
 	roundTripsPerPeriod     = 2
 	roundTripsPerTimeout    = 8
@@ -21,7 +21,7 @@ const (
 // roundTrips estimates how long a message and its answer take, queues included. See the package comment.
 type roundTrips struct {
 	probes    []probe       // by replica
-	roundTrip time.Duration // the (f+1)th highest estimate among the probes
+	roundTrip time.Duration // the (f+1)th highest of the per-replica estimates
 
 	// waitStartedAt is when the replica last decided a slot or stopped being idle.
 	waitStartedAt protocols.Time
@@ -116,9 +116,9 @@ func (b *Base) isStillQueued(to protocols.NodeID, sent protocols.Time) bool {
 	return delay > 0 && delay >= b.Env.Now().Sub(sent)
 }
 
-// recordSlotDuration records how long a decision took. Every n-f turns it lowers the round-trip estimates towards the
-// (f+1)th longest turn, by at most half. Byzantine leaders had at most f of these turns, so they cannot keep the
-// estimates high.
+// recordSlotDuration records how long a decision took, and keeps the longest duration of each leader turn. After every
+// n-f turns, it lowers the round-trip estimates towards the (f+1)th longest of these durations, by at most half. The f
+// longest are ignored so that slow Byzantine leaders cannot keep the estimates high.
 func (b *Base) recordSlotDuration() {
 	now := b.Env.Now()
 	if b.idle {
@@ -203,7 +203,8 @@ func (b *Base) isProbablyInFlight(to protocols.NodeID, s *Status) bool {
 		return b.isStillQueued(to, p.retransmittedAt)
 	}
 	trips := 1
-	if s.Decided < b.decided { // each decision of an answer may take two round trips
+	// The peer is behind. Allow two round trips for each decision that another replica may be sending to it.
+	if s.Decided < b.decided {
 		turns := min((int(b.Self-to)+b.N-1)%b.N, b.F+1)
 		if p.retransmittedAt >= p.stuckSince {
 			turns++

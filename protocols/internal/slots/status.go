@@ -129,8 +129,8 @@ func (b *Base) onTick() {
 	if b.delivered == b.prevDelivered {
 		b.fetchState()
 	}
-	// A replica with a full window counts as stuck even if its position advances, because the CHECKPOINTs that it waits
-	// for may have been lost.
+	// Advancing through views does not count as progress while the log window is full. The replica needs CHECKPOINTs to
+	// move the window, and those messages may have been lost.
 	stuck := at == b.prevPosition && b.decided == b.prevDecided || b.delivered == b.prevDelivered && (!b.Room(true) || b.delivered != b.decided)
 	if b.resyncing || b.recovering || stuck &&
 		(b.awaitsDecision() || len(b.ownCheckpoints) > 0 || b.delivered != b.decided || b.Ahead().Slot > b.delivered) {
@@ -222,7 +222,9 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	b.peerWaiting = b.peerWaiting || m.Urges
 	answer := b.currentStatus()
 	answer.Life, answer.Answer = m.Life, true
-	answer.Learns = b.recovering || b.epochEnded && m.Learns // excludes this answer from the peer's recovery horizon
+	// A peer that lost its disk ignores positions reported with Learns set. The flag is also set once the epoch has
+	// ended, so that the peer cannot finish its recovery in this epoch.
+	answer.Learns = b.recovering || b.epochEnded && m.Learns
 	if b.stable.Slot > m.Stable && b.stable.Slot <= b.delivered {
 		answer.Marks = append(answer.Marks, b.stable)
 	}

@@ -49,7 +49,7 @@ const maxForkDepth = 4
 func (t *attacker) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	if p, ok := m.(*Proposal); ok && a.Env(e.Path) != nil {
 		b, env := p.Block, a.Env(e.Path)
-		b.Requests = slices.Clone(b.Requests) // hashing caches a digest in each request
+		b.Requests = slices.Clone(b.Requests) // copy the shared requests, because hashing modifies them
 		others, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return true })
 		if ref := b.Ref(env.Auth()); !slices.Contains(t.recentBlocks, ref) {
 			t.recentBlocks = append(t.recentBlocks[max(len(t.recentBlocks)+1-maxForkDepth, 0):], ref)
@@ -72,7 +72,7 @@ func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group,
 		return r == b.Parent || r.View+1 >= b.View
 	})
 	switch {
-	case b.View == t.lastAttackedView: // a retransmission would undo the attack
+	case b.View == t.lastAttackedView: // drop retransmissions of the original proposal
 	case t.fork && len(older) > 0 && a.Chance(t.rate):
 		b.Parent = older[a.Rand().IntN(len(older))]
 		t.propose(a, e, to, b)

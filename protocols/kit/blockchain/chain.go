@@ -99,7 +99,8 @@ func (e engine) Receive(from protocols.NodeID, m protocols.Message) {
 // Step runs the rules until none has an effect, and then starts the timers and fetches that they wait for.
 func (e engine) Step() {
 	c := e.Chain
-	if c.stepping { // executing a block can submit a request
+	// Step can be reentered, because executing a block can submit a request. Leave the work to the outer call.
+	if c.stepping {
 		c.changed = true
 		return
 	}

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	accept Kind = iota
-	abandon
+	acceptKind Kind = iota
+	abandonKind
 )
 
 var ring = auth.NewModelled(1, 1)
@@ -30,7 +30,7 @@ func authOf(id protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(id),
 func refOf(b *Block) Ref { return b.Ref(authOf(0)) }
 
 func proposalBy(id protocols.NodeID, b *Block) *Proposal {
-	return &Proposal{*b, NewVote(authOf(id), accept, refOf(b)).Signature}
+	return &Proposal{*b, NewVote(authOf(id), acceptKind, refOf(b)).Signature}
 }
 
 func certificateBy(kind Kind, ref Ref, signers ...protocols.NodeID) *certificate {
@@ -51,10 +51,10 @@ func signedRequests(count int) []protocols.Request {
 // fixture is replica 3 of four on a scripted host. The test takes the place of its rules.
 type fixture struct {
 	*Chain
-	host  *scripted.Host
-	shell protocols.Node
-	rule  Rule
-	boot  func(protocols.Boot)
+	host        *scripted.Host
+	replicaNode protocols.Node
+	rule        Rule
+	boot        func(protocols.Boot)
 }
 
 func testSpec(rule Rule) Spec {
@@ -72,24 +72,24 @@ func newFixture(t *testing.T, edits ...func(*Spec)) *fixture {
 	require.NoError(t, err)
 	f.host = scripted.NewHost(ring.Keys(3), e.Messages(), 4)
 	f.boot = func(boot protocols.Boot) {
-		f.shell = e.NewReplica(&protocols.Config{
+		f.replicaNode = e.NewReplica(&protocols.Config{
 			Self: 3, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
 			NewApplication: func() protocols.Application { return micro.New(micro.Config{}) },
 		})[0]
-		f.shell.Start(f.host.Env(""), boot)
+		f.replicaNode.Start(f.host.Env(""), boot)
 	}
 	f.boot(protocols.Boot{})
 	return f
 }
 
 func (f *fixture) deliver(from protocols.NodeID, m protocols.WireMessage) {
-	f.host.Deliver(f.shell, from, smr.OrdererPath, m)
+	f.host.Deliver(f.replicaNode, from, smr.OrdererPath, m)
 }
 
 func (f *fixture) certify(kind Kind, ref Ref) { f.deliver(0, certificateBy(kind, ref, 0, 1, 2)) }
 
 func (f *fixture) jumpTo(view uint64) {
-	f.certify(abandon, Ref{View: view - 1})
+	f.certify(abandonKind, Ref{View: view - 1})
 	f.Enter(view)
 }
 
@@ -114,12 +114,12 @@ func TestInvalidProposalsAreNotOffered(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			f.Vote(abandon, Ref{View: 1}) // the replica is no longer idle
+			f.Vote(abandonKind, Ref{View: 1}) // the replica is no longer idle
 			f.deliver(c.from, c.m)
 			_, offered := f.Proposal()
 			if name == "wrong signature" {
 				f.deliver(0, proposalBy(0, good))
-				require.Zero(t, f.Count(accept, refOf(good)), "neither this proposal nor a second one counts")
+				require.Zero(t, f.Count(acceptKind, refOf(good)), "neither this proposal nor a second one counts")
 			}
 			require.Equal(t, c.offered, offered)
 			require.Equal(t, c.expired, f.Expired(2))
@@ -134,7 +134,7 @@ func TestProposalWaitsForItsParentAndItsCertificate(t *testing.T) {
 		f.jumpTo(2)
 		f.deliver(1, proposalBy(1, &Block{View: 2, Parent: refOf(parent)}))
 		f.deliver(1, proposalBy(1, &Block{View: 2})) // only the first proposal counts
-		missing := []protocols.WireMessage{proposalBy(0, parent), certificateBy(accept, refOf(parent), 0, 1, 2)}
+		missing := []protocols.WireMessage{proposalBy(0, parent), certificateBy(acceptKind, refOf(parent), 0, 1, 2)}
 		if certificateFirst {
 			slices.Reverse(missing)
 		}
@@ -150,33 +150,33 @@ func TestProposalWaitsForItsParentAndItsCertificate(t *testing.T) {
 
 func TestInvalidVotesAndCertificatesAreNotCounted(t *testing.T) {
 	block := refOf(&Block{View: 1})
-	relabelled := certificateBy(abandon, block, 0, 1, 2)
-	relabelled.Kind = uint8(accept)
+	relabelled := certificateBy(abandonKind, block, 0, 1, 2)
+	relabelled.Kind = uint8(acceptKind)
 	f := newFixture(t)
 	for name, m := range map[string]protocols.WireMessage{
-		"another replica's vote":  NewVote(authOf(2), accept, block),
-		"vote without a block":    NewVote(authOf(1), accept, Ref{View: 1}),
-		"timeout with a block":    NewVote(authOf(1), abandon, block),
-		"too few signers":         certificateBy(accept, block, 0, 1),
-		"signer is not a replica": certificateBy(accept, block, 0, 1, 4),
+		"another replica's vote":  NewVote(authOf(2), acceptKind, block),
+		"vote without a block":    NewVote(authOf(1), acceptKind, Ref{View: 1}),
+		"timeout with a block":    NewVote(authOf(1), abandonKind, block),
+		"too few signers":         certificateBy(acceptKind, block, 0, 1),
+		"signer is not a replica": certificateBy(acceptKind, block, 0, 1, 4),
 		"votes of another kind":   relabelled,
 		"undeclared kind":         certificateBy(2, block, 0, 1, 2),
 	} {
 		f.deliver(1, m)
-		require.Zero(t, f.Count(accept, block)+f.Count(abandon, block)+f.Count(accept, Ref{View: 1}), name)
+		require.Zero(t, f.Count(acceptKind, block)+f.Count(abandonKind, block)+f.Count(acceptKind, Ref{View: 1}), name)
 		require.NoError(t, f.err, name)
 	}
-	f.deliver(0, NewVote(authOf(0), accept, block))
-	f.deliver(0, NewVote(authOf(0), accept, block))
+	f.deliver(0, NewVote(authOf(0), acceptKind, block))
+	f.deliver(0, NewVote(authOf(0), acceptKind, block))
 	f.deliver(0, proposalBy(0, &Block{View: 1}))
-	require.Equal(t, []ballot{{0, block.ID}}, f.tally(accept, 1).ballots)
+	require.Equal(t, []ballot{{0, block.ID}}, f.tally(acceptKind, 1).ballots)
 }
 
 func TestFloodsDoNotGrowTheTables(t *testing.T) {
 	f := newFixture(t)
 	f.jumpTo(500)
 	for view := range uint64(1000) {
-		f.deliver(0, NewVote(authOf(0), abandon, Ref{View: view}))
+		f.deliver(0, NewVote(authOf(0), abandonKind, Ref{View: view}))
 		f.deliver(0, proposalBy(0, &Block{View: view, Requests: signedRequests(1)}))
 		f.deliver(0, &Block{View: view})
 	}
@@ -188,32 +188,32 @@ func TestVotesSurviveRestartAndCompaction(t *testing.T) {
 	for _, view := range []uint64{2, 40} {
 		f, b := newFixture(t), &Block{View: 1, Requests: signedRequests(1)}
 		f.deliver(0, proposalBy(0, b))
-		f.Vote(accept, refOf(b))
+		f.Vote(acceptKind, refOf(b))
 		for f.View() < view {
 			f.jumpTo(f.View() + 1)
-			f.Vote(abandon, Ref{View: f.View()})
+			f.Vote(abandonKind, Ref{View: f.View()})
 		}
 		require.Less(t, len(f.host.Records), 40)
 		f.boot(f.host.Crash())
 		require.Equal(t, view, f.View())
-		require.True(t, f.Require(abandon, Ref{View: 1}))
-		require.Equal(t, 1, f.Count(accept, refOf(b)))
+		require.True(t, f.Require(abandonKind, Ref{View: 1}))
+		require.Equal(t, 1, f.Count(acceptKind, refOf(b)))
 		require.EqualValues(t, 1, f.Height(refOf(b)), "the block is durable too")
-		f.Vote(accept, refOf(&Block{View: 1}))
+		f.Vote(acceptKind, refOf(&Block{View: 1}))
 		require.Empty(t, scripted.Sent[*Vote](f.host))
 	}
 }
 
 func TestNoVoteAfterDiskLossOrBelowTheCommittedView(t *testing.T) {
 	f, block := newFixture(t), refOf(&Block{View: 2})
-	f.certify(accept, block)
+	f.certify(acceptKind, block)
 	f.Commit(block)
-	f.Vote(abandon, Ref{View: 1})
+	f.Vote(abandonKind, Ref{View: 1})
 	require.Empty(t, scripted.Sent[*Vote](f.host))
 
 	f.host.Crash()
 	f.boot(protocols.Boot{Kind: protocols.Wiped})
-	f.Vote(abandon, Ref{View: 1})
+	f.Vote(abandonKind, Ref{View: 1})
 	require.Empty(t, scripted.Sent[*Vote](f.host))
 }
 
@@ -228,7 +228,7 @@ func TestRecoveryEndsAboveTheViewsOfLostVotes(t *testing.T) {
 	for view := uint64(1); view <= horizon+2; view++ {
 		require.True(t, f.replica.Recovering())
 		b := &Block{View: view, Parent: f.Committed()}
-		f.certify(accept, refOf(b))
+		f.certify(acceptKind, refOf(b))
 		f.Commit(refOf(b))
 		f.deliver(0, b)
 	}
@@ -238,16 +238,16 @@ func TestRecoveryEndsAboveTheViewsOfLostVotes(t *testing.T) {
 func TestQuorumIntersectsEveryCertificate(t *testing.T) {
 	s := testSpec(nil)
 	require.Equal(t, 7, s.quorum(11, 2))
-	s.Votes[abandon].Threshold = func(_, f int) int { return 2*f + 1 }
+	s.Votes[abandonKind].Threshold = func(_, f int) int { return 2*f + 1 }
 	require.Equal(t, 9, s.quorum(11, 2))
 }
 
 func TestCommitBeforeItsBlocks(t *testing.T) {
 	f, first := newFixture(t), &Block{View: 1, Requests: signedRequests(1)}
 	second := &Block{View: 2, Parent: refOf(first)}
-	f.certify(accept, refOf(second))
+	f.certify(acceptKind, refOf(second))
 	f.Commit(refOf(second))
-	f.host.Advance(f.shell, time.Second)
+	f.host.Advance(f.replicaNode, time.Second)
 	var asked protocols.Group
 	for _, s := range f.host.Sends {
 		if s.Message.Tag() == tagFetchAncestors {
@@ -273,9 +273,9 @@ func TestCommitBeforeItsBlocks(t *testing.T) {
 func TestCommitAcceptsAncestorsAndIgnoresGenesis(t *testing.T) {
 	f, parent := newFixture(t), refOf(&Block{View: 1})
 	child := &Block{View: 2, Parent: parent}
-	f.Vote(accept, Ref{})
+	f.Vote(acceptKind, Ref{})
 	f.Commit(Ref{})
-	f.certify(accept, refOf(child))
+	f.certify(acceptKind, refOf(child))
 	f.deliver(0, child)
 	f.Commit(parent)
 	require.NoError(t, f.err)
@@ -308,14 +308,14 @@ func TestOneVoterDoesNotWakeAnIdleReplica(t *testing.T) {
 	f := newFixture(t)
 	for _, id := range protocols.Replicas(2) {
 		require.False(t, f.isBusy())
-		f.deliver(id, NewVote(authOf(id), abandon, Ref{View: 1}))
+		f.deliver(id, NewVote(authOf(id), abandonKind, Ref{View: 1}))
 	}
 	require.True(t, f.isBusy())
 }
 
 func TestStatusTriggersEmptyBlocksAndRetransmissions(t *testing.T) {
 	f := newFixture(t)
-	f.Vote(abandon, Ref{View: 1})
+	f.Vote(abandonKind, Ref{View: 1})
 	f.jumpTo(4)
 	f.host.Sends, f.rule = nil, func(c *Chain) { c.Propose(Ref{}) }
 	f.deliver(0, &slots.Status{Position: 4})
@@ -340,17 +340,17 @@ func TestFullTableRejectsFurtherViews(t *testing.T) {
 	for view := range uint64(maxRounds) {
 		f.openRound(view + 1)
 	}
-	f.certify(abandon, Ref{View: maxRounds + 1})
+	f.certify(abandonKind, Ref{View: maxRounds + 1})
 	require.Len(t, f.rounds, maxRounds)
 }
 
 func TestRequiredCertificatesAreFetched(t *testing.T) {
 	f, holder := newFixture(t), newFixture(t)
-	holder.certify(abandon, Ref{View: 1})
+	holder.certify(abandonKind, Ref{View: 1})
 	held := false
-	f.rule = func(c *Chain) { held = c.Require(abandon, Ref{View: 1}) }
+	f.rule = func(c *Chain) { held = c.Require(abandonKind, Ref{View: 1}) }
 	f.jumpTo(3)
-	f.host.Advance(f.shell, 50*time.Millisecond)
+	f.host.Advance(f.replicaNode, 50*time.Millisecond)
 	holder.deliver(0, scripted.Sent[*fetchCertificates](f.host)[0])
 	require.False(t, held)
 	f.deliver(0, scripted.Sent[*certificate](holder.host)[0])
@@ -359,19 +359,19 @@ func TestRequiredCertificatesAreFetched(t *testing.T) {
 
 func TestChainedTimeoutShowsCertifiedBlocksToTheNextLeader(t *testing.T) {
 	f, block := newFixture(t, func(s *Spec) { s.Chained = true }), refOf(&Block{View: 1})
-	f.certify(accept, block)
+	f.certify(acceptKind, block)
 	f.Enter(2)
 	f.deliver(1, proposalBy(1, &Block{View: 2}))
 	f.host.Sends = nil
-	f.Vote(abandon, Ref{View: 2})
+	f.Vote(abandonKind, Ref{View: 2})
 	require.Equal(t, protocols.Group{2}, f.host.Sends[0].To)
-	require.Equal(t, certificateBy(accept, block, 0, 1, 2), f.host.Sends[0].Message)
+	require.Equal(t, certificateBy(acceptKind, block, 0, 1, 2), f.host.Sends[0].Message)
 }
 
 func TestEveryViewIsReported(t *testing.T) {
 	f := newFixture(t)
 	f.rule = func(c *Chain) { c.Enter(7) }
-	f.certify(accept, refOf(&Block{View: 6}))
+	f.certify(acceptKind, refOf(&Block{View: 6}))
 	want := protocols.Event{
 		Kind: protocols.EventProtocol, Path: smr.OrdererPath, Note: protocols.NoteRotated, View: 7, Peer: 2,
 	}
@@ -382,9 +382,9 @@ func TestMisuseStopsTheReplica(t *testing.T) {
 	block := refOf(&Block{View: 1})
 	for message, rule := range map[string]Rule{
 		"Enter(2) in view 1 needs a certificate for view 1": func(c *Chain) { c.Enter(2) },
-		"Vote(ABANDON) is for view 2":                       func(c *Chain) { c.Vote(abandon, Ref{View: 2}) },
-		"Vote(ABANDON) has the wrong subject":               func(c *Chain) { c.Vote(abandon, block) },
-		"pass Ref{View: v}":                                 func(c *Chain) { c.Vote(abandon, Ref{}) },
+		"Vote(ABANDON) is for view 2":                       func(c *Chain) { c.Vote(abandonKind, Ref{View: 2}) },
+		"Vote(ABANDON) has the wrong subject":               func(c *Chain) { c.Vote(abandonKind, block) },
+		"pass Ref{View: v}":                                 func(c *Chain) { c.Vote(abandonKind, Ref{}) },
 		"uses vote kind 2":                                  func(c *Chain) { c.Voted(2, 1) },
 		"Propose in view 1 got a parent of view 1":          func(c *Chain) { c.Propose(block) },
 		"Commit needs a certified block":                    func(c *Chain) { c.Commit(block) },
@@ -401,7 +401,7 @@ func TestMisuseStopsTheReplica(t *testing.T) {
 	f = newFixture(t, func(s *Spec) { s.Votes[0].Max = func(int, int) int { return 2 } })
 	require.Contains(t, f.lastEvent().Note, "Threshold 3 and Max 2")
 	f = newFixture(t)
-	f.certify(abandon, Ref{View: 1})
+	f.certify(abandonKind, Ref{View: 1})
 	f.Commit(Ref{View: 1})
 	require.Contains(t, f.lastEvent().Note, "Commit needs a certified block")
 }

@@ -35,8 +35,8 @@ type fetcher struct {
 	wantedItem fetchItem // the item that was missing in the last step
 	timerItem  fetchItem // the item for which the timer runs
 	attempts   int
-	source     protocols.NodeID // the likely holder, which a Byzantine replica can influence
-	nextPeer   protocols.NodeID // the position in the rotation
+	source     protocols.NodeID // the replica that probably has the item; an attacker can influence this guess
+	nextPeer   protocols.NodeID // the last replica asked in round-robin order, as an offset from this replica's ID
 }
 
 func (f *fetcher) update(urgent bool) {

@@ -11,8 +11,10 @@ import (
 // pacemaker holds the timers of the current view.
 type pacemaker struct {
 	fastSkip kit.FastSkip
-	// These are times within the view, in multiples of the assumed message delay bound. elapsedDelays has already
-	// passed. deadlineDelays is when viewTimer expires. awaitedDelays is the next time that a rule waits for, or 0.
+	// These fields are times since the start of the view, in multiples of the assumed bound on the message delay:
+	//   - elapsedDelays is the time that has already passed.
+	//   - deadlineDelays is the time at which viewTimer expires.
+	//   - awaitedDelays is the next time that a rule waits for, or 0.
 	elapsedDelays, deadlineDelays, awaitedDelays int
 	viewTimer                                    *kit.Timer
 	// timeouts counts the views that have timed out here since the last commit.
@@ -72,9 +74,10 @@ func (c *Chain) shouldAdvanceViews() bool {
 // stallDoublings returns how many times to double the timeouts because many views have passed without a commit.
 func (c *Chain) stallDoublings() uint64 { return max(c.stallLevel(c.view), 2) - 2 }
 
-// emptyBlockDue reports whether a leader without new requests should now propose an empty child of the given block. In
-// two cases the leader first waits for a quarter of the round timeout: if the votes in flight will probably commit the
-// parent anyway, and if empty blocks have not led to a commit for many views.
+// emptyBlockDue reports whether a leader without new requests should now propose an empty child of the given block. The
+// leader first waits for a quarter of the round timeout in two cases:
+//   - The votes in flight will probably commit the parent anyway.
+//   - Empty blocks have not led to a commit for many views.
 func (c *Chain) emptyBlockDue(parent *node) bool {
 	needed := c.spec.Chained || parent == c.root && c.replica.PeerWaiting()
 	if stalls := c.stallLevel(c.view); c.emptyTimerExpired || stalls == 1 || stalls == 0 && needed {
@@ -108,7 +111,8 @@ func (c *Chain) viewTimeout() time.Duration {
 	return c.replica.RoundTimeout(doublings) / 2 * time.Duration(c.deadlineDelays-c.elapsedDelays)
 }
 
-// suspectLeader is called before a timeout vote in the current view.
+// suspectLeader reports the current leader as suspect if its proposal was invalid or the view has timed out. It is
+// called before a timeout vote.
 func (c *Chain) suspectLeader() {
 	r, leader := c.round(c.view), c.leader(c.view)
 	switch {

@@ -92,7 +92,9 @@ func (c *Chain) onProposal(from protocols.NodeID, m *Proposal) {
 	if r == nil || from != c.leader(b.View) || b.View <= c.root.View || r.proposal != nil || r.invalid {
 		return
 	}
-	if len(b.Requests) > 0 && c.stallLevel(b.View) > 1 { // if the leader is correct, it has seen a later commit
+	// After many views without a commit, correct leaders propose only empty blocks. A block with requests therefore
+	// suggests that this replica has missed a commit.
+	if len(b.Requests) > 0 && c.stallLevel(b.View) > 1 {
 		c.replica.CatchUp(from)
 		return
 	}

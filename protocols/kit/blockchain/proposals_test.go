@@ -14,7 +14,7 @@ import (
 func TestLeaderWaitsForCertifiedBlocks(t *testing.T) {
 	f, first := newFixture(t, func(s *Spec) { s.Chained = true }), &Block{View: 2}
 	second := &Block{View: 3, Parent: refOf(first)}
-	f.certify(accept, refOf(second))
+	f.certify(acceptKind, refOf(second))
 	f.Enter(4)
 	f.rule = func(c *Chain) {
 		longest := c.Committed()

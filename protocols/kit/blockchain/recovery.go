@@ -32,7 +32,7 @@ func (c *Chain) logCertificate(m *certificate) {
 	}
 }
 
-// summaryRecord returns a record that replaces all earlier ones.
+// summaryRecord returns a log record with the whole durable state. It replaces all earlier records on compaction.
 func (c *Chain) summaryRecord() protocols.WireMessage {
 	m := &record{View: c.view, Committed: c.committed}
 	for _, n := range c.nodes {
@@ -94,10 +94,12 @@ func (c *Chain) restore(m *record) {
 	}
 }
 
-// finishRecovery lets a replica that lost its disk vote again. The recovery horizon is a view that a quorum had not
-// passed when the disk was lost. Entering a view requires a certificate for the view before, and that quorum includes a
-// correct signer of every certificate. The previous incarnation therefore voted in no view above horizon+1. This
-// incarnation never votes below the committed view.
+// finishRecovery lets a replica that lost its disk vote again, once it has decided a block above view horizon+1. The
+// horizon is a view that some quorum had not passed when the disk was lost.
+//
+// This is safe because every certificate has a correct signer in that quorum, so no view above the horizon had a
+// certificate. Entering a view requires a certificate for the view before. The lost votes are therefore for views up to
+// horizon+1, and the replica never votes below the committed view.
 func (c *Chain) finishRecovery() {
 	if !c.replica.Recovering() {
 		return
@@ -112,7 +114,7 @@ func (e engine) Checkpoint() []byte {
 	return append(binary.BigEndian.AppendUint64(nil, e.root.View), e.root.ref.ID[:]...)
 }
 
-// Restore continues after the block of a checkpoint.
+// Restore resumes from a checkpoint. The block that the checkpoint names becomes the last decided block.
 func (e engine) Restore(data []byte) {
 	if len(data) == 8+protocols.DigestSize {
 		ref := Ref{binary.BigEndian.Uint64(data), protocols.Digest(data[8:])}

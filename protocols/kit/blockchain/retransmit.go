@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// Position returns the current view, the committed view, and a bitmap in which bit i is set if the proposal for the
-// current view plus i has arrived.
+// Position returns the current view, the committed view, and a bitmap of received proposals. Bit 0 stands for the
+// current view, bit 1 for the next view, and so on.
 func (e engine) Position() (uint64, [2]uint64) {
 	var proposals uint64
 	for _, r := range e.lastRounds(e.view, e.view+viewWindow-1) {
@@ -55,7 +55,8 @@ func (c *Chain) lastRounds(first, last uint64) []*round {
 	return c.rounds[min(max(from, end-viewWindow), end):end]
 }
 
-// resendCertificates sends the highest view first, so that the receiver does not enter views that are over.
+// resendCertificates sends a peer the certificates of a range of views. It starts with the highest view, so that the
+// peer does not enter views that have already ended.
 func (c *Chain) resendCertificates(to protocols.NodeID, first, last uint64) {
 	for _, r := range slices.Backward(c.lastRounds(first, last)) {
 		for _, m := range r.certificates() {

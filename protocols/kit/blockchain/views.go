@@ -70,7 +70,8 @@ func (c *Chain) openRound(view uint64) *round {
 	return c.rounds[at]
 }
 
-// firstView is the lowest view that is stored. It is below the committed view while proposals may still be in flight.
+// firstView returns the lowest view whose messages are stored. It can be below the committed view, because proposals of
+// committed blocks may still be in transit.
 func (c *Chain) firstView() uint64 {
 	return max(c.root.View, max(c.committed.View, viewWindow+1)-viewWindow)
 }

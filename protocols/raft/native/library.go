@@ -87,7 +87,7 @@ func startLibrary(
 	if err != nil {
 		return lib, err
 	}
-	if err := stable.Set(keyServer, []byte(lib.self)); err != nil { // before the server can vote
+	if err := stable.Set(keyServer, []byte(lib.self)); err != nil { // Persist the server ID before the server can vote.
 		return lib, err
 	}
 	lib.trans = &transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{

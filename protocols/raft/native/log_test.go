@@ -55,7 +55,7 @@ func TestLostEndOfTheLog(t *testing.T) {
 		name               string
 		size               int
 		truncate, byOthers bool
-		stopAll            bool // restart the peers too, so that they must have persisted the position
+		stopAll            bool // also restart the peers, to test that they persist the victim's log position
 	}{
 		{"the last group", 8, false, false, false},
 		{"a truncated file", 8, true, false, false},
@@ -68,7 +68,7 @@ func TestLostEndOfTheLog(t *testing.T) {
 		c.stopWith(c.hosts[victim].Kill)
 		incarnation := c.replicas[victim].lossIncarnation
 		dropTail(t, log, tc.size, tc.truncate)
-		c.awaitOps(done, 100) // the others are ahead
+		c.awaitOps(done, 100) // let the other replicas get ahead
 		for i := range c.n {
 			if tc.stopAll && i != victim {
 				c.stopWith(c.hosts[i].Stop)

@@ -31,18 +31,18 @@ import (
 
 // cluster is a cluster of hosts in this process, over loopback and TLS.
 type cluster struct {
-	t         testing.TB
-	n         int
-	dir       *nettcp.Directory
-	authority *nettcp.Authority
-	options   protocols.Options
-	storage   string // the data directory, or "" for no storage
-	policy    wal.Policy
-	hosts     []*nettcp.Host
-	replicas  []*Replica
+	t          testing.TB
+	n          int
+	dir        *nettcp.Directory
+	authority  *nettcp.Authority
+	options    protocols.Options
+	storage    string // the data directory, or "" for no storage
+	syncPolicy wal.Policy
+	hosts      []*nettcp.Host
+	replicas   []*Replica
 
 	mu             sync.Mutex
-	executed       []uint64
+	executedCounts []uint64
 	leader         protocols.NodeID
 	transferCounts []int                  // state transfers per replica
 	onExecute      func(protocols.NodeID) // called for every executed request
@@ -78,7 +78,7 @@ func privateKeySeed(id protocols.NodeID) (s [32]byte) {
 }
 
 func newCluster(t testing.TB, n, clients int, storage string, set map[string]int64) *cluster {
-	c := &cluster{t: t, n: n, storage: storage, policy: wal.Always, hosts: make([]*nettcp.Host, n), replicas: make([]*Replica, n), executed: make([]uint64, n), transferCounts: make([]int, n), leader: protocols.Nobody}
+	c := &cluster{t: t, n: n, storage: storage, syncPolicy: wal.Always, hosts: make([]*nettcp.Host, n), replicas: make([]*Replica, n), executedCounts: make([]uint64, n), transferCounts: make([]int, n), leader: protocols.Nobody}
 	var err error
 	c.options, err = protocols.ResolveOptions(Options(), set)
 	require.NoError(t, err)
@@ -121,12 +121,12 @@ func (c *cluster) hostConfig(id protocols.NodeID) nettcp.Config {
 			defer c.mu.Unlock()
 			switch ev.Kind {
 			case protocols.EventExecuted:
-				c.executed[node] = ev.Index
+				c.executedCounts[node] = ev.Index
 				if c.onExecute != nil {
 					c.onExecute(node)
 				}
 			case protocols.EventTransfer:
-				c.executed[node] = ev.Index
+				c.executedCounts[node] = ev.Index
 				c.transferCounts[node]++
 			case protocols.EventUnfit:
 				c.unfitNote = ev.Note
@@ -138,7 +138,7 @@ func (c *cluster) hostConfig(id protocols.NodeID) nettcp.Config {
 }
 
 func (c *cluster) disk(i int) *nettcp.Storage {
-	return &nettcp.Storage{Dir: filepath.Join(c.storage, strconv.Itoa(i)), Log: wal.Options{Policy: c.policy}}
+	return &nettcp.Storage{Dir: filepath.Join(c.storage, strconv.Itoa(i)), Log: wal.Options{Policy: c.syncPolicy}}
 }
 
 // prepareDisks makes the disks of replicas that never ran.
@@ -158,7 +158,7 @@ func (c *cluster) start(i int) {
 		c.adjustConfig(&cfg)
 	}
 	c.mu.Lock()
-	c.executed[i] = 0 // reset, so that old progress is not mistaken for a completed start
+	c.executedCounts[i] = 0 // reset, so that old progress is not mistaken for a completed start
 	c.mu.Unlock()
 	h, err := nettcp.New(cfg)
 	require.NoError(c.t, err)
@@ -173,9 +173,9 @@ func (c *cluster) start(i int) {
 
 // restart starts a replica that ran before, and waits until its library runs.
 func (c *cluster) restart(i int) {
-	before := c.transfers(i)
+	before := c.transferCount(i)
 	c.start(i)
-	c.waitUntil("it runs", func() bool { return c.transfers(i) > before })
+	c.waitUntil("it runs", func() bool { return c.transferCount(i) > before })
 }
 
 func (c *cluster) stopWith(how func(context.Context) error) {
@@ -249,10 +249,10 @@ func (c *cluster) currentLeader() int {
 func (c *cluster) executedCount(i int) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.executed[i]
+	return c.executedCounts[i]
 }
 
-func (c *cluster) transfers(i int) int {
+func (c *cluster) transferCount(i int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.transferCounts[i]
@@ -329,11 +329,11 @@ func TestCatchUpBySnapshot(t *testing.T) {
 			if wipe {
 				require.NoError(t, os.RemoveAll(c.disk(away).Dir))
 			}
-			before := c.transfers(away)
+			before := c.transferCount(away)
 			c.start(away)
 			at := uint64(done())
 			c.waitUntil("it catches up", func() bool { return c.executedCount(away) >= at })
-			require.Greater(t, c.transfers(away), before+1, "one transfer event at startup, one for the snapshot")
+			require.Greater(t, c.transferCount(away), before+1, "one transfer event at startup, one for the snapshot")
 			c.waitUntil("it is a server", func() bool { return c.replicas[away].lib.isMember() })
 			require.Equal(t, wipe, c.replicas[away].lossIncarnation > 0)
 			// The cluster now tolerates the failure of another replica.

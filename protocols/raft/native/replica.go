@@ -53,7 +53,8 @@ type Replica struct {
 
 	scratch protocols.Request // reused for decoding entries
 
-	// set if replay yields a different state root than before; stops execution and snapshots
+	// replayErr is set if log replay yields a different state root than before the restart. The replica then stops
+	// executing requests and taking snapshots.
 	replayErr         error
 	persistedRequests atomic.Uint64 // requests in the last snapshot that the library has stored
 }
@@ -168,7 +169,7 @@ func (x *Replica) loadIdentity(boot protocols.Boot) (*diskState, error) {
 		if id != x.cfg.Self {
 			return nil, incompatibleError{fmt.Errorf("%s holds the persistent state of replica %d, but this is replica %d", d.dir, id, x.cfg.Self)}
 		}
-		// The server may have crashed before storing any Raft state.
+		// A stored server ID shows that the disk was not lost, even if the server crashed before storing any Raft state.
 		x.lossIncarnation, begun = max(x.lossIncarnation, incarnation), true
 	}
 	if boot.Kind == protocols.Wiped || !d.hasRaftState && !begun {

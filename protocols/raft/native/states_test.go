@@ -94,10 +94,10 @@ func runWithLargeStates(t testing.TB, size int) int64 {
 		if wipe {
 			require.NoError(t, os.RemoveAll(c.disk(away).Dir))
 		}
-		before := c.transfers(away)
+		before := c.transferCount(away)
 		c.start(away)
 		c.waitUntil("it catches up", func() bool { return c.executedCount(away) >= sent })
-		require.Greater(t, c.transfers(away), before+1, "one transfer event at startup, one for the snapshot")
+		require.Greater(t, c.transferCount(away), before+1, "one transfer event at startup, one for the snapshot")
 	}
 	return most.Load()
 }

@@ -37,9 +37,12 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 	return checkResponder(id, a.RPCHeader, err)
 }
 
-// InstallSnapshot implements raft.Transport. It first checks with a heartbeat which server has the address. The leader
-// briefly continues to replicate to a server that it has removed, and such a late snapshot would reset the new server
-// to a configuration that does not include it. The library never reapplies the later change from the log.
+// InstallSnapshot implements raft.Transport. It first sends a heartbeat to check that the intended server still has the
+// address.
+//
+// The check is needed because the leader briefly keeps replicating to a removed server, whose replacement has the same
+// address. A snapshot meant for the removed server would reset the replacement to a configuration in which it is not a
+// member. The library would never reapply the later membership change from the log.
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
 	heartbeat := raft.AppendEntriesRequest{RPCHeader: q.RPCHeader, Term: q.Term}
 	if err := t.AppendEntries(id, to, &heartbeat, new(raft.AppendEntriesResponse)); err != nil {

@@ -18,23 +18,23 @@ type failingSyncFS struct {
 }
 
 func (b *failingSyncFS) Create(string, string, uint64) (types.WritableFile, error) {
-	return &brokenFile{b: b}, nil
+	return &brokenFile{fileSystem: b}, nil
 }
 
 func (b *failingSyncFS) OpenWriter(_, name string) (types.WritableFile, error) {
 	if name != "there" {
 		return nil, io.ErrUnexpectedEOF
 	}
-	return &brokenFile{b: b}, nil
+	return &brokenFile{fileSystem: b}, nil
 }
 
 type brokenFile struct {
 	types.WritableFile
-	b *failingSyncFS
+	fileSystem *failingSyncFS
 }
 
 func (f *brokenFile) WriteAt(p []byte, _ int64) (int, error) {
-	f.b.written = append(f.b.written, p...)
+	f.fileSystem.written = append(f.fileSystem.written, p...)
 	return len(p), nil
 }
 

@@ -89,7 +89,7 @@ const (
 type boltRoot struct {
 	pageSize  uint64 // page size in bytes
 	root      uint64
-	pageCount uint64 // version of pages in use
+	pageCount uint64 // number of pages in use
 	version   uint64 // version number
 }
 

@@ -131,11 +131,11 @@ func restore(t *testing.T, dir string, all map[string]string) {
 // crashingMeta simulates a process that crashes before it can list another segment.
 type crashingMeta struct {
 	*Meta
-	dead bool
+	hasCrashed bool
 }
 
 func (m *crashingMeta) CommitState(s types.PersistentState) error {
-	if m.dead {
+	if m.hasCrashed {
 		return os.ErrClosed
 	}
 	return m.Meta.CommitState(s)
@@ -146,7 +146,7 @@ func TestMetaFinishesSegments(t *testing.T) {
 	dir := t.TempDir()
 	meta := &crashingMeta{Meta: new(Meta)}
 	w := open(t, dir, meta)
-	meta.dead = true
+	meta.hasCrashed = true
 	n := uint64(1)
 	for ; w.StoreLog(entry(n)) == nil; n++ {
 	}

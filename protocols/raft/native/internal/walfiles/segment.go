@@ -95,7 +95,8 @@ func checkSegment(dir string, s *types.SegmentInfo, last bool) (completeGroups, 
 	path := filepath.Join(dir, segment.FileName(*s))
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if last { // the library creates the file after listing it in the metadata
+		// The last segment may be missing after a crash, because the library lists a segment before creating its file.
+		if last {
 			return completeGroups{}, nil
 		}
 		return completeGroups{}, fmt.Errorf("%w: %s is missing", types.ErrCorrupt, path)
