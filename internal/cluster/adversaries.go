@@ -66,8 +66,8 @@ func (l *Liars) Of(id protocols.NodeID, c *protocols.Config) protocols.Adversary
 	return l.roles[id].New(own)
 }
 
-// timeSinceLoadStart returns the time since the load began, or -1 if it has not begun. Until the load begins, every
-// call checks for LoadFile, so that the attack already affects the first request.
+// timeSinceLoadStart returns the time since the load generator started, or -1 if it has not started. Until then, every
+// call checks whether LoadFile exists, so that an attack already affects the first request.
 func (l *Liars) timeSinceLoadStart() time.Duration {
 	began := l.loadStart.Load()
 	if began == 0 {

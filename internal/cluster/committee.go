@@ -22,8 +22,9 @@ const (
 	RulesSetting = "rules"
 )
 
-// maxLedgerRules returns the latest ledger rules that every program with the given cluster version implements. Members
-// announce support for cluster versions only, so new rules need a new cluster version.
+// maxLedgerRules returns the highest version of the ledger rules that is safe to use at the given cluster version.
+// Replicas announce only the cluster version that they support. Every new version of the rules therefore needs a new
+// cluster version.
 func maxLedgerRules(version uint32) int64 {
 	byVersion := [...]int64{0: 3, 1: 3, epoch.Seated: 3, epoch.Extended: 4, epoch.Cofactored: 5, 5: 6, 6: 7}
 	return byVersion[min(version, uint32(len(byVersion)-1))]
@@ -35,7 +36,7 @@ func (x *System) Committee(r *epoch.Record) *market.Committee {
 	g := x.Load.Genesis
 	// A ledger that is derived from a scenario keeps its genesis validators during the first epoch, so that its states
 	// match the simulator's.
-	seated := r.Version >= epoch.Seated && (r.Epoch > 0 || x.cluster.founding != nil)
+	seated := r.Version >= epoch.Seated && (r.Epoch > 0 || x.cluster.genesisFile != nil)
 	if g == nil || !seated && len(x.cluster.Restored.Accounts) == 0 {
 		return nil
 	}
@@ -72,7 +73,7 @@ func (x *System) usesGenesisClockKey(id protocols.NodeID, verify protocols.Diges
 	if int(id) >= len(x.Load.Genesis.Replicas) {
 		return false
 	}
-	f := x.cluster.founding
+	f := x.cluster.genesisFile
 	// Without a genesis file, the clock keys are derived from the scenario, so a key rotation does not affect them.
 	return f == nil || protocols.Digest(f.Validators[id].Verify) == verify
 }
@@ -89,7 +90,7 @@ func AgentsOf(x *System, id protocols.NodeID, seed [32]byte) ([]workloads.Agent,
 		return nil, err
 	case !x.usesGenesisClockKey(id, public.Verify):
 		return []workloads.Agent{x.Load.Clock(int(id), auth.SigningSeed(seed))}, nil
-	case x.cluster.founding != nil:
+	case x.cluster.genesisFile != nil:
 		return []workloads.Agent{x.Load.Clock(int(id), founding.ClockSeed(seed))}, nil
 	}
 	return beside, nil

@@ -141,12 +141,13 @@ func (x *Control) reload() (int64, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := *x.cluster
-	c.currentRelays, c.relaySlots = *x.relays, enrol.MaxRelays // the file may name relays that this process does not use
-	joined, err := c.joinedReplicas()                          // an idle client has not seen the latest epoch
+	c.currentRelays, c.relaySlots = *x.relays, enrol.MaxRelays // network.yaml may name any relay slot
+	// reread the file, because an idle client may have missed the latest epoch
+	joined, err := c.joinedReplicas()
 	if err != nil {
 		return 0, err
 	}
-	// shaping needs only their number
+	// Link emulation needs only the number of replicas, so the entries can stay empty.
 	c.Replicas = make([]Replica, max(len(c.Replicas), x.replicaCount, c.initialReplicaCount+len(joined)))
 	n, err := c.Network()
 	if err != nil {

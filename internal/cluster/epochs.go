@@ -32,8 +32,8 @@ type Joined struct {
 	Replicas []Replica `key:"replicas" doc:"replicas added to those in the cluster file, in order; their ids continue from the last id in that file"`
 }
 
-// readJoined applies JoinedFile, EpochsFile and AddressesFile.
-func (c *Cluster) readJoined() error {
+// readMembershipFiles applies JoinedFile, EpochsFile and AddressesFile.
+func (c *Cluster) readMembershipFiles() error {
 	if c.initialReplicaCount == 0 {
 		c.initialReplicaCount, c.initialReplicas = len(c.Replicas), slices.Clone(c.Replicas)
 		c.setRelays(nil)
@@ -69,7 +69,8 @@ func (c *Cluster) joinedReplicas() ([]Replica, error) {
 func (c *Cluster) Refresh() (bool, error) {
 	updated := *c
 	updated.Replicas, updated.links = slices.Clone(c.initialReplicas), nil
-	if err := updated.readJoined(); err != nil || len(updated.Replicas) == len(c.Replicas) && len(updated.links) == len(c.links) {
+	if err := updated.readMembershipFiles(); err != nil || len(updated.Replicas) == len(c.Replicas) &&
+		len(updated.links) == len(c.links) {
 		return false, err
 	}
 	c.Replicas, c.links = updated.Replicas, updated.links
@@ -218,10 +219,10 @@ func Changing(e *protocols.Entry) bool {
 // withEpochs wraps the protocol e so that its membership can be reconfigured. It returns e unchanged if the protocol
 // does not support reconfiguration.
 func (c *Cluster) withEpochs(e *protocols.Entry, opt epoch.Options) (*protocols.Entry, error) {
-	if c.initialReplicaCount == 0 || !Changing(c.scenario.Entry()) { // founders is 0 unless c comes from LoadCluster
+	if c.initialReplicaCount == 0 || !Changing(c.scenario.Entry()) { // the count is 0 unless LoadCluster built c
 		return e, nil
 	}
-	opt.LegacyBatchDigest, opt.Readers = c.BatchDigest < 2, c.followerReaders
+	opt.LegacyBatchDigest, opt.Readers = c.BatchDigest < 2, c.followerBlockReaders
 	opt.LegacySnapshots = !c.backgroundSnapshots
 	return epoch.Of(e, c.Founding(), opt)
 }

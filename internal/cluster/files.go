@@ -32,7 +32,7 @@ const (
 	NetworkFile  = "network.yaml"
 	ControlFile  = "control"
 	TopologyFile = "topology.yaml"
-	TraceFile    = "trace.csv" // the recorded load of the scenario, if it has one
+	TraceFile    = "trace.csv" // the request trace that the scenario replays, if any
 )
 
 // Key is 32 bytes, written as 64 hexadecimal digits.
@@ -94,8 +94,8 @@ type Cluster struct {
 	topology            *topology.Topology
 	backgroundSnapshots bool // see Node.BackgroundSnapshots
 
-	founding            *founding.File
-	initialReplicaCount int            // initialReplicas number of replicas
+	genesisFile         *founding.File
+	initialReplicaCount int            // number of replicas when the cluster was created
 	initialReplicas     []Replica      // the initial replicas, with their initial addresses and keys
 	links               []epoch.Link   // chain to the last known epoch
 	movedReplicas       []movedReplica // from AddressesFile
@@ -169,7 +169,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 	if err := c.checkRelays(); err != nil {
 		return nil, err
 	}
-	if err := c.readJoined(); err != nil {
+	if err := c.readMembershipFiles(); err != nil {
 		return nil, err
 	}
 	if err := c.readGenesis(); err != nil {

@@ -96,24 +96,24 @@ func RelayIDs(relays []enrol.Relay) (ids protocols.Group) {
 	return ids
 }
 
-// followerReaders returns the client ids that may fetch certified blocks for followers in an epoch. It implements
+// followerBlockReaders returns the client ids that may fetch certified blocks for followers in an epoch. It implements
 // epoch.Options.Readers.
-func (c *Cluster) followerReaders(r *epoch.Record) protocols.Group {
+func (c *Cluster) followerBlockReaders(r *epoch.Record) protocols.Group {
 	return enrol.Readers(RelayIDs(c.Followers(r).Relays), r)
 }
 
 // setTable sets the system's message table. If the cluster can have followers, setTable adds the followers' message
-// types. Otherwise it stores the reason in x.followErr.
+// types. Otherwise it stores the reason in x.followersUnsupportedErr.
 func (x *System) setTable(t *protocols.MessageTable) {
 	x.Table = t
 	if !x.cluster.scenario.Certifies() {
-		x.followErr = fmt.Errorf("%s does not certify blocks, so it cannot have followers", x.Entry.Name)
+		x.followersUnsupportedErr = fmt.Errorf("%s does not certify blocks, so it cannot have followers", x.Entry.Name)
 		return
 	}
 	types := relay.MessageTypes()
 	for i := range types {
 		if own := t.Lookup(types[i].Tag); own != nil {
-			x.followErr = fmt.Errorf("the message %s of %s has the tag %#04x, which followers need; change the tag",
+			x.followersUnsupportedErr = fmt.Errorf("the message %s of %s has the tag %#04x, which followers need; change the tag",
 				own.Name, x.Entry.Name, uint16(own.Tag))
 			return
 		}
@@ -125,4 +125,4 @@ func (x *System) setTable(t *protocols.MessageTable) {
 }
 
 // CheckFollowable returns an error if the system's protocol cannot have followers.
-func CheckFollowable(x *System) error { return x.followErr }
+func CheckFollowable(x *System) error { return x.followersUnsupportedErr }

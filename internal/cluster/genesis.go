@@ -41,13 +41,13 @@ func (g *Grant) Senders() (first protocols.NodeID, count int) {
 
 // grants returns all ranges of client ids that are not revoked.
 func (c *Cluster) grants() []Grant {
-	return slices.DeleteFunc(slices.Concat(c.shapedGrants(), c.Backups, c.Operators),
+	return slices.DeleteFunc(slices.Concat(c.grantsWithLinkShaping(), c.Backups, c.Operators),
 		func(g Grant) bool { return slices.Contains(c.revokedFirstIDs, g.First) })
 }
 
-// shapedGrants returns the client ranges whose links can be shaped and partitioned. The links of backup and operator
-// processes are never shaped.
-func (c *Cluster) shapedGrants() []Grant {
+// grantsWithLinkShaping returns the client ranges whose links can be shaped and partitioned. The links of backup and
+// operator processes are never shaped.
+func (c *Cluster) grantsWithLinkShaping() []Grant {
 	return slices.Concat(c.Clients, c.gatewayGrants(), c.Portals)
 }
 
@@ -68,13 +68,13 @@ func (c *Cluster) blockReaderIDs() (ids protocols.Group) {
 		ids = append(ids, g.Reader())
 	}
 	if len(c.Relays) > 0 && !Changing(c.scenario.Entry()) { // with reconfiguration, each epoch sets its own readers
-		ids = append(ids, c.followerReaders(c.Founding())...)
+		ids = append(ids, c.followerBlockReaders(c.Founding())...)
 	}
 	return ids
 }
 
 // Genesis returns the marketplace's genesis file, or nil if the cluster has none.
-func (c *Cluster) Genesis() *founding.File { return c.founding }
+func (c *Cluster) Genesis() *founding.File { return c.genesisFile }
 
 // readGenesis checks the portals' grants, and reads the genesis file if the cluster has one.
 func (c *Cluster) readGenesis() error {
@@ -87,12 +87,12 @@ func (c *Cluster) readGenesis() error {
 		return nil
 	}
 	var err error
-	if c.founding, err = founding.Read(filepath.Join(c.Dir, c.GenesisFile)); err != nil {
+	if c.genesisFile, err = founding.Read(filepath.Join(c.Dir, c.GenesisFile)); err != nil {
 		return err
 	}
 	s := c.scenario
-	if got, want := len(c.founding.Validators), s.N; got != want || c.founding.F != s.F {
-		return c.doc.Errorf("genesis", "%s has %d validators and f = %d, but the scenario has n = %d and f = %d", c.GenesisFile, got, c.founding.F, want, s.F)
+	if got, want := len(c.genesisFile.Validators), s.N; got != want || c.genesisFile.F != s.F {
+		return c.doc.Errorf("genesis", "%s has %d validators and f = %d, but the scenario has n = %d and f = %d", c.GenesisFile, got, c.genesisFile.F, want, s.F)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (x *System) buildGenesisWorkload(c *Cluster, s *scenario.Scenario) (err err
 	x.Load, err = workloads.NewFounded(s.Spec(), c.Ledger(), workloads.Env{
 		Scheme: auth.RealApp(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin), Collector: collectors, Committee: x.currentCommittee,
 	})
-	if err == nil && c.InitialVersion > 1 { // other programs execute the first epoch's blocks with this constructor
+	if err == nil && c.InitialVersion > 1 { // configure for the first epoch, whose blocks other programs execute
 		unprepared, first := x.Load.NewApplication, c.Founding()
 		x.Load.NewApplication = func() protocols.Application {
 			app := unprepared()

@@ -24,7 +24,7 @@ func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
 	if err != nil {
 		return nil, c.doc.Errorf("members", "%w", err)
 	}
-	d.Cluster++ // an unused id (real ids are odd), so that replicas never accept a gossip signature
+	d.Cluster++ // real cluster ids are odd; with an even id, no gossip signature can be valid for the replicas
 	return d, nil
 }
 

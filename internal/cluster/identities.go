@@ -72,7 +72,8 @@ func (c *Cluster) NextIdentities() (all []ClientIdentity) {
 	return all
 }
 
-// Setting returns the setting that grants or revokes the identity in an epoch.
+// Setting encodes the addition or revocation of this identity as a setting of an epoch record. number is the epoch in
+// which the change takes effect.
 func (x *ClientIdentity) Setting(number uint64) epoch.Setting {
 	name := identitySettingPrefix + x.Name
 	if !x.Revoked {

@@ -15,8 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/journal"
 )
 
-// Without certified blocks, portals follow a journal that the validators keep in their state. A speculative protocol
-// can enable certificates at an epoch change, which removes the journal.
+// Portals normally follow the ledger by reading certified blocks. If the protocol certifies no blocks, the validators
+// keep a journal in their state instead, and portals read that journal. A speculative protocol can enable block
+// certificates at an epoch change. The journal is then removed.
 
 // OptionsAt returns the protocol's options in the epoch of a record.
 func OptionsAt(c *Cluster, r *epoch.Record) protocols.Options {
@@ -49,8 +50,10 @@ func (x *System) applicationAt(r *epoch.Record) func() protocols.Application {
 	return nil
 }
 
-// removeJournal implements epoch.Options.Migrate by copying the ledger out of its journal wrapper. Certified heights
-// count the queries to the journal, but the wrapped ledger does not, so the copy's height is advanced to match.
+// removeJournal implements epoch.Options.Migrate. It returns a copy of the ledger without the journal that wraps it.
+//
+// Queries to the journal count as operations in the certified height, but never reach the inner ledger. The copy's
+// height is therefore advanced to the journal's height.
 func (x *System) removeJournal(app protocols.Application, next *epoch.Record) protocols.Application {
 	old, journaled := app.(*journal.Ledger)
 	if !journaled || x.applicationAt(next) == nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Concurrent calls create a single seed, and return only its public keys.
+// Concurrent calls of KeysOf must create a single private seed. They must all return the same public keys, and must not
+// reveal the seed.
 func TestKeys(t *testing.T) {
 	testenv.Unix(t, "Unix file permissions")
 	dir := t.TempDir()

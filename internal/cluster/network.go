@@ -42,7 +42,7 @@ type Link struct {
 	Stall  bool            `key:"stall" doc:"hold back all traffic on the path"`
 }
 
-// Same reports whether the path has no fault.
+// Same reports whether the link behaves normally, that is, has no injected fault.
 func (l *Link) Same() bool { return l.Delay == 0 && l.Jitter == 0 && l.Rate == 0 && !l.Stall }
 
 // String formats the path in the syntax of edgebft cluster fault.
@@ -106,7 +106,7 @@ func (c *Cluster) Network() (*Network, error) {
 	return n, c.CheckNetwork(n)
 }
 
-// CheckNetwork returns an error if a network does not fit this cluster.
+// CheckNetwork validates the injected network faults in n. For example, they must name only nodes of this cluster.
 func (c *Cluster) CheckNetwork(n *Network) error {
 	fail := func(path, format string, args ...any) error {
 		if n.doc != nil {
@@ -181,13 +181,13 @@ func (c *Cluster) processNumber(x scenario.Node) (int, error) {
 	if !ok {
 		return 0, fmt.Errorf("%q is not a valid process; give a replica (0) or a client (c0)", string(x))
 	}
-	for k, g := range c.shapedGrants() {
+	for k, g := range c.grantsWithLinkShaping() {
 		if id := int64(protocols.FirstClient) + int64(i); id >= g.First && id < g.First+int64(g.Count) {
 			return len(c.Replicas) + k, nil
 		}
 	}
 	var known []string
-	for _, g := range c.shapedGrants() {
+	for _, g := range c.grantsWithLinkShaping() {
 		first := g.First - int64(protocols.FirstClient)
 		known = append(known, fmt.Sprintf("c%d to c%d", first, first+int64(g.Count)-1))
 	}
@@ -267,7 +267,7 @@ func (c *Cluster) firstNode(process int) protocols.NodeID {
 	if slot := process - c.firstRelayProcess(); slot >= 0 {
 		return enrol.RelayID(slot)
 	}
-	return protocols.NodeID(c.shapedGrants()[process-len(c.Replicas)].First)
+	return protocols.NodeID(c.grantsWithLinkShaping()[process-len(c.Replicas)].First)
 }
 
 // Topology returns the topology that the links emulate, or nil.
@@ -297,7 +297,7 @@ func (c *Cluster) processOf(first protocols.NodeID) int {
 	if first >= 0 && int(first) < len(c.Replicas) {
 		return int(first)
 	}
-	if i := slices.IndexFunc(c.shapedGrants(), func(g Grant) bool { return g.First == int64(first) }); i >= 0 {
+	if i := slices.IndexFunc(c.grantsWithLinkShaping(), func(g Grant) bool { return g.First == int64(first) }); i >= 0 {
 		return len(c.Replicas) + i
 	}
 	if slot, ok := enrol.Slot(first); ok && slot < c.relaySlots {
@@ -409,7 +409,7 @@ func (n *Network) Change(l Link) {
 	}
 }
 
-// Path returns the faults of a path.
+// Path returns the faults that are injected on the link from one node to another.
 func (n *Network) Path(from, to scenario.Node) Link {
 	for _, l := range n.Paths {
 		if l.From == from && l.To == to {

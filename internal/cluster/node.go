@@ -27,8 +27,8 @@ type Node struct {
 	Certificate string `key:"certificate" doc:"certificate file"`
 	Data        string `key:"data" doc:"directory of a replica's write-ahead log or a follower's state"`
 	Fsync       string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
-	// BackgroundSnapshots lets a replica truncate its log without waiting for snapshots. It is set per node because
-	// clients of earlier releases could not read a cluster file with this setting.
+	// BackgroundSnapshots lets a replica truncate its log without waiting for snapshots. The setting is in node.yaml
+	// because clients of earlier releases would reject it in cluster.yaml.
 	BackgroundSnapshots bool `key:"background_snapshots" doc:"a replica truncates its log without waiting for snapshots even below cluster version 5; false if omitted"`
 
 	Listen        string `key:"listen" doc:"listen address, if different from the address in the cluster file"`

@@ -47,13 +47,14 @@ func (c *Cluster) Replay(ctx context.Context, dir, scratch string) (*Replayed, e
 		return nil, err
 	}
 	own := *c
-	// the replica may have stopped before its key was rotated
+	// Use the replica's own copy of the epochs instead of the cluster's copy, because the replica may have stopped before
+	// its key was rotated.
 	own.Replicas, own.links = slices.Clone(c.initialReplicas), nil
 	if err := own.ReadEpochs(filepath.Join(scratch, EpochsFile)); err != nil {
 		return nil, err
 	}
 	if int(n.Node) >= len(own.Replicas) || !bytes.Equal(own.Replicas[n.Node].TLS[:], n.publicKey()) {
-		own = *c // the replica has not saved its last epoch
+		own = *c // the replica's copy lacks its last epoch, so fall back to the cluster's copy
 	}
 	x, err := NewSystem(&own, c.scenario)
 	if err != nil {

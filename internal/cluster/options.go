@@ -27,13 +27,15 @@ const (
 // option.
 func BlockLength(c *Cluster) int { return OptionsAt(c, c.Record()).Int(scenario.BlockOption) }
 
-// BlockLengthIsOpen reports whether the block length may be changed when the next relay is enrolled. That is the case
-// if the cluster certifies no blocks, or if it uses the default length and no node reads its blocks yet. The default
-// length does not suit relays, which would have to fill the long blocks with no-ops.
+// BlockLengthIsOpen reports whether enrolling a relay may change the number of operations per block. Such a change is
+// useful because the default blocks are long, and relays would have to fill them with no-ops.
+//
+// The length may change if the cluster certifies no blocks. It may also change if it is still the default, and no node
+// reads the blocks yet.
 func BlockLengthIsOpen(c *Cluster) bool {
 	_, inScenario := c.scenario.Options.Set[scenario.BlockOption]
 	_, inRecord := c.Record().Setting(scenario.BlockOption)
-	hasReaders := len(c.currentRelays) > 0 || c.founding != nil || c.scenario.Gossip != nil
+	hasReaders := len(c.currentRelays) > 0 || c.genesisFile != nil || c.scenario.Gossip != nil
 	return BlockLength(c) == 0 || !inScenario && !inRecord && !hasReaders
 }
 
@@ -45,15 +47,15 @@ func BlockSettings(c *Cluster, length int) (settings []epoch.Setting) {
 		settings = append(settings, epoch.Setting{Name: scenario.BlockOption, Value: int64(length)})
 	}
 	options, retained := OptionsAt(c, c.Record()), min(enrol.DefaultCertificates, retainedRequests/length)
-	grows := before > 0 && length > before // the same number of blocks would then take more memory
+	grows := before > 0 && length > before // longer blocks take more memory, so recompute how many are retained
 	if options.Has(certificatesOption) && (grows || retained > options.Int(certificatesOption)) {
 		settings = append(settings, epoch.Setting{Name: certificatesOption, Value: int64(retained)})
 	}
 	return settings
 }
 
-// OptionSettings returns the changes that apply overrides of the form options.NAME=VALUE to a running cluster. It omits
-// options that already have their value.
+// OptionSettings converts overrides of the form options.NAME=VALUE into settings for the next epoch of a running
+// cluster. It omits options that already have the requested value.
 func OptionSettings(c *Cluster, overrides []string) (settings []epoch.Setting, err error) {
 	seen := make(map[string]bool)
 	for _, override := range overrides {

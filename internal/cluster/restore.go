@@ -43,8 +43,9 @@ func (r *Restored) successorChainIDs() (list []uint32) {
 	return list
 }
 
-// genesisDigest returns the digest that identifies the ledger's origin in the replicas' data. If the ledger was not
-// restored, that is the argument itself. Otherwise it is a hash of the argument and of the restore's details.
+// genesisDigest returns the digest that binds a replica's stored data to the ledger's origin. The parameter own is the
+// digest of the genesis. For a restored ledger, it is hashed together with the details of the restore. Otherwise it is
+// returned unchanged.
 func (r *Restored) genesisDigest(own protocols.Digest) protocols.Digest {
 	if r.Empty() {
 		return own
@@ -59,10 +60,10 @@ func (r *Restored) genesisDigest(own protocols.Digest) protocols.Digest {
 
 // Ledger returns the initial state of a marketplace with a genesis file, or nil for other clusters.
 func (c *Cluster) Ledger() *market.Genesis {
-	if c.founding == nil {
+	if c.genesisFile == nil {
 		return nil
 	}
-	g := c.founding.Genesis()
+	g := c.genesisFile.Genesis()
 	g.Successors = c.Restored.successorChainIDs()
 	return g
 }
@@ -70,9 +71,11 @@ func (c *Cluster) Ledger() *market.Genesis {
 // FirstBackup is the first client id of the first process that takes backups.
 const FirstBackup = protocols.FirstClient + 15_000_000
 
-// backupClients returns the clients that may copy the state: the first client of each backup process. Clusters from
-// earlier releases have no backup process, so they use the load generator's last client. That client's only other job
-// is to advance ledger time, so it is free while no load runs.
+// backupClients returns the ids of the clients that may copy the state for a backup: the first client of each backup
+// process.
+//
+// Clusters created by earlier releases have no backup process, and use the load generator's last client instead. That
+// client otherwise only advances ledger time, so it is available whenever the load generator is not running.
 func (c *Cluster) backupClients() (ids protocols.Group) {
 	if c == nil {
 		return nil
@@ -87,8 +90,8 @@ func (c *Cluster) backupClients() (ids protocols.Group) {
 	return ids
 }
 
-// Keeper returns the id of a client that may copy the state for a backup (keeper), and the first client id of that
-// client's process (first).
+// Keeper selects the client that takes backups. The result keeper is that client's id. The result first is the lowest
+// client id of the same process. ok is false if the cluster has no such client.
 func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
 	ids := c.backupClients()
 	switch {
@@ -108,7 +111,8 @@ func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (
 	return newSystem(c, c.scenario, &e)
 }
 
-// backupClient is a client that submits no requests, so it has none to carry into the next epoch.
+// backupClient wraps the client that takes backups. That client submits no requests, so it has nothing to resume after
+// an epoch change.
 type backupClient struct{ protocols.Client }
 
 // Resume does nothing. It exists because package epoch requires this method if a protocol allows several outstanding
@@ -151,8 +155,8 @@ func (c *Cluster) Inheritance() (*smr.Executor, error) {
 
 // FirstChain returns the marketplace's initial chain id.
 func (c *Cluster) FirstChain() int64 {
-	if c.founding != nil {
-		return c.founding.Chain
+	if c.genesisFile != nil {
+		return c.genesisFile.Chain
 	}
 	return scenarioChainID
 }

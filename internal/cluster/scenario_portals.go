@@ -27,7 +27,8 @@ func PortalGrants(c *Cluster) []Grant {
 	return c.Portals
 }
 
-// ScenarioPortal connects the portal of a scenario to the daemon that measures it.
+// ScenarioPortal configures a portal that runs as part of an experiment. Its callbacks let the daemon measure that
+// portal.
 type ScenarioPortal struct {
 	Dir     string
 	Catalog *scenario.Catalog
@@ -43,7 +44,8 @@ type ScenarioPortal struct {
 // not link that package.
 var ServePortal func(ctx context.Context, p *ScenarioPortal) error
 
-// IsScenarioPortal reports whether dir is the node directory of a portal that serves a scenario's generated accounts.
+// IsScenarioPortal reports whether dir is the node directory of an experiment's portal. Such a portal serves the load
+// generator's accounts instead of real users.
 func IsScenarioPortal(dir string) bool {
 	n, err := LoadNode(filepath.Join(dir, NodeFile))
 	if err != nil {

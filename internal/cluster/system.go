@@ -27,17 +27,17 @@ type System struct {
 	Directory *nettcp.Directory
 	Entry     *protocols.Entry
 	Table     *protocols.MessageTable
-	// Load has the application, its agents and the loads of its clients.
+	// Load is the workload: the application, its agents, and the request generators of its clients.
 	Load *workloads.Workload
 
 	cluster             *Cluster
 	epochs              *epochTracker
-	unjournaledWorkload *workloads.Workload          // nil if the first epoch has no journal
+	unjournaledWorkload *workloads.Workload          // Load without its journal wrapper; nil if it has no journal
 	linksFromPeers      atomic.Pointer[[]epoch.Link] // see EpochExchange
 	// set for an offline replay, where a later epoch would replace the logged state
 	ignoresLaterEpochs bool
 
-	followErr error // why the cluster cannot have followers, or nil
+	followersUnsupportedErr error // why the cluster cannot have followers, or nil
 }
 
 // epochTracker holds the latest epoch that a node of this process has entered.
@@ -124,7 +124,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 		return nil, err
 	}
 	x.setTable(app.Table(x.Entry, s.Gateways != nil))
-	if c.founding != nil {
+	if c.genesisFile != nil {
 		return x, x.buildGenesisWorkload(c, s)
 	}
 	x.Load, err = workloads.New(s.Spec(), workloads.Env{
@@ -154,15 +154,15 @@ func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.
 // StorageGenesis returns the digest that binds a replica's stored data to the cluster's initial state.
 func StorageGenesis(x *System) protocols.Digest {
 	c, genesis := x.cluster, protocols.Digest{}
-	if c.founding != nil {
-		genesis = c.founding.Hash()
+	if c.genesisFile != nil {
+		genesis = c.genesisFile.Hash()
 	} else {
 		genesis = x.Load.NewApplication().Root()        // slow for a large initial state
-		if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
+		if c.WorkloadSignatures == string(auth.Batch) { // replicas that verify differently could diverge
 			genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
 		}
 	}
-	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // with the other digest, logged votes would not match their batches
+	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // logged votes are valid for only one digest version
 		genesis = sha256.Sum256(append([]byte("edgebft/batch digest/2"), genesis[:]...))
 	}
 	if c.Resolved().Edge() { // the option changes batch digests, too

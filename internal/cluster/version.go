@@ -29,6 +29,6 @@ func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 	return cmp.Or(requested, newest), nil
 }
 
-// InitialWorkloadRules returns Cluster.WorkloadRules for a new cluster of the given version. The result is at least 6,
-// because release 0.4 creates clusters of version 1 with those rules.
+// InitialWorkloadRules returns the value of Cluster.WorkloadRules for a new cluster with the given cluster version. The
+// result is never below 6, because release 0.4 already uses rules version 6 at cluster version 1.
 func InitialWorkloadRules(version int) int { return int(max(6, maxLedgerRules(uint32(version)))) }

@@ -34,7 +34,8 @@ func Freeze(l Ledger, peer uint32) error {
 	return err
 }
 
-// FreezeFormerPeers freezes the peers that a ledger opened before it was restored from a backup.
+// FreezeFormerPeers permanently ends all traffic with the peers that a ledger registered before it was restored from a
+// backup.
 func FreezeFormerPeers(l Ledger) {
 	chain := l.Chain()
 	for _, k := range l.Peers() {

@@ -60,7 +60,7 @@ func BenchmarkHub(b *testing.B) {
 
 				tx := hub.sign(user, &market.Transfer{To: admin, Amount: 1})
 				transferring = append(transferring, float64(hub.timeExecution(tx))/float64(len(tx)))
-				estimate = append(estimate, estimatePerByte())
+				estimate = append(estimate, estimateNanosPerByte())
 			}
 			for unit, values := range map[string][]float64{
 				"execute": executing, "prove": proving, "transfer": transferring, "estimate": estimate,
@@ -72,9 +72,9 @@ func BenchmarkHub(b *testing.B) {
 	}
 }
 
-// estimatePerByte returns the simulator's estimate of the execution time per byte on this machine, in nanoseconds. It
-// uses the formula of profile.Profile.Derived.
-func estimatePerByte() float64 {
+// estimateNanosPerByte returns the simulator's estimate of the execution time per byte on this machine, in nanoseconds.
+// It uses the formula of profile.Profile.Derived.
+func estimateNanosPerByte() float64 {
 	key, kB := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), make([]byte, 1000)
 	signature, start := ed25519.Sign(key, nil), time.Now()
 	ed25519.Verify(key.Public().(ed25519.PublicKey), nil, signature)

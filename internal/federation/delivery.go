@@ -13,8 +13,9 @@ import (
 // MaxPackets bounds the packets of a Delivery.
 const MaxPackets = 512
 
-// Delivery (DELIVER) proves packets and acknowledgements in a certified state of the sending ledger. It proves rows of
-// the state rather than inclusion in a block, because a block also contains rejected transactions.
+// Delivery (DELIVER) carries packets and acknowledgements to another ledger, with Merkle proofs that they are in the
+// sender's certified state. A proof of inclusion in a block would not be enough, because blocks also contain rejected
+// transactions.
 type Delivery struct {
 	Header
 	// Certificate certifies the sender's state. It belongs to the same epoch as Header.Validators.
@@ -132,14 +133,14 @@ func (d *Delivery) apply(l Ledger) (outcomes []Outcome) {
 	k := d.Receiver
 	acknowledge(l, k, d.Sender.In.Count) // do this first, to free room in the stream for returned payments
 	for i, packet := range d.Packets[len(d.Packets)-len(d.streamAfterPacket):] {
-		if !isLegitimate(l, k, &packet) {
+		if !isLegitimatePacket(l, k, &packet) {
 			freeze(l, k)
 			return outcomes
 		}
 		l.WritablePeer(k).In = d.streamAfterPacket[i]
-		take := takeReturn
+		take := receiveReturn
 		if packet.Kind == Payment {
-			take = takePayment
+			take = receivePayment
 		}
 		outcomes = append(outcomes, take(l, k, packet))
 	}

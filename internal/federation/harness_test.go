@@ -148,9 +148,9 @@ func relayAll(from, to *ledger) (moved bool) {
 	return moved
 }
 
-// settle relays operations until none are pending. It then checks that the hub's backing for each unfrozen site equals
-// that site's money.
-func settle(hub *ledger, sites ...*ledger) {
+// relayUntilSettled relays operations until none are pending. It then checks that the hub's backing for each unfrozen
+// site equals that site's money.
+func relayUntilSettled(hub *ledger, sites ...*ledger) {
 	hub.t.Helper()
 	for moved := true; moved; {
 		moved = false

@@ -40,7 +40,7 @@ func checkStream(v View, k Pair, onPending func(account uint64)) error {
 			return fmt.Errorf("packet %d is missing", s.Count+1)
 		}
 		if s = s.Extend(k, &row.Packet); s.Count == p.Acked+1 {
-			s.Head = row.Head // the previous head has been deleted
+			s.Head = row.Head // trust the first stored hash, because the preceding packet has been deleted
 		}
 		if row.Head != s.Head || s.Count == p.Out.Count && row.Head != p.Out.Head {
 			return fmt.Errorf("packet %d breaks the hash chain", s.Count)

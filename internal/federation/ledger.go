@@ -15,19 +15,22 @@ const MaxSupply = 1 << 62
 type View interface {
 	Chain() uint32
 	GenesisSupply() uint64
-	// Peers returns the keys of all peers in ascending order, including those opened under former chain ids.
+	// Peers returns the keys of all peers in ascending order. That includes peers that this ledger registered under one
+	// of its former chain ids.
 	Peers() []Pair
-	// Peer and Row return nil if the row does not exist.
+	// Peer returns the entry for a peer ledger, and Row returns a stored outgoing packet. Both return nil if the key does
+	// not exist.
 	Peer(Pair) *Peer
 	Row(RowKey) *Row
 	// Prove returns the proof for an encoded key of Table. It needs exclusive access to the state.
 	Prove(key []byte) merkle.Proof
 }
 
-// Ledger is the state that the rules change. A rule that returns an error has changed nothing.
+// Ledger gives this package write access to a ledger's state. If a function of this package returns an error, it has
+// not changed the Ledger.
 type Ledger interface {
 	View
-	// WritablePeer returns the row for writing, and creates it if necessary.
+	// WritablePeer returns a peer's entry for modification, and creates the entry if necessary.
 	WritablePeer(Pair) *Peer
 	PutRow(RowKey, Row)
 	DeleteRow(RowKey)
@@ -52,7 +55,7 @@ var (
 	ErrProof       = errors.New("invalid proof")
 )
 
-// IsHub reports whether the ledger has ever opened a site.
+// IsHub reports whether the ledger has ever registered a site as its peer.
 func IsHub(v View) bool {
 	peers := v.Peers()
 	return len(peers) > 0 && v.Peer(peers[0]).IsSite(peers[0])
@@ -85,7 +88,7 @@ func Supply(v View) uint64 {
 	return supply
 }
 
-// Held returns the part of Supply that is in backings or unclaimed.
+// Held returns the part of Supply that is in no account: the collateral held for sites, and the unclaimed money.
 func Held(v View) (total uint64) {
 	for _, k := range v.Peers() {
 		p := v.Peer(k)

@@ -30,7 +30,7 @@ type Header struct {
 type Operation interface {
 	Encode() []byte
 	header() *Header
-	// advances reports whether the operation, if valid, changes the peer's row.
+	// advances reports whether the operation, if valid, would change p, the receiver's entry for the sender.
 	advances(p *Peer) bool
 	verify(p *Peer, verify protocols.Verify) error
 	apply(l Ledger) []Outcome

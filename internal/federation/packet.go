@@ -14,7 +14,7 @@ type Kind uint8
 const (
 	Payment           Kind = iota + 1
 	ReturnUnknownKey       // no account at the destination has the key
-	ReturnUnknownSite      // the hub has not opened the destination
+	ReturnUnknownSite      // the destination is not a registered site of the hub
 	ReturnFrozen           // the hub has frozen the destination
 	ReturnBacklog          // the hub's stream to the destination is full
 )

@@ -5,10 +5,11 @@ package federation
 // Table is the number of the state's table that holds peers and packets.
 const Table = 0x20
 
-// Pair is the key of a Peer: the chain ids of the ledger that holds the row, and of the peer.
+// Pair is the key of a [Peer] entry. Local is the chain id of the ledger that stores the entry, and Remote is the
+// peer's chain id.
 type Pair struct{ Local, Remote uint32 }
 
-// Reverse returns the key of the peer's row about this ledger.
+// Reverse swaps the two chain ids. The result is the key under which the peer stores its entry for this ledger.
 func (k Pair) Reverse() Pair { return Pair{k.Remote, k.Local} }
 
 // Append appends the key's encoding.
@@ -63,7 +64,8 @@ const PeerSize = 253
 // IsSite reports whether the peer is a site. If so, the local ledger is its hub.
 func (p *Peer) IsSite(k Pair) bool { return p.Terms.Site.Chain == k.Remote }
 
-// Backing returns the money that a hub holds for a site. It is 0 for a frozen site, and in a site's row about its hub.
+// Backing returns the money that the hub holds as collateral for the site p. It returns 0 if p is frozen, or if p is a
+// hub.
 func (p *Peer) Backing(k Pair) uint64 {
 	if p.Frozen || !p.IsSite(k) {
 		return 0

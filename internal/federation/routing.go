@@ -68,8 +68,8 @@ func notifyHandedOver(l Ledger, k RowKey) {
 
 func (p *Packet) isPaymentFrom(chain uint32) bool { return p.Kind == Payment && p.From == chain }
 
-// isLegitimate reports whether a correct peer can send this packet next.
-func isLegitimate(v View, k Pair, packet *Packet) bool {
+// isLegitimatePacket reports whether a correct peer can send this packet next.
+func isLegitimatePacket(v View, k Pair, packet *Packet) bool {
 	source, destination := packet.route()
 	if packet.Amount == 0 || source == destination {
 		return false
@@ -80,8 +80,8 @@ func isLegitimate(v View, k Pair, packet *Packet) bool {
 	return destination == k.Local && packet.Amount <= MaxSupply-Supply(v)
 }
 
-// takePayment credits, forwards or returns a payment from a peer.
-func takePayment(l Ledger, from Pair, p Packet) Outcome {
+// receivePayment credits, forwards or returns a payment from a peer.
+func receivePayment(l Ledger, from Pair, p Packet) Outcome {
 	if p.To == l.Chain() {
 		if l.Credit(l.AccountOf(p.Key), p.Amount) {
 			return Credited
@@ -106,9 +106,9 @@ func takePayment(l Ledger, from Pair, p Packet) Outcome {
 	return LeftUnclaimed
 }
 
-// takeReturn refunds or forwards a returned payment from a peer. If neither is possible, the money becomes unclaimed;
-// it never bounces a second time.
-func takeReturn(l Ledger, from Pair, p Packet) Outcome {
+// receiveReturn refunds or forwards a returned payment from a peer. If neither is possible, the money becomes
+// unclaimed; it never bounces a second time.
+func receiveReturn(l Ledger, from Pair, p Packet) Outcome {
 	owner := Pair{l.Chain(), p.From}
 	if p.From == l.Chain() && l.Credit(p.Account, p.Amount) {
 		return Refunded

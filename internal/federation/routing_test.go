@@ -34,7 +34,7 @@ func TestPaymentsEndOnce(t *testing.T) {
 			from.mustSubmit(user, &market.RemoteTransfer{Chain: c.to, Key: a.key(c.key), Amount: 7})
 			require.EqualValues(t, initialFunds-7, from.account(user).Balance)
 			require.EqualValues(t, 1, from.account(user).Open)
-			settle(hub, a, b)
+			relayUntilSettled(hub, a, b)
 
 			last, balance, outcome := from, initialFunds, federation.Refunded
 			if c.endsAs == federation.Payment {
@@ -53,7 +53,7 @@ func TestFullStreamsBlockNoOtherDestination(t *testing.T) {
 	hub, a, b := newFederation(t, window)
 	a.pay(b, window)
 	require.Equal(t, market.ErrPeerBacklog, a.submit(user, &market.RemoteTransfer{Chain: 1, Amount: 1}))
-	settle(hub, a)
+	relayUntilSettled(hub, a)
 
 	// Site b acknowledges nothing, and sends payments that the hub must return.
 	bad := federation.Packet{Kind: federation.Payment, From: b.Chain(), To: hub.Chain(), Amount: 1}
@@ -66,7 +66,7 @@ func TestFullStreamsBlockNoOtherDestination(t *testing.T) {
 
 	a.pay(b, 1)
 	a.pay(hub, 1)
-	settle(hub, a)
+	relayUntilSettled(hub, a)
 	require.Equal(t, federation.ReturnBacklog, a.receipts[0].Kind)
 	require.EqualValues(t, initialFunds+1, hub.account(user).Balance)
 }
@@ -88,7 +88,7 @@ func TestByzantineSiteTakesAtMostItsBacking(t *testing.T) {
 			require.True(t, hub.peerRow(a).Frozen)
 			require.Equal(t, market.ErrPeerFrozen, hub.applyRelayed(a.forge(hub, 0, theft)))
 			b.pay(a, 1)
-			settle(hub, b)
+			relayUntilSettled(hub, b)
 			require.EqualValues(t, 2*initialFunds-10, b.account(user).Balance)
 			require.Equal(t, federation.ReturnFrozen, b.receipts[1].Kind)
 
@@ -117,7 +117,7 @@ func TestFreezeReachesThePeerAfterItsPackets(t *testing.T) {
 	hub.mustSubmit(admin, &market.PeerFreeze{Peer: a.Chain()})
 	require.Equal(t, market.OK, a.applyRelayed(hub.nextOperation(a, 1)))
 	require.False(t, a.peerRow(hub).Frozen)
-	settle(hub, a)
+	relayUntilSettled(hub, a)
 	require.EqualValues(t, initialFunds+1, a.account(user).Balance)
 	require.EqualValues(t, initialFunds+2, hub.peerRow(a).Unclaimed, "the site's money and its pending payment")
 	require.Equal(t, market.ErrPeerFrozen, a.submit(user, &market.RemoteTransfer{Chain: 1, Amount: 1}))
@@ -132,7 +132,7 @@ func TestAllValidatorsAreReplacedDuringAnOutage(t *testing.T) {
 		hub.cluster.Reconfigure()
 		site.cluster.Reconfigure()
 	}
-	settle(hub, site)
+	relayUntilSettled(hub, site)
 	require.EqualValues(t, initialFunds+2, hub.account(user).Balance)
 }
 
@@ -141,7 +141,7 @@ func TestRestoredSiteIsANewPeer(t *testing.T) {
 	a.pay(b, 1)
 	restored := a.restoreFromBackup(4)
 	a.pay(b, 2) // these payments are not in the backup
-	settle(hub, a, b)
+	relayUntilSettled(hub, a, b)
 	require.Equal(t, market.ErrPeerUnknown, restored.submit(user, &market.RemoteTransfer{Chain: 3, Amount: 1}))
 
 	hub.mustSubmit(admin, &market.PeerFreeze{Peer: a.Chain()})
@@ -149,7 +149,7 @@ func TestRestoredSiteIsANewPeer(t *testing.T) {
 	require.Equal(t, market.ErrPeerExists, hub.submit(admin, siteOpenTx(hub, a, 8)))
 	openSite(hub, restored, 8)
 	restored.pay(b, 1)
-	settle(hub, restored, b)
+	relayUntilSettled(hub, restored, b)
 	require.EqualValues(t, initialFunds+4, b.account(user).Balance, "the payment in the backup is not sent again")
 }
 
@@ -161,6 +161,6 @@ func TestRestoredHubReopensItsSites(t *testing.T) {
 	a.mustSubmit(admin, &market.PeerFreeze{Peer: old.Chain()})
 	openSite(hub, a, 8)
 	a.pay(hub, 1)
-	settle(hub, a)
+	relayUntilSettled(hub, a)
 	require.EqualValues(t, initialFunds+1, hub.account(user).Balance)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// MaxLinks bounds the links of an Update.
+// MaxLinks is the maximum number of epoch changes that one Update can prove.
 const MaxLinks = 16
 
 // Update (UPDATE) proves a peer's reconfigurations, so that the receiving ledger stores the peer's new validators.

@@ -30,7 +30,7 @@ type backlog struct {
 	blocks         []*queuedBlock // ascending
 	bytes          int
 	startedBlocks  int // number of leading blocks whose checks have started
-	signatureCount int // number of signatures in the started blocks
+	signatureCount int // number of signatures in the blocks whose checks have started
 }
 
 type queuedBlock struct {
@@ -42,7 +42,7 @@ type queuedBlock struct {
 
 	checks         []protocols.SigCheck
 	checkID        uint64 // id of the pending Env.Check, or 0
-	invalidIndexes []int  // indexes within the batch, where this block's signatures begin at checkOffset
+	invalidIndexes []int  // invalid signatures of the whole batch; this block's indexes start at checkOffset
 	checkOffset    int
 }
 

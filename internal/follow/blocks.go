@@ -108,8 +108,8 @@ func (a *blockAssembly) hold(s verifiedPiece) {
 // restart discards the partially assembled next block.
 func (a *blockAssembly) restart() { a.requests, a.pieces, a.needsEncoding = nil, nil, false }
 
-// drainWaitingPieces appends the buffered out-of-order pieces that have become next in line. Their blocks count towards
-// Status.Offered, because pulled pieces never arrive out of order.
+// drainWaitingPieces processes the buffered out-of-order pieces whose predecessors have now arrived. Only gossip
+// delivers pieces out of order, so the resulting blocks are counted in Status.Offered.
 func (f *Follower) drainWaitingPieces() {
 	for a := &f.nextBlock; len(a.waitingPieces) > 0 && a.waitingPieces[0].start <= f.position(); {
 		s := a.waitingPieces[0]

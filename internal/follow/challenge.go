@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// challengePeriod is the time between two challenges while no read is waiting.
+	// challengePeriod is the interval at which a follower requests a new proof of its state's age, unless a waiting read
+	// needs a proof sooner.
 	challengePeriod = 2 * time.Second
 	// challengeTTL is how long answers to a challenge are accepted.
 	challengeTTL  = 30 * time.Second
@@ -34,7 +35,8 @@ const (
 	routeCount
 )
 
-// prover obtains the proofs of age for a follower and its peers.
+// prover obtains signed proofs from the validators of how fresh a state is. It does so for this follower, and on behalf
+// of the peers that ask it.
 type prover struct {
 	challenges                 []*challenge // oldest first
 	startedAt, lastChallengeAt protocols.Time
@@ -42,8 +44,8 @@ type prover struct {
 	epoch                      uint64
 	sawQuorum                  bool
 
-	// bounds tracks the proved age separately for each route. Proofs from a second peer thus do not hide that the usual
-	// route still fails, and the second peer keeps being asked.
+	// bounds tracks the state's proved age separately for usualRoute and secondRoute. With a single value, a proof from
+	// the second route would hide that the usual route still fails, and the follower would stop using the second route.
 	bounds    [routeCount]ageBound
 	vouchedAt optionalTime
 
@@ -62,7 +64,8 @@ type challenge struct {
 	answeredRanks smr.Bitset // ranks of the replicas that have answered
 	vouchers      []Voucher  // valid answers of replicas, by ascending position
 
-	// bestProof is the proof with the lowest ledger position so far, which is stored in the field position.
+	// bestProof is the proof that requires the lowest ledger position, among those received so far. The field position
+	// holds that ledger position.
 	bestProof    *AgeProof
 	position     uint64
 	firstProofAt protocols.Time
@@ -86,7 +89,8 @@ func (f *Follower) startProver() {
 	p.startedAt, p.lastChallengeAt, p.urgent = f.env.Now(), f.env.Now().Add(-challengePeriod), f.cfg.ProveAge
 }
 
-// advanceProver updates the age, answers peers, and sends the next challenge if one is due.
+// advanceProver updates the proved age of the state, and answers the peers that wait for a proof of age. It then
+// requests a new proof if one is due.
 func (f *Follower) advanceProver() {
 	p := &f.prover
 	if p.epoch != f.epoch() { // drop pending proofs, whose signers may have retired
@@ -150,7 +154,8 @@ func (f *Follower) sendChallenge() {
 		return
 	}
 	if f.cfg.Reader {
-		// Relays ask each other, so an urgent request would trigger further urgent requests forever.
+		// Do not mark the second request as urgent. Relays send such requests to each other, so each urgent request would
+		// trigger another one, forever.
 		urgent = false
 		ask(secondRoute, f.contactPeer)
 	} else if f.peers.witness != f.upstream.peer {
@@ -216,7 +221,8 @@ func (f *Follower) onProofReply(from protocols.NodeID, id uint64, m protocols.Wi
 			case *Links:
 				f.onLinks(c.calls[route], m)
 			case *AgeProof:
-				if m.Epoch != f.epoch() || len(m.Path) > maxNoncePath { // useless, but the peer may be correct
+				// ignore the proof without blaming the peer, who may be correct
+				if m.Epoch != f.epoch() || len(m.Path) > maxNoncePath {
 					break
 				}
 				if err := m.Verify(f.env.Auth(), f.trail.Record(), c.nonce); err != nil {
@@ -270,7 +276,7 @@ func (m *AgeProof) Position(trail *epoch.Trail) uint64 {
 	return position
 }
 
-// acceptProof records a valid proof.
+// acceptProof records a verified proof of the state's age, which answers challenge c.
 func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
 	position := m.Position(f.trail)
 	if c.bestProof == nil {

@@ -54,7 +54,7 @@ type Config struct {
 	// returns false, this follower's replies report no contact with a validator. Peers without proofs of age rely on
 	// these reports to detect an outage.
 	HasQuorum func() bool
-	// Beside is the member id of the replica that is asked first.
+	// Beside is the member id of the replica that the follower asks first when it reads from the replicas.
 	Beside protocols.NodeID
 	// Known returns the epoch links that the host has stored or received. The follower calls it once a second, and
 	// verifies the links.
@@ -92,7 +92,7 @@ type Config struct {
 
 // Status is a follower's report for operators.
 type Status struct {
-	// Role and Standing are set by the owner of the follower.
+	// The Follower leaves Role and Standing empty. The node that embeds the Follower fills them in.
 	Role     string `json:"role"`
 	Standing string `json:"standing,omitempty"`
 	// Applied is the number of operations in the state, and Root its root in hexadecimal, empty at genesis.

@@ -17,7 +17,7 @@ const NoteRepeatedEpochs = "a peer repeats an epoch exchange without progress; c
 // only a fallback, because a replica also sends its links in reply to any message from an earlier epoch.
 const maxLinkRequestInterval = 8 * time.Second
 
-// epochLimits throttles the peers that request or send the same links again and again.
+// epochLimits throttles the peers that repeatedly request or send the same proofs of epoch changes.
 type epochLimits struct {
 	served, received backoff.Repeats[protocols.NodeID]
 }
@@ -30,7 +30,8 @@ func (f *Follower) allowExchange(r *backoff.Repeats[protocols.NodeID], peer prot
 	return ok
 }
 
-// limitLinks replaces a reply of type EPOCHS by a refusal if the peer has had these links too often.
+// limitLinks rate-limits EPOCHS replies. It returns a refusal if the peer has already been sent the same epoch links
+// too often. Otherwise it returns reply unchanged.
 func (f *Follower) limitLinks(to protocols.NodeID, reply protocols.WireMessage) protocols.WireMessage {
 	m, ok := reply.(*Links)
 	if !ok || f.allowExchange(&f.epochLimits.served, to, f.epoch()+m.Links[0].Record.Epoch) {
@@ -40,8 +41,9 @@ func (f *Follower) limitLinks(to protocols.NodeID, reply protocols.WireMessage) 
 		m.Links[0].Record.Epoch, backoff.FreeRepeats)
 }
 
-// admitLinks reports whether a peer's links are worth verifying. Valid new links advance the epoch, so only senders
-// of invalid links reach the limit.
+// admitLinks reports whether the follower should verify the epoch links that a peer has sent. The links must lead to a
+// later epoch, and the peer must be within its rate limit. Each new epoch resets that limit, so it only affects senders
+// of invalid links.
 func (f *Follower) admitLinks(from protocols.NodeID, links []epoch.Link) bool {
 	return len(links) > 0 && links[len(links)-1].Record.Epoch > f.epoch() &&
 		f.allowExchange(&f.epochLimits.received, from, f.epoch())

@@ -18,7 +18,7 @@ func TestRepeatedEpochExchangesBackOff(t *testing.T) {
 	for _, limiter := range []string{"server", "requester"} {
 		w := newWorld(t)
 		relay := w.addRelay()
-		relay.links = []epoch.Link{{Record: epoch.Record{Epoch: 1}}} // like a link from another cluster
+		relay.links = []epoch.Link{{Record: epoch.Record{Epoch: 1}}} // fails verification, as another cluster's link would
 		leaf := w.addLeaf(relay)
 		limits, other := relay, leaf
 		if limiter == "requester" {

@@ -13,7 +13,7 @@ import (
 // Trail returns the verified chain of epochs, for reading.
 func (f *Follower) Trail() *epoch.Trail { return f.trail }
 
-// Links returns the verified links. They must not be modified.
+// Links returns the verified proofs of all epoch changes, one link per change. They must not be modified.
 func (f *Follower) Links() []epoch.Link { return slices.Clip(f.links) }
 
 func (f *Follower) epoch() uint64 { return uint64(len(f.links)) }
@@ -79,8 +79,8 @@ func (f *Follower) onLinks(c call, m *Links) bool {
 	return f.epoch() > c.epoch
 }
 
-// linksFrom returns an EPOCHS reply with the links after peerEpoch. The reply holds as many links as fit in
-// minReplyBytes, but at least one.
+// linksFrom returns an EPOCHS reply that proves the epoch changes after peerEpoch, with one link per change. The reply
+// holds as many links as fit in minReplyBytes, but at least one.
 func (f *Follower) linksFrom(id, peerEpoch uint64) *Links {
 	links, n := f.links[peerEpoch:], 1
 	for size := links[0].Msgsize(); n < len(links); n++ {

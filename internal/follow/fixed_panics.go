@@ -28,7 +28,7 @@ func (m *machine) skipFixedPanics(
 	}
 	parts := m.userParts(requests)
 	attempts := max(maxSkipAttempts, min(len(parts), maxSingleAttempts))
-	subsets := [][]operationPart{nil} // in the order of parts; each subset is tried when it is added
+	subsets := [][]operationPart{nil} // breadth-first queue of the subsets tried so far, each sorted like parts
 	for next := 0; next < len(subsets); next++ {
 		base, first := subsets[next], 0
 		if len(base) > 0 {

@@ -49,7 +49,7 @@ type Follower struct {
 
 	mismatch       *mismatch // while this is set, the field stopped is true
 	stateDiscarded bool      // the follower waits for a state that current validators certified
-	forgeableUpTo  uint64    // the last position of any piece that retired keys may have signed
+	forgeableUpTo  uint64    // received data up to this ledger position may have been signed with retired keys
 
 	lag         lag
 	peers       peers
@@ -254,7 +254,8 @@ func (f *Follower) countForgery(from protocols.NodeID) {
 	s.Suspects = s.Suspects[max(0, len(s.Suspects)-maxSuspects):]
 }
 
-// noteAnswer records a reply that brought no data.
+// noteAnswer handles a reply without data. If Config.Sources is set, such a reply counts as contact with a validator
+// only if it comes from one of those peers.
 func (f *Follower) noteAnswer(peer protocols.NodeID, ageMS uint32) {
 	if f.cfg.Sources == nil || slices.Contains(f.cfg.Sources(), peer) {
 		f.noteContact(peer, ageMS)

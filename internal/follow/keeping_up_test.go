@@ -44,8 +44,8 @@ func TestPatientFollowerDoesNotWaitForMoreThanGossipCarries(t *testing.T) {
 	require.InDelta(t, w.state.version, n.Status().Applied, maxAwaitedBytes/size)
 }
 
-// A leaf must abandon a relay that delivers all blocks, but always just before the timeout. Each such reply would raise
-// the timeout further.
+// A slow relay delivers every block just before the timeout, so each reply raises the timeout further. A follower must
+// still switch to another relay.
 func TestLeafLeavesARelayThatAnswersJustInTime(t *testing.T) {
 	w := newWorld(t)
 	slow, correct := w.addRelay(), w.addRelay()

@@ -13,9 +13,9 @@ const (
 	// defaultLagGrace is how long an upstream may lack a block that is known to exist.
 	defaultLagGrace = 3 * time.Second
 	maxSightings    = 16
-	// maxAwaitedBytes bounds the estimated size of the blocks that a follower waits for gossip to deliver. Blocks
-	// beyond this bound are pulled at once. Otherwise, if the ledger grew faster than gossip delivers it, peers could
-	// evict blocks before the follower pulls them.
+	// maxAwaitedBytes limits how far a follower may fall behind while it waits for gossip, in estimated bytes of blocks.
+	// Beyond this limit, it pulls blocks at once. The limit matters if the ledger grows faster than gossip can deliver
+	// it: peers could then evict blocks before the follower has pulled them.
 	maxAwaitedBytes = 4 << 20
 )
 

@@ -67,7 +67,8 @@ func (m *machine) Apply(
 	return nil
 }
 
-// execute applies the requests of the next block, without the skipped parts, and returns the root.
+// execute applies the requests of the next block, and returns the new state root. The operations listed in skipped are
+// treated as if they had panicked.
 func (m *machine) execute(
 	a protocols.Auth, requests []protocols.Request, at func(uint64) *epoch.Record, skipped []operationPart,
 ) protocols.Digest {

@@ -17,9 +17,9 @@ const maxNoOpsInFlight = 48
 // padder completes an unfinished block with no-ops, because only whole blocks are certified.
 type padder struct {
 	head     uint64        // Status.Head at the last tick
-	idleTime time.Duration // since the last new block or query
+	idleTime time.Duration // time since the last new block, or the last query about an unfinished block
 
-	answersNeeded int             // answers still needed for the query, out of f+1
+	answersNeeded int             // replicas that must still report an unfinished block; starts at f+1
 	answeredBy    protocols.Group // replicas that reported an unfinished block
 	blockLength   uint32
 	missingNoOps  uint32 // no-ops still to order; starts at the largest number that a replica reported

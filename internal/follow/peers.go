@@ -14,17 +14,18 @@ import (
 const (
 	// peekPeriod is the interval between PEEKs to the witness, a peer other than the upstream.
 	peekPeriod = 3 * time.Second
-	// witnessRotation is the maximum time for which the same peer stays the witness.
+	// witnessRotation is the maximum time for which the follower uses the same peer (the witness) to check that its
+	// upstream withholds no blocks.
 	witnessRotation = 30 * time.Second
 	// preferredTries is the number of preferred peers that must fail in a row before costlier sources are used.
 	preferredTries = 3
 )
 
-// peers holds the candidates for the upstream.
+// peers tracks the nodes from which a follower can pull blocks. One of them at a time is chosen as the upstream.
 type peers struct {
 	preferred, fallback  protocols.Group
-	tried                protocols.Group  // peers that failed in the current pass
-	peerAhead            protocols.NodeID // the last peer that showed a later certificate
+	tried                protocols.Group  // peers that have failed as the upstream; cleared once all have been tried
+	peerAhead            protocols.NodeID // the last peer whose certificate showed that it is ahead of this follower
 	barred, barredByHint protocols.Group  // relays to avoid, from SetBarred and from the last HEAD respectively
 
 	peeks          recentCalls // recent PEEKs and urgent PULLs
@@ -101,7 +102,7 @@ func (f *Follower) chooseUpstream() protocols.NodeID {
 	const (
 		preferred = iota
 		fallback
-		remaining // preferred peers after preferredTries failures
+		remaining // the untried preferred peers, demoted once preferredTries peers have failed
 		barred
 		suspected
 	)
@@ -182,8 +183,8 @@ func (f *Follower) nextWitness() protocols.NodeID {
 	return p.witness
 }
 
-// Inquire asks a node that seems to be ahead for its links and its latest certificate. At most four nodes are asked per
-// second.
+// Inquire asks a node that seems to be ahead for any new epochs, and for its latest certificate. At most four nodes are
+// asked per second.
 func (f *Follower) Inquire(peer protocols.NodeID) {
 	if p := &f.peers; len(p.inquiredPeers) < len(p.peeks)/2 && !slices.Contains(p.inquiredPeers, peer) {
 		p.inquiredPeers = append(p.inquiredPeers, peer)
@@ -216,7 +217,8 @@ func (f *Follower) onPeekReply(c call, m protocols.WireMessage) {
 }
 
 // onLatestCertificate handles a peer's latest certificate, and reports whether it is valid and ahead of this follower.
-// A correct peer sends its links first, so a certificate of an unknown epoch is a forgery.
+// A certificate of an unknown epoch is treated as a forgery, because a correct peer would first have sent the proof of
+// that epoch.
 func (f *Follower) onLatestCertificate(from protocols.NodeID, c *smr.Certificate) bool {
 	if c == nil || c.Applied <= f.position() {
 		return false

@@ -43,8 +43,9 @@ func (f *Follower) verifyPiece(p *Piece, encoded []byte) (verifiedPiece, error) 
 	if err := f.verify(c); err != nil {
 		return verifiedPiece{}, err
 	}
-	// A Merkle path does not authenticate the number of requests in a block. Only blocks of the configured length are
-	// therefore split, and a piece with a path implies that length.
+	// Determine the number of requests in the block, which a Merkle path does not authenticate. A piece without a path is
+	// a whole block. A piece with a path belongs to a block of the configured length, because other blocks are never
+	// split.
 	total := uint64(len(p.Requests))
 	if len(p.Proof) > 0 {
 		total = f.blockLength(c)
@@ -66,7 +67,7 @@ func (f *Follower) verify(c *smr.Certificate) error {
 		slices.EqualFunc(v.Signatures, c.Signatures, bytes.Equal) {
 		return nil
 	}
-	if c.Block.IsZero() { // a backup's certificate, from which no block continues
+	if c.Block.IsZero() { // this certificate was made for a backup of the state, so no block follows it
 		return fmt.Errorf("certificate: no block ends at %d", c.Applied)
 	}
 	err := f.trail.Certified(c, f.env.Auth())

@@ -23,7 +23,8 @@ const (
 type GetProof struct {
 	ID, Epoch uint64
 	Nonce     protocols.Digest
-	// Urgent means that a read is waiting, so the peer does not wait for its regular challenge.
+	// Urgent asks the peer to contact the validators without waiting for its next periodic challenge. It is set if a
+	// client's read is waiting for the proof.
 	Urgent bool
 }
 
@@ -35,7 +36,7 @@ type AgeProof struct {
 	Vouchers []Voucher
 }
 
-// Voucher is the VOUCH of one replica, which is identified by its rank.
+// Voucher is one replica's signed answer to a challenge (VOUCH). Rank is the replica's index among the epoch's members.
 type Voucher struct {
 	Rank      protocols.NodeID
 	Position  uint64

@@ -125,7 +125,7 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 			u.notBefore = c.sentAt.Add(retryDelay)
 		} else if m.Latest != nil || !u.request.Wait {
 			u.adaptToReplyTime(f.since(c.sentAt), m.Latest != nil)
-		} else { // the time includes the wait for a block, so it can only shorten the timeout
+		} else { // the reply time includes the peer's wait for a new block, so do not let it raise the timeout
 			u.timeout = min(u.timeout, u.timeoutAfter(f.since(c.sentAt)))
 		}
 		return
@@ -171,8 +171,8 @@ func (f *Follower) onLateReply(c call, m protocols.WireMessage) {
 	}
 }
 
-// adaptToReplyTime adjusts the timeout and the size limit of replies, given how long the last reply took. The parameter
-// full is true if that reply reached the size limit.
+// adaptToReplyTime adjusts the PULL timeout and the maximum reply size. took is the round-trip time of the last PULL,
+// and full is true if its reply had the maximum size.
 func (u *upstream) adaptToReplyTime(took time.Duration, full bool) {
 	u.timeout = u.timeoutAfter(took)
 	switch {
@@ -228,7 +228,8 @@ func (f *Follower) escalate() {
 	}
 }
 
-// resetFailures ends a series of failures.
+// resetFailures clears the record of failed pulls, so that all peers become candidates again. It also stops any
+// fallback to reading from the replicas, unless a discarded state must still be replaced.
 func (f *Follower) resetFailures() {
 	u, p := &f.upstream, &f.peers
 	u.failures, u.notBefore, p.tried, f.transfer.stateHolders = 0, 0, p.tried[:0], nil

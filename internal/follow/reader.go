@@ -19,7 +19,8 @@ const (
 	remotePollInterval = 500 * time.Millisecond
 )
 
-// reader reads from the replicas of one epoch, which it addresses by rank.
+// reader fetches blocks and states directly from the replicas of one epoch. It addresses each replica by its index
+// among the epoch's members.
 type reader struct {
 	smr.Reader
 	env                *readerEnv
@@ -101,8 +102,8 @@ func (f *Follower) onReplicaMessage(e *protocols.Envelope, m protocols.Message) 
 	}
 }
 
-// tickReader asks a random replica for new epoch links. A follower that runs in a replica's process also asks that
-// replica, which may have joined in an epoch that the follower has not seen yet.
+// tickReader asks a random replica whether there are new epochs. If the follower runs in a replica's process, it also
+// asks that local replica. The local replica may have joined in an epoch that the follower has not seen yet.
 func (f *Follower) tickReader() {
 	if f.reader == nil || !f.cfg.Reconfigurable {
 		return

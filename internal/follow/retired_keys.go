@@ -12,20 +12,20 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// inquiryTicks is the number of ticks that a follower with a mismatch waits for new epoch links, after it has asked its
-// last peer.
+// inquiryTicks applies after the Machine has rejected a certified block, when the follower asks its peers whether that
+// block's epoch has ended. It is the number of ticks to wait for an answer after the last peer was asked.
 const inquiryTicks = 3
 
 var errDiscarded = errors.New("the state may have been forged with retired keys; it was discarded and is being fetched again")
 
-// mismatch describes a certified block that the Machine has rejected. The block may have been forged with retired keys.
-// Before the follower stops permanently, it therefore asks all its peers, or else the replicas, whether the block's
-// epoch has ended.
+// mismatch records a certified block that the Machine has rejected. Normally the follower must then stop permanently.
+// However, the block may have been forged with the keys of retired validators. The follower therefore first asks
+// whether the block's epoch has ended. It asks all its peers, or else the replicas.
 type mismatch struct {
 	certificate  *smr.Certificate
 	err          error
 	unaskedPeers protocols.Group
-	ticksWaited  int // since the last peer was asked
+	ticksWaited  int // ticks since the last peer was asked for new epochs
 }
 
 // Confirmed returns an error if the state could have been forged with the keys of retired validators. Such a state must
@@ -90,7 +90,7 @@ func (f *Follower) tickMismatch() {
 // argument is the follower's epoch before those links arrived.
 func (f *Follower) recheckAfterEpoch(ended uint64) {
 	end := f.links[ended].Applied
-	if f.mismatch != nil { // an earlier piece of the rejected block may have had other signers than its last one
+	if f.mismatch != nil { // the rejected block's pieces may have different signers, so any piece may be forged
 		f.forgeableUpTo = max(f.forgeableUpTo, end)
 	}
 	switch {
@@ -101,7 +101,7 @@ func (f *Follower) recheckAfterEpoch(ended uint64) {
 	case f.status.Head > max(end, f.stateCert.Applied):
 		f.dropUnapplied()
 	case len(f.nextBlock.requests) > 0 || len(f.nextBlock.waitingPieces) > 0 || len(f.backlog.blocks) > 0:
-		f.forgeableUpTo = end // the signers of the buffered pieces may have retired since
+		f.forgeableUpTo = end // the buffered pieces may be signed by validators that have just retired
 	}
 }
 
@@ -146,8 +146,9 @@ func (f *Follower) tickDiscarded() {
 	}
 }
 
-// admitState returns an error if the follower has discarded its state and c is not from current validators. c must
-// already have been verified.
+// admitState returns an error if the follower must not adopt the state that c certifies. After discarding a possibly
+// forged state, the follower accepts only a state that current validators have certified. c must already have been
+// verified.
 func (f *Follower) admitState(c *smr.Certificate) error {
 	if f.stateDiscarded {
 		return f.trail.Current(c)

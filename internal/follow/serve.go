@@ -31,7 +31,7 @@ type server struct {
 	accounts    []*peerAccount // in order of arrival
 	byPeer      map[protocols.NodeID]*peerAccount
 	subscribers int
-	hasNewData  bool // a block or an epoch arrived since the parked requests were last checked
+	hasNewData  bool // a block or an epoch has arrived since the waiting PULLs were last checked
 	snapshot    snapshot
 }
 
@@ -40,7 +40,7 @@ type peerAccount struct {
 	spentBytes    int // bytes
 	opsInFlight   int // operations in flight
 	subscribed    bool
-	lastRequestAt protocols.Time // of the last request other than PEEK
+	lastRequestAt protocols.Time // time of the peer's last request other than PEEK and GET-PROOF
 
 	parkedPull *Pull
 	parkedAt   protocols.Time
@@ -123,8 +123,8 @@ func (f *Follower) refuse(id uint64, format string, args ...any) *Refused {
 	return &Refused{ID: id, Reason: reason[:min(len(reason), maxReason)]}
 }
 
-// latestCertificate returns the certificate of the state, or nil at genesis and while the links that prove it are
-// missing.
+// latestCertificate returns the certificate of the follower's state. It returns nil at genesis, and if the follower
+// cannot yet prove the certificate's epoch.
 func (f *Follower) latestCertificate() *smr.Certificate {
 	if len(f.stateCert.Signers) == 0 || f.stateCert.Epoch > f.epoch() {
 		return nil

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// betterProofWait is how long a follower waits for a better proof of age if the proof's position is beyond all
-	// known certificates. A Byzantine replica may have inflated that position, and each peer's request can be answered
-	// only once.
+	// betterProofWait is how long a follower delays passing a doubtful proof of age to its peers. A proof is doubtful if
+	// its ledger position is beyond all known certificates, because a Byzantine replica may have inflated that position.
+	// Each peer's request can be answered only once, so it is worth waiting for a better proof.
 	betterProofWait = 5 * time.Second
-	// proofTimeout is how long a request waits for any proof.
+	// proofTimeout is how long a peer's GET-PROOF request may wait for a proof of age.
 	proofTimeout = 10 * time.Second
-	// maxProofRequests bounds the unanswered requests of one peer.
+	// maxProofRequests is the maximum number of unanswered GET-PROOF requests per peer.
 	maxProofRequests = 32
 )
 

@@ -62,7 +62,8 @@ func TestSnapshotIsSharedUntilItsBlocksArePruned(t *testing.T) {
 		"offset 1 of state 4 is not available")
 }
 
-// Every request gets one decodable reply, and no input leads to a state other than the certified one.
+// A follower must answer every fuzzed request with exactly one decodable reply. No fuzzed message may make its state
+// differ from the certified state.
 func FuzzFollower(f *testing.F) {
 	block := newWorld(f).certifyNextBlock(8)
 	for _, mt := range MessageTypes() {

@@ -27,7 +27,8 @@ const (
 	minBackgroundBytes = 1 << 20
 )
 
-// snapshot is the state that a follower serves. All peers share one, so that requests cannot force repeated work.
+// snapshot is a serialized state that a follower serves to its peers. All peers share the same snapshot, so that their
+// requests cannot force repeated serialization.
 type snapshot struct {
 	certificate           *smr.Certificate
 	data                  protocols.State // nil if there is no snapshot
@@ -84,7 +85,8 @@ func (f *Follower) needsSnapshot() bool {
 	if s.isBeingWritten() {
 		return false
 	}
-	if f.trail.Current(s.certificate) != nil && f.Confirmed() == nil { // peers may reject its retired signers
+	// retired validators signed it, so peers may reject it
+	if f.trail.Current(s.certificate) != nil && f.Confirmed() == nil {
 		return true
 	}
 	next, _ := f.store.read(s.certificate.Applied, f.stateCert.Applied, 0)

@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-type viewingJournal struct{ journal }
+type journalWithViews struct{ journal }
 
-func (j *viewingJournal) Snapshot(w io.Writer) error {
+func (j *journalWithViews) Snapshot(w io.Writer) error {
 	frozen := j.journal
 	return view.Write(w, minBackgroundBytes, frozen.Snapshot)
 }
@@ -34,7 +34,7 @@ func (s *slowState) Busy() bool                                     { return s.e
 func TestRelayExecutesWhileItsSnapshotIsWritten(t *testing.T) {
 	w, state := newWorld(t), new(slowState)
 	relay := w.add(Config{
-		Retain: 25_000 * testBlockLength, Machine: NewMachine(new(viewingJournal), smr.Certificate{}, nil),
+		Retain: 25_000 * testBlockLength, Machine: NewMachine(new(journalWithViews), smr.Certificate{}, nil),
 		NewState: func() protocols.State { return state },
 	}, "")
 	w.publish(20, 10_000, relay)
@@ -67,7 +67,7 @@ func (s *undecodedState) Busy() bool                                { return s.d
 func TestFollowerRestoresInTheBackground(t *testing.T) {
 	for attack, transfers := range map[string]int{"": 1, "forge-state": 0} {
 		w, state := newWorld(t), new(undecodedState)
-		w.ledger.Config(nil).NewApplication = func() protocols.Application { return new(viewingJournal) }
+		w.ledger.Config(nil).NewApplication = func() protocols.Application { return new(journalWithViews) }
 		relay := w.add(Config{Retain: 1}, attack)
 		w.publish(30, 10_000, relay)
 		leaf := w.addLeaf(relay)

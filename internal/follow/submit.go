@@ -82,7 +82,8 @@ func (f *Follower) checkSubmission(op []byte) error {
 	return CheckOperation(op)
 }
 
-// forwardSubmissions sends waiting operations to an upstream that is known to answer.
+// forwardSubmissions sends the queued operations to the upstream peer. It does nothing until that peer has answered a
+// request.
 func (f *Follower) forwardSubmissions() {
 	u, inFlight := &f.upstream, 0
 	if f.cfg.Order != nil || !u.responsive {

@@ -30,7 +30,7 @@ const (
 type transfer struct {
 	stateHolders  protocols.Group // peers that offered a state instead of blocks
 	failedPeers   protocols.Group // peers whose transfer failed in this pass
-	limitOverruns int             // transfers at this level that were too slow or too large
+	limitOverruns int             // transfers that were too slow or too large since the limits were last raised
 	limitLevel    int
 
 	active      bool
@@ -39,7 +39,7 @@ type transfer struct {
 	certificate smr.Certificate
 	size        uint64
 	data        protocols.State // nil before the first reply
-	restored    *restoredState  // nil until data is complete, and valid once data is not busy
+	restored    *restoredState  // nil until the download is complete; valid once background decoding has finished
 }
 
 // restoredState is the result of restore.
@@ -78,8 +78,8 @@ func (t *transfer) receivedBytes() uint64 {
 	return uint64(t.data.Size())
 }
 
-// AwaitsState reports whether the follower is behind and has fallen back to a state transfer or to the replicas,
-// because no peer supplied the next block.
+// AwaitsState reports whether the follower is catching up through a state transfer or directly from the replicas. It
+// does so if no peer could supply the next block.
 func (f *Follower) AwaitsState() bool {
 	return f.stateCert.Applied < f.status.Head && (f.transfer.active || f.reader != nil)
 }
@@ -114,7 +114,7 @@ func (f *Follower) onStateReply(c call, m protocols.WireMessage) {
 		}
 	case *Refused:
 		if m.Retry {
-			return // the next tick retries
+			return // the request is resent at the next timer tick
 		}
 		f.reportRefusal(c.peer, m)
 	}

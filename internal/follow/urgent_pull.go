@@ -30,7 +30,7 @@ func (f *Follower) pullUrgently() {
 	}
 	if sources := f.cfg.Sources(); len(sources) > 0 && f.backlog.bytes < pullBacklogBytes &&
 		f.env.Now() >= u.notBefore {
-		if u.notBefore > 0 { // the last request brought nothing
+		if u.notBefore > 0 { // the last PULL returned no blocks, so try the next source
 			u.sourceIndex++
 		}
 		u.call = f.newCall(sources[(int(f.env.Self())+u.sourceIndex)%len(sources)])

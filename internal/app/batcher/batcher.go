@@ -48,7 +48,7 @@ type Config struct {
 	Format *Format
 	// Unbounded disables the queue limits, for a caller that enforces its own limits.
 	Unbounded bool
-	// Instances and Forwarded configure the Window.
+	// Instances and Forwarded set the fields of the same names in the batcher's [Window].
 	Instances []string
 	Forwarded bool
 	// CanBundle reports whether the ledger can execute bundles yet. While it returns false, each request carries a

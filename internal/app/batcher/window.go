@@ -37,7 +37,7 @@ type Window struct {
 	viewReportedAt protocols.Time // when that view was first reported
 	latency        time.Duration  // latency of the last committed request
 	isViewStable   bool           // set if the last committed request reported no view change
-	progressAt     protocols.Time // when a request last committed, or entered the empty window
+	lastProgressAt protocols.Time // when a request last committed, or entered the empty window
 }
 
 // InFlight returns the number of transactions in all requests in flight.
@@ -46,7 +46,7 @@ func (w *Window) InFlight() int { return w.inFlight }
 // Sent records a request with count transactions.
 func (w *Window) Sent(now protocols.Time, count int) {
 	if w.inFlight == 0 {
-		w.progressAt = now
+		w.lastProgressAt = now
 	}
 	w.inFlight += count
 }
@@ -56,12 +56,12 @@ func (w *Window) Committed(now, sentAt protocols.Time, count int, view uint64) {
 	w.peakInFlight = max(w.peakInFlight*15/16, w.inFlight)
 	w.inFlight -= count
 	w.isViewStable = view <= w.view || w.latency == 0
-	// Accept a lower instance number if the request was sent after the current instance was reported. That happens only
-	// after a reconfiguration, which restarts the numbering.
+	// Instance numbers normally only grow, but a reconfiguration restarts the numbering. A lower number is therefore
+	// accepted if its request was sent after the current number was reported.
 	if view > w.view || view < w.view && sentAt >= w.viewReportedAt && len(w.Instances) > 0 {
 		w.view, w.viewReportedAt = view, now
 	}
-	w.latency, w.progressAt = now.Sub(sentAt), now
+	w.latency, w.lastProgressAt = now.Sub(sentAt), now
 }
 
 // allowsOverlap reports whether several requests may be in flight.
@@ -71,7 +71,7 @@ func (w *Window) allowsOverlap(now protocols.Time) bool {
 	}
 	// During a failover, send the backlog through one client: each additional client would have to find the new leader by
 	// itself.
-	if !w.isViewStable || w.inFlight > 0 && now.Sub(w.progressAt) > stallFactor*w.latency {
+	if !w.isViewStable || w.inFlight > 0 && now.Sub(w.lastProgressAt) > stallFactor*w.latency {
 		return false
 	}
 	// Replicas switch back to the Quorum protocol only if they see a single client, so requests must not overlap while
@@ -94,8 +94,8 @@ type Backlog struct {
 func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
 	overlap, load, smallest := w.allowsOverlap(now), b.Count+w.inFlight, minOverlappingBatch
 	if w.LowLatency {
-		// Without the recent peak, the first transactions of a burst would occupy all senders, and the rest would have to
-		// wait and then be sent all at once.
+		// Size the batches for the recent peak load. Otherwise the first few transactions of a burst would occupy all
+		// senders, and the rest of the burst would have to wait and then be sent all at once.
 		load = max(load, w.peakInFlight)
 		smallest = min(smallest, max(load/3, 1))
 	}

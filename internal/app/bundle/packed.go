@@ -18,17 +18,19 @@ const (
 
 type word = [wordSize]byte
 
-// Packer removes the redundancy from a sequence of marketplace transactions. The packed form of each is
+// Packer compresses a sequence of marketplace transactions. Each packed transaction consists of:
 //
 //	shape, sender, nonce, expiry, object, rest of the payload, rest of the signatures
 //
-// Integers are varints; the expiry is the difference from the previous transaction's. Shape and object are words: 0 and
-// the word itself at its first use, and afterwards its position among the new words. The shape holds the fields that
-// transactions of one type share. The object is the start of the payload, which is usually an ID. The first signer is
-// omitted, because it is the sender.
+// The shape holds the fields that transactions of one type share. The object is the start of the payload, which is
+// usually an ID. Both are 16-byte values ("words"), and are dictionary-coded: a new word is written as 0 followed by
+// its bytes, and a repeated word as its position in the dictionary.
 //
-// A general compressor would make sizes depend on the bytes of keys and signatures, which differ between real and
-// modelled cryptography.
+// Integers are varints. The expiry is written as the difference from the previous transaction's expiry. The first
+// signer is omitted, because it is the sender.
+//
+// A general compressor is not used, because its output size would depend on the bytes of keys and signatures. Those
+// bytes differ between real and modelled cryptography.
 type Packer struct {
 	words          map[word]uint64
 	previousExpiry uint64 // expiry of the previous transaction
@@ -83,7 +85,7 @@ type Unpacker struct {
 	// Malformed is set by a read that fails. All results are then meaningless.
 	Malformed bool
 
-	words          []word
+	dictionary     []word
 	previousExpiry uint64 // expiry of the previous transaction
 }
 
@@ -134,9 +136,9 @@ func (u *Unpacker) readWord() (w word) {
 	switch position := u.Uvarint(); {
 	case position == 0:
 		copy(w[:], u.Take(wordSize))
-		u.words = append(u.words, w)
-	case position <= uint64(len(u.words)):
-		w = u.words[position-1]
+		u.dictionary = append(u.dictionary, w)
+	case position <= uint64(len(u.dictionary)):
+		w = u.dictionary[position-1]
 	default:
 		u.Malformed = true
 	}

@@ -53,7 +53,8 @@ type Status struct {
 	OverdueMS uint64 `json:"overdue_ms"`
 	// Requested is true if a collector has requested a reading in the last five seconds.
 	Requested bool `json:"requested"`
-	// Signed is true if a collector has requested and received a reading for the next tick.
+	// Signed is true if this validator has signed a clock reading for the ledger's next clock tick, at the request of a
+	// node that collects such readings.
 	Signed bool `json:"signed"`
 }
 
@@ -71,12 +72,14 @@ func (v *View) Status(now protocols.Time) *Status {
 	}
 }
 
-// Observation is the portal state that the portal's collector of clock readings can see.
+// Observation is the information that a portal gives to its clock collector. The collector gathers the validators'
+// clock readings, and submits them as ticks that advance ledger time.
 type Observation struct {
 	// Tick and Now are the number and the reading of the last tick in the portal's verified copy of the ledger.
 	Tick, Now uint64
-	// Age is the time since the reading Now, measured by the portal's own clock, or 0 if it is unknown. The collector
-	// uses Age only at startup, when the last tick may be one that this portal submitted.
+	// Age is the time that has passed since the last tick's clock reading (the field Now), or 0 if it is unknown. It is
+	// measured by the portal's own clock. The collector uses Age only at startup, when this portal itself may have
+	// submitted the last tick.
 	Age time.Duration
 	// Submitted counts the operations that the portal has submitted, excluding clock ticks.
 	Submitted uint64

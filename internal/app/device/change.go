@@ -23,8 +23,8 @@ const (
 	approvalSize = len(Key{}) + ed25519.SignatureSize
 )
 
-// Entry enrols a key under a name, or revokes it if Name is empty. Its encoding is Key, the length of Name in one byte,
-// and Name.
+// Entry is one item of a [Change]. It enrols a device key under a name, or revokes the key if Name is empty. Its
+// encoding is Key, the length of Name in one byte, and Name.
 type Entry struct {
 	Key  Key
 	Name string

@@ -25,7 +25,8 @@ const ClusterVersion = 6
 // Key is an Ed25519 public key.
 type Key = [32]byte
 
-// Authority is the part of a cluster's configuration against which the replicas verify signatures.
+// Authority holds the cluster id and the administrators' keys. Replicas need it to verify the signatures of device
+// requests, enrolments and revocations.
 type Authority struct {
 	Cluster        uint64
 	Administrators []protocols.Digest

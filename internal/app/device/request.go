@@ -69,8 +69,8 @@ func (r *Request) Check() protocols.SigCheck {
 // Status is the outcome of a Request or a Change.
 type Status byte
 
-// The statuses of a reply. A Request has changed the state only if its status is Executed, or if this is its first
-// reply and the status is ResultDropped.
+// Values of Status. Only two values mean that a Request has changed the state: Executed, and ResultDropped in the first
+// reply to that request.
 const (
 	Executed Status = iota + 1
 	// Replayed means that the request repeats the session's last request. The reply has the stored result.

@@ -48,7 +48,8 @@ func (s *Session) Confirms(sequence uint64, op, result []byte) bool {
 	return bytes.Equal(claimed.Encode(), s.Encode())
 }
 
-// Refusal returns the reply to a request whose sequence number is not s.Sequence+1.
+// Refusal returns the reply to a request that cannot be executed, because its sequence number is not s.Sequence+1. If r
+// repeats the last request, the reply carries the stored result, if there is one.
 func (s *Session) Refusal(r *Request) Reply {
 	reply := Reply{Sequence: s.Sequence}
 	switch {

@@ -58,7 +58,8 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 	}
 	d := &Description{
 		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(trialAccounts),
-		Params: founding.Params{"panel_size": 9}, // new voters get a third of the seats, and a majority needs three
+		// new voters may fill a third of a panel, and three are needed for a majority
+		Params: founding.Params{"panel_size": 9},
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
 			Classes:      map[string]int64{"plug": 1, "thermometer": 2, "camera": 3},
@@ -68,7 +69,7 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 		},
 	}
 	d.Accounts[0].Balance = int64(backing)
-	// keeps the documented account numbers valid with the three validators of XPaxos
+	// The documentation's account numbers assume four validators. With fewer, as under XPaxos, skip numbers to match.
 	d.skippedAccounts = max(4-validators, 0)
 	var entries []*Entry
 	var parties []Party

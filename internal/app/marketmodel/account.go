@@ -46,7 +46,7 @@ func (l *Ledger) accountRekey(p *market.AccountRekey) market.Code {
 		return market.ErrRole
 	case a == nil:
 		return market.ErrUnknownRecipient
-	case a.hasRole(market.Replica) && (!l.hasCommittee || !self), a.hasRole(market.Admin) && !self,
+	case a.hasRole(market.Replica) && (!l.hasValidatorCommittee || !self), a.hasRole(market.Admin) && !self,
 		l.isKeyBoundToDevice(p.Account):
 		return market.ErrRole
 	case l.accountWithKey(p.Key) != 0:
@@ -128,7 +128,7 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 		return market.ErrPastHeight
 	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,
 		p.Key > market.RulesVersion && l.rules < 2, p.Key >= market.Tier && l.rules < 4,
-		p.Key >= market.HoldPrice && !l.hasFairnessRules(), p.Key > market.EscrowMS && l.rules < 6:
+		p.Key >= market.HoldPrice && !l.hasRulesVersion5(), p.Key > market.EscrowMS && l.rules < 6:
 		return market.ErrLimit
 	}
 	// if two settings have the same position, the later setting wins
@@ -167,7 +167,7 @@ func (l *Ledger) stakeWithdraw(p *market.StakeWithdraw) market.Code {
 // unbond pays out the withdrawals whose unbonding period has ended.
 func (l *Ledger) unbond(a *account) {
 	a.withdrawals = slices.DeleteFunc(a.withdrawals, func(w withdrawal) bool {
-		if w.until > l.now {
+		if w.unlockAt > l.now {
 			return false
 		}
 		a.balance += w.amount
@@ -177,16 +177,16 @@ func (l *Ledger) unbond(a *account) {
 
 // channel is a one-way payment channel.
 type channel struct {
-	id             market.ID
-	payer, payee   uint64
-	key            market.Key // the payer's key when the channel was opened
-	deposit        uint64     // locked amount
-	settlePeriodMS uint64     // settlement period in ms
-	until          uint64
-	owner          uint64 // the device's owner, if the payee is a device
-	claimed        uint64
-	price          uint64
-	state          market.ChannelState
+	id               market.ID
+	payer, payee     uint64
+	key              market.Key // the payer's key when the channel was opened
+	deposit          uint64     // locked amount
+	settlePeriodMS   uint64     // settlement period in ms
+	deadline         uint64
+	payeeDeviceOwner uint64 // the device's owner, if the payee is a device
+	claimed          uint64
+	price            uint64
+	state            market.ChannelState
 }
 
 func (l *Ledger) channelOpen(p *market.ChannelOpen) market.Code {
@@ -205,7 +205,7 @@ func (l *Ledger) channelOpen(p *market.ChannelOpen) market.Code {
 		id: id, payer: payer, payee: p.Payee, key: l.sender().key, deposit: p.Deposit, settlePeriodMS: p.SettleMS,
 		state: market.ChannelOpened,
 	}
-	l.channels[id].owner, l.channels[id].price = l.deviceOwnerOf(p.Payee), p.Price
+	l.channels[id].payeeDeviceOwner, l.channels[id].price = l.deviceOwnerOf(p.Payee), p.Price
 	l.resultBody = id[:]
 	return market.OK
 }
@@ -230,22 +230,23 @@ func (l *Ledger) channelClaim(p *market.ChannelClaim) market.Code {
 	switch {
 	case c == nil || c.state == market.ChannelClosed:
 		return market.ErrChannelState
-	case c.payee != l.tx.Sender && cmp.Or(c.owner, l.deviceOwnerOf(c.payee)) != l.tx.Sender:
+	case c.payee != l.tx.Sender && cmp.Or(c.payeeDeviceOwner, l.deviceOwnerOf(c.payee)) != l.tx.Sender:
 		return market.ErrWrongParty
 	case !l.verify(protocols.SigCheck{
 		Key: c.key, Message: encodeFields("BFTMKT/promise/v1", l.chain, p.Channel, p.Cum), Signature: slices.Clone(p.PayerSig[:]),
 	}):
 		return market.ErrPromise
 	}
-	switch owner := cmp.Or(c.owner, l.deviceOwnerOf(c.payee)); {
+	switch owner := cmp.Or(c.payeeDeviceOwner, l.deviceOwnerOf(c.payee)); {
 	case cmp.Or(owner, c.payee) == l.tx.Sender, p.Cum >= c.deposit:
-		c.owner = owner
+		c.payeeDeviceOwner = owner
 		l.settleChannel(c, min(p.Cum, c.deposit))
 	case c.state == market.ChannelOpened:
-		c.owner, c.claimed, c.state, c.until = owner, p.Cum, market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
-		l.schedule(c.until, market.ExpireChannelSettle, c.id)
+		c.payeeDeviceOwner, c.claimed, c.state, c.deadline =
+			owner, p.Cum, market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
+		l.schedule(c.deadline, market.ExpireChannelSettle, c.id)
 	case p.Cum > c.claimed:
-		c.owner, c.claimed = owner, p.Cum
+		c.payeeDeviceOwner, c.claimed = owner, p.Cum
 	default:
 		return market.ErrChannelState
 	}
@@ -260,8 +261,8 @@ func (l *Ledger) channelStartSettle(p *market.ChannelStartSettle) market.Code {
 	case c.payer != l.tx.Sender:
 		return market.ErrWrongParty
 	}
-	c.state, c.until = market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
-	l.schedule(c.until, market.ExpireChannelSettle, c.id)
+	c.state, c.deadline = market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
+	l.schedule(c.deadline, market.ExpireChannelSettle, c.id)
 	return market.OK
 }
 
@@ -270,7 +271,7 @@ func (l *Ledger) channelSettle(p *market.ChannelSettle) market.Code {
 	switch {
 	case c == nil || c.state != market.ChannelSettling:
 		return market.ErrChannelState
-	case l.now < c.until:
+	case l.now < c.deadline:
 		return market.ErrTooEarly
 	}
 	l.settleChannel(c, 0)
@@ -279,9 +280,9 @@ func (l *Ledger) channelSettle(p *market.ChannelSettle) market.Code {
 
 // settleChannel closes a channel. It pays the earned amount to the payee and refunds the rest to the payer.
 func (l *Ledger) settleChannel(c *channel, earned uint64) {
-	l.unschedule(c.until, market.ExpireChannelSettle, c.id)
+	l.unschedule(c.deadline, market.ExpireChannelSettle, c.id)
 	earned, c.claimed = max(earned, c.claimed), 0
-	l.accounts[cmp.Or(c.owner, c.payee)].balance += earned
+	l.accounts[cmp.Or(c.payeeDeviceOwner, c.payee)].balance += earned
 	l.accounts[c.payer].balance += c.deposit - earned
 	c.deposit, c.state = 0, market.ChannelClosed
 	l.schedule(l.pruneTime(), market.ExpirePrune, c.id)

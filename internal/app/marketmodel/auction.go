@@ -14,27 +14,27 @@ import (
 )
 
 type auction struct {
-	id                       market.ID
-	device                   *device
-	owner, requester         uint64
-	kind                     market.AuctionKind
-	mode                     market.AuctionMode
-	phase                    market.Phase
-	reserve, bond            uint64
-	term, payPeriodMS        uint64
-	commitUntil, revealUntil uint64 // deadlines of the commit and reveal phases
-	openPosition             uint64
-	bids                     map[uint64]*bid
-	paymentRequests          uint64 // number of candidates that were asked to pay
-	payer                    uint64 // the candidate that must pay now
-	deadline                 uint64 // end of the current phase
-	winner                   uint64 // in an English auction also the leading bidder
-	price                    uint64
-	escrow                   uint64
-	extensions               uint64
-	hasV5Rules               bool   // opened under version 5 of the rules
-	deposit                  uint64 // paid by the requester
-	heldUntil                uint64 // end of the time that the deposit pays for
+	id                            market.ID
+	device                        *device
+	owner, requester              uint64
+	kind                          market.AuctionKind
+	mode                          market.AuctionMode
+	phase                         market.Phase
+	reservePrice, bond            uint64
+	accessDurationMS, payPeriodMS uint64
+	commitUntil, revealUntil      uint64 // deadlines of the commit and reveal phases
+	openPosition                  uint64
+	bids                          map[uint64]*bid
+	paymentRequests               uint64 // number of candidates that were asked to pay
+	payer                         uint64 // the candidate that must pay now
+	deadline                      uint64 // end of the current phase
+	winner                        uint64 // in an English auction also the leading bidder
+	price                         uint64
+	escrow                        uint64
+	extensions                    uint64
+	hasV5Rules                    bool   // opened under version 5 of the rules
+	deposit                       uint64 // paid by the requester
+	depositCoversUntil            uint64 // end of the time that the deposit pays for
 }
 
 type bid struct {
@@ -90,7 +90,7 @@ func (l *Ledger) checkAuctionable(id market.ID) market.Code {
 	return market.OK
 }
 
-func (l *Ledger) checkWindows(mode market.AuctionMode, commit, reveal uint64, pay uint32) market.Code {
+func (l *Ledger) checkBiddingWindows(mode market.AuctionMode, commit, reveal uint64, pay uint32) market.Code {
 	last := reveal
 	if mode == market.Bond { // allow one payment period for each candidate
 		last = satAdd(last, uint64(pay)*l.currentParam(market.Cascade))
@@ -134,25 +134,26 @@ func (l *Ledger) isBondTooLow(mode market.AuctionMode, bond, reserve uint64) boo
 
 // ownerTermsApply reports whether the sender is bound by the terms of the device's owner.
 func (l *Ledger) ownerTermsApply(d *device) bool {
-	return l.hasFairnessRules() && l.tx.Sender != d.owner
+	return l.hasRulesVersion5() && l.tx.Sender != d.owner
 }
 
-// openOnOwnerTerms opens an auction on the owner's terms. a.term is the shortest term that the sender accepts, and
-// a.reserve is the highest reserve price that it accepts.
+// openOnOwnerTerms opens an auction with the access duration and reserve price that the device's owner has set. On
+// entry, a.accessDurationMS is the shortest duration that the sender accepts, and a.reservePrice is the highest reserve
+// price that it accepts.
 func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 	term, reserve, _ := l.ownerTerms(a.device, 0)
 	window, bonded := l.currentParam(market.WMin), a.mode == market.Bond
-	a.heldUntil = a.revealUntil
+	a.depositCoversUntil = a.revealUntil
 	if bonded {
-		a.heldUntil = satAdd(a.revealUntil, a.payPeriodMS*l.currentParam(market.Cascade))
+		a.depositCoversUntil = satAdd(a.revealUntil, a.payPeriodMS*l.currentParam(market.Cascade))
 	}
-	a.deposit = l.holdCost(a.heldUntil - l.now)
+	a.deposit = l.reservationCost(a.depositCoversUntil - l.now)
 	switch {
 	case a.commitUntil-l.now < cmp.Or(a.device.minBiddingMS, window), bonded && a.payPeriodMS < window:
 		return id, market.ErrWindowShort
-	case a.term > term:
+	case a.accessDurationMS > term:
 		return id, market.ErrTerm
-	case a.reserve < reserve:
+	case a.reservePrice < reserve:
 		return id, market.ErrReserve
 	case l.isBondTooLow(a.mode, a.bond, reserve), bonded && a.bond > reserve:
 		return id, market.ErrEscrow
@@ -162,7 +163,7 @@ func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 		return id, market.ErrLimit
 	}
 	l.sender().balance -= a.deposit
-	a.term, a.reserve, a.requester = term, reserve, l.tx.Sender
+	a.accessDurationMS, a.reservePrice, a.requester = term, reserve, l.tx.Sender
 	return l.startAuction(a, l.tx.Sender, l.tx.Nonce), market.OK
 }
 
@@ -170,13 +171,13 @@ func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 	var refund uint64
 	if b := a.bids[a.requester]; b != nil && (b.state == market.BidWon || b.state == market.BidLost) {
-		refund = cmp.Or(b.amount, a.reserve) // an unrevealed bid is valued at the reserve price
+		refund = cmp.Or(b.amount, a.reservePrice) // an unrevealed bid is valued at the reserve price
 		if b.state == market.BidWon {
 			refund = a.price
 		}
 	}
 	if phase == market.PhaseCancelled && l.now < a.biddingEnd() {
-		refund = max(refund, l.holdCostAt(a.heldUntil-l.now, a.openPosition))
+		refund = max(refund, l.reservationCostAt(a.depositCoversUntil-l.now, a.openPosition))
 	}
 	refund = min(refund, a.deposit)
 	l.accounts[a.requester].balance += refund
@@ -188,7 +189,7 @@ func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 func (l *Ledger) startAuction(a auction, sender, nonce uint64) market.ID {
 	a.id = deriveID("BFTMKT/auction/v1", l.chain, a.device.id, sender, nonce)
 	a.owner, a.phase, a.openPosition, a.bids = a.device.owner, market.PhaseCommit, l.appliedCount, make(map[uint64]*bid)
-	a.device.auction, a.hasV5Rules = a.id, l.hasFairnessRules()
+	a.device.auction, a.hasV5Rules = a.id, l.hasRulesVersion5()
 	l.auctions[a.id] = &a
 	l.schedule(a.biddingEnd(), market.ExpireAuctionClose, a.id)
 	return a.id
@@ -198,13 +199,13 @@ func (l *Ledger) auctionOpen(p *market.AuctionOpen) market.Code {
 	if p.Mode == market.Bond && p.Kind != market.FirstPrice {
 		return market.ErrLimit
 	}
-	if code := cmp.Or(l.checkAuctionable(p.Device), l.checkWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS)); code != market.OK {
+	if code := cmp.Or(l.checkAuctionable(p.Device), l.checkBiddingWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS)); code != market.OK {
 		return code
 	}
 	d := l.devices[p.Device]
 	if l.ownerTermsApply(d) {
 		id, code := l.openOnOwnerTerms(auction{
-			device: d, kind: p.Kind, mode: p.Mode, reserve: p.Reserve, bond: p.Bond, term: p.Term,
+			device: d, kind: p.Kind, mode: p.Mode, reservePrice: p.Reserve, bond: p.Bond, accessDurationMS: p.Term,
 			payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 		})
 		l.resultBody = id[:]
@@ -222,8 +223,9 @@ func (l *Ledger) auctionOpen(p *market.AuctionOpen) market.Code {
 		return market.ErrLimit
 	}
 	id := l.startAuction(auction{
-		device: d, requester: l.tx.Sender, kind: p.Kind, mode: p.Mode, reserve: p.Reserve, bond: p.Bond, term: term,
-		payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
+		device: d, requester: l.tx.Sender, kind: p.Kind, mode: p.Mode, reservePrice: p.Reserve, bond: p.Bond,
+		accessDurationMS: term,
+		payPeriodMS:      uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 	}, l.tx.Sender, l.tx.Nonce)
 	l.resultBody = id[:]
 	return market.OK
@@ -234,7 +236,7 @@ func (l *Ledger) auctionBatchOpen(p *market.AuctionBatchOpen) market.Code {
 	if p.Mode == market.Bond && p.Kind != market.FirstPrice || !sorted || uint64(len(p.Devices)) > l.currentParam(market.BatchMax) {
 		return market.ErrLimit
 	}
-	if code := l.checkWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != market.OK {
+	if code := l.checkBiddingWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != market.OK {
 		return code
 	}
 	for _, id := range p.Devices {
@@ -248,7 +250,7 @@ func (l *Ledger) auctionBatchOpen(p *market.AuctionBatchOpen) market.Code {
 		case code != market.OK:
 		case l.ownerTermsApply(d):
 			_, code = l.openOnOwnerTerms(auction{
-				device: d, kind: p.Kind, mode: p.Mode, reserve: p.MaxPrice, bond: p.Bond, term: p.Term,
+				device: d, kind: p.Kind, mode: p.Mode, reservePrice: p.MaxPrice, bond: p.Bond, accessDurationMS: p.Term,
 				payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 			})
 		case least > p.MaxPrice:
@@ -259,8 +261,9 @@ func (l *Ledger) auctionBatchOpen(p *market.AuctionBatchOpen) market.Code {
 			code = market.ErrLimit
 		default:
 			l.startAuction(auction{
-				device: d, requester: l.tx.Sender, kind: p.Kind, mode: p.Mode, reserve: least, bond: p.Bond, term: term,
-				payPeriodMS: uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
+				device: d, requester: l.tx.Sender, kind: p.Kind, mode: p.Mode, reservePrice: least, bond: p.Bond,
+				accessDurationMS: term,
+				payPeriodMS:      uint64(p.PayMS), commitUntil: p.CommitUntil, revealUntil: p.RevealUntil,
 			}, l.tx.Sender, l.tx.Nonce)
 		}
 		l.resultBody = append(l.resultBody, encodeFields("", uint16(code))...)
@@ -277,7 +280,7 @@ func (l *Ledger) bidCommit(p *market.BidCommit) market.Code {
 		return market.ErrSelfBid
 	case a.bids[acct] != nil:
 		return market.ErrDuplicateBid
-	case a.mode == market.Full && p.Lock < a.reserve, a.mode == market.Bond && p.Lock != a.bond:
+	case a.mode == market.Full && p.Lock < a.reservePrice, a.mode == market.Bond && p.Lock != a.bond:
 		return market.ErrEscrow
 	case l.sender().balance < p.Lock:
 		return market.ErrFunds
@@ -300,9 +303,9 @@ func (l *Ledger) bidReveal(p *market.BidReveal) market.Code {
 	case b == nil || b.state != market.BidCommitted:
 		return market.ErrCommitment
 	case a.mode == market.Full && p.Amount > b.lockedFunds:
-		// checked first, so the result does not depend on the commitment
+		// This check precedes the check of the bid's hash, so the error code does not depend on that hash.
 		return market.ErrEscrow
-	case p.Amount < a.reserve:
+	case p.Amount < a.reservePrice:
 		return market.ErrReserve
 	case hash("BFTMKT/bid/v1", l.chain, a.id, acct, p.Amount, p.Salt) != b.commitment:
 		return market.ErrCommitment
@@ -316,7 +319,7 @@ func (l *Ledger) bidOpen(p *market.BidOpen) market.Code {
 	if a == nil || a.kind != market.English || a.phase != market.PhaseCommit || l.now >= a.commitUntil {
 		return market.ErrPhase
 	}
-	least, funds := a.reserve, l.sender().balance
+	least, funds := a.reservePrice, l.sender().balance
 	if a.winner != 0 {
 		least = max(least, satAdd(a.price, max(1,
 			shareInBps(a.price, l.param(market.EnglishIncrementBps, a.openPosition)))))
@@ -404,7 +407,7 @@ func (l *Ledger) closeBidding(a *auction) {
 	}
 	price := a.bids[ranking[0]].amount
 	if a.kind == market.SecondPrice {
-		price = a.reserve
+		price = a.reservePrice
 		if len(ranking) > 1 {
 			price = max(price, a.bids[ranking[1]].amount)
 		}
@@ -489,9 +492,9 @@ func (l *Ledger) keyDeliver(p *market.KeyDeliver) market.Code {
 	a.escrow = 0
 	g := l.currentGrant(a.device.id, a.winner)
 	if a.hasV5Rules {
-		g.end = satAdd(g.end, a.term)
+		g.end = satAdd(g.end, a.accessDurationMS)
 	} else {
-		g.end = max(g.end, satAdd(l.now, a.term))
+		g.end = max(g.end, satAdd(l.now, a.accessDurationMS))
 	}
 	if l.rules > 1 {
 		g.sealedKey = string(p.SealedKey)

@@ -75,8 +75,8 @@ func (d *device) setTariff(p *market.TariffPut) {
 	}
 }
 
-// occupant returns the session that occupies a connector, or nil.
-func (l *Ledger) occupant(d *device, connector uint8) *session {
+// sessionAtConnector returns the session that occupies a connector, or nil.
+func (l *Ledger) sessionAtConnector(d *device, connector uint8) *session {
 	for _, s := range sortedByID(l.sessions) {
 		if s.occupiesConnector() && s.station == d && s.connector == connector {
 			return s
@@ -88,7 +88,7 @@ func (l *Ledger) occupant(d *device, connector uint8) *session {
 // noShowFee is the price of a reservation that expires unused.
 func (l *Ledger) noShowFee(d *device, expires uint64) uint64 {
 	ms := expires - l.now
-	return l.zeroBeforeV5(max(tariffPrice(market.Tariff{HourPrice: d.tariff.HourPrice}, 0, ms), l.holdCost(ms)))
+	return l.zeroBeforeV5(max(tariffPrice(market.Tariff{HourPrice: d.tariff.HourPrice}, 0, ms), l.reservationCost(ms)))
 }
 
 func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
@@ -96,7 +96,7 @@ func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 	switch {
 	case d == nil || !d.isCheckedIn:
 		return market.ErrNotCheckedIn
-	case l.occupant(d, p.Connector) != nil:
+	case l.sessionAtConnector(d, p.Connector) != nil:
 		return market.ErrEVSEBusy
 	case d.tariff.Revision == 0 || d.tariff.Revision != p.Revision:
 		return market.ErrTariffChanged

@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// lockedTier2Funds returns the money that is locked in charging sessions, energy orders, shipments and insurance
+// lockedSectorMarketFunds returns the money that is locked in charging sessions, energy orders, shipments and insurance
 // policies.
-func (l *Ledger) lockedTier2Funds() (sessions, orders, shipments, covers uint64) {
+func (l *Ledger) lockedSectorMarketFunds() (sessions, orders, shipments, covers uint64) {
 	for _, v := range sortedByID(l.sessions) {
 		if v.isLive() {
 			sessions += v.maxCost
@@ -40,12 +40,12 @@ func (l *Ledger) lockedTier2Funds() (sessions, orders, shipments, covers uint64)
 	return sessions, orders, shipments, covers
 }
 
-// compareTier2 returns the first difference between s and the model in the tier 2 markets: firmware, charging, energy,
-// shipments and insurance. It compares only the fields that the model tracks.
-func (l *Ledger) compareTier2(s *market.State) error {
-	var diff differences
+// compareSectorMarkets returns the first difference between s and the model in the tier 2 markets: firmware, charging,
+// energy, shipments and insurance. It compares only the fields that the model tracks.
+func (l *Ledger) compareSectorMarkets(s *market.State) error {
+	var diff differenceRecorder
 	same := diff.checkEqual
-	for _, id := range slices.SortedFunc(maps.Keys(l.models), compareIDs) {
+	for _, id := range slices.SortedFunc(maps.Keys(l.makerByModel), compareIDs) {
 		got, _ := s.Announced(id)
 		same("the firmware of model", id, got, l.latestFirmware[id])
 	}
@@ -92,7 +92,7 @@ func (l *Ledger) compareTier2(s *market.State) error {
 	for _, v := range sortedByID(l.parcels) {
 		got, _ := s.Parcel(v.id)
 		want := got
-		want.Custodian, want.Receiver, want.Sensor, want.Head = v.custodian, v.receiver, v.sensor, v.head
+		want.Custodian, want.Receiver, want.Sensor, want.Head = v.custodian, v.receiver, v.sensor, v.eventChainHead
 		want.EpcRoot, want.EpcCount, want.Events = v.contents.root, v.contents.count, got.Kept+uint64(len(v.events))
 		same("parcel", v.id, got, want)
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// differences records the first row that differs from the model.
-type differences struct{ firstErr error }
+// differenceRecorder records the first row that differs from the model.
+type differenceRecorder struct{ firstErr error }
 
-func (d *differences) checkEqual(what string, id market.ID, got, want any) {
+func (d *differenceRecorder) checkEqual(what string, id market.ID, got, want any) {
 	if d.firstErr == nil && got != want {
 		d.firstErr = fmt.Errorf("%s %x is %+v; it should be %+v", what, id, got, want)
 	}
@@ -21,7 +21,7 @@ func (d *differences) checkEqual(what string, id market.ID, got, want any) {
 
 // compareTerms returns the first difference in the terms of devices, auctions, topics and services.
 func (l *Ledger) compareTerms(s *market.State) error {
-	var diff differences
+	var diff differenceRecorder
 	for _, d := range sortedByID(l.devices) {
 		type terms struct{ owner, window, gateway uint64 }
 		got, _ := s.Device(d.id)
@@ -32,12 +32,12 @@ func (l *Ledger) compareTerms(s *market.State) error {
 	for _, c := range sortedByID(l.channels) {
 		type terms struct{ price, owner, claimed uint64 }
 		got, _ := s.Channel(c.id)
-		diff.checkEqual("channel", c.id, terms{got.Price, got.Owner, got.Claimed}, terms{c.price, c.owner, c.claimed})
+		diff.checkEqual("channel", c.id, terms{got.Price, got.Owner, got.Claimed}, terms{c.price, c.payeeDeviceOwner, c.claimed})
 	}
 	for _, a := range sortedByID(l.auctions) {
 		type terms struct{ reserve, term, deposit uint64 }
 		got, _ := s.Auction(a.id)
-		diff.checkEqual("auction", a.id, terms{got.Reserve, got.Term, got.Deposit}, terms{a.reserve, a.term, a.deposit})
+		diff.checkEqual("auction", a.id, terms{got.Reserve, got.Term, got.Deposit}, terms{a.reservePrice, a.accessDurationMS, a.deposit})
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(l.topics), compareIDs) {
 		got, _ := s.Topic(id)

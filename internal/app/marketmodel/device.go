@@ -28,8 +28,8 @@ type device struct {
 	isCheckedIn    bool // checked in
 	revoked        bool
 	auction        market.ID // the live auction, if any
-	readings       uint64
-	readUntil      uint64
+	readingCount   uint64
+	lastReadingAt  uint64
 	firmware       market.Firmware
 	features       map[uint16]market.Feature
 	tariff         market.Tariff // revision 0 means that no tariff is set
@@ -37,25 +37,25 @@ type device struct {
 
 // metadata is the published description of a device.
 type metadata struct {
-	description market.Hash
-	lat, lon    int32
-	caps        uint32
-	attrs       []market.Attr
+	description  market.Hash
+	lat, lon     int32
+	capabilities uint32
+	attrs        []market.Attr
 }
 
 func (l *Ledger) modelPut(p *market.ModelPut) market.Code {
 	if !l.sender().hasRole(market.OEM) {
 		return market.ErrRole
 	}
-	if oem, known := l.models[p.Model]; known && oem != l.tx.Sender {
+	if oem, known := l.makerByModel[p.Model]; known && oem != l.tx.Sender {
 		return market.ErrModel
 	}
-	l.models[p.Model] = l.tx.Sender
+	l.makerByModel[p.Model] = l.tx.Sender
 	return market.OK
 }
 
 func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
-	oem, known := l.models[p.Model]
+	oem, known := l.makerByModel[p.Model]
 	id := deriveID("", p.DeviceKey)
 	switch {
 	case !l.sender().hasRole(market.OEM):
@@ -74,7 +74,7 @@ func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 
 // addDevice adds a device. Its chain of owners starts with the maker, followed by owner if that is another account.
 func (l *Ledger) addDevice(key market.Key, model market.ID, owner uint64) *device {
-	oem := l.models[model]
+	oem := l.makerByModel[model]
 	d := &device{id: deriveID("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
 	d.ownerChainHead = hash("BFTMKT/link/v1", l.chain, d.id, oem)
 	if owner != oem {
@@ -143,20 +143,20 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case d.ownerChainHead != p.PrevLink: // checked before the owner, so that a double sale fails as stale
+	case d.ownerChainHead != p.PrevLink: // precedes the owner check, so that selling twice gives ErrStaleLink
 		return market.ErrStaleLink
 	case d.owner != l.tx.Sender:
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case d.auction != market.ID{}, len(l.hiringServices(d)) > 0, l.rules >= 6 && l.accountWithKey(d.key) == d.owner:
+	case d.auction != market.ID{}, len(l.servicesUsingDevice(d)) > 0, l.rules >= 6 && l.accountWithKey(d.key) == d.owner:
 		return market.ErrBusy
 	case l.accounts[p.To].balance < p.Price:
 		return market.ErrFunds
-	case l.hasFairnessRules() && l.isEncumbered(d, p):
+	case l.hasRulesVersion5() && l.isEncumbered(d, p):
 		return market.ErrTermsChanged
 	}
-	if l.hasFairnessRules() {
+	if l.hasRulesVersion5() {
 		l.endSellersRights(d)
 	}
 	l.accounts[p.To].balance -= p.Price
@@ -184,7 +184,8 @@ func (l *Ledger) isEncumbered(d *device, p *market.OwnershipTransfer) bool {
 	return false
 }
 
-// endSellersRights ends the grants, gateway and prices of an owner that sells its device.
+// endSellersRights is called when a device is sold. It ends the seller's access to the device and its topics, removes
+// the device's gateway, and invalidates the prices that the seller has set.
 func (l *Ledger) endSellersRights(d *device) {
 	for _, object := range append(l.topicsOf(d), d.id) {
 		if g := l.grants[grantKey{object, d.owner}]; g.end > l.now {
@@ -221,18 +222,18 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case d.owner == l.tx.Sender && len(l.hiringServices(d)) > 0:
+	case d.owner == l.tx.Sender && len(l.servicesUsingDevice(d)) > 0:
 		return market.ErrBusy
 	case d.oem == l.tx.Sender:
-	case l.hasFairnessRules() && d.owner != l.tx.Sender, !l.hasFairnessRules() && !l.sender().hasRole(market.Registrar):
+	case l.hasRulesVersion5() && d.owner != l.tx.Sender, !l.hasRulesVersion5() && !l.sender().hasRole(market.Registrar):
 		return market.ErrRole
-	case l.hasFairnessRules() && d.auction != market.ID{}:
+	case l.hasRulesVersion5() && d.auction != market.ID{}:
 		return market.ErrBusy
 	}
 	if a := l.auctions[d.auction]; a != nil && !d.revoked {
 		l.abandonAuction(a)
 	}
-	for _, v := range l.hiringServices(d) {
+	for _, v := range l.servicesUsingDevice(d) {
 		v.paidUntil = max(v.paidFrom, min(v.paidUntil, l.now))
 	}
 	d.revoked, d.isCheckedIn = true, false
@@ -240,11 +241,12 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 }
 
 func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
-	reserved := l.hasFairnessRules() && slices.ContainsFunc(sortedByID(l.services), func(v *service) bool {
+	reserved := l.hasRulesVersion5() && slices.ContainsFunc(sortedByID(l.services), func(v *service) bool {
 		return binary.BigEndian.Uint32(v.id[:]) == p.Site
 	})
 	if a := l.sender(); reserved || !a.hasRole(market.Gateway) || a.org != p.Site {
-		// The provider of a service may anchor the data of its current epoch.
+		// The sender may not act as this site's gateway. It may still record the readings if it is the provider of the
+		// matching service, and they belong to that service's current epoch.
 		provides, present := false, false
 		for _, v := range sortedByID(l.services) {
 			if binary.BigEndian.Uint32(v.id[:]) == p.Site && v.state == market.ServiceActive &&
@@ -260,10 +262,10 @@ func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
 			return market.ErrSlotReplay
 		}
 	}
-	if last, begun := l.sites[p.Site]; begun && p.Slot <= last {
+	if last, begun := l.lastSlotBySite[p.Site]; begun && p.Slot <= last {
 		return market.ErrSlotReplay
 	}
-	l.sites[p.Site] = p.Slot
+	l.lastSlotBySite[p.Site] = p.Slot
 	return market.OK
 }
 
@@ -273,16 +275,17 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 	case d == nil:
 		return market.ErrDeviceUnknown
 	case l.sender().key != d.key && (!l.sender().hasRole(market.Gateway) ||
-		l.hasFairnessRules() && d.gateway != l.tx.Sender):
+		l.hasRulesVersion5() && d.gateway != l.tx.Sender):
 		return market.ErrRole
 	case d.revoked:
 		return market.ErrRevoked
-	case p.Seq != d.readings+1:
+	case p.Seq != d.readingCount+1:
 		return market.ErrSequence
-	case d.readings > 0 && p.Time <= d.readUntil || p.Time > satAdd(l.wallClockMS, l.currentParam(market.ReadingDrift)):
+	case d.readingCount > 0 && p.Time <= d.lastReadingAt ||
+		p.Time > satAdd(l.wallClockMS, l.currentParam(market.ReadingDrift)):
 		return market.ErrTimestamp
 	}
-	d.readings, d.readUntil = p.Seq, p.Time
+	d.readingCount, d.lastReadingAt = p.Seq, p.Time
 	if l.rules > 1 {
 		all := append(l.readings[d.id], market.Reading{Seq: p.Seq, Time: p.Time, Value: p.Value, Unit: p.Unit})
 		l.readings[d.id] = all[len(all)-min(len(all), int(l.currentParam(market.ReadingsKept))):]
@@ -300,16 +303,16 @@ func (l *Ledger) topicPut(p *market.TopicPut) market.Code {
 		return market.ErrNotOwner
 	case p.Kind != market.Public && p.Kind != market.Live:
 		return market.ErrTopicKind
-	case l.hasFairnessRules() && p.Kind == market.Live && p.UnitMS == 0:
+	case l.hasRulesVersion5() && p.Kind == market.Live && p.UnitMS == 0:
 		return market.ErrUnits
 	}
 	id := deriveID("BFTMKT/topic/v1", l.chain, p.Device, p.Topic)
 	old, known := l.topics[id]
-	if l.hasFairnessRules() && !known && len(l.topicsOf(d)) >= 256 {
+	if l.hasRulesVersion5() && !known && len(l.topicsOf(d)) >= 256 {
 		return market.ErrLimit
 	}
 	t := market.Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
-	if longest := max(old.LongestMS, old.UnitMS); l.hasFairnessRules() && longest > t.UnitMS {
+	if longest := max(old.LongestMS, old.UnitMS); l.hasRulesVersion5() && longest > t.UnitMS {
 		t.LongestMS = longest
 	}
 	l.topics[id] = t
@@ -328,7 +331,8 @@ func (l *Ledger) accessBuy(p *market.AccessBuy) market.Code {
 	switch {
 	case d.revoked:
 		return market.ErrRevoked
-	case t.Suspended != 0, p.Payee != 0 && p.Payee != d.owner, l.hasFairnessRules() && t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1):
+	case t.Suspended != 0, p.Payee != 0 && p.Payee != d.owner, l.hasRulesVersion5() &&
+		t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1):
 		return market.ErrTermsChanged
 	case p.Units == 0 || p.Units < uint32(t.MinUnits):
 		return market.ErrUnits

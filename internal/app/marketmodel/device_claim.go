@@ -10,7 +10,7 @@ import (
 )
 
 func (l *Ledger) deviceClaim(p *market.DeviceClaim) market.Code {
-	oem, known := l.models[p.Model]
+	oem, known := l.makerByModel[p.Model]
 	id, maker := deriveID("", p.DeviceKey), l.accounts[oem]
 	switch {
 	case !known:

@@ -26,9 +26,9 @@ type energySlot struct {
 
 // trader holds an account's orders and collateral in a slot.
 type trader struct {
-	buy, sell  order
-	metered    bool
-	collateral uint64
+	buy, sell      order
+	hasMeterReport bool
+	collateral     uint64
 }
 
 // order is an order to buy or sell energy. If wh is 0, no order was placed.
@@ -104,7 +104,7 @@ func (s *energySlot) collateral(wh uint32) uint64 {
 func (l *Ledger) slotOpen(p *market.SlotOpen) market.Code {
 	id := slotID(p.Market, p.Slot)
 	switch {
-	case !l.sender().hasRole(market.MarketOp), l.hasFairnessRules() && l.isOperatedByOthers(p.Market):
+	case !l.sender().hasRole(market.MarketOp), l.hasRulesVersion5() && l.isOperatedByOthers(p.Market):
 		return market.ErrRole
 	case l.slots[id] != nil:
 		return market.ErrSlotExists
@@ -218,12 +218,12 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 	acct := l.meteredAccount()
 	s := l.slots[slotID(p.Market, p.Slot)]
 	if s == nil || s.state != market.SlotCleared || l.now >= s.deadline || s.traders[acct] == nil ||
-		s.traders[acct].metered {
+		s.traders[acct].hasMeterReport {
 		return market.ErrEnergyMeter
 	}
 	t, a := s.traders[acct], l.accounts[acct]
 	a.balance += t.collateral
-	t.metered, t.collateral = true, 0
+	t.hasMeterReport, t.collateral = true, 0
 	if over := int64(p.Wh) - (int64(t.sell.filled) - int64(t.buy.filled)); over < 0 {
 		charge := min(buyerCost(min(uint64(-over), l.currentParam(market.SlotWh)), s.terms.Cap), a.balance)
 		if s.isShortfallCapped && acct != l.tx.Sender {

@@ -6,23 +6,23 @@ import "github.com/edgebft/edgebft/workloads/market"
 
 const hour = 60 * minute
 
-// hasFairnessRules reports whether the ledger runs version 5 or later of the rules; see docs/reference/ledger-rules.md.
-func (l *Ledger) hasFairnessRules() bool { return l.rules >= 5 }
+// hasRulesVersion5 reports whether the ledger runs version 5 or later of the rules; see docs/reference/ledger-rules.md.
+func (l *Ledger) hasRulesVersion5() bool { return l.rules >= 5 }
 
 // zeroBeforeV5 returns value from version 5 of the rules on, and 0 under earlier versions. It is for record fields that
 // version 5 added.
 func (l *Ledger) zeroBeforeV5(value uint64) uint64 {
-	if !l.hasFairnessRules() {
+	if !l.hasRulesVersion5() {
 		return 0
 	}
 	return value
 }
 
-// holdCost returns the price of reserving a resource for a duration.
-func (l *Ledger) holdCost(ms uint64) uint64 { return l.holdCostAt(ms, l.appliedCount) }
+// reservationCost returns the price of reserving a resource for a duration.
+func (l *Ledger) reservationCost(ms uint64) uint64 { return l.reservationCostAt(ms, l.appliedCount) }
 
-// holdCostAt is like holdCost, but uses the price that applied at the given ledger position.
-func (l *Ledger) holdCostAt(ms, position uint64) uint64 {
+// reservationCostAt is like reservationCost, but uses the price that applied at the given ledger position.
+func (l *Ledger) reservationCostAt(ms, position uint64) uint64 {
 	return l.zeroBeforeV5(mulDiv(ms/hour+min(ms%hour, 1), l.param(market.HoldPrice, position), 1))
 }
 

@@ -12,7 +12,7 @@ import (
 // peer is another ledger of the federation: either this ledger's hub, or one of this ledger's sites.
 type peer struct {
 	chain      uint32
-	localChain uint32 // this ledger's chain ID when the peer was opened
+	localChain uint32 // this ledger's chain ID when it registered the peer
 	terms      federation.Terms
 	epoch      uint64
 	validators market.Hash
@@ -49,8 +49,8 @@ func needsFederationRules(p market.Payload) bool {
 	return false
 }
 
-// peer returns the peer with the given chain ID, or nil. It ignores peers that this ledger opened under an earlier
-// chain ID of its own.
+// peer returns the peer with the given chain ID, or nil. It ignores peers that this ledger registered under one of its
+// own former chain IDs.
 func (l *Ledger) peer(chain uint32) *peer {
 	for _, p := range l.peers {
 		if p.chain == chain && p.localChain == l.chain {
@@ -80,7 +80,7 @@ func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
 	if asHub {
 		other, backing = terms.Site, p.Backing
 	}
-	// A hub can never become a site, nor a site a hub. A site can open a new hub only if its old hubs are frozen.
+	// A ledger keeps its role as hub or site forever. A site can join a new hub only if all its earlier hubs are frozen.
 	conflicts := func(old *peer) bool { return old.isSite() != asHub || !asHub && !old.frozen }
 	switch {
 	case !l.signedByAdmins():

@@ -87,8 +87,8 @@ func (w *testFederation) alterDelivery(d *federation.Delivery) {
 	)()
 }
 
-// forgePackets makes all validators of the last site certify forged packets. The hub forges packets only for that site,
-// so the other streams stay usable.
+// forgePackets delivers forged packets that the sending ledger's validators have validly certified. It does so only
+// between the hub and the last site, so that the other sites' packet streams stay usable.
 func (w *testFederation) forgePackets(from, to *member) {
 	k := federation.Pair{Local: to.Chain(), Remote: from.Chain()}
 	known, last := to.Federation().Peer(k), w.members[len(w.members)-1]

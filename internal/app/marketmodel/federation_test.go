@@ -62,14 +62,14 @@ const (
 // testFederation is a hub and three sites, each compared with its own model.
 type testFederation struct {
 	*rand.Rand
-	t            *testing.T
-	seed         uint64
-	scheme       protocols.AppScheme
-	members      []*member // the hub is first
-	lastChainID  uint32
-	offline      *member
-	relayHistory []relayedOp
-	caseCounts   map[string]int
+	t             *testing.T
+	seed          uint64
+	scheme        protocols.AppScheme
+	members       []*member // the hub is first
+	lastChainID   uint32
+	offlineMember *member
+	relayHistory  []relayedOp
+	caseCounts    map[string]int
 }
 
 // member is a ledger whose validators certify each operation at once.
@@ -155,7 +155,7 @@ func (w *testFederation) step() {
 			Amount: pickBiased(w, 1+w.Uint64N(40), 0, 5000, 1<<64-1),
 		})
 	case n < 860:
-		if site != w.offline {
+		if site != w.offlineMember {
 			w.relay(from, to)
 		}
 	case n < 890:
@@ -163,7 +163,7 @@ func (w *testFederation) step() {
 	case n < 910:
 		from.cluster.Reconfigure()
 	case n < 920:
-		w.offline = site
+		w.offlineMember = site
 	case n < 930:
 		w.rekey(from)
 	case n < 950:

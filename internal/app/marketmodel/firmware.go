@@ -8,7 +8,7 @@ func (l *Ledger) firmwareAnnounce(p *market.FirmwareAnnounce) market.Code {
 	switch {
 	case !l.sender().hasRole(market.OEM):
 		return market.ErrRole
-	case l.models[p.Model] != l.tx.Sender:
+	case l.makerByModel[p.Model] != l.tx.Sender:
 		return market.ErrModel
 	case p.Version <= l.latestFirmware[p.Model].Version:
 		return market.ErrFirmwareVersion

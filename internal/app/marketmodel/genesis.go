@@ -16,11 +16,13 @@ import (
 // New returns the model in its genesis state. Package market must already have validated g.
 func New(g *market.Genesis) *Ledger {
 	l := &Ledger{
-		rules: max(uint64(g.Rules), 1), cofactored: g.Cofactored, readings: make(map[market.ID][]market.Reading),
-		chain: g.Chain, replicas: g.Replicas, f: g.F, useMinClock: g.Minimum, adminQuorum: max(g.AdminQuorum, 1),
-		treasury: g.Kitty, nextAccount: g.FirstAccount,
-		measurements: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]paramSetting),
-		accounts: make(map[uint64]*account), models: make(map[market.ID]uint64), devices: make(map[market.ID]*device), sites: make(map[uint32]uint64),
+		rules: max(uint64(g.Rules), 1), usesCofactoredRule: g.Cofactored, readings: make(map[market.ID][]market.Reading),
+		chain: g.Chain, replicaAccounts: g.Replicas, f: g.F, usesMinClockReport: g.Minimum,
+		adminQuorum: max(g.AdminQuorum, 1),
+		treasury:    g.Kitty, nextAccount: g.FirstAccount,
+		enclaveMeasurements: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]paramSetting),
+		accounts: make(map[uint64]*account), makerByModel: make(map[market.ID]uint64),
+		devices: make(map[market.ID]*device), lastSlotBySite: make(map[uint32]uint64),
 		auctions: make(map[market.ID]*auction), grants: make(map[grantKey]grant), topics: make(map[market.ID]market.Topic),
 		services: make(map[market.ID]*service), channels: make(map[market.ID]*channel),
 		enclaveCounters: make(map[market.Key]uint64),
@@ -62,10 +64,10 @@ func New(g *market.Genesis) *Ledger {
 		l.brokers = append(l.brokers, broker{b.Account, b.From, b.Until})
 	}
 	for _, m := range g.Measurements {
-		l.measurements[m] = true
+		l.enclaveMeasurements[m] = true
 	}
 	for _, m := range g.Models {
-		l.models[m.ID] = m.Model.OEM
+		l.makerByModel[m.ID] = m.Model.OEM
 	}
 	for i := range g.Devices {
 		x := &g.Devices[i]
@@ -80,7 +82,7 @@ func New(g *market.Genesis) *Ledger {
 			provider: x.Provider, verdicts: make(map[uint32]*verdict),
 			offers: map[uint64]*offer{x.Provider: {price: x.Price, nextPrice: x.Price, stake: x.Stake, endEpoch: uint64(x.Post.Epochs), qualityHistory: []uint64{uint64(x.Q)}}},
 		}
-		v.hasV5Rules, v.hasV6Rules, v.quorum = l.hasFairnessRules(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
+		v.hasV5Rules, v.hasV6Rules, v.quorum = l.hasRulesVersion5(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
 		v.offers[x.Provider].device = x.Device
 		v.beginEpoch(x.Start)
 		v.auditor, _ = l.chooseAuditor(x.Client, &x.Post)
@@ -97,7 +99,7 @@ func New(g *market.Genesis) *Ledger {
 		x := &g.Auctions[i]
 		d := l.devices[x.Device]
 		term, _, _ := l.ownerTerms(d, 0)
-		l.startAuction(auction{device: d, requester: d.owner, kind: x.Kind, mode: market.Full, reserve: x.Reserve, term: term, commitUntil: x.CommitUntil, revealUntil: x.RevealUntil}, 0, 0)
+		l.startAuction(auction{device: d, requester: d.owner, kind: x.Kind, mode: market.Full, reservePrice: x.Reserve, accessDurationMS: term, commitUntil: x.CommitUntil, revealUntil: x.RevealUntil}, 0, 0)
 	}
 	for i := range g.Topics {
 		t := g.Topics[i].Topic
@@ -149,7 +151,7 @@ func (l *Ledger) Compare(s *market.State) error {
 			want.Last = got.Last
 		}
 		for i, w := range a.withdrawals {
-			want.Unbonding[i] = market.Unbonding{Amount: w.amount, Until: w.until}
+			want.Unbonding[i] = market.Unbonding{Amount: w.amount, Until: w.unlockAt}
 		}
 		if got != want {
 			return fmt.Errorf("account %d is %+v; it should be %+v", acct, got, want)
@@ -166,7 +168,7 @@ func (l *Ledger) Compare(s *market.State) error {
 	for _, d := range sortedByID(l.devices) {
 		got, _ := s.Device(d.id)
 		if x := (metadata{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.description != d.metadata.description || x.lat != d.metadata.lat || x.lon != d.metadata.lon ||
-			x.caps != d.metadata.caps || !slices.Equal(x.attrs, d.metadata.attrs) {
+			x.capabilities != d.metadata.capabilities || !slices.Equal(x.attrs, d.metadata.attrs) {
 			return fmt.Errorf("device %x is described by %+v; it should be %+v", d.id, x, d.metadata)
 		}
 	}
@@ -175,7 +177,7 @@ func (l *Ledger) Compare(s *market.State) error {
 			return fmt.Errorf("the last readings of device %x are %v; they should be %v", id, got, l.readings[id])
 		}
 	}
-	return cmp.Or(l.compareTerms(s), l.compareTier2(s), l.comparePeers(s))
+	return cmp.Or(l.compareTerms(s), l.compareSectorMarkets(s), l.comparePeers(s))
 }
 
 // Judge is a marketplace that checks its result and state against the model after every operation.
@@ -199,7 +201,7 @@ func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
 // ApplyEach calls [market.State.ApplyEach], and compares the results and the state with the model.
 func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte {
 	if c := j.DueCommittee(); c != nil { // the model follows an upgrade of the rules, but not a change of validators
-		j.model.hasCommittee = true
+		j.model.hasValidatorCommittee = true
 		j.model.rules = max(j.model.rules, uint64(min(c.Rules, market.MaxRules())))
 	}
 	result := j.State.ApplyEach(op, verify, onResult)

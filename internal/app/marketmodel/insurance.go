@@ -81,7 +81,7 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 	}
 	if c.paidUntil == 0 && len(paid) >= places {
 		lapsed := slices.IndexFunc(paid, func(other *policy) bool { return other.paidUntil <= l.now })
-		if !l.hasFairnessRules() || lapsed < 0 {
+		if !l.hasRulesVersion5() || lapsed < 0 {
 			return market.ErrLimit
 		}
 		l.endPolicy(paid[lapsed], market.CoverClosed, paid[lapsed].insurer)
@@ -122,7 +122,8 @@ func (l *Ledger) payClaims(p *market.ReadingAppend) {
 	itself := l.accountWithKey(l.devices[p.Device].key)
 	for _, c := range sortedByID(l.policies) {
 		sameKey := l.tx.Sender == itself && l.devices[p.Device].rekeyPosition <= c.openPosition
-		// A policy from before version 5 trusts any gateway, unless the device has an account.
+		// Policies opened before version 5 of the rules (openPosition 0) accept readings from any gateway, unless the
+		// device has its own account.
 		if trusted := sameKey || l.tx.Sender == c.terms.Gateway || c.openPosition == 0 && itself == 0; !trusted {
 			continue
 		}

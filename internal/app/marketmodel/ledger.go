@@ -29,30 +29,30 @@ import (
 type Ledger struct {
 	rules                   uint64 // version of the ledger rules
 	chain                   uint32
-	replicas                []uint64
-	hasCommittee            bool // if set, validators have separate clock keys and may rekey their accounts
+	replicaAccounts         []uint64
+	hasValidatorCommittee   bool // if set, validators have separate clock keys and may rekey their accounts
 	f                       int
-	useMinClock             bool // set for 2f+1 replicas: ledger time is the minimum of f+1 clock reports
+	usesMinClockReport      bool // set for 2f+1 replicas: ledger time is the minimum of f+1 clock reports
 	adminCount, adminQuorum int
 	brokers                 []broker
-	measurements            map[market.GenesisMeasurement]bool
+	enclaveMeasurements     map[market.GenesisMeasurement]bool
 
-	appliedCount uint64 // transactions and reads, including the current one
-	now          uint64 // ledger time in ms
-	wallClockMS  uint64 // ledger time plus the duration of all outages
-	withheldMS   uint64 // time by which a validator's slow clock may have held back the last tick
-	tick         uint64
-	nextAccount  uint64 // number of the next account to be opened
-	params       map[market.Param][]paramSetting
+	appliedCount       uint64 // transactions and reads, including the current one
+	now                uint64 // ledger time in ms
+	wallClockMS        uint64 // ledger time plus the duration of all outages
+	possibleClockLagMS uint64 // how far ledger time may lag after the last tick, because of a slow validator clock
+	tick               uint64
+	nextAccount        uint64 // number of the next account to be opened
+	params             map[market.Param][]paramSetting
 
 	treasury, fees uint64
 
 	accounts        map[uint64]*account
-	models          map[market.ID]uint64 // the maker's account, by device model
+	makerByModel    map[market.ID]uint64 // the maker's account, by device model
 	devices         map[market.ID]*device
 	rekeyedDevices  []*device
 	readings        map[market.ID][]market.Reading
-	sites           map[uint32]uint64 // last anchored slot, by site
+	lastSlotBySite  map[uint32]uint64 // for each site, the slot number of its last AnchorReadings transaction
 	auctions        map[market.ID]*auction
 	grants          map[grantKey]grant
 	topics          map[market.ID]market.Topic
@@ -67,7 +67,7 @@ type Ledger struct {
 	shipments      map[market.ID]*shipment
 	policies       map[market.ID]*policy
 
-	peers []*peer // in the order of opening
+	peers []*peer // in the order of registration
 
 	expiryQueue map[expiry]bool
 	beacon      beacon
@@ -76,8 +76,8 @@ type Ledger struct {
 	tx     *market.Tx
 	verify protocols.Verify
 
-	cofactored bool // market.Genesis.Cofactored
-	resultBody []byte
+	usesCofactoredRule bool // market.Genesis.Cofactored
+	resultBody         []byte
 }
 
 type account struct {
@@ -99,12 +99,12 @@ type account struct {
 	}
 }
 
-type withdrawal struct{ amount, until uint64 }
+type withdrawal struct{ amount, unlockAt uint64 }
 
 type broker struct{ account, from, until uint64 }
 
 // paramSetting is a parameter value and the ledger position at which it takes effect.
-type paramSetting struct{ at, value uint64 }
+type paramSetting struct{ effectiveAt, value uint64 }
 
 // grantKey identifies a consumer's access to a device or topic, and grant holds the period of that access.
 type (
@@ -124,8 +124,8 @@ const fullBps = 10_000 // 100 % in basis points; also the maximum reputation and
 func (l *Ledger) param(p market.Param, position uint64) uint64 {
 	value, latest := p.Default(), uint64(0)
 	for _, s := range l.params[p] {
-		if s.at <= position && s.at >= latest {
-			value, latest = s.value, s.at
+		if s.effectiveAt <= position && s.effectiveAt >= latest {
+			value, latest = s.value, s.effectiveAt
 		}
 	}
 	return value
@@ -153,7 +153,7 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 		return nil, false
 	}
 	l.resultBody, l.verify = nil, func(c protocols.SigCheck) bool {
-		c.Cofactored = l.cofactored || l.rules >= 5
+		c.Cofactored = l.usesCofactoredRule || l.rules >= 5
 		return verify(c)
 	}
 	code := l.run(op)
@@ -169,8 +169,8 @@ func (l *Ledger) run(op []byte) market.Code {
 		return l.applyRelayed(o)
 	}
 	tx, p, err := market.DecodeTx(op)
-	if err != nil || l.rules == 1 && needsVersion2(p) || !l.hasFairnessRules() && needsVersion5(p) ||
-		l.currentParam(market.Tier) < 2 && isTier2(p) || l.rules < 7 && needsFederationRules(p) {
+	if err != nil || l.rules == 1 && needsVersion2(p) || !l.hasRulesVersion5() && needsVersion5(p) ||
+		l.currentParam(market.Tier) < 2 && isSectorMarketTx(p) || l.rules < 7 && needsFederationRules(p) {
 		return market.ErrEncoding
 	}
 	if l.rules < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
@@ -218,8 +218,8 @@ func needsVersion2(p market.Payload) bool {
 	return false
 }
 
-// isTier2 reports whether a transaction belongs to the sector markets (tier 2), such as charging or energy.
-func isTier2(p market.Payload) bool {
+// isSectorMarketTx reports whether a transaction belongs to the sector markets (tier 2), such as charging or energy.
+func isSectorMarketTx(p market.Payload) bool {
 	switch p.(type) {
 	case *market.FirmwareAnnounce, *market.FirmwareAck, *market.FeatureUnlock, *market.EpcisAnchor, *market.ShipmentEscrow,
 		*market.TariffPut, *market.SessionReserve, *market.SessionStart, *market.SessionStop, *market.SessionExpire,

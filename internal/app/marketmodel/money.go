@@ -38,11 +38,11 @@ func (l *Ledger) potBalances() []potBalance {
 		}
 		for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
 			for _, acct := range v.verdicts[e].voters() {
-				votes += v.verdicts[e].votes[acct].stake
+				votes += v.verdicts[e].votes[acct].lockedStake
 			}
 		}
 	}
-	sessions, orders, shipments, covers := l.lockedTier2Funds()
+	sessions, orders, shipments, covers := l.lockedSectorMarketFunds()
 	return []potBalance{
 		{market.Kitty, l.treasury},
 		{market.Fees, l.fees},

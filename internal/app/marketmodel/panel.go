@@ -160,7 +160,7 @@ func (l *Ledger) countVotes(v *service, j *verdict) bool {
 			quality = map[market.Verdict]uint64{market.Pass: fullBps}[result]
 		}
 		l.payVoters(v, j, winners, qualities)
-		v.countMisses(j)
+		v.countMissedVotes(j)
 		v.recordCause(j, cause)
 		l.settleEpoch(v, j, result, quality)
 		return true
@@ -177,8 +177,8 @@ func (l *Ledger) payVoters(v *service, j *verdict, winners []uint64, qualities [
 		if !x.revealed || x.result.verdict != market.None && !plausible && !v.hasV7Rules {
 			pool += l.fineVote(acct, x)
 		}
-		l.accounts[acct].stake += x.stake
-		x.stake = 0
+		l.accounts[acct].stake += x.lockedStake
+		x.lockedStake = 0
 	}
 	for _, acct := range winners {
 		a := l.accounts[acct]
@@ -190,7 +190,7 @@ func (l *Ledger) payVoters(v *service, j *verdict, winners []uint64, qualities [
 
 func (l *Ledger) fineVote(acct uint64, x *vote) (fine uint64) {
 	l.accounts[acct].score = uint32(uint64(l.accounts[acct].score) * 2 / 3)
-	fine, x.stake = x.stake, 0
+	fine, x.lockedStake = x.lockedStake, 0
 	return fine
 }
 
@@ -201,7 +201,7 @@ func (v *service) panelSeats(j *verdict) []*seat {
 	})
 }
 
-func (v *service) countMisses(j *verdict) {
+func (v *service) countMissedVotes(j *verdict) {
 	for _, x := range v.panelSeats(j) {
 		if cast := j.votes[x.voter]; cast != nil && cast.result.verdict != market.None {
 			x.missedVotes = 0
@@ -226,7 +226,7 @@ func (l *Ledger) fineAbsentees(v *service, j *verdict) {
 			fines += l.fineVote(acct, j.votes[acct])
 		}
 	}
-	v.countMisses(j)
+	v.countMissedVotes(j)
 	against := slices.DeleteFunc(j.voters(), func(acct uint64) bool {
 		return !j.votes[acct].revealed || j.votes[acct].result.verdict == market.Pass
 	})

@@ -42,15 +42,15 @@ func (l *Ledger) nextExpiry() (e expiry, ok bool) {
 func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	var times []uint64
 	for _, r := range p.Reports {
-		if int(r.Replica) < len(l.replicas) && l.verify(protocols.SigCheck{
-			Key: l.accounts[l.replicas[r.Replica]].firstKey, Message: encodeFields("BFTMKT/clock/v1", l.chain, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
+		if int(r.Replica) < len(l.replicaAccounts) && l.verify(protocols.SigCheck{
+			Key: l.accounts[l.replicaAccounts[r.Replica]].firstKey, Message: encodeFields("BFTMKT/clock/v1", l.chain, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
 		}) {
 			times = append(times, r.Time)
 		}
 	}
 	slices.Sort(times)
 	need, at := 2*l.f+1, (len(times)-1)/2
-	if l.useMinClock {
+	if l.usesMinClockReport {
 		need, at = l.f+1, 0
 	}
 	if len(times) < need {
@@ -60,14 +60,15 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 		return market.ErrClockNotAhead
 	}
 	passed, saved := times[at]-l.wallClockMS, uint64(0)
-	if limit := l.currentParam(market.MaxTickMS); l.rules >= 6 && limit != 0 { // time beyond the limit is an outage
-		limit = satAdd(max(limit, 2*l.currentParam(market.TickPeriod)), satAdd(l.withheldMS, min(p.IdleMS, l.currentParam(market.IdleTickMS))))
+	// cap the step; any excess counts as an outage
+	if limit := l.currentParam(market.MaxTickMS); l.rules >= 6 && limit != 0 {
+		limit = satAdd(max(limit, 2*l.currentParam(market.TickPeriod)), satAdd(l.possibleClockLagMS, min(p.IdleMS, l.currentParam(market.IdleTickMS))))
 		passed = min(passed, limit)
-		if l.useMinClock && limit != market.Forever {
+		if l.usesMinClockReport && limit != market.Forever {
 			saved = min(limit-passed, times[l.f]-times[0])
 		}
 	}
-	l.now, l.wallClockMS, l.withheldMS, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
+	l.now, l.wallClockMS, l.possibleClockLagMS, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
 	for range l.currentParam(market.ExpiryBatch) {
 		e, ok := l.nextExpiry()
 		if !ok || e.deadline > l.now {
@@ -139,7 +140,7 @@ type commitment struct {
 }
 
 func (l *Ledger) beaconReveal(p *market.BeaconReveal) market.Code {
-	i := slices.Index(l.replicas, l.tx.Sender)
+	i := slices.Index(l.replicaAccounts, l.tx.Sender)
 	b := &l.beacon
 	switch {
 	case i < 0:
@@ -150,7 +151,7 @@ func (l *Ledger) beaconReveal(p *market.BeaconReveal) market.Code {
 	r := uint16(i)
 	promised, committed := b.commits[commitment{r, b.epoch}]
 	_, again := b.commits[commitment{r, b.epoch + 1}]
-	opens := p.Reveal == market.Hash{} // without a commitment there is nothing to reveal
+	opens := p.Reveal == market.Hash{} // a replica that has made no commitment must reveal the zero hash
 	if committed {
 		opens = hash("BFTMKT/beacon/v1", l.chain, b.epoch, r, p.Reveal) == promised
 	}
@@ -180,8 +181,8 @@ func (l *Ledger) endBeaconEpoch(deadline uint64) {
 	l.beacon.epoch += uint32(passed)
 	clear(l.beacon.reveals)
 	l.schedule(satAdd(deadline, mulDiv(length, passed, 1)), market.ExpireBeaconEpoch, market.ID{})
-	if n := uint64(len(l.replicas)); n > 0 {
-		for _, r := range l.replicas {
+	if n := uint64(len(l.replicaAccounts)); n > 0 {
+		for _, r := range l.replicaAccounts {
 			l.accounts[r].balance += l.fees / n
 		}
 		l.treasury += l.fees % n

@@ -13,18 +13,18 @@ import (
 )
 
 type service struct {
-	id           market.ID
-	client       uint64
-	terms        market.ServicePost
-	openPosition uint64
-	state        market.ServiceState
-	budget       uint64 // the part of the budget that is still locked
-	offers       map[uint64]*offer
-	provider     uint64 // current provider, or 0
-	epoch        uint32 // current epoch
-	switchEpoch  uint32 // epoch of the last change of provider
-	idleEpochs   uint32 // epoch boundaries that have passed without a provider
-	verdicts     map[uint32]*verdict
+	id                  market.ID
+	client              uint64
+	terms               market.ServicePost
+	openPosition        uint64
+	state               market.ServiceState
+	budget              uint64 // the part of the budget that is still locked
+	offers              map[uint64]*offer
+	provider            uint64 // current provider, or 0
+	epoch               uint32 // current epoch
+	providerChangeEpoch uint32 // epoch of the last change of provider
+	idleEpochs          uint32 // epoch boundaries that have passed without a provider
+	verdicts            map[uint32]*verdict
 
 	hasV5Rules bool   // posted under version 5 of the rules
 	auditor    uint64 // the only account that may report on the service; 0 if unrestricted
@@ -37,9 +37,9 @@ type service struct {
 	// The current epoch began at epochStart. Its provider is paid for the time from paidFrom to paidUntil.
 	epochStart, paidFrom, paidUntil uint64
 
-	hasV7Rules                         bool // postedAt under version 7
-	postedAt, hourlyHoldPrice, deposit uint64
-	cooldownDoublings                  int
+	hasV7Rules                             bool // posted under version 7 of the rules
+	postedAt, hourlyKeepOpenPrice, deposit uint64
+	cooldownDoublings                      int
 }
 
 type offer struct {
@@ -78,11 +78,11 @@ type verdict struct {
 }
 
 type vote struct {
-	commitment market.Hash
-	stake      uint64
-	revealed   bool
-	result     ballot
-	cause      market.Cause
+	commitment  market.Hash
+	lockedStake uint64
+	revealed    bool
+	result      ballot
+	cause       market.Cause
 }
 
 // ballot is the content of a vote. Two votes agree if their ballots are equal.
@@ -93,7 +93,7 @@ type ballot struct {
 
 // chooseAuditor returns the auditor of a new service, and whether the client's choice is valid.
 func (l *Ledger) chooseAuditor(client uint64, p *market.ServicePost) (uint64, bool) {
-	if !l.hasFairnessRules() || p.Mechanism == market.Voting || p.Mechanism == market.TEE && p.Auditor == 0 {
+	if !l.hasRulesVersion5() || p.Mechanism == market.Voting || p.Mechanism == market.TEE && p.Auditor == 0 {
 		return 0, p.Auditor == 0
 	}
 	for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
@@ -106,15 +106,15 @@ func (l *Ledger) chooseAuditor(client uint64, p *market.ServicePost) (uint64, bo
 	return 0, false
 }
 
-// excludesReporter reports whether the service accepts reports only from an auditor other than the given account. It
-// returns false for a nil service.
+// excludesReporter reports whether an account is not allowed to report on the service, because the service has named a
+// different account as its auditor. It returns false for a nil service.
 func (v *service) excludesReporter(reporter uint64) bool {
 	return v != nil && v.auditor != 0 && v.auditor != reporter
 }
 
 func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	each := p.PriceMax + p.PanelFee
-	rate, deposit := l.serviceHoldTerms(p)
+	rate, deposit := l.servicePriceAndDeposit(p)
 	switch {
 	case each < p.PriceMax || !productFits(each, uint64(p.Epochs)) || p.Budget < each*uint64(p.Epochs):
 		return market.ErrBudget
@@ -135,10 +135,10 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	l.services[id] = &service{
 		id: id, client: l.tx.Sender, terms: *p, openPosition: l.appliedCount, state: market.ServiceOpen,
 		budget: p.Budget,
-		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), hasV5Rules: l.hasFairnessRules(),
+		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), hasV5Rules: l.hasRulesVersion5(),
 		auditor:    auditor,
 		hasV6Rules: l.rules >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
-		hasV7Rules: l.rules >= 7, postedAt: l.now, hourlyHoldPrice: rate, deposit: deposit,
+		hasV7Rules: l.rules >= 7, postedAt: l.now, hourlyKeepOpenPrice: rate, deposit: deposit,
 	}
 	l.schedule(satAdd(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
 	l.resultBody = id[:]
@@ -218,7 +218,7 @@ func (l *Ledger) switchProvider(v *service, acct uint64) {
 	if v.provider != 0 && (!v.hasV7Rules || v.hasFailed(v.offers[v.provider])) {
 		l.endOffer(v, v.provider)
 	}
-	v.provider, v.switchEpoch = acct, v.epoch
+	v.provider, v.providerChangeEpoch = acct, v.epoch
 }
 
 // endOffer ends an offer. Its stake remains slashable for a waiting period, which covers the verdicts on all epochs
@@ -254,7 +254,8 @@ func (l *Ledger) releaseStakes(v *service, at uint64) {
 	}
 }
 
-// windowMS converts a parameter in tenths of an epoch to milliseconds.
+// windowMS returns the length of one of a service's time windows in ms. The ledger parameter tenths gives that length
+// in tenths of the service's epoch.
 func (l *Ledger) windowMS(v *service, tenths market.Param) uint64 {
 	return uint64(v.terms.EpochMS) * l.param(tenths, v.openPosition) / 10
 }
@@ -287,10 +288,10 @@ func (l *Ledger) advanceEpoch(v *service, at uint64) {
 	}
 	best := l.bestReplacement(v)
 	switch {
-	case best == 0, v.hasV7Rules && v.provider != 0 && !v.isSettledBefore(v.switchEpoch+1):
+	case best == 0, v.hasV7Rules && v.provider != 0 && !v.isSettledBefore(v.providerChangeEpoch+1):
 	case v.provider == 0, v.hasV6Rules && v.hasFailed(v.offers[v.provider]), v.offers[v.provider].countUnpaid(1) > 0:
 		l.switchProvider(v, best)
-	case uint64(v.epoch-v.switchEpoch) >= l.param(market.CooldownEpochs, v.openPosition)<<min(v.cooldownDoublings, 6):
+	case uint64(v.epoch-v.providerChangeEpoch) >= l.param(market.CooldownEpochs, v.openPosition)<<min(v.cooldownDoublings, 6):
 		if v.hasV7Rules {
 			best = l.bestChallenger(v)
 		}
@@ -464,7 +465,7 @@ func (v *service) isSettledBefore(before uint32) bool {
 
 func (l *Ledger) endService(v *service) {
 	v.state = market.ServiceEnded
-	cost := min(v.deposit, v.holdCost(l.now-v.postedAt))
+	cost := min(v.deposit, v.keepOpenCost(l.now-v.postedAt))
 	l.accounts[v.client].balance += v.budget + v.deposit - cost
 	l.treasury += cost
 	v.budget, v.deposit = 0, 0
@@ -510,7 +511,7 @@ func (l *Ledger) verdictCommit(p *market.VerdictCommit) market.Code {
 		return market.ErrVoterStake
 	}
 	l.sender().stake -= stake
-	j.votes[acct] = &vote{commitment: p.Seal, stake: stake}
+	j.votes[acct] = &vote{commitment: p.Seal, lockedStake: stake}
 	return market.OK
 }
 
@@ -557,7 +558,7 @@ func (l *Ledger) verdictFinalize(p *market.VerdictFinalize) market.Code {
 	return market.OK
 }
 
-// expireVerdict settles an epoch whose final window has ended.
+// expireVerdict settles the service epoch whose verification period ends at the given deadline.
 func (l *Ledger) expireVerdict(v *service, deadline uint64) {
 	for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
 		j := v.verdicts[e]
@@ -571,7 +572,8 @@ func (l *Ledger) expireVerdict(v *service, deadline uint64) {
 	}
 }
 
-// settleWithoutResult settles an epoch that has no verdict, and returns the voters' stakes that were not fined.
+// settleWithoutResult settles a service epoch whose verification produced no result. It refunds the voters' stakes,
+// minus any fines.
 func (l *Ledger) settleWithoutResult(v *service, j *verdict) {
 	if v.quorum > 0 {
 		l.fineAbsentees(v, j)
@@ -579,8 +581,8 @@ func (l *Ledger) settleWithoutResult(v *service, j *verdict) {
 	}
 	v.recordCause(j, market.CauseUnverified)
 	for _, acct := range j.voters() {
-		l.accounts[acct].stake += j.votes[acct].stake
-		j.votes[acct].stake = 0
+		l.accounts[acct].stake += j.votes[acct].lockedStake
+		j.votes[acct].lockedStake = 0
 	}
 	l.settleEpoch(v, j, market.None, 0)
 }
@@ -600,8 +602,11 @@ func (l *Ledger) countedBallot(v *service, x *vote) ballot {
 	return x.result
 }
 
-// tally settles an epoch if one result is credible enough, and reports whether it did. The condition is g/(1+Σg) > 1 -
-// 1/trust, where g is the product of the weights of the votes for a result.
+// tally counts the votes on a service epoch, and settles the epoch if one result has enough support. It reports whether
+// the epoch was settled.
+//
+// The support g of a result is the product of its voters' weights. A result wins if g/(1+Σg) > 1 - 1/trust, where Σg is
+// summed over all results and trust is set in the service's terms.
 func (l *Ledger) tally(v *service, j *verdict) bool {
 	if v.quorum > 0 {
 		return l.countVotes(v, j)
@@ -640,15 +645,15 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 		if x.revealed && l.countedBallot(v, x) == result {
 			log[acct] = uint64(bits.Len64(votingWeight(a.score)) - 1)
 			logs += log[acct]
-			a.stake += x.stake
+			a.stake += x.lockedStake
 			if len(voted) > 1 && a.score < 1<<32-1 {
 				a.score++
 			}
 		} else {
-			pool += x.stake
+			pool += x.lockedStake
 			a.score = uint32(uint64(a.score) * 2 / 3)
 		}
-		x.stake = 0
+		x.lockedStake = 0
 	}
 	quality := uint64(result.quality)
 	if l.param(market.QMode, v.openPosition) == 1 && result.verdict == market.Pass {
@@ -758,7 +763,7 @@ func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 	last, seen := l.enclaveCounters[p.Enclave]
 	specified := v != nil && v.hasV5Rules && v.terms.SpecHash == p.Measurement
 	switch {
-	case !specified && !l.measurements[market.GenesisMeasurement{Service: p.Service, Measurement: p.Measurement}]:
+	case !specified && !l.enclaveMeasurements[market.GenesisMeasurement{Service: p.Service, Measurement: p.Measurement}]:
 		return market.ErrMeasurement
 	case seen && p.Counter <= last:
 		return market.ErrCounterReplay

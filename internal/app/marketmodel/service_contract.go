@@ -57,8 +57,8 @@ func (l *Ledger) checkOfferDevice(v *service, provider uint64, id market.ID) mar
 	return market.OK
 }
 
-// hiringServices returns the running services whose current provider uses the device.
-func (l *Ledger) hiringServices(d *device) []*service {
+// servicesUsingDevice returns the running services whose current provider uses the device.
+func (l *Ledger) servicesUsingDevice(d *device) []*service {
 	return slices.DeleteFunc(sortedByID(l.services), func(v *service) bool {
 		return !v.hasEpochsLeft() || v.provider == 0 || v.offers[v.provider].device != d.id
 	})
@@ -109,8 +109,8 @@ func (v *service) failedTooOften(o *offer) bool {
 	return !v.hasV7Rules && o.failures >= 3 && v.openPosition > 0 || o.countUnpaid(8) >= 3
 }
 
-// handleProviderFailure replaces a failed provider if the epoch is still in its first quarter. A provider with too
-// little stake loses its offer in any case.
+// handleProviderFailure replaces a service's failed provider, but only during the first quarter of the current epoch.
+// If the provider has too little stake (the parameter short), it loses its offer even after that quarter.
 func (l *Ledger) handleProviderFailure(v *service, o *offer, running, short bool) {
 	if short {
 		o.endEpoch = 0
@@ -128,7 +128,7 @@ func (l *Ledger) handleProviderFailure(v *service, o *offer, running, short bool
 }
 
 // compareContract compares a service's provider, voters and verdicts.
-func (v *service) compareContract(s *market.State, diff *differences) {
+func (v *service) compareContract(s *market.State, diff *differenceRecorder) {
 	type contract struct {
 		provider      uint64
 		quorum, seats int

@@ -11,9 +11,9 @@ import (
 // billedUnits returns amount/unit rounded up, and at least 1.
 func billedUnits(amount, unit uint64) uint64 { return (max(amount, 1)-1)/unit + 1 }
 
-// serviceHoldTerms returns the hourly price of keeping a new service open, and the deposit that the client locks to pay
-// that price.
-func (l *Ledger) serviceHoldTerms(p *market.ServicePost) (rate, deposit uint64) {
+// servicePriceAndDeposit returns the hourly price of keeping a new service open, and the deposit that the client locks
+// to pay that price.
+func (l *Ledger) servicePriceAndDeposit(p *market.ServicePost) (rate, deposit uint64) {
 	if l.rules < 7 {
 		return 0, 0
 	}
@@ -23,20 +23,20 @@ func (l *Ledger) serviceHoldTerms(p *market.ServicePost) (rate, deposit uint64) 
 	return rate, mulDiv(rate, billedUnits(life, hour), 1)
 }
 
-// holdCost returns the price of keeping the service open for ms milliseconds, billed per started hour.
-func (v *service) holdCost(ms uint64) uint64 {
-	return mulDiv(v.hourlyHoldPrice, billedUnits(ms, hour), 1)
+// keepOpenCost returns the price of keeping the service open for ms milliseconds, billed per started hour.
+func (v *service) keepOpenCost(ms uint64) uint64 {
+	return mulDiv(v.hourlyKeepOpenPrice, billedUnits(ms, hour), 1)
 }
 
-// isSolvent reports whether a provider's stake is at least twice the holdCost of one epoch.
+// isSolvent reports whether a provider's stake is at least twice the cost of keeping the service open for one epoch.
 func (v *service) isSolvent(acct uint64) bool {
-	return v.offers[acct].stake >= mulDiv(v.holdCost(uint64(v.terms.EpochMS)), 2, 1)
+	return v.offers[acct].stake >= mulDiv(v.keepOpenCost(uint64(v.terms.EpochMS)), 2, 1)
 }
 
-// fineOffer slashes an offer's stake by the larger of amount and the holdCost of one epoch. Only the part of the fine
-// above that cost can go to the bonus pool.
+// fineOffer slashes a provider's stake by amount, but at least by the cost of keeping the service open for one epoch.
+// Only the part of the fine above that cost can go to the bonus pool.
 func (l *Ledger) fineOffer(v *service, o *offer, amount uint64) {
-	hold := min(v.holdCost(uint64(v.terms.EpochMS)), o.stake)
+	hold := min(v.keepOpenCost(uint64(v.terms.EpochMS)), o.stake)
 	amount = max(amount, hold)
 	o.stake -= amount
 	l.treasury += amount
@@ -48,8 +48,8 @@ func (l *Ledger) fineOffer(v *service, o *offer, amount uint64) {
 	}
 }
 
-// lastVerdictDeadline returns the latest deadline of the open verdicts on a provider. The result is at least one
-// millisecond after now.
+// lastVerdictDeadline returns the time by which all unverified epochs of the provider acct must have been verified. The
+// result is at least one millisecond after now.
 func (l *Ledger) lastVerdictDeadline(v *service, acct uint64) uint64 {
 	at := satAdd(l.now, 1)
 	for epoch := range v.epoch {

@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Uptime reports must arrive in epoch order, even if an epoch without a provider is settled before an earlier epoch.
+// The ledger must accept a service's uptime reports only in epoch order. That must also hold if an epoch had no
+// provider, and was therefore settled ahead of an earlier epoch.
 func TestUptimeIsReportedInOrder(t *testing.T) {
 	const client, first, second, auditor = 10, 11, 12, 13
 	scheme := auth.ModelledApp(1)

@@ -13,7 +13,7 @@ type parcel struct {
 	id                          market.ID
 	custodian, receiver, sensor uint64
 	contents                    contents
-	head                        market.Hash // head of the hash chain of all events
+	eventChainHead              market.Hash // head of the hash chain of all events
 	events                      []event     // events that have not been pruned
 }
 
@@ -67,7 +67,7 @@ func changesContents(p *market.EpcisAnchor, v *parcel) bool {
 func (l *Ledger) isFirstPacking(p *market.EpcisAnchor, v *parcel) bool {
 	packs := p.BizStep == market.Commissioning && p.EventType == market.AggregationEvent && p.Action == market.ActionAdd
 	empty := v != nil && v.contents == contents{}
-	return l.hasFairnessRules() && packs && p.EpcCount > 0 && empty && v.custodian == l.tx.Sender && v.receiver == 0
+	return l.hasRulesVersion5() && packs && p.EpcCount > 0 && empty && v.custodian == l.tx.Sender && v.receiver == 0
 }
 
 // mayRecordStep reports whether an account may record the given step for a parcel.
@@ -88,7 +88,7 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	// ReadPoint holds an account number in a shipping event (the receiver), and optionally in a commissioning event
 	// (the sensor).
 	names := p.BizStep == market.Shipping || p.BizStep == market.Commissioning && p.ReadPoint != 0
-	escrow, fee := l.shipments[p.Parent], l.holdCost(hour)
+	escrow, fee := l.shipments[p.Parent], l.reservationCost(hour)
 	switch {
 	case v != nil && slices.ContainsFunc(v.events, func(e event) bool { return e.hash == p.EventHash }):
 		return market.ErrDuplicateEvent
@@ -120,7 +120,7 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 		v.custodian, v.receiver = acct, 0
 	case market.SensorReporting:
 	}
-	v.head = hash("BFTMKT/event/v1", v.id, v.head, acct, uint16(p.BizStep), p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, l.now)
+	v.eventChainHead = hash("BFTMKT/event/v1", v.id, v.eventChainHead, acct, uint16(p.BizStep), p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, l.now)
 	if len(v.events) == 0 {
 		l.schedule(l.pruneTime(), market.ExpireParcel, v.id)
 	}
@@ -162,10 +162,11 @@ func (l *Ledger) pruneEvents(v *parcel) {
 }
 
 func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
-	old, v, deposit := l.shipments[p.Parcel], l.parcels[p.Parcel], l.holdCost(p.Deadline-l.now)
+	old, v, deposit := l.shipments[p.Parcel], l.parcels[p.Parcel], l.reservationCost(p.Deadline-l.now)
 	switch {
-	case old != nil && (!l.hasFairnessRules() || old.state == market.ShipmentLocked), p.Deadline <= l.now, p.PenaltyBps > fullBps,
-		l.hasFairnessRules() && p.Deadline-l.now > l.currentParam(market.EscrowMS):
+	case old != nil && (!l.hasRulesVersion5() || old.state == market.ShipmentLocked), p.Deadline <= l.now,
+		p.PenaltyBps > fullBps,
+		l.hasRulesVersion5() && p.Deadline-l.now > l.currentParam(market.EscrowMS):
 		return market.ErrPurchaseOrder
 	case l.accounts[p.Consignee] == nil, p.Payee != 0 && l.accounts[p.Payee] == nil:
 		return market.ErrUnknownRecipient

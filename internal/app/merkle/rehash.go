@@ -10,20 +10,20 @@ type staleHash struct {
 	ref  uint32
 }
 
-// partDepth is the depth at which the tree is split into subtrees that are rehashed separately. Each subtree is small
-// enough that its stale nodes stay in the CPU cache until they are hashed.
-const partDepth = 5
+// subtreeDepth is the depth at which the tree is split into subtrees that are rehashed separately. Each subtree is
+// small enough that its stale nodes stay in the CPU cache until they are hashed.
+const subtreeDepth = 5
 
-// rehashParts recomputes the stale hashes below s, one subtree at partDepth at a time.
-func (t *Tree) rehashParts(s staleHash, depth int) {
-	if depth == partDepth || s.ref == 0 || isLeaf(s.ref) {
+// rehashSubtrees recomputes the stale hashes below s, one subtree at subtreeDepth at a time.
+func (t *Tree) rehashSubtrees(s staleHash, depth int) {
+	if depth == subtreeDepth || s.ref == 0 || isLeaf(s.ref) {
 		t.rehashMarked(s)
 		return
 	}
 	n, h := t.innerNodes.at(s.ref>>1), t.hashes.at(s.ref>>1)
 	for side := range h {
 		if n.stale&(1<<side) != 0 {
-			t.rehashParts(staleHash{&h[side], n.child[side]}, depth+1)
+			t.rehashSubtrees(staleHash{&h[side], n.child[side]}, depth+1)
 		}
 	}
 	n.stale = 0

@@ -258,7 +258,8 @@ func (t *Tree) remove(path Hash) {
 		if up == 0 && isLeaf(sibling) {
 			up = sibling // a lone leaf rises to its shallowest unique depth
 		} else if up == 0 || sibling != 0 {
-			// If up is 0, the sibling cannot be empty, because an inner node never has a leaf as its only child.
+			// Keep this inner node. It still has a child even if up is 0 (empty), because the removed leaf cannot have been
+			// its only child.
 			t.link(ancestors[depth-1], side, up)
 			t.descend(&path)
 			return
@@ -280,7 +281,7 @@ func rootHash(count uint64, tree *Hash) Hash {
 // Root is the digest of the set of leaves.
 func (t *Tree) Root() Hash {
 	if t.drainBacklog(); t.stale {
-		t.rehashParts(staleHash{&t.hash, t.root}, 0)
+		t.rehashSubtrees(staleHash{&t.hash, t.root}, 0)
 		t.stale, t.lastIntervalChanges, t.changesSinceRoot = false, t.changesSinceRoot, 0
 	}
 	return rootHash(t.leafCount, &t.hash)

@@ -170,8 +170,8 @@ func (a *adapter) snapshot() snapshot {
 	s := newSnapshot(a.version, data)
 	a.snapshots, a.logBytes = slices.Insert(a.snapshots, i+1, s), 0
 	if len(a.snapshots) > maxSnapshots {
-		// Evict the third snapshot. Keeping the second lets Release shorten the log, however far the released version
-		// lags behind.
+		// Evict the third-oldest snapshot. The second-oldest must stay: Release can shorten the log only once the released
+		// version reaches that snapshot, which may take arbitrarily long.
 		a.snapshots = slices.Delete(a.snapshots, 2, 3)
 	}
 	return s

@@ -65,8 +65,8 @@ func (m table) Restore(r io.Reader) error  { return json.NewDecoder(r).Decode(&m
 func newTestAdapter(newMachine func() Machine) *adapter {
 	return newAdapter("test", newMachine, func(error) {})
 }
-func newText() Machine  { return new(textMachine) }
-func newTable() Machine { return table{} }
+func newTextMachine() Machine { return new(textMachine) }
+func newTable() Machine       { return table{} }
 
 func snapshotOf(t require.TestingT, a *adapter) []byte {
 	var b bytes.Buffer
@@ -78,7 +78,7 @@ func snapshotOf(t require.TestingT, a *adapter) []byte {
 func TestAdapterMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		onError := func(err error) { require.ErrorContains(t, err, `panicked on the operation "!"`) }
-		a, states, released := newAdapter("test", newText, onError), []string{""}, 0
+		a, states, released := newAdapter("test", newTextMachine, onError), []string{""}, 0
 		var got, want [][]byte
 		for range 200 {
 			version := len(states) - 1
@@ -146,7 +146,7 @@ func TestAdapterBoundsLog(t *testing.T) {
 
 // A replica saves a stable checkpoint by rolling back to it and repeating the later operations.
 func TestAdapterSavesCheckpointWithoutRebuilding(t *testing.T) {
-	a := newTestAdapter(newText)
+	a := newTestAdapter(newTextMachine)
 	a.Apply([]byte("a"), nil)
 	checkpoint := snapshotOf(t, a)
 	a.Apply([]byte("b"), nil)
@@ -159,7 +159,7 @@ func TestAdapterSavesCheckpointWithoutRebuilding(t *testing.T) {
 }
 
 func TestAdapterReplacesOversizedResult(t *testing.T) {
-	a := newTestAdapter(newText)
+	a := newTestAdapter(newTextMachine)
 	require.Len(t, a.Apply(make([]byte, protocols.MaxOperation), nil), protocols.MaxOperation)
 	require.Equal(t, oversizedResult, string(a.Apply([]byte("z"), nil)))
 	require.True(t, bytes.HasSuffix(snapshotOf(t, a), []byte("Z")), "the change stays")
@@ -168,7 +168,7 @@ func TestAdapterReplacesOversizedResult(t *testing.T) {
 
 func TestAdapterStopsIfRestoreFails(t *testing.T) {
 	a := newTestAdapter(newTable)
-	require.NoError(t, a.Restore(bytes.NewReader(snapshotOf(t, newTestAdapter(newText)))))
+	require.NoError(t, a.Restore(bytes.NewReader(snapshotOf(t, newTestAdapter(newTextMachine)))))
 	require.PanicsWithError(t,
 		"application test cannot continue after 0 operations: method Restore failed on a snapshot of 0 bytes: EOF",
 		func() { a.Apply(nil, nil) })
@@ -176,7 +176,7 @@ func TestAdapterStopsIfRestoreFails(t *testing.T) {
 
 // A forged snapshot must either fail to parse or yield a different root. It must never reach the machine's decoder.
 func FuzzRestore(f *testing.F) {
-	original := newTestAdapter(newText)
+	original := newTestAdapter(newTextMachine)
 	original.Apply([]byte("abc"), nil)
 	genuine, root := snapshotOf(f, original), original.Root()
 	require.Equal(f, "edgebft state machine 1\n\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x03ABC",
@@ -189,7 +189,7 @@ func FuzzRestore(f *testing.F) {
 		f.Add(genuine[:i])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		a, r := newTestAdapter(newText), bytes.NewReader(b)
+		a, r := newTestAdapter(newTextMachine), bytes.NewReader(b)
 		a.newMachine = nil
 		err := a.Restore(r)
 		require.Equal(t, bytes.HasPrefix(b, genuine), err == nil && a.Root() == root)

@@ -51,7 +51,7 @@ func (a *adapter) selfTestIfDue() {
 // selfTest checks that new machines can reproduce data, which is the current machine's snapshot. If they cannot, the
 // error names the cause.
 func (a *adapter) selfTest(data []byte) error {
-	failure := a.reproduce(data)
+	failure := a.checkReproducible(data)
 	if failure == nil {
 		return nil
 	}
@@ -65,8 +65,8 @@ func (a *adapter) selfTest(data []byte) error {
 	return failure
 }
 
-// reproduce builds the current state on new machines, once from its snapshot and once from the log.
-func (a *adapter) reproduce(data []byte) error {
+// checkReproducible builds the current state on new machines, once from its snapshot and once from the log.
+func (a *adapter) checkReproducible(data []byte) error {
 	m := a.newMachine()
 	initial, err := encode(m)
 	if err != nil {

@@ -26,8 +26,8 @@ func (s *sumMachine) Apply([]byte) []byte {
 func (s *sumMachine) Snapshot(w io.Writer) error { _, err := fmt.Fprint(w, s.sum); return err }
 func (s *sumMachine) Restore(r io.Reader) error  { _, err := fmt.Fscan(r, &s.sum); return err }
 
-// A follower changes the rules version while the application runs, so a replay must use the version under which each
-// operation first ran.
+// The version of the application's rules can change while a follower runs. The adapter must therefore replay each
+// operation under the version that applied when the operation first ran.
 func TestAdapterReplaysEachOperationUnderItsRules(t *testing.T) {
 	a := newAdapter("stepper", func() Machine { return &sumMachine{offset: new(int)} }, func(err error) { t.Error(err) })
 	a.Apply(nil, nil)

@@ -39,11 +39,11 @@ type application struct {
 	// next operation. A part is one operation within a batch.
 	panickedParts, partsToSkip []int
 
-	recent      recentOperations
-	uncharged   unchargedWrites
-	rootsTaken  uint64
-	firstError  error        // the first bug found, which Audit returns
-	selfTestDue *atomic.Bool // see SelfTestOn; may be nil
+	recentOps       recentOperations
+	unchargedWrites unchargedWrites
+	rootCallCount   uint64
+	firstError      error        // the first bug found, which Audit returns
+	selfTestDue     *atomic.Bool // see SelfTestOn; may be nil
 }
 
 func newApplication(apply, query Func, onError func(error)) *application {
@@ -69,8 +69,8 @@ func (a *application) updateTree(table byte, x *index, changed []cell) {
 }
 
 func (a *application) setLeaf(table byte, c cell) {
-	a.uncharged.count++
-	a.uncharged.bytes += uint64(len(c.key) + len(c.value))
+	a.unchargedWrites.count++
+	a.unchargedWrites.bytes += uint64(len(c.key) + len(c.value))
 	if c.present {
 		a.tree.Set(table, []byte(c.key), []byte(c.value))
 	} else {
@@ -87,12 +87,12 @@ func (a *application) Version() uint64 { return a.undo.Version() }
 // Rollback implements protocols.Application.
 func (a *application) Rollback(v uint64) error {
 	err := a.undo.Rollback(v, func(replaced replacedCells) {
-		revert(a.index, replaced.pairs)
-		a.updateTree(keyproof.Table, a.index, replaced.pairs)
-		revert(a.devices, replaced.devices)
-		a.updateTree(keyproof.DeviceTable, a.devices, replaced.devices)
+		revert(a.index, replaced.applicationCells)
+		a.updateTree(keyproof.Table, a.index, replaced.applicationCells)
+		revert(a.devices, replaced.deviceCells)
+		a.updateTree(keyproof.DeviceTable, a.devices, replaced.deviceCells)
 	})
-	a.recent.truncate(a.Version())
+	a.recentOps.truncate(a.Version())
 	return err
 }
 
@@ -101,7 +101,7 @@ func (a *application) Release(v uint64) { a.undo.Release(v) }
 
 // Root implements protocols.Application.
 func (a *application) Root() protocols.Digest {
-	a.testSampleIfDue()
+	a.selfTestPeriodically()
 	return keyproof.Root(a.Version(), a.tree.Root())
 }
 

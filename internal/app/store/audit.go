@@ -26,16 +26,16 @@ const (
 
 // operation is an executed operation with its outcome.
 type operation struct {
-	version    uint64 // the application's version after the operation
-	rules      int
-	caller     string
-	op, result []byte
-	replaced   []cell
+	version       uint64 // the application's version after the operation
+	rules         int
+	caller        string
+	op, result    []byte
+	previousCells []cell
 }
 
 func (o *operation) size() int {
 	n := entryOverhead + len(o.op) + len(o.result)
-	for _, c := range o.replaced {
+	for _, c := range o.previousCells {
 		n += entryOverhead + len(c.key) + len(c.value)
 	}
 	return n
@@ -84,24 +84,24 @@ func (a *application) selfTestIfDue() {
 	}
 }
 
-// testSampleIfDue counts the calls of Root, and periodically tests the latest operations, because real replicas never
-// call Audit. To keep the cost low, the intervals grow: there are eight tests each time the count doubles.
-func (a *application) testSampleIfDue() {
-	if a.rootsTaken++; a.rootsTaken>>bits.TrailingZeros64(a.rootsTaken) < 16 {
-		a.reportBug(a.testLatest(maxSampledOps))
+// selfTestPeriodically counts the calls of Root, and periodically tests the latest operations, because real replicas
+// never call Audit. To keep the cost low, the intervals grow: there are eight tests each time the count doubles.
+func (a *application) selfTestPeriodically() {
+	if a.rootCallCount++; a.rootCallCount>>bits.TrailingZeros64(a.rootCallCount) < 16 {
+		a.reportBug(a.selfTestLatest(maxSampledOps))
 	}
 }
 
 // selfTest tests all recent operations.
-func (a *application) selfTest() error { return a.testLatest(len(a.recent.list)) }
+func (a *application) selfTest() error { return a.selfTestLatest(len(a.recentOps.list)) }
 
-// testLatest executes up to n recent operations again on a view of the index, and compares their outcomes.
-func (a *application) testLatest(n int) error {
-	view, recent := a.index.clone(), a.recent.list
+// selfTestLatest executes up to n recent operations again on a view of the index, and compares their outcomes.
+func (a *application) selfTestLatest(n int) error {
+	view, recent := a.index.clone(), a.recentOps.list
 	if len(recent) > n {
 		recent = recent[len(recent)-n:]
 	} else {
-		a.recent = recentOperations{}
+		a.recentOps = recentOperations{}
 	}
 	for _, o := range slices.Backward(recent) {
 		if err := a.reexecute(view, o); err != nil {
@@ -114,24 +114,24 @@ func (a *application) testLatest(n int) error {
 // reexecute executes one operation again and compares the outcomes. On entry, view holds the state after the operation;
 // on success, it holds the state before. The order of the writes may vary as long as the resulting state is the same.
 func (a *application) reexecute(view *index, o operation) error {
-	after := make(map[string]cell, len(o.replaced)) // cloning view instead would make every write copy nodes
-	for _, c := range o.replaced {
+	after := make(map[string]cell, len(o.previousCells)) // cloning view instead would make every write copy nodes
+	for _, c := range o.previousCells {
 		after[c.key] = view.get(c.key)
 	}
-	revert(view, o.replaced)
+	revert(view, o.previousCells)
 	tx := Tx{index: view, rules: o.rules, caller: o.caller}
 	if result, _ := tx.run(a.apply, "apply", o.op); !bytes.Equal(result, o.result) { // a panic shows in the result
 		return fmt.Errorf("its result was %.64q and then %.64q", o.result, result)
 	}
-	for _, c := range slices.Concat(o.replaced, tx.replaced) {
-		if _, known := after[c.key]; !known { // only the repetition wrote this key
+	for _, c := range slices.Concat(o.previousCells, tx.previousCells) {
+		if _, known := after[c.key]; !known { // the re-execution wrote this key, but the original execution did not
 			after[c.key] = c
 		}
 		if first, second := after[c.key], view.get(c.key); first != second {
 			return fmt.Errorf("the key %.64q was %s and then %s", c.key, first.describe(), second.describe())
 		}
 	}
-	revert(view, tx.replaced)
+	revert(view, tx.previousCells)
 	return nil
 }
 

@@ -122,7 +122,7 @@ func (e *execution) executeChange(c *device.Change) device.Status {
 // putDeviceRecord writes to the table of devices.
 func (e *execution) putDeviceRecord(key, value []byte) {
 	c := cell{string(key), string(value), true}
-	e.replaced.devices = append(e.replaced.devices, e.devices.set(c))
+	e.previousCells.deviceCells = append(e.previousCells.deviceCells, e.devices.set(c))
 	e.setLeaf(keyproof.DeviceTable, c)
 }
 

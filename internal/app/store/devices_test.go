@@ -186,8 +186,8 @@ func TestBatchRetainsOneCopyOfALargeValue(t *testing.T) {
 	before := a.Root()
 	e := execution{application: a}
 	e.executeBatch(bytes.Fields(bytes.Repeat([]byte("1 "), 100)))
-	require.Equal(t, 1, len(e.replaced.pairs))
-	a.undo.Apply(e.replaced)
+	require.Equal(t, 1, len(e.previousCells.applicationCells))
+	a.undo.Apply(e.previousCells)
 	require.NoError(t, a.selfTest())
 	require.NoError(t, a.Rollback(1))
 	require.Equal(t, before, a.Root())

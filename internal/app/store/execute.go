@@ -14,8 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// replacedCells holds the previous cells of the keys that one call of Apply wrote, for each table in write order.
-type replacedCells struct{ pairs, devices []cell }
+// replacedCells is the undo record of one call of Apply. It holds the previous state of each written key, in write
+// order, separately for the application's keys and the device table.
+type replacedCells struct{ applicationCells, deviceCells []cell }
 
 // execution is the state of one call of Apply. A batch is executed as one part per operation; any other operation is a
 // single part.
@@ -23,8 +24,8 @@ type execution struct {
 	*application
 	verify            protocols.Verify
 	partIndex         int
-	replaced          replacedCells
-	hasLargeUndoValue map[string]bool // keys that have a value above pageSize in replaced.pairs
+	previousCells     replacedCells
+	hasLargeUndoValue map[string]bool // keys for which a previous value larger than pageSize is already kept
 }
 
 // Apply implements protocols.Application.
@@ -34,7 +35,7 @@ func (a *application) Apply(op []byte, verify protocols.Verify) []byte {
 	e := execution{application: a, verify: verify}
 	result := e.execute(op)
 	a.partsToSkip = nil
-	a.undo.Apply(e.replaced)
+	a.undo.Apply(e.previousCells)
 	return result
 }
 
@@ -45,7 +46,7 @@ func (e *execution) execute(op []byte) []byte {
 	case bytes.HasPrefix(op, []byte(keyproof.Operation)):
 		value, proof := e.Prove(string(op[len(keyproof.Operation):]))
 		return statemachine.Bounded(keyproof.EncodeResult(e.Version()+1, value, proof))
-	case e.authority == nil: // some replicas may run a release without devices and batches
+	case e.authority == nil: // devices and batches are disabled, since some replicas may be too old to support them
 	case opbatch.Is(op):
 		return e.executeBatch(opbatch.Decode(op))
 	case device.IsRequest(op):
@@ -60,7 +61,7 @@ func (e *execution) execute(op []byte) []byte {
 
 func (e *execution) executeBatch(ops [][]byte) []byte {
 	reply := opbatch.Reply{}
-	e.replaced.pairs = make([]cell, 0, len(ops))
+	e.previousCells.applicationCells = make([]cell, 0, len(ops))
 	for i, op := range ops {
 		if e.partIndex = i; device.IsRequest(op) {
 			reply = reply.Add(e.executeRequest(op, reply.Space(i, len(ops))))
@@ -84,15 +85,15 @@ func (e *execution) call(caller string, op []byte, space int) []byte {
 		e.reportBug(err)
 	}
 	if len(result) > space {
-		revert(e.index, tx.replaced)
+		revert(e.index, tx.previousCells)
 		return nil
 	}
-	if n := len(tx.replaced); n > 0 { // most operations write once, and so need no lookup
+	if n := len(tx.previousCells); n > 0 { // the last write, usually the only one, needs no lookup in the index
 		e.setLeaf(keyproof.Table, tx.lastWrite)
-		e.updateTree(keyproof.Table, e.index, tx.replaced[:n-1])
+		e.updateTree(keyproof.Table, e.index, tx.previousCells[:n-1])
 	}
-	e.retainForUndo(tx.replaced)
-	e.recent.add(operation{e.Version() + 1, e.rules, caller, bytes.Clone(op), result, tx.replaced})
+	e.retainForUndo(tx.previousCells)
+	e.recentOps.add(operation{e.Version() + 1, e.rules, caller, bytes.Clone(op), result, tx.previousCells})
 	return result
 }
 
@@ -109,7 +110,7 @@ func (e *execution) retainForUndo(replaced []cell) {
 			}
 			e.hasLargeUndoValue[c.key] = true
 		}
-		e.replaced.pairs = append(e.replaced.pairs, c)
+		e.previousCells.applicationCells = append(e.previousCells.applicationCells, c)
 	}
 }
 

@@ -47,24 +47,24 @@ func cutRecord(page string) (key, value, rest string) {
 // after the key.
 type keyLocation struct {
 	cell
-	bound, before, after string
+	pageLowerBound, recordsBefore, recordsAfter string
 }
 
 func (x *index) find(key string) (p keyLocation) {
 	var page string
 	x.pages.Descend(key, func(bound, records string) bool {
-		p.bound, page = bound, records
+		p.pageLowerBound, page = bound, records
 		return false
 	})
-	for p.key, p.after = key, page; p.after != ""; {
-		k, value, rest := cutRecord(p.after)
+	for p.key, p.recordsAfter = key, page; p.recordsAfter != ""; {
+		k, value, rest := cutRecord(p.recordsAfter)
 		if k >= key {
 			if k == key {
-				p.value, p.present, p.after = value, true, rest
+				p.value, p.present, p.recordsAfter = value, true, rest
 			}
 			break
 		}
-		p.before, p.after = page[:len(page)-len(rest)], rest
+		p.recordsBefore, p.recordsAfter = page[:len(page)-len(rest)], rest
 	}
 	return p
 }
@@ -83,7 +83,7 @@ func (x *index) set(c cell) cell {
 		x.size -= int64(recordHeaderSize + len(p.key) + len(p.value))
 	}
 	if c.present || p.present {
-		x.setPage(p.bound, p.before+string(record)+p.after)
+		x.setPage(p.pageLowerBound, p.recordsBefore+string(record)+p.recordsAfter)
 	}
 	return cell{strings.Clone(p.key), strings.Clone(p.value), p.present}
 }
@@ -110,7 +110,7 @@ func (x *index) setPage(bound, page string) {
 
 // ascend visits the pairs from start in key order, until yield returns false.
 func (x *index) ascend(start string, yield func(key, value string) bool) {
-	x.pages.Ascend(x.find(start).bound, func(_, page string) bool {
+	x.pages.Ascend(x.find(start).pageLowerBound, func(_, page string) bool {
 		for page != "" {
 			var key, value string
 			if key, value, page = cutRecord(page); key >= start && !yield(key, value) {

@@ -22,11 +22,11 @@ type unchargedWrites struct{ count, bytes uint64 }
 // A write hashes its key and its value, whose padding is counted as one node. The paths to k of n leaves share their
 // upper levels, so each has about log2(n/k)+1 inner nodes of its own. Writes are assumed to have different keys.
 func (a *application) ChargeRoot(auth protocols.Auth) {
-	w := a.uncharged
+	w := a.unchargedWrites
 	if w.count == 0 {
 		return
 	}
-	a.uncharged = unchargedWrites{}
+	a.unchargedWrites = unchargedWrites{}
 	n := max(a.tree.Len(), 1)
 	leaves := min(w.count, n)
 	nodes := w.count + leaves + leaves*uint64(bits.Len64(n/leaves))

@@ -79,7 +79,7 @@ func (a *application) Restore(r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("reading the store's snapshot: %w", err)
 	}
-	a.index, a.devices, a.tree, a.recent = pairs.finish(), devices.finish(), tree, recentOperations{}
+	a.index, a.devices, a.tree, a.recentOps = pairs.finish(), devices.finish(), tree, recentOperations{}
 	a.undo.Reset(binary.BigEndian.Uint64(header[len(magic):]))
 	return nil
 }

@@ -24,7 +24,7 @@ type cell struct {
 	present    bool
 }
 
-// revert undoes writes, given the cells that they replaced.
+// revert undoes writes to the index x. replaced holds the state of each written key before its write.
 func revert(x *index, replaced []cell) {
 	for _, c := range slices.Backward(replaced) {
 		x.set(c)
@@ -33,21 +33,21 @@ func revert(x *index, replaced []cell) {
 
 // Tx gives a Func access to the store for the duration of one call. edgebft.Store documents the methods.
 type Tx struct {
-	index     *index // nil after the call
-	rules     int
-	caller    string
-	readOnly  bool
-	replaced  []cell // the previous cell of each write, in write order
-	lastWrite cell   // the latest write
-	overLimit bool
+	index         *index // nil once the user's function has returned
+	rules         int
+	caller        string
+	readOnly      bool
+	previousCells []cell // for each write in order, the state of its key before the write
+	lastWrite     cell   // the latest write
+	overLimit     bool
 }
 
 // run calls f. If f panics or exceeds a limit, its writes are reverted. Only a panic returns an error.
 func (tx *Tx) run(f Func, name string, op []byte) ([]byte, error) {
 	result, err := statemachine.Call(func(op []byte) []byte { return f(tx, op) }, name, op)
 	if err != nil || tx.overLimit {
-		revert(tx.index, tx.replaced)
-		tx.replaced = nil
+		revert(tx.index, tx.previousCells)
+		tx.previousCells = nil
 	}
 	tx.index = nil
 	if tx.overLimit { // even if f has recovered from Put's panic
@@ -95,13 +95,13 @@ func (tx *Tx) Put(key string, value []byte) {
 		panic(statemachine.LimitResult)
 	}
 	tx.lastWrite = cell{key, string(value), true}
-	tx.replaced = append(tx.replaced, x.set(tx.lastWrite))
+	tx.previousCells = append(tx.previousCells, x.set(tx.lastWrite))
 }
 
 // Delete removes a key, if it is present.
 func (tx *Tx) Delete(key string) {
 	if old := tx.indexForWrite().set(cell{key: key}); old.present {
-		tx.replaced, tx.lastWrite = append(tx.replaced, old), cell{key: key}
+		tx.previousCells, tx.lastWrite = append(tx.previousCells, old), cell{key: key}
 	}
 }
 

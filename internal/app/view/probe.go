@@ -4,9 +4,9 @@ package view
 
 import "io"
 
-// maxHeadBytes is the maximum number of plain bytes that Probe accepts outside views. Some plain bytes are expected,
+// maxPlainBytes is the maximum number of plain bytes that Probe accepts outside views. Some plain bytes are expected,
 // because the decorators of an application write their own state that way.
-const maxHeadBytes = 16 << 20
+const maxPlainBytes = 16 << 20
 
 // Probe reports whether an application's Snapshot method writes views (see [Writer]) rather than only bytes. If so, it
 // also returns the snapshot's approximate size. Probe does not encode the views.
@@ -38,7 +38,7 @@ type probe struct {
 
 // Write implements io.Writer.
 func (p *probe) Write(b []byte) (int, error) {
-	if p.plainBytes += int64(len(b)); p.plainBytes > maxHeadBytes {
+	if p.plainBytes += int64(len(b)); p.plainBytes > maxPlainBytes {
 		return 0, io.ErrShortWrite
 	}
 	return len(b), nil

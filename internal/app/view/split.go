@@ -8,7 +8,7 @@ import "io"
 // w, so an application without views is not buffered. Split returns the remainder, which the caller must encode or
 // discard. After an error there is no remainder.
 func Split(w io.Writer, snapshot func(io.Writer) error) (*Snapshot, error) {
-	s := &splitter{head: w}
+	s := &splitter{beforeFirstView: w}
 	if err := snapshot(s); err != nil {
 		Discard(s.Encode)
 		return nil, err
@@ -17,13 +17,13 @@ func Split(w io.Writer, snapshot func(io.Writer) error) (*Snapshot, error) {
 }
 
 type splitter struct {
-	head io.Writer
+	beforeFirstView io.Writer
 	Snapshot
 }
 
 func (s *splitter) Write(b []byte) (int, error) {
 	if len(s.parts) == 0 {
-		return s.head.Write(b)
+		return s.beforeFirstView.Write(b)
 	}
 	return s.Snapshot.Write(b)
 }

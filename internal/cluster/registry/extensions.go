@@ -22,9 +22,10 @@ import (
 type Own struct {
 	// Protocols need names that no built-in protocol has, except that quorum, chain and zlight may be replaced.
 	Protocols []protocols.Entry
-	// Instances can be used in compositions.
+	// Instances are sub-protocols that can be combined into a protocol that switches between them; see package abstract.
 	Instances []abstract.Kind
-	// Applications need NewApplication and Classes. Without NewGenerator they serve only real clients.
+	// Applications lists the custom applications. Each must set the fields NewApplication and Classes. An application
+	// without NewGenerator cannot generate load, and serves only real clients.
 	Applications []workloads.App
 	// Topologies holds the contents of files in the format of package netsim/topology. Each file declares the name of
 	// its topology.

@@ -24,16 +24,16 @@ func Entries() []protocols.Entry {
 		pbft.Protocol(),
 		rbft.Protocol(),
 		xpaxos.Protocol(),
-	}, singleInstances(), baselines())
+	}, singleInstanceProtocols(), baselines())
 }
 
-func singleInstances() []protocols.Entry { return composition.SingleInstances(pbft.Protocol()) }
+func singleInstanceProtocols() []protocols.Entry { return composition.SingleInstances(pbft.Protocol()) }
 
 // IsSingleInstance reports whether e is the built-in protocol "quorum", "chain" or "zlight". Each of these combines one
 // fast instance of Aliph or AZyzzyva with a Backup instance. The result is false for a custom protocol with one of
 // these names.
 func IsSingleInstance(e *protocols.Entry) bool {
-	return slices.ContainsFunc(singleInstances(), func(s protocols.Entry) bool { return s.Name == e.Name && s.Doc == e.Doc })
+	return slices.ContainsFunc(singleInstanceProtocols(), func(s protocols.Entry) bool { return s.Name == e.Name && s.Doc == e.Doc })
 }
 
 // IsRival reports whether a protocol is a BFT baseline. Programs for edge nodes omit these.

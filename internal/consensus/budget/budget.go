@@ -28,25 +28,25 @@ const (
 	initialCredit     = 64 << 10
 	maxCredit         = 4 << 20
 	topUpCredit       = 16 << 10
-	topUpPeriods      = 32
+	periodsPerTopUp   = 32
 	smallMessageBytes = 1 << 10
 	maxQueuedBytes    = 256 << 10
 	maxBurstCopies    = 3
 
 	repairReserveBytes = 8 << 20
 	maxRepairCopies    = 4
-	idlePeriods        = 3
+	periodsUntilIdle   = 3
 
-	stateReserveFactor = 16
-	refillPeriods      = 8192
+	stateReserveFactor   = 16
+	periodsPerFullRefill = 8192
 
-	refusalsPerPeriod = 2
-	floodRefusals     = 16
+	refusalsPerPeriod     = 2
+	floodRefusalThreshold = 16
 
-	freeReaderCopies = 8
-	maxItems         = 8192
-	maxClientItems   = 64
-	maxAccounts      = 4096
+	freeReaderCopies   = 8
+	maxItemsPerReplica = 8192
+	maxItemsPerClient  = 64
+	maxAccounts        = 4096
 )
 
 // Item identifies the content of an answer. The caller must derive it from the answer, not from the request, so that a
@@ -84,8 +84,8 @@ type account struct {
 	periodStart, toppedUpAt    protocols.Time
 	sentAt, refusedAt          protocols.Time
 	queuedBytes                int  // bytes of the answers that may still be in the send queue
-	hasBacklog, isBacklogKnown bool // whether earlier answers were queued at checkedAt
-	checkedAt                  protocols.Time
+	hasBacklog, isBacklogKnown bool // whether the send queue held earlier answers at backlogCheckedAt
+	backlogCheckedAt           protocols.Time
 }
 
 // copyCounts counts how often an item was sent, in total and recently.
@@ -104,7 +104,7 @@ func New(env protocols.Env, n int, period time.Duration) *Budget {
 // Ordered records newly ordered requests. The credit of every peer replica grows in proportion to their size.
 func (b *Budget) Ordered(requests ...protocols.Request) {
 	if len(requests) > 0 {
-		b.idleAt = b.env.Now().Add(idlePeriods * b.period)
+		b.idleAt = b.env.Now().Add(periodsUntilIdle * b.period)
 	}
 	for i := range requests {
 		b.orderedBytes += int64(len(requests[i].Op) + len(requests[i].Auth))
@@ -137,15 +137,15 @@ func (b *Budget) SendCharged(to protocols.NodeID, m protocols.WireMessage) {
 // Allow reports whether an item of size bytes may be sent to a peer now, and if so charges it.
 func (b *Budget) Allow(to protocols.NodeID, item Item, size int) bool {
 	if to.IsReplica() {
-		return b.allow(to, item, size, 1, maxItems)
+		return b.allow(to, item, size, 1, maxItemsPerReplica)
 	}
-	return b.allow(to, item, size, 1, maxClientItems)
+	return b.allow(to, item, size, 1, maxItemsPerClient)
 }
 
 // AllowReader is like [Budget.Allow], but for a node that is configured to read blocks. Such a reader keeps no log and
 // fetches the same blocks again after a restart, so it gets eight free copies of each item.
 func (b *Budget) AllowReader(to protocols.NodeID, item Item, size int) bool {
-	return b.allow(to, item, size, freeReaderCopies, maxItems)
+	return b.allow(to, item, size, freeReaderCopies, maxItemsPerReplica)
 }
 
 // AllowStream is like [Budget.AllowReader], but for a block that is pushed as part of a stream. The reader has not
@@ -177,11 +177,11 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 		return true
 	case b.isCongested(to, a, c):
 		return b.refuse(a)
-	case c.total < free && a.refusals <= floodRefusals:
-	case c.total == 0 && free == freeReaderCopies: // free even when flooding, because readers poll without backoff
+	case c.total < free && a.refusals <= floodRefusalThreshold:
+	case c.total == 0 && free == freeReaderCopies: // block readers poll without backoff, so never charge a first copy
 	case a.credit > 0:
 		a.credit -= int64(size)
-	case c.total < maxRepairCopies && a.refusals <= floodRefusals && a.repairReserveUsed < repairReserveBytes &&
+	case c.total < maxRepairCopies && a.refusals <= floodRefusalThreshold && a.repairReserveUsed < repairReserveBytes &&
 		b.env.Now() >= b.idleAt:
 		a.repairReserveUsed += int64(size)
 	default:
@@ -203,7 +203,7 @@ func (b *Budget) AllowState(to protocols.NodeID, slot uint64, first uint32, size
 		need = 2 * size // some chunks may be lost
 	}
 	switch {
-	case rest <= 0 || c.recent >= maxBurstCopies || a.refusals > floodRefusals ||
+	case rest <= 0 || c.recent >= maxBurstCopies || a.refusals > floodRefusalThreshold ||
 		a.stateReserveUsed+need > b.stateReserveBytes():
 		return b.refuse(a)
 	case b.isCongested(to, a, c):
@@ -211,7 +211,7 @@ func (b *Budget) AllowState(to protocols.NodeID, slot uint64, first uint32, size
 	}
 	a.stateReserveUsed += part
 	a.sentAt, a.queuedBytes = b.env.Now(), a.queuedBytes+int(part)
-	a.record(item, c, maxItems)
+	a.record(item, c, maxItemsPerReplica)
 	return true
 }
 
@@ -222,7 +222,7 @@ func (b *Budget) Refused(peer protocols.NodeID) { b.refuse(b.account(peer)) }
 // refuse counts one refusal per request, however many items the request asks for, and returns false.
 func (b *Budget) refuse(a *account) bool {
 	if now := b.env.Now(); a.refusals == 0 || a.refusedAt != now {
-		a.refusals, a.refusedAt = min(a.refusals+1, 2*floodRefusals), now
+		a.refusals, a.refusedAt = min(a.refusals+1, 2*floodRefusalThreshold), now
 	}
 	return false
 }
@@ -234,11 +234,11 @@ func (b *Budget) stateReserveBytes() int64 {
 // isCongested reports whether an item must be withheld because earlier answers to the peer are still in the send queue.
 // Items that are sent at the same instant belong to one answer, and do not block each other.
 func (b *Budget) isCongested(to protocols.NodeID, a *account, c copyCounts) bool {
-	if now := b.env.Now(); !a.isBacklogKnown || a.checkedAt != now {
+	if now := b.env.Now(); !a.isBacklogKnown || a.backlogCheckedAt != now {
 		if a.queuedBytes > 0 && protocols.QueueDelay(b.env, to) < max(now.Sub(a.sentAt), 1) {
 			a.queuedBytes = 0
 		}
-		a.checkedAt, a.isBacklogKnown, a.hasBacklog = now, true, a.queuedBytes > 0
+		a.backlogCheckedAt, a.isBacklogKnown, a.hasBacklog = now, true, a.queuedBytes > 0
 	}
 	return a.hasBacklog && (c.total > 0 || a.queuedBytes >= maxQueuedBytes)
 }
@@ -261,13 +261,13 @@ func (b *Budget) account(peer protocols.NodeID) *account {
 	}
 	if periods := int64(now.Sub(a.periodStart) / b.period); periods > 0 {
 		a.periodStart, a.smallBytesSent = a.periodStart.Add(time.Duration(periods)*b.period), 0
-		periods = min(periods, refillPeriods)
+		periods = min(periods, periodsPerFullRefill)
 		a.refusals = max(a.refusals-periods*refusalsPerPeriod, 0)
-		a.repairReserveUsed = max(a.repairReserveUsed-periods*repairReserveBytes/refillPeriods, 0)
-		a.stateReserveUsed = max(a.stateReserveUsed-periods*max(b.stateReserveBytes()/refillPeriods+1,
+		a.repairReserveUsed = max(a.repairReserveUsed-periods*repairReserveBytes/periodsPerFullRefill, 0)
+		a.stateReserveUsed = max(a.stateReserveUsed-periods*max(b.stateReserveBytes()/periodsPerFullRefill+1,
 			smallMessageBytes), 0)
 	}
-	if now.Sub(a.toppedUpAt) >= topUpPeriods*b.period {
+	if now.Sub(a.toppedUpAt) >= periodsPerTopUp*b.period {
 		a.credit, a.toppedUpAt = max(a.credit, topUpCredit), now
 	}
 	return a

@@ -36,11 +36,11 @@ func item(i int) Item { return Item{Tag: 1, A: uint64(i)} }
 
 func TestFirstCopiesAreFree(t *testing.T) {
 	h, b := setup()
-	for i := range 2 * maxItems {
+	for i := range 2 * maxItemsPerReplica {
 		h.advanceClock(time.Microsecond)
 		require.True(t, b.Allow(1, item(i), mib))
 	}
-	require.LessOrEqual(t, len(b.accounts[1].items), maxItems)
+	require.LessOrEqual(t, len(b.accounts[1].items), maxItemsPerReplica)
 }
 
 func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
@@ -61,7 +61,7 @@ func TestFurtherCopiesArePaidByOrderingOrTime(t *testing.T) {
 	b.Ordered(protocols.Request{Op: make([]byte, 8*mib)})
 	require.True(t, again(1))
 	require.False(t, again(1))
-	h.advanceClock(topUpPeriods * period)
+	h.advanceClock(periodsPerTopUp * period)
 	require.True(t, again(1), "an idle cluster still answers")
 	require.False(t, again(1))
 	require.True(t, b.Allow(1, item(1), 100), "a debt does not hold back a vote")
@@ -83,13 +83,13 @@ func TestDiscardedAnswerIsRepeatedFromABoundedReserve(t *testing.T) {
 
 func TestFloodPaysForFirstCopiesUntilItStops(t *testing.T) {
 	h, b := setup()
-	for range 2 * floodRefusals {
+	for range 2 * floodRefusalThreshold {
 		h.advanceClock(time.Millisecond)
 		b.Allow(1, item(0), mib)
 	}
 	require.False(t, b.Allow(1, item(1), mib))
 	require.False(t, b.AllowState(1, 1, 0, 100))
-	for range floodRefusals { // retry at the rate of a correct replica
+	for range floodRefusalThreshold { // retry at the rate of a correct replica
 		h.advanceClock(period)
 		b.Refused(1)
 	}
@@ -125,7 +125,7 @@ func TestStateTransferIsWholeOrNotStarted(t *testing.T) {
 	for ; slot < 100 && transfer(slot); slot++ {
 	}
 	require.Equal(t, uint64(stateReserveFactor), slot)
-	h.advanceClock(refillPeriods / stateReserveFactor * period)
+	h.advanceClock(periodsPerFullRefill / stateReserveFactor * period)
 	require.True(t, transfer(slot))
 }
 
@@ -152,7 +152,7 @@ func TestReaderIsServedAgainAfterCongestion(t *testing.T) {
 		}
 		require.True(t, allow(protocols.FirstAgent, item(0), mib))
 		h.queueDelay = time.Hour
-		for range 2 * floodRefusals {
+		for range 2 * floodRefusalThreshold {
 			h.advanceClock(time.Microsecond)
 			require.False(t, allow(protocols.FirstAgent, item(1), mib))
 		}

@@ -12,8 +12,8 @@ import (
 
 // stubSource is both a state and its sender.
 type stubSource struct {
-	busy                    bool
-	proofs, notices, chunks int
+	busy                        bool
+	proofs, waitNotices, chunks int
 }
 
 func (s *stubSource) Size() int64 { return mib }
@@ -23,7 +23,7 @@ func (s *stubSource) SendState(_ protocols.NodeID, first uint32, _ uint64, _ pro
 	if first < mib/StateChunk {
 		s.chunks++
 	} else {
-		s.notices++
+		s.waitNotices++
 	}
 	return nil
 }
@@ -40,7 +40,7 @@ func TestBusySnapshotSendsItsProofWithinTheBudget(t *testing.T) {
 	for range 100 {
 		fetch()
 	}
-	require.Equal(t, stubSource{busy: true, proofs: maxBurstCopies, notices: 100}, *source)
+	require.Equal(t, stubSource{busy: true, proofs: maxBurstCopies, waitNotices: 100}, *source)
 
 	*source = stubSource{}
 	fetch()

@@ -23,51 +23,52 @@ const Remedy = "a single diverged replica fetches the others' state at a checkpo
 // replica's. At least one of those peers is correct, so Byzantine replicas alone cannot raise the alarm. The peers need
 // not agree with each other.
 type Monitor struct {
-	env        protocols.Env
-	f          int
-	agreedAt   uint64                      // highest sequence number at which a quorum had this replica's state
-	differsAt  map[protocols.NodeID]uint64 // per peer, the highest sequence number above agreedAt with a mismatch
-	divergedAt uint64                      // sequence number at which the alarm was raised, or 0
+	env               protocols.Env
+	f                 int
+	lastAgreedSeq     uint64                      // highest sequence number at which a quorum had this replica's state
+	mismatchSeqByPeer map[protocols.NodeID]uint64 // per peer, the highest sequence number above lastAgreedSeq with a mismatch
+	divergedSeq       uint64                      // sequence number at which the alarm was raised, or 0
 }
 
 // NewMonitor returns the monitor of a replica in a cluster that tolerates f faults.
 func NewMonitor(env protocols.Env, f int) Monitor {
-	return Monitor{env: env, f: f, differsAt: make(map[protocols.NodeID]uint64)}
+	return Monitor{env: env, f: f, mismatchSeqByPeer: make(map[protocols.NodeID]uint64)}
 }
 
-// Diverged reports whether the alarm is raised.
-func (m *Monitor) Diverged() bool { return m.divergedAt > 0 }
+// Diverged reports whether this replica's state is currently known to differ from its peers' states.
+func (m *Monitor) Diverged() bool { return m.divergedSeq > 0 }
 
 // AgreedAt returns the highest sequence number passed to Agreed.
-func (m *Monitor) AgreedAt() uint64 { return m.agreedAt }
+func (m *Monitor) AgreedAt() uint64 { return m.lastAgreedSeq }
 
 // Differs records that a peer reports a different state or result at sequence number seq. The caller must ensure that a
 // correct peer has executed the same requests as this replica up to seq. index is the number of those requests, or 0 if
 // it is unknown.
 func (m *Monitor) Differs(peer protocols.NodeID, seq, index uint64) {
-	if seq <= m.agreedAt {
+	if seq <= m.lastAgreedSeq {
 		return
 	}
-	m.differsAt[peer] = max(m.differsAt[peer], seq)
-	if len(m.differsAt) > m.f {
+	m.mismatchSeqByPeer[peer] = max(m.mismatchSeqByPeer[peer], seq)
+	if len(m.mismatchSeqByPeer) > m.f {
 		m.Raise(seq, index)
 	}
 }
 
-// Raise raises the alarm, for a caller that has counted f+1 differing peers itself.
+// Raise reports at once that this replica's state has diverged at seq. The caller must already have checked that f+1
+// peers have a different state.
 func (m *Monitor) Raise(seq, index uint64) {
 	if !m.Diverged() {
-		m.divergedAt = seq
+		m.divergedSeq = seq
 		m.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: seq, Index: index, Note: protocols.NoteWrongState})
 	}
 }
 
 // Agreed records that a quorum has the same state as this replica at seq. This clears all mismatches up to seq.
 func (m *Monitor) Agreed(seq uint64) {
-	m.agreedAt = max(m.agreedAt, seq)
-	maps.DeleteFunc(m.differsAt, func(_ protocols.NodeID, at uint64) bool { return at <= seq })
-	if m.Diverged() && m.divergedAt <= seq {
-		m.divergedAt = 0
+	m.lastAgreedSeq = max(m.lastAgreedSeq, seq)
+	maps.DeleteFunc(m.mismatchSeqByPeer, func(_ protocols.NodeID, at uint64) bool { return at <= seq })
+	if m.Diverged() && m.divergedSeq <= seq {
+		m.divergedSeq = 0
 		m.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: seq, Note: NoteResolved})
 	}
 }

@@ -10,9 +10,11 @@ import "github.com/edgebft/edgebft/protocols"
 // Name is the name of the option.
 const Name = "edge"
 
-// WireVersion is the wire protocol version that introduced the option's messages (their MessageType.Since). Older
-// releases reject the option, so they never receive these messages. The version is still needed, because the handshake
-// compares all message types of the common wire version.
+// WireVersion is the wire protocol version that introduced the messages of the option "edge". It is used as their
+// MessageType.Since.
+//
+// Older releases reject the option, and so never receive these messages. The messages still need a version, because the
+// handshake with an older release compares all message types of the common wire version.
 const WireVersion = 3
 
 // Option returns the declaration of the option. The parameter changes describes the option's effect on the calling

@@ -23,8 +23,9 @@ const (
 	// headerSize is the size of a request's header: the client (u32), the timestamp (u64), len(Op) (u32), len(Auth)
 	// (u32), and a u32 that holds 2*len(Ident), plus 1 if Signed is set.
 	headerSize = 24
-	// opPrefixSize covers the fixed fields with which a marketplace transaction begins. It ends before any key, digest
-	// or signature, so that sizes are the same with real and with modelled cryptography.
+	// opPrefixSize is the number of leading bytes of an operation that are delta-encoded. In a marketplace transaction,
+	// these bytes hold fixed fields, but no key, digest or signature. The encoded size is therefore the same with real
+	// and with modelled cryptography.
 	opPrefixSize = 32
 	maxAuthSize  = protocols.MaxReplicas * protocols.MACSize
 )

@@ -12,20 +12,22 @@ const (
 	// budgetSize is the number of clients that may retransmit to a replica between two executions, and also the number
 	// of refusals that the replica sends in that time.
 	budgetSize = 128
-	// limitedRounds is the number of retry rounds for which the budget limits a request. Later rounds are exempt.
-	limitedRounds = 2
+	// budgetedRetryRounds is the number of a request's initial retry rounds in which a [Budget] may suppress its
+	// retransmission. Later retransmissions are always allowed.
+	budgetedRetryRounds = 2
 	// invitationsPerRequest is the number of waiting clients that a new leader asks to resend, each time it executes a
 	// request.
 	invitationsPerRequest = 2
-	// maxWaiting is the maximum number of waiting clients that a Budget tracks. An untracked client finds the new
+	// maxWaitingClients is the maximum number of waiting clients that a Budget tracks. An untracked client finds the new
 	// leader with its next probe.
-	maxWaiting = 1 << 14
+	maxWaitingClients = 1 << 14
 )
 
-// Budget limits the retransmissions that a replica attracts, and the refusals that it sends, between two executions;
-// see the package comment. The zero value is ready for use.
+// Budget protects a stalled replica from a storm of retransmissions. Until the replica executes its next request, the
+// Budget limits how many clients may retransmit to it, and how many "queue full" replies it sends. See the package
+// comment. The zero value is ready for use.
 type Budget struct {
-	waitingRequests []protocols.RequestKey    // requests probed during a stall that this replica lacks, oldest first
+	waitingRequests []protocols.RequestKey    // missing requests that clients asked about during a stall, oldest first
 	mayRetransmit   map[protocols.NodeID]bool // whether the client of a waiting request may retransmit
 	refusals        int
 }
@@ -44,14 +46,14 @@ func (b *Budget) Limit(client protocols.NodeID, m *Probe, answer *Busy, clientMa
 	if !answer.Stalled || answer.Held || answer.Leads {
 		return
 	}
-	if _, known := b.mayRetransmit[client]; !known && len(b.waitingRequests) < maxWaiting {
+	if _, known := b.mayRetransmit[client]; !known && len(b.waitingRequests) < maxWaitingClients {
 		if b.mayRetransmit == nil {
 			b.mayRetransmit = make(map[protocols.NodeID]bool)
 		}
 		b.mayRetransmit[client] = len(b.mayRetransmit) < budgetSize
 		b.waitingRequests = append(b.waitingRequests, protocols.RequestKey{Client: client, Timestamp: m.Timestamp})
 	}
-	if !b.mayRetransmit[client] && m.Round <= limitedRounds && time.Duration(m.Waited) < clientMax {
+	if !b.mayRetransmit[client] && m.Round <= budgetedRetryRounds && time.Duration(m.Waited) < clientMax {
 		answer.Final = true
 	}
 }
@@ -59,9 +61,9 @@ func (b *Budget) Limit(client protocols.NodeID, m *Probe, answer *Busy, clientMa
 // Reset refills the budget. A backup calls it after executing a new request; the leader calls Invite instead.
 func (b *Budget) Reset() { *b = Budget{} }
 
-// Invite refills the budget, and asks the longest-waiting clients to resend their requests. Those clients probed before
-// this replica became the leader. The callback has reports whether this replica has already queued or executed a
-// request.
+// Invite is called by the leader to reset the budget. It also asks some clients to resend requests that they have been
+// waiting for since before this replica became the leader, oldest first. A request is skipped if the callback has
+// returns true, which means that the replica has already queued or executed it.
 func (b *Budget) Invite(env protocols.Env, has func(protocols.RequestKey) bool) {
 	b.mayRetransmit, b.refusals = nil, 0
 	for sent := 0; sent < invitationsPerRequest &&

@@ -22,8 +22,8 @@ func (o *outbox) Send(to protocols.NodeID, _ protocols.WireMessage) {
 	o.recipients = append(o.recipients, to)
 }
 
-// stalledBudget returns a budget after the first probes of clients 0 to n-1.
-func stalledBudget(n protocols.NodeID) *Budget {
+// newBudgetAfterProbes returns a budget after the first probes of clients 0 to n-1.
+func newBudgetAfterProbes(n protocols.NodeID) *Budget {
 	b := new(Budget)
 	for id := range n {
 		b.Limit(id, &Probe{Round: 1}, &Busy{Stalled: true}, time.Second)
@@ -48,7 +48,7 @@ func TestBudgetPostponesOnlyEarlyRetransmissionsToBackups(t *testing.T) {
 		{"leader", 128, Probe{}, Busy{Stalled: true, Leads: true}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			stalledBudget(200).Limit(c.client, &c.probe, &c.answer, time.Second)
+			newBudgetAfterProbes(200).Limit(c.client, &c.probe, &c.answer, time.Second)
 			require.Equal(t, c.final, c.answer.Final)
 		})
 	}
@@ -66,15 +66,15 @@ func TestExecutionRefillsTheBudgetForRefusals(t *testing.T) {
 }
 
 func TestNewLeaderInvitesMissingRequestsOnceAndInOrder(t *testing.T) {
-	b := stalledBudget(6)
+	b := newBudgetAfterProbes(6)
 	b.Limit(0, &Probe{Round: 2}, &Busy{Stalled: true}, time.Second)
 	for _, want := range [][]protocols.NodeID{{0, 2}, {3, 4}, {5}, nil} {
 		env := new(outbox)
 		b.Invite(env, func(k protocols.RequestKey) bool { return k.Client == 1 })
 		require.Equal(t, want, env.recipients)
 	}
-	b = stalledBudget(2 * maxWaiting)
-	require.Len(t, b.waitingRequests, maxWaiting)
+	b = newBudgetAfterProbes(2 * maxWaitingClients)
+	require.Len(t, b.waitingRequests, maxWaitingClients)
 }
 
 func TestClientAcceptsOneInvitationPerReplica(t *testing.T) {

@@ -10,13 +10,14 @@ import (
 )
 
 const (
-	// One in every requestsPerSample requests of a host is a sample, which reports a long wait to the replicas.
-	requestsPerSample = 8
-	// turnsPerMaxWait is the number of late requests per Config.Max that get a turn (permission to probe), while no
+	// One in every requestsPerWaitSample requests of a process sends a probe if it has waited for a long time. These
+	// probes let the replicas sample the clients' waiting times.
+	requestsPerWaitSample = 8
+	// probeTurnsPerMaxWait is the number of late requests per Config.Max that get a turn (permission to probe), while no
 	// request of the host completes.
-	turnsPerMaxWait = 4
-	// turnLengthFactor is the duration of a turn (a request's permission to probe), in multiples of Config.Max.
-	turnLengthFactor = 2
+	probeTurnsPerMaxWait = 4
+	// probeTurnLengthFactor is the duration of a turn (a request's permission to probe), in multiples of Config.Max.
+	probeTurnLengthFactor = 2
 	// pollsPerMaxWait is the number of times per Config.Max that a postponed request checks whether it may probe.
 	pollsPerMaxWait = 32
 	// maxInstances bounds the number of protocol instances for which a process keeps a Host. A bound is needed because
@@ -28,13 +29,13 @@ const (
 // several pools. These clients share their connections, so one client's probe reveals as much as a probe from every
 // client. The zero value is ready for use.
 type Host struct {
-	// View is the latest view or instance in which a request of the process has completed, and Stopped the latest
-	// instance that is known to accept no more requests. The clients maintain both.
+	// View is the latest view or protocol instance in which a request of this process has completed. Stopped is the
+	// latest instance that is known to accept no more requests. The protocol's clients update both fields.
 	View, Stopped uint64
 
 	requestCount    uint64         // number of requests started so far
-	turnHolder      *Retry         // the open request that most recently got permission to probe, or nil
-	nextTurnAt      protocols.Time // earliest time at which another request may get that permission
+	probeTurnHolder *Retry         // the open request that most recently got permission to probe, or nil
+	nextProbeTurnAt protocols.Time // earliest time at which another request may get permission to probe
 	overtakenBefore protocols.Time // requests that were last sent before this time have been overtaken
 	stalled         bool           // the latest probe found no progress, and no request has completed since
 }
@@ -62,34 +63,34 @@ func HostOf(env protocols.Env, boot protocols.Boot) *Host {
 // admitProbe reports whether a late request may send a probe now.
 func (h *Host) admitProbe(r *Retry, now protocols.Time) bool {
 	switch {
-	case h.turnHolder == r || now < r.turnEnd || r.sentAt < h.overtakenBefore:
+	case h.probeTurnHolder == r || now < r.mayProbeUntil || r.sentAt < h.overtakenBefore:
 		return true
-	case now >= h.nextTurnAt:
-		h.turnHolder, h.nextTurnAt = r, now.Add(r.maxWait()/turnsPerMaxWait)
-	case r.sampled && !h.stalled && now.Sub(r.sentAt) >= r.cfg.Max/2:
-		// A single probe is enough to report the wait. The request may keep probing only if its wait far exceeds the
-		// usual latency, because the leader may then have slowed down.
+	case now >= h.nextProbeTurnAt:
+		h.probeTurnHolder, h.nextProbeTurnAt = r, now.Add(r.maxWait()/probeTurnsPerMaxWait)
+	case r.reportsLongWait && !h.stalled && now.Sub(r.sentAt) >= r.cfg.Max/2:
+		// This request probes only to report its waiting time, so one probe is normally enough. Let it keep probing if it
+		// has waited far longer than usual, because the leader may then have slowed down.
 		if r.usualLatency == 0 || now.Sub(r.sentAt) < timeoutFactor*r.usualLatency {
-			r.sampled = false
+			r.reportsLongWait = false
 			return true
 		}
 	default:
 		return false
 	}
-	r.sampled, r.turnEnd = false, now.Add(turnLengthFactor*r.maxWait())
+	r.reportsLongWait, r.mayProbeUntil = false, now.Add(probeTurnLengthFactor*r.maxWait())
 	return true
 }
 
 // recordCompletion records that r's request has completed. Like an acknowledgement in TCP, a completion restarts the
 // host's timeout and reveals which earlier requests are lost.
 func (h *Host) recordCompletion(r *Retry, now protocols.Time) {
-	tolerance := min(now.Sub(r.sentAt), r.maxWait()/turnsPerMaxWait)
+	tolerance := min(now.Sub(r.sentAt), r.maxWait()/probeTurnsPerMaxWait)
 	h.overtakenBefore, h.stalled = max(h.overtakenBefore, r.sentAt.Add(-tolerance)), false
-	if h.turnHolder == r && r.recoveredByProbe(now) { // the other waiting requests probably need a probe too
+	if h.probeTurnHolder == r && r.recoveredByProbe(now) { // the other waiting requests probably need a probe too
 		h.overtakenBefore = max(h.overtakenBefore, r.probedAt)
 	}
-	if h.turnHolder == nil || h.turnHolder == r || h.turnHolder.sentAt < h.overtakenBefore {
-		h.turnHolder, h.nextTurnAt = nil, now.Add(r.cfg.Timeout/2)
+	if h.probeTurnHolder == nil || h.probeTurnHolder == r || h.probeTurnHolder.sentAt < h.overtakenBefore {
+		h.probeTurnHolder, h.nextProbeTurnAt = nil, now.Add(r.cfg.Timeout/2)
 	}
 }
 
@@ -100,7 +101,7 @@ func (h *Host) recordCompletion(r *Retry, now protocols.Time) {
 func (r *Retry) recoveredByProbe(now protocols.Time) bool {
 	copied := slices.ContainsFunc(r.peers, func(p peer) bool { return p.resentRound == r.rounds })
 	return r.timer == 0 || r.waitAfterProbe == 0 &&
-		(copied || r.answerCount < r.cfg.Need || now.Sub(r.probedAt) <= 2*r.trip.estimate)
+		(copied || r.answerCount < r.cfg.Need || now.Sub(r.probedAt) <= 2*r.rtt.estimate)
 }
 
 // Postpone delays a probe that is due if the [Host] does not allow it yet. It reports whether it consumed the timer t;
@@ -114,8 +115,8 @@ func (r *Retry) Postpone(t protocols.Timer) bool {
 	return true
 }
 
-// Hold postpones the request's next probe. It sets the timer to the next time at which the host's postponed requests
-// check whether they may probe.
+// Hold postpones the request's next probe. It sets a timer, after which the request asks the [Host] again for
+// permission to probe.
 func (r *Retry) Hold() {
 	r.Cancel()
 	now := r.env.Now()
@@ -124,8 +125,8 @@ func (r *Retry) Hold() {
 	// check the budget first.
 	period := max(r.cfg.Max/pollsPerMaxWait, time.Millisecond)
 	next := (now.Sub(0) + period + period/2).Truncate(period) - min(now.Sub(r.invokedAt)/1024, period/4)
-	if h := r.cfg.Host; h.turnHolder == nil && h.nextTurnAt > now {
-		next = min(next, h.nextTurnAt.Sub(0))
+	if h := r.cfg.Host; h.probeTurnHolder == nil && h.nextProbeTurnAt > now {
+		next = min(next, h.nextProbeTurnAt.Sub(0))
 	}
 	r.timer = r.env.SetTimer(next-now.Sub(0), r.cfg.Timer, r.timestamp)
 }

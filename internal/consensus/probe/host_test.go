@@ -56,7 +56,7 @@ func TestOutageCostsTheSameWithAnyBacklog(t *testing.T) {
 	large.start(400)
 	probes := small.run(time.Minute, true)
 	require.Equal(t, probes, large.run(time.Minute, true))
-	require.GreaterOrEqual(t, len(probes), turnsPerMaxWait*turnLengthFactor,
+	require.GreaterOrEqual(t, len(probes), probeTurnsPerMaxWait*probeTurnLengthFactor,
 		"a stuck request does not block the others")
 }
 
@@ -81,7 +81,7 @@ func TestCompletionsInOrderPreventProbes(t *testing.T) {
 func TestLongQueueIsSampled(t *testing.T) {
 	var p process
 	p.start(400)
-	require.InDelta(t, 400/requestsPerSample, len(p.run(5*time.Second, false)), 3)
+	require.InDelta(t, 400/requestsPerWaitSample, len(p.run(5*time.Second, false)), 3)
 }
 
 func TestStarvedDependsOnTheWaitsOfServedRequests(t *testing.T) {
@@ -95,8 +95,8 @@ func TestStarvedDependsOnTheWaitsOfServedRequests(t *testing.T) {
 	}{
 		{"before client_timeout_max", 1, 0, 7 * s, 1, false},
 		{"the others do not wait", 1, 250 * ms, 8 * s, 1, true},
-		{"a sampled long queue", requestsPerSample, 4 * s, 16 * s, 1, false},
-		{"far beyond the queue's length", requestsPerSample, 4 * s, 17 * s, 1, true},
+		{"a sampled long queue", requestsPerWaitSample, 4 * s, 16 * s, 1, false},
+		{"far beyond the queue's length", requestsPerWaitSample, 4 * s, 17 * s, 1, true},
 		{"too few others wait", 32, 8 * s, 8 * s, 1, true},
 		{"probes of other requests", 1, 8 * s, 8 * s, 2, true},
 		{"exaggerated waits", 1, time.Hour, 33 * s, 1, true},

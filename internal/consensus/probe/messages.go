@@ -35,7 +35,8 @@ const wireVersion = 2
 // does not carry the request's body.
 type Probe struct {
 	Timestamp uint64
-	// Waited is the client's wait so far in nanoseconds, capped at its current timeout or its usual latency.
+	// Waited is how long the client has waited for the result, in nanoseconds. The client caps the value at its current
+	// timeout, or at its usual request latency.
 	Waited int64
 	// Round counts the probes for this request.
 	Round uint32
@@ -45,7 +46,8 @@ type Probe struct {
 // queue, or that the replica's queue is full.
 type Busy struct {
 	Timestamp uint64
-	// Round is the round of the Probe that this message answers, or 0 in a refusal or an invitation (Budget.Invite).
+	// Round repeats Probe.Round of the probe that this message answers. It is 0 if the message answers no probe, but
+	// reports a full queue or asks the client to resend its request (Budget.Invite).
 	Round uint32
 	// Stalled means that the sender sees no progress through the queue. The message then only reports the request's
 	// status.

@@ -13,12 +13,12 @@ import (
 const (
 	// minPadding and maxPadding bound the bytes of an ECHO.
 	minPadding, maxPadding = 1 << 10, 64 << 10
-	// tripsBetweenEchoes is the pause between two measurements, in round trips. The pause bounds the share of the link
-	// that measurements use.
-	tripsBetweenEchoes = 16
-	// While the estimate exceeds MeterConfig.Min, it is measured again every refreshThreshold decisions or round trips,
-	// even without a stall.
-	refreshThreshold = 128
+	// roundTripsBetweenEchoes is the pause between two measurements, in round trips. The pause bounds the share of the
+	// link that measurements use.
+	roundTripsBetweenEchoes = 16
+	// remeasureThreshold is the number of decisions, or of round trips, after which the round-trip time is measured again
+	// even without a stall. It applies only while the estimate exceeds MeterConfig.Min.
+	remeasureThreshold = 128
 )
 
 var padding [maxPadding]byte
@@ -40,12 +40,12 @@ type MeterConfig struct {
 // replicas and get answers from a quorum. The current leader cannot influence that time, so timeouts can safely be
 // derived from it; see the package comment.
 type Meter struct {
-	cfg           MeterConfig
-	env           protocols.Env
-	ownTrip       rttEstimator
-	reportedTrips []time.Duration // the estimate that each replica has reported
-	trip          time.Duration   // see Trip
-	requestBytes  int             // smoothed request size
+	cfg                MeterConfig
+	env                protocols.Env
+	localRTT           rttEstimator
+	reportedRoundTrips []time.Duration // the estimate that each replica has reported
+	roundTrip          time.Duration   // see Trip
+	requestBytes       int             // smoothed request size
 
 	lastEcho           Echo // the last timed ECHO, sent at sentAt
 	sentAt             protocols.Time
@@ -58,12 +58,12 @@ type Meter struct {
 
 // NewMeter returns the Meter of a replica that has started in env.
 func NewMeter(env protocols.Env, cfg MeterConfig) Meter {
-	return Meter{cfg: cfg, env: env, reportedTrips: make([]time.Duration, len(cfg.Replicas))}
+	return Meter{cfg: cfg, env: env, reportedRoundTrips: make([]time.Duration, len(cfg.Replicas))}
 }
 
 // Trip returns the round-trip time: the local estimate, or the estimate that f+1 replicas report if that is longer. It
 // returns 0 if the round trip is at most MeterConfig.Min.
-func (m *Meter) Trip() time.Duration { return m.trip }
+func (m *Meter) Trip() time.Duration { return m.roundTrip }
 
 // NoteRequest records the size of an operation that the leader has to send.
 func (m *Meter) NoteRequest(bytes int) {
@@ -76,11 +76,11 @@ func (m *Meter) NoteRequest(bytes int) {
 // NoteProgress records a decision or a heartbeat. While the estimate exceeds MeterConfig.Min, it periodically repeats
 // the measurement. Otherwise an estimate from a slow phase would delay the detection of a later crash.
 func (m *Meter) NoteProgress() {
-	if m.trip == 0 {
+	if m.roundTrip == 0 {
 		return
 	}
-	if m.decisionsSinceEcho++; (m.decisionsSinceEcho >= refreshThreshold ||
-		m.env.Now().Sub(m.sentAt)/refreshThreshold >= m.trip) && m.queueDelay() == 0 {
+	if m.decisionsSinceEcho++; (m.decisionsSinceEcho >= remeasureThreshold ||
+		m.env.Now().Sub(m.sentAt)/remeasureThreshold >= m.roundTrip) && m.queueDelay() == 0 {
 		m.sendEcho()
 	}
 }
@@ -95,18 +95,19 @@ func (m *Meter) Measure() {
 	if queued > 0 && m.cfg.Symmetric {
 		m.raiseEstimate(queued)
 	}
-	switch unanswered := len(m.ownTrip.probes) > 0; {
+	switch unanswered := len(m.localRTT.probes) > 0; {
 	case unanswered && queued >= age: // the ECHO is still in the send queue
 		m.raiseEstimate(age)
-	case queued > 0 && m.pingedAt > m.sentAt && queued >= now.Sub(m.pingedAt): // the link is slow even for a ping
+	case queued > 0 && m.pingedAt > m.sentAt && queued >= now.Sub(m.pingedAt): // even the last ping is still queued
 		m.raiseEstimate(queued)
 		m.sendEcho()
 	case queued > 0 && !m.cfg.Symmetric: // an ECHO would measure only the local backlog
 	case unanswered && now < m.retryAt:
-	case unanswered || age >= tripsBetweenEchoes*max(m.trip, m.cfg.Min) || m.paddingSize() > 2*len(m.lastEcho.Padding):
+	case unanswered || age >= roundTripsBetweenEchoes*max(m.roundTrip, m.cfg.Min) ||
+		m.paddingSize() > 2*len(m.lastEcho.Padding):
 		m.sendEcho()
-	case m.trip > 0 && age >= m.trip && 2*m.paddingSize() < len(m.lastEcho.Padding):
-		// the estimate is for much larger requests
+	case m.roundTrip > 0 && age >= m.roundTrip && 2*m.paddingSize() < len(m.lastEcho.Padding):
+		// The last ECHO was padded for much larger requests than the current ones, so measure again.
 		m.sendEcho()
 	}
 }
@@ -116,62 +117,64 @@ func (m *Meter) Ping() {
 	if backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, 0) == 0 {
 		m.pingedAt = m.env.Now()
 	}
-	m.env.Multicast(m.cfg.Replicas, &Echo{Trip: uint64(m.ownTrip.estimate)})
+	m.env.Multicast(m.cfg.Replicas, &Echo{Trip: uint64(m.localRTT.estimate)})
 }
 
 func (m *Meter) raiseEstimate(trip time.Duration) {
-	m.ownTrip.estimate = max(m.ownTrip.estimate, trip)
-	m.updateTrip()
+	m.localRTT.estimate = max(m.localRTT.estimate, trip)
+	m.updateRoundTrip()
 }
 
 // queueDelay returns the local send queue delay, or 0 if it is small for this network.
 func (m *Meter) queueDelay() time.Duration {
-	return backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, max(m.cfg.Min, m.trip/4))
+	return backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, max(m.cfg.Min, m.roundTrip/4))
 }
 
 func (m *Meter) paddingSize() int { return max(m.requestBytes, minPadding) }
 
 func (m *Meter) sendEcho() {
-	echo := &Echo{Round: m.lastEcho.Round + 1, Trip: uint64(m.ownTrip.estimate), Padding: padding[:m.paddingSize()]}
+	echo := &Echo{Round: m.lastEcho.Round + 1, Trip: uint64(m.localRTT.estimate), Padding: padding[:m.paddingSize()]}
 	m.lastEcho, m.sentAt, m.decisionsSinceEcho = *echo, m.env.Now(), 0
-	m.retryAt = m.sentAt.Add(m.retries.Next(m.env.Rand(), max(tripsBetweenEchoes*m.cfg.Min, timeoutFactor*m.trip),
+	m.retryAt = m.sentAt.Add(m.retries.Next(m.env.Rand(), max(roundTripsBetweenEchoes*m.cfg.Min, timeoutFactor*m.roundTrip),
 		m.cfg.Max))
-	m.ownTrip.recordProbe(m.sentAt, echo.Round, len(m.cfg.Replicas))
+	m.localRTT.recordProbe(m.sentAt, echo.Round, len(m.cfg.Replicas))
 	m.env.Multicast(m.cfg.Replicas, echo)
 }
 
 // OnEcho handles an ECHO from a replica. It reports whether [Meter.Trip] has decreased, in which case the caller's
 // running timers are too long.
 func (m *Meter) OnEcho(from protocols.NodeID, e *Echo) (fallen bool) {
-	before := m.trip
+	before := m.roundTrip
 	if !e.Reply {
 		m.env.Send(from, &Echo{Round: e.Round, Reply: true})
-		m.reportedTrips[from] = time.Duration(e.Trip)
-	} else if m.ownTrip.recordAnswer(m.env.Now(), from, e.Round, len(m.cfg.Replicas)-m.cfg.F-1) {
-		m.onSample()
+		m.reportedRoundTrips[from] = time.Duration(e.Trip)
+	} else if m.localRTT.recordAnswer(m.env.Now(), from, e.Round, len(m.cfg.Replicas)-m.cfg.F-1) {
+		m.onRoundTripSample()
 	}
-	m.updateTrip()
-	return m.trip < before
+	m.updateRoundTrip()
+	return m.roundTrip < before
 }
 
-// onSample handles a completed measurement. It lowers the outdated estimates that other replicas reported, and measures
-// again at once if the local estimate has changed significantly. The second ECHO distinguishes a slow link from an
-// outage, which delays only one ECHO. It also carries the new estimate to the leader, whose link is too busy to
-// measure.
-func (m *Meter) onSample() {
+// onRoundTripSample handles a completed round-trip measurement. It caps the estimates that other replicas have
+// reported, because they may be outdated.
+//
+// If the local estimate has changed significantly, it sends another ECHO at once, for two reasons. First, an outage
+// delays only one ECHO, so a second measurement distinguishes an outage from a slow link. Second, the ECHO carries the
+// new estimate to the leader, whose link is too busy for its own measurements.
+func (m *Meter) onRoundTripSample() {
 	m.retries.Reset()
-	for id := range m.reportedTrips {
-		m.reportedTrips[id] = min(m.reportedTrips[id], maxEstimateRatio*m.ownTrip.estimate)
+	for id := range m.reportedRoundTrips {
+		m.reportedRoundTrips[id] = min(m.reportedRoundTrips[id], maxEstimateRatio*m.localRTT.estimate)
 	}
-	told, estimate := time.Duration(m.lastEcho.Trip), m.ownTrip.estimate
-	if len(m.ownTrip.probes) == 0 && max(told, estimate) > max(m.cfg.Min, timeoutFactor*min(told, estimate)) {
+	told, estimate := time.Duration(m.lastEcho.Trip), m.localRTT.estimate
+	if len(m.localRTT.probes) == 0 && max(told, estimate) > max(m.cfg.Min, timeoutFactor*min(told, estimate)) {
 		m.sendEcho()
 	}
 }
 
-func (m *Meter) updateTrip() {
-	reported := slices.Sorted(slices.Values(m.reportedTrips))[len(m.reportedTrips)-1-m.cfg.F]
-	if m.trip = min(max(m.ownTrip.estimate, reported), m.cfg.Max); m.trip <= m.cfg.Min {
-		m.trip = 0
+func (m *Meter) updateRoundTrip() {
+	reported := slices.Sorted(slices.Values(m.reportedRoundTrips))[len(m.reportedRoundTrips)-1-m.cfg.F]
+	if m.roundTrip = min(max(m.localRTT.estimate, reported), m.cfg.Max); m.roundTrip <= m.cfg.Min {
+		m.roundTrip = 0
 	}
 }

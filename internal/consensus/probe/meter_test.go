@@ -22,7 +22,7 @@ type meteredReplica struct {
 	sent  []*Echo
 }
 
-func newMetered() *meteredReplica {
+func newMeteredReplica() *meteredReplica {
 	m := &meteredReplica{now: protocols.Time(time.Hour)}
 	m.Meter = NewMeter(m, MeterConfig{Replicas: protocols.Replicas(4), F: 1, Min: 50 * ms, Max: time.Minute})
 	return m
@@ -90,7 +90,7 @@ func TestMeterEstimate(t *testing.T) {
 		{"outdated reports", func(m *meteredReplica) { report(m, uint64(s), 2, 3); m.reply(ms, 1, 1, 2) }, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := newMetered()
+			m := newMeteredReplica()
 			m.Measure()
 			c.events(m)
 			require.Equal(t, c.want, m.Trip())
@@ -99,11 +99,11 @@ func TestMeterEstimate(t *testing.T) {
 }
 
 func TestMeterChecksARaisedEstimateDuringProgress(t *testing.T) {
-	m := newMetered()
+	m := newMeteredReplica()
 	m.Measure()
 	m.reply(time.Second, 1, 1, 2)
 	m.reply(time.Second, 2, 1, 2)
-	for range refreshThreshold {
+	for range remeasureThreshold {
 		m.NoteProgress()
 	}
 	m.reply(ms, 3, 1, 2)
@@ -111,7 +111,7 @@ func TestMeterChecksARaisedEstimateDuringProgress(t *testing.T) {
 }
 
 func TestMeterPausesUnlessRequestsGrow(t *testing.T) {
-	m := newMetered()
+	m := newMeteredReplica()
 	m.Measure()
 	m.reply(time.Second, 1, 1, 2)
 	m.reply(time.Second, 2, 1, 2)

@@ -121,7 +121,8 @@ func TestRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
 	require.Equal(t, protocols.Group{0}, round(2, 2))
 }
 
-// A request has waited since time 0. The timeout is 1 s, and the leader can be found unfair after a wait of 8 s.
+// In each case, one request waits from time 0 while the leader serves other requests. The test checks when Unfair
+// blames the leader, with a timeout of 1 s and a minimum wait of 8 s.
 func TestProgressDistinguishesOverloadFromUnfairness(t *testing.T) {
 	for _, c := range []struct {
 		name    string

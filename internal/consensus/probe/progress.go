@@ -42,14 +42,14 @@ type Progress struct {
 
 	// Slow uses these fields. Each time the leader completes another minWorkUnits of work, they record the time and the
 	// value of workUnits.
-	minWorkDoneAt protocols.Time
-	workBaseline  uint64
+	minWorkDoneAt      protocols.Time
+	workUnitsAtMinWork uint64
 
 	// Unfair uses these fields. They hold the time of the last sample, the value of workUnits at that time, and whether
 	// the leader did enough work between the last two samples.
-	sampledAt    protocols.Time
-	sampledWork  uint64
-	isLeaderBusy bool
+	sampledAt         protocols.Time
+	workUnitsAtSample uint64
+	isLeaderBusy      bool
 }
 
 type servedClient struct {
@@ -66,8 +66,8 @@ func (p *Progress) Served(now protocols.Time, k protocols.RequestKey, bytes int)
 	}
 	p.lastServedAt = now
 	p.workUnits += 1 + uint64(bytes/bytesPerWorkUnit)
-	if p.workUnits-p.workBaseline >= minWorkUnits {
-		p.minWorkDoneAt, p.workBaseline = now, p.workUnits
+	if p.workUnits-p.workUnitsAtMinWork >= minWorkUnits {
+		p.minWorkDoneAt, p.workUnitsAtMinWork = now, p.workUnits
 	}
 	switch s := &p.clients[uint32(client)%trackedClients]; {
 	case s.client == client:
@@ -82,8 +82,9 @@ func (p *Progress) Within(now protocols.Time, d time.Duration) bool {
 	return p.workUnits > 0 && now.Sub(p.lastServedAt) < d
 }
 
-// Overtaken reports whether a waiting request was passed over: another request was both issued and served in the second
-// half of its wait. The first half allows for differences in network delay.
+// Overtaken reports whether the leader has passed over a request that has waited for the given duration. That is the
+// case if another request was both issued and served within the last waited/2. Requests issued earlier do not count,
+// because differences in network delay could explain their order.
 func (p *Progress) Overtaken(now protocols.Time, waited time.Duration) bool {
 	return p.overtakenBefore > 0 && now.Sub(p.overtakenBefore) < waited/2
 }
@@ -115,8 +116,8 @@ func (p *Progress) Slow(now protocols.Time, timeout time.Duration, batchMax int)
 // per timeout while requests wait.
 func (p *Progress) Unfair(now protocols.Time, waited, limit, timeout time.Duration, batchMax int) bool {
 	if span := now.Sub(p.sampledAt); span >= limit/3 {
-		p.isLeaderBusy = p.workUnits-p.sampledWork >= uint64(min(batchMax, minWorkUnits))*uint64(max(span/timeout, 1))
-		p.sampledAt, p.sampledWork = now, p.workUnits
+		p.isLeaderBusy = p.workUnits-p.workUnitsAtSample >= uint64(min(batchMax, minWorkUnits))*uint64(max(span/timeout, 1))
+		p.sampledAt, p.workUnitsAtSample = now, p.workUnits
 	}
 	return waited >= limit && (!p.isLeaderBusy || p.Overtaken(now, waited) || waited/maxBusyWaitFactor >= limit)
 }
@@ -127,6 +128,6 @@ func (p *Progress) OnProbe(now protocols.Time, client protocols.NodeID, m *Probe
 	waited := time.Duration(m.Waited)
 	total := p.waits.recordProbe(now, protocols.RequestKey{Client: client, Timestamp: m.Timestamp},
 		min(waited, p.ClientMax))
-	// Ignore executions in the first quarter of the wait: they are too old to show that the leader is still alive.
+	// Only recent executions show that the leader is alive, so ignore those in the first quarter of the client's wait.
 	return !p.Within(now, min(waited-waited/4, timeout)) || p.Overtaken(now, waited) || p.Starved(total)
 }

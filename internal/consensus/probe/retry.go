@@ -35,10 +35,11 @@ type Config struct {
 	// the request. This is for protocols that keep making progress while the request's recipient is down. Without
 	// Strict, a confirmation in every second round is enough, because a leader's answers queue behind its proposals.
 	Strict bool
-	// Reports is set if replicas answer every probe (Progress.OnProbe). A missing answer then means that the network or
-	// the replicas' inboxes are slower than the timeout, and more copies would only lengthen the queue. So the first
-	// two rounds may end without a retransmission, as may any round within four times the usual latency. See also
-	// Retry.isCopyInFlight and Retry.awaitsAnswer.
+	// Reports is set if the protocol's replicas answer every probe (Progress.OnProbe). A missing answer then means that
+	// the network or the replicas' inboxes are congested, and retransmitting would only make that worse.
+	//
+	// The client may therefore skip the retransmission after its first two timeouts. It may also skip it while the
+	// request has waited less than four times the usual latency. See also Retry.isCopyInFlight and Retry.awaitsAnswer.
 	Reports bool
 	// Timer is the Kind of the timers that the Retry sets. Their Arg is the timestamp of the request.
 	Timer uint32
@@ -52,46 +53,46 @@ type Config struct {
 type Retry struct {
 	cfg             Config
 	env             protocols.Env
-	points          *protocols.Points
+	injectionPoints *protocols.Points
 	usualLatency    time.Duration // smoothed time from sending a request to its result
-	trip            rttEstimator
+	rtt             rttEstimator
 	hasEverAnswered []bool // whether each replica has ever answered a probe
 
-	timestamp      uint64
-	firstRecipient protocols.NodeID // recipient of the first copy; protocols.Nobody means all replicas
-	startedAt      protocols.Time
-	sentAt         protocols.Time // time of the first copy or the last retransmission
-	quietUntil     protocols.Time // no retransmission before this time; set while the link is congested
-	wasUnanswered  bool           // see Unanswered
-	timer          protocols.TimerID
-	peers          []peer // by replica; empty until the request is late
+	timestamp         uint64
+	firstRecipient    protocols.NodeID // recipient of the first copy; protocols.Nobody means all replicas
+	startedAt         protocols.Time
+	sentAt            protocols.Time // when the request was first sent, or last retransmitted
+	noRetransmitUntil protocols.Time // no retransmission before this time; set while the link is congested
+	wasUnanswered     bool           // see Unanswered
+	timer             protocols.TimerID
+	peers             []peer // per-replica state; empty until the request is late
 
-	invokedAt    protocols.Time // before startedAt if the request waited in another instance; see Backdate
-	overdueRound int            // the first round whose probe was sent Config.Max after invokedAt, or 0
+	invokedAt    protocols.Time // startedAt minus any time spent in other protocol instances; see Backdate
+	overdueRound int            // the first round that probed after the request had waited for Config.Max, or 0
 
 	// These fields determine when the Host allows the request to probe.
-	probedAt  protocols.Time // time of the last probe
-	turnEnd   protocols.Time // the request may probe until this time
-	sampled   bool           // the request may probe once it has waited for half of Config.Max
-	postponed bool           // the Host has delayed the probe of the current round
+	probedAt        protocols.Time // time of the last probe
+	mayProbeUntil   protocols.Time // the request may probe until this time
+	reportsLongWait bool           // the request may probe once it has waited for half of Config.Max
+	postponed       bool           // the Host has delayed the probe of the current round
 
 	// State of the current round. A round is one retransmission timeout, with a probe sent halfway through.
-	wait                   time.Duration
-	waitAfterProbe         time.Duration // the part of the wait that follows the probe; 0 once the probe is sent
-	rounds                 int           // number of rounds started
-	answerCount, busyCount int
-	isHeldByReplica        bool // a replica has confirmed that it holds the request
-	wasUnconfirmed         bool // the previous round ended without such a confirmation
-	refusals               int  // replicas whose queue was full
-	hasBackedOff           bool // the round was lengthened because a queue was full
+	wait                         time.Duration
+	waitAfterProbe               time.Duration // the part of the wait that follows the probe; 0 once the probe is sent
+	rounds                       int           // number of rounds started
+	answerCount, busyAnswerCount int
+	isHeldByReplica              bool // a replica has confirmed that it holds the request
+	lastRoundUnconfirmed         bool // in the previous round, no replica confirmed that it holds the request
+	refusals                     int  // number of replicas that have reported a full queue
+	hasBackedOff                 bool // the round was lengthened because a queue was full
 }
 
 type peer struct {
-	sentAt                     protocols.Time // when the replica was last sent a copy, if hasCopy is set
+	sentAt                     protocols.Time // when the request was last sent to this replica, if hasCopy is set
 	hasCopy                    bool
 	answered                   bool // the replica has answered in this round
 	resentRound, answeredRound int  // rounds of the last retransmission and of the last answered probe
-	noCopyNeededRound          int  // the last round in which the replica needed no copy
+	noCopyNeededRound          int  // the last round in which the replica answered that it needs no retransmission
 	refused                    bool // the replica has refused the request in this round
 }
 
@@ -100,16 +101,17 @@ func NewRetry(env protocols.Env, cfg Config) Retry {
 	if cfg.Host == nil {
 		cfg.Host = new(Host)
 	}
-	return Retry{cfg: cfg, env: env, points: protocols.PointsOf(env)}
+	return Retry{cfg: cfg, env: env, injectionPoints: protocols.PointsOf(env)}
 }
 
 // Start sets the timer for a request that has just been sent. The parameter to is the recipient, or protocols.Nobody if
 // the request went to all replicas. The duration extra is added to the minimum wait, to allow for a large request.
 func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
 	now := r.env.Now()
-	r.timestamp, r.firstRecipient, r.startedAt, r.sentAt, r.peers, r.wasUnconfirmed = timestamp, to, now, now, r.peers[:0], false
-	r.rounds, r.quietUntil, r.wasUnanswered, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
-	r.turnEnd, r.sampled = 0, r.cfg.Host.requestCount%requestsPerSample == 0
+	r.timestamp, r.firstRecipient, r.startedAt, r.sentAt, r.peers, r.lastRoundUnconfirmed =
+		timestamp, to, now, now, r.peers[:0], false
+	r.rounds, r.noRetransmitUntil, r.wasUnanswered, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
+	r.mayProbeUntil, r.reportsLongWait = 0, r.cfg.Host.requestCount%requestsPerWaitSample == 0
 	r.cfg.Host.requestCount++
 	r.wait = min(max(r.cfg.Timeout+extra, timeoutFactor*r.usualLatency), r.maxWait())
 	r.startRound(r.wait)
@@ -122,8 +124,8 @@ func (r *Retry) Redirect(to protocols.NodeID) {
 	r.startRound(r.wait)
 }
 
-// Backdate records that the request had already waited for d in other protocol instances when Start was called. If d is
-// at least Config.Max, BUSY answers do not defer the request's first retransmission.
+// Backdate adds d to the request's age. d is the time that the request spent in other protocol instances before Start
+// was called. If d is at least Config.Max, the first retransmission takes place even if the replicas answer BUSY.
 func (r *Retry) Backdate(d time.Duration) {
 	if r.invokedAt = r.startedAt.Add(-d); d >= r.maxWait() {
 		r.Cancel()
@@ -143,7 +145,7 @@ func (r *Retry) Stop(measure bool) {
 	r.cfg.Host.recordCompletion(r, r.env.Now())
 	r.Cancel()
 	latency := r.env.Now().Sub(r.startedAt)
-	r.trip.estimate = min(r.trip.estimate, latency)
+	r.rtt.estimate = min(r.rtt.estimate, latency)
 	if measure {
 		// Measure the latency from the last retransmission. Otherwise it would include the timeout, and a leader that
 		// orders only retransmitted requests could make each timeout longer than the last.
@@ -155,10 +157,12 @@ func (r *Retry) Stop(measure bool) {
 // With Config.Reports this means that the path to the replicas, or their inboxes, are congested or down.
 func (r *Retry) Unanswered() bool { return r.wasUnanswered }
 
-// Starved reports whether the request has waited for Config.Max and the replicas report a stall. So many must report
-// the stall that fewer than Config.Need replicas remain to defer a retransmission.
+// Starved reports whether the request is overdue and the cluster is stalled. Overdue means that the request has waited
+// for Config.Max. Stalled means that so many replicas have reported a stall that fewer than Config.Need could still
+// report progress.
 func (r *Retry) Starved() bool {
-	return r.overdueRound > 0 && r.waitAfterProbe == 0 && len(r.cfg.Replicas)-(r.answerCount-r.busyCount) < r.cfg.Need
+	return r.overdueRound > 0 && r.waitAfterProbe == 0 &&
+		len(r.cfg.Replicas)-(r.answerCount-r.busyAnswerCount) < r.cfg.Need
 }
 
 // Round returns the number that the probe of the current round carries.
@@ -168,15 +172,16 @@ func (r *Retry) Round() uint32 { return uint32(r.rounds) }
 func (r *Retry) maxWait() time.Duration { return Bound(r.cfg.Max, r.roundTrip()) }
 
 // roundTrip returns the measured round trip, capped at Config.Max minus Config.Timeout.
-func (r *Retry) roundTrip() time.Duration { return min(r.trip.estimate, r.cfg.Max-r.cfg.Timeout) }
+func (r *Retry) roundTrip() time.Duration { return min(r.rtt.estimate, r.cfg.Max-r.cfg.Timeout) }
 
 // startRound starts a round of the given duration.
 func (r *Retry) startRound(wait time.Duration) {
-	if r.cfg.Early != nil && r.points.Hit(r.cfg.Early) {
+	if r.cfg.Early != nil && r.injectionPoints.Hit(r.cfg.Early) {
 		wait /= 4
 	}
 	r.rounds++
-	r.waitAfterProbe, r.answerCount, r.busyCount, r.refusals, r.isHeldByReplica, r.hasBackedOff = 0, 0, 0, 0, false, false
+	r.waitAfterProbe, r.answerCount, r.busyAnswerCount, r.refusals, r.isHeldByReplica, r.hasBackedOff =
+		0, 0, 0, 0, false, false
 	for i := range r.peers {
 		r.peers[i].answered, r.peers[i].refused = false, false
 	}
@@ -216,14 +221,15 @@ func (r *Retry) initPeers() {
 	}
 }
 
-// isCopyQueued reports whether the last copy for a replica is still in the send queue. If the replica was sent no copy,
-// it reports whether the queue holds a message as old as the request's first copy.
+// isCopyQueued reports whether the last copy of the request that was sent to a replica is still in the local send
+// queue. If no copy was sent to that replica, it reports whether a copy sent at the start of the request would still be
+// queued.
 func (r *Retry) isCopyQueued(id protocols.NodeID) bool {
 	d := protocols.QueueDelay(r.env, id)
 	return d > 0 && d >= r.env.Now().Sub(r.peers[id].sentAt)
 }
 
-// needsNoCopy reports whether a replica has recently answered that it needs no copy.
+// needsNoCopy reports whether a replica has recently answered that it needs no retransmission of the request.
 func (r *Retry) needsNoCopy(id protocols.NodeID) bool {
 	final := r.peers[id].noCopyNeededRound
 	return final > 0 && (final >= r.rounds-1 || r.cfg.Reports && final >= r.rounds-maxInFlightFactor)
@@ -274,7 +280,7 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 		r.sendProbe(now)
 		return nil
 	}
-	r.wasUnanswered, r.cfg.Host.stalled = r.wasUnanswered || r.answerCount < r.cfg.Need, r.busyCount < r.cfg.Need
+	r.wasUnanswered, r.cfg.Host.stalled = r.wasUnanswered || r.answerCount < r.cfg.Need, r.busyAnswerCount < r.cfg.Need
 	if r.shouldDefer(now) {
 		r.backOff()
 		return nil
@@ -297,14 +303,14 @@ func (r *Retry) sendProbe(now protocols.Time) {
 		r.wait = max(r.wait, min(now.Sub(r.sentAt), r.maxWait()))
 	}
 	waited := min(now.Sub(r.startedAt), r.wait)
-	if r.cfg.Reports { // Max may be shorter than the transmission time of one request
+	if r.cfg.Reports { // r.wait is capped, and may be shorter than the time to transmit one request
 		waited = max(waited, min(now.Sub(r.startedAt), r.usualLatency))
 	}
 	if r.untilOverdue() <= 0 {
 		waited, r.overdueRound = max(waited, r.maxWait()), cmp.Or(r.overdueRound, r.rounds)
 	}
 	r.probedAt = now
-	r.trip.recordProbe(now, r.Round(), len(r.cfg.Replicas))
+	r.rtt.recordProbe(now, r.Round(), len(r.cfg.Replicas))
 	r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
 	r.timer, r.waitAfterProbe = r.env.SetTimer(r.waitAfterProbe, r.cfg.Timer, r.timestamp), 0
 }
@@ -313,13 +319,13 @@ func (r *Retry) sendProbe(now protocols.Time) {
 func (r *Retry) shouldDefer(now protocols.Time) bool {
 	waited := now.Sub(r.sentAt)
 	sending := r.firstRecipient != protocols.Nobody && r.isCopyQueued(r.firstRecipient)
-	if sending && now.Sub(r.startedAt) < r.maxWait() { // copies for other replicas would only delay the first copy
+	if sending && now.Sub(r.startedAt) < r.maxWait() { // the original is still being sent; retransmitting would delay it
 		return true
 	}
 	if r.isCongested() {
-		r.quietUntil = r.sentAt.Add(min(timeoutFactor*waited, maxDeferralFactor*r.maxWait()))
+		r.noRetransmitUntil = r.sentAt.Add(min(timeoutFactor*waited, maxDeferralFactor*r.maxWait()))
 	}
-	if now < r.quietUntil {
+	if now < r.noRetransmitUntil {
 		return true
 	}
 	if r.cfg.Reports && r.answerCount < r.cfg.Need && r.rounds <= 2 && r.wait < r.maxWait() {
@@ -333,9 +339,9 @@ func (r *Retry) shouldDefer(now protocols.Time) bool {
 		return true
 	}
 	confirmed := r.isHeldByReplica || sending
-	excused := confirmed || !r.cfg.Strict && !r.wasUnconfirmed
-	r.wasUnconfirmed = !confirmed
-	return r.cfg.Need > 0 && r.busyCount >= r.cfg.Need && excused && waited < r.deferralLimit()
+	excused := confirmed || !r.cfg.Strict && !r.lastRoundUnconfirmed
+	r.lastRoundUnconfirmed = !confirmed
+	return r.cfg.Need > 0 && r.busyAnswerCount >= r.cfg.Need && excused && waited < r.deferralLimit()
 }
 
 // deferralLimit returns the maximum time for which BUSY answers can defer a retransmission. The limit depends only
@@ -344,7 +350,7 @@ func (r *Retry) deferralLimit() time.Duration {
 	switch bound := r.maxWait(); {
 	case r.sentAt == r.startedAt && r.startedAt.Sub(r.invokedAt) >= bound:
 		return 0
-	case !r.cfg.Reports: // in a fast-path instance the next step is a costly abort, so wait longer
+	case !r.cfg.Reports: // fast-path protocols react to a timeout with a costly abort, so wait longer
 		return maxDeferralFactor * bound
 	case r.usualLatency > 0 && timeoutFactor*r.usualLatency < bound:
 		return bound
@@ -359,13 +365,13 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	if r.timer == 0 || m.Timestamp != r.timestamp || !from.IsReplica() || int(from) >= len(r.cfg.Replicas) {
 		return false
 	}
-	r.trip.recordAnswer(r.env.Now(), from, m.Round, r.cfg.Need)
+	r.rtt.recordAnswer(r.env.Now(), from, m.Round, r.cfg.Need)
 	r.initPeers()
 	p := &r.peers[from]
 	if m.Full {
-		// The replica's queue is full. Back off only if this round's probe is unsent and the request went to that
-		// replica, so that a faulty replica can delay the request by just one round. A request that went to all
-		// replicas needs f+1 refusals.
+		// The replica's queue is full. Back off only if this round's probe has not been sent yet, and this replica was the
+		// request's recipient. If the request went to all replicas, f+1 must have refused it. With these conditions, a
+		// faulty replica can delay the request by at most one round.
 		if !p.refused {
 			p.refused = true
 			r.refusals++
@@ -399,7 +405,7 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 // countAnswer counts a replica's first answer in the current round.
 func (r *Retry) countAnswer(m *Busy) {
 	if r.answerCount++; !m.Stalled {
-		r.busyCount++
+		r.busyAnswerCount++
 	}
 	if r.rounds == r.overdueRound && r.cfg.Reports && r.Starved() { // further answers cannot change the outcome
 		r.env.CancelTimer(r.timer)

@@ -61,7 +61,7 @@ func (t *rttEstimator) recordAnswer(now protocols.Time, from protocols.NodeID, r
 			sample = max(now.Sub(t.probes[0].at), 1)
 		}
 	}
-	if sample > 0 { // rise at once and decay slowly, but let one fast answer undo the effect of an outage
+	if sample > 0 { // the estimate rises at once and decays slowly; the cap lets it recover quickly after an outage
 		t.estimate = min(max(sample, t.estimate-t.estimate/8), maxEstimateRatio*sample)
 	}
 	return sample > 0

@@ -17,12 +17,12 @@ const (
 	maxProbingClients = 1 << 15
 )
 
-// waitTracker tracks how long requests wait, as their probes reveal. The zero value is ready for use.
+// waitTracker uses the clients' probes to track how long requests wait to be served. The zero value is ready for use.
 type waitTracker struct {
 	// probedRequests maps each client to the last request that it probed. New entries go into the first map. When the
 	// first map is full, it replaces the second.
 	probedRequests [2]map[protocols.NodeID]probedRequest
-	recent         [waitHistorySize]time.Duration // ring of the waits of served requests; 0 for those without a probe
+	recentWaits    [waitHistorySize]time.Duration // ring of the waits of served requests; 0 for those without a probe
 	servedCount    uint64                         // requests served
 }
 
@@ -56,19 +56,21 @@ func (w *waitTracker) recordServed(now protocols.Time, k protocols.RequestKey) {
 	if waited > 0 {
 		delete(w.probedRequests[0], k.Client)
 	}
-	w.recent[w.servedCount%waitHistorySize] = waited
+	w.recentWaits[w.servedCount%waitHistorySize] = waited
 	w.servedCount++
 }
 
-// isCommonWait reports whether enough recently served requests have waited at least waited/maxWaitRatio. In a long
-// queue, only one in requestsPerSample requests is certain to report its wait, so half of that fraction counts as
-// enough.
+// isCommonWait reports whether the given waiting time is normal for the current queue. It counts the recently served
+// requests that waited at least waited/maxWaitRatio.
+//
+// Only one in requestsPerWaitSample requests is certain to report its waiting time. The wait is therefore considered
+// normal if the count reaches half of that share.
 func (w *waitTracker) isCommonWait(waited time.Duration) bool {
 	var similar uint64
-	for _, d := range &w.recent {
+	for _, d := range &w.recentWaits {
 		if d >= waited/maxWaitRatio {
 			similar++
 		}
 	}
-	return 2*requestsPerSample*similar >= min(w.servedCount, waitHistorySize)
+	return 2*requestsPerWaitSample*similar >= min(w.servedCount, waitHistorySize)
 }

@@ -22,12 +22,12 @@ const (
 	TagVouch     protocols.Tag = 0x0119
 )
 
-// Since is the version of the wire protocol that introduced these messages.
+// Since is the version of the wire protocol that introduced CHALLENGE and VOUCH.
 const Since = 3
 
 const domain = "edgebft/vouch/v1"
 
-// Challenge (CHALLENGE) asks a replica for VOUCH.
+// Challenge (CHALLENGE) asks a replica to sign its ledger position together with the nonce. The reply is a [Vouch].
 type Challenge struct{ Nonce protocols.Digest }
 
 // Vouch (VOUCH) is a replica's signed answer to a Challenge. It states that, when Nonce arrived, the replica had not

@@ -43,9 +43,9 @@ const NoteOverdue = "a slot that a challenge waits for is overdue"
 // Queue holds the challenges that a replica cannot answer yet. The zero value is empty.
 type Queue struct {
 	waiting []challenge
-	// paidUntil implements each reader's rate limit. Every admitted challenge advances the reader's time by
+	// rateLimitTimes implements each reader's rate limit. Every admitted challenge advances the reader's time by
 	// MinInterval, and a reader whose time is too far in the future is refused.
-	paidUntil map[protocols.NodeID]protocols.Time
+	rateLimitTimes map[protocols.NodeID]protocols.Time
 }
 
 type challenge struct {
@@ -56,14 +56,14 @@ type challenge struct {
 
 // Admit reports whether a challenge is within its reader's rate limit, and if so charges it.
 func (q *Queue) Admit(now protocols.Time, reader protocols.NodeID) bool {
-	paid := max(q.paidUntil[reader], now)
+	paid := max(q.rateLimitTimes[reader], now)
 	if paid.Sub(now) >= maxBurstChallenges*MinInterval {
 		return false
 	}
-	if q.paidUntil == nil {
-		q.paidUntil = make(map[protocols.NodeID]protocols.Time)
+	if q.rateLimitTimes == nil {
+		q.rateLimitTimes = make(map[protocols.NodeID]protocols.Time)
 	}
-	q.paidUntil[reader] = paid.Add(MinInterval)
+	q.rateLimitTimes[reader] = paid.Add(MinInterval)
 	return true
 }
 

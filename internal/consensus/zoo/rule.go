@@ -28,7 +28,7 @@ type Rule struct {
 	Emit func(env protocols.Env, ev *protocols.Event)
 }
 
-// Replica wraps the lanes of a replica with a rule.
+// Replica injects the bug that r describes into a replica. lanes holds the replica's nodes, one per event loop.
 func Replica(r Rule, lanes ...protocols.Node) []protocols.Node {
 	out := make([]protocols.Node, len(lanes))
 	for i := range lanes {
@@ -42,7 +42,7 @@ func Client(r Rule, c protocols.Client) protocols.Client {
 	return &client{node{inner: c, rule: &r}, c}
 }
 
-// node decorates a node.
+// node wraps a correct protocol node, and applies a Rule to it to inject a bug.
 type node struct {
 	inner protocols.Node
 	rule  *Rule
@@ -89,7 +89,7 @@ func (n *node) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return dst
 }
 
-// client decorates a client.
+// client wraps a correct protocol client, and applies a Rule to it to inject a bug.
 type client struct {
 	node
 	inner protocols.Client

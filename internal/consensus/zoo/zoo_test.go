@@ -36,16 +36,18 @@ func (h recordingEnv) MulticastBad(protocols.Group, protocols.WireMessage, func(
 	h.recordCall("bad")
 }
 
-// envUser is a node that exercises the Env of an inner instance.
-type envUser struct {
+// envCallingNode is a test node that calls the methods of Env as a nested protocol instance would.
+type envCallingNode struct {
 	calls *[]string
 	env   protocols.Env
 	boot  protocols.Boot
 }
 
-func (s *envUser) Start(env protocols.Env, boot protocols.Boot) { s.env, s.boot = env.Sub("x"), boot }
+func (s *envCallingNode) Start(env protocols.Env, boot protocols.Boot) {
+	s.env, s.boot = env.Sub("x"), boot
+}
 
-func (s *envUser) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+func (s *envCallingNode) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	*s.calls = append(*s.calls, "receive")
 	r := m.(*protocols.Request)
 	s.env.Auth()
@@ -59,11 +61,11 @@ func (s *envUser) Receive(_ *protocols.Envelope, m protocols.Message, _ protocol
 	s.env.(protocols.Tamper).MulticastBad(nil, r, nil)
 }
 
-func (s *envUser) Timeout(protocols.Timer) { *s.calls = append(*s.calls, "timeout") }
+func (s *envCallingNode) Timeout(protocols.Timer) { *s.calls = append(*s.calls, "timeout") }
 
-func (s *envUser) Invoke(uint64, []byte) { *s.calls = append(*s.calls, "invoke") }
+func (s *envCallingNode) Invoke(uint64, []byte) { *s.calls = append(*s.calls, "invoke") }
 
-func (s *envUser) Bounds(dst []protocols.Bound) []protocols.Bound {
+func (s *envCallingNode) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst, protocols.Bound{Max: 7})
 }
 
@@ -72,7 +74,7 @@ var allCalls = []string{"receive", "auth", "send", "multicast", "log", "lazily",
 // With an empty rule, a node behaves as it does without the decorator, and all its calls reach the host.
 func TestEmptyRuleForwardsAllCalls(t *testing.T) {
 	var did []string
-	s := &envUser{calls: &did}
+	s := &envCallingNode{calls: &did}
 	n := Replica(Rule{}, s)[0]
 	n.Start(recordingEnv{calls: &did}, protocols.Boot{Incarnation: 3})
 	require.EqualValues(t, 3, s.boot.Incarnation)
@@ -86,11 +88,11 @@ func TestEmptyRuleForwardsAllCalls(t *testing.T) {
 	require.Equal(t, append(allCalls, "invoke", "timeout"), did)
 }
 
-// Each function of a rule intercepts its calls, including calls from inner instances.
+// Each hook of a Rule must intercept the corresponding calls of the node, including those of nested protocol instances.
 func TestRules(t *testing.T) {
 	var did []string
 	note := func(s string) { did = append(did, "rule: "+s) }
-	s := &envUser{calls: &did}
+	s := &envCallingNode{calls: &did}
 	n := Replica(Rule{
 		Start: func(_ protocols.Env, b protocols.Boot) protocols.Boot { b.Incarnation++; return b },
 		Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {

@@ -27,7 +27,7 @@ func FuzzArithmetic(f *testing.F) {
 		var wide [64]byte
 		copy(d[0].bytes[:], encoding)
 		copy(wide[:], scalar)
-		requireField(t, fromBytes(d[0].bytes), fromBytes([32]byte(wide[:])))
+		requireFieldArithmetic(t, fromBytes(d[0].bytes), fromBytes([32]byte(wide[:])))
 
 		decode(d[:])
 		p, err := new(edwards25519.Point).SetBytes(d[0].bytes[:])
@@ -38,7 +38,7 @@ func FuzzArithmetic(f *testing.F) {
 		k, err := edwards25519.NewScalar().SetUniformBytes(wide[:])
 		require.NoError(t, err)
 		want := [32]byte(p.ScalarMult(k, p).Bytes())
-		for _, shape := range [][2]uint{{keyWindow, scalarBits}, {keyWindow, shortSpan}, {baseWindow, shortSpan}} {
+		for _, shape := range [][2]uint{{keyWindow, scalarBits}, {keyWindow, largeTableSpan}, {baseWindow, largeTableSpan}} {
 			var s sum
 			s.addProduct(k, newTables([]point{d[0].point()}, shape[0], shape[1])[0], 0)
 			require.Equal(t, want, encode(s.evaluate()), shape)
@@ -46,9 +46,9 @@ func FuzzArithmetic(f *testing.F) {
 	})
 }
 
-// requireField checks the field operations against math/big. It feeds their results back in as operands, so that
-// unreduced inputs are covered too.
-func requireField(t *testing.T, x, y element) {
+// requireFieldArithmetic checks the field operations against math/big. It feeds their results back in as operands, so
+// that unreduced inputs are covered too.
+func requireFieldArithmetic(t *testing.T, x, y element) {
 	prime := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 255), big.NewInt(19))
 	value := func(e element) *big.Int { b := toBytes(e); return fromLittleEndian(b[:]) }
 	for range 4 {

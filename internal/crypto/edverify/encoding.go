@@ -26,15 +26,15 @@ func (d *decoding) point() point {
 	return p
 }
 
-// lockstepRoots is the number of square roots that are computed in lockstep. Each is a long chain of dependent
+// sqrtBatchSize is the number of square roots that are computed in lockstep. Each is a long chain of dependent
 // squarings, and the processor overlaps independent chains.
-const lockstepRoots = 4
+const sqrtBatchSize = 4
 
 // decode recovers x = sqrt(u/v) for each encoding, where u = y²-1 and v = dy²+1. It accepts non-canonical encodings.
 func decode(all []decoding) {
-	for ; len(all) > 0; all = all[min(lockstepRoots, len(all)):] {
-		group := all[:min(lockstepRoots, len(all))]
-		var u, v, w [lockstepRoots]element
+	for ; len(all) > 0; all = all[min(sqrtBatchSize, len(all)):] {
+		group := all[:min(sqrtBatchSize, len(all))]
+		var u, v, w [sqrtBatchSize]element
 		for i := range group {
 			group[i].y = fromBytes(group[i].bytes)
 			square(&u[i], &group[i].y)
@@ -43,7 +43,7 @@ func decode(all []decoding) {
 			add(&v[i], &v[i], &one)
 			mul(&w[i], &u[i], &v[i])
 		}
-		w = rootPower(w, len(group))
+		w = raiseToSqrtExponent(w, len(group))
 		for i := range group {
 			group[i].recoverX(&u[i], &v[i], &w[i])
 		}
@@ -66,10 +66,10 @@ func (d *decoding) recoverX(u, v, w *element) {
 	}
 }
 
-// rootPower raises the first n elements to (p-5)/8, which in binary is 250 ones followed by 01.
-func rootPower(x [lockstepRoots]element, n int) [lockstepRoots]element {
+// raiseToSqrtExponent raises the first n elements to (p-5)/8, which in binary is 250 ones followed by 01.
+func raiseToSqrtExponent(x [sqrtBatchSize]element, n int) [sqrtBatchSize]element {
 	// join returns high^(2^shift) * low. In binary, this appends the exponent of low to the exponent of high.
-	join := func(high [lockstepRoots]element, shift int, low *[lockstepRoots]element) [lockstepRoots]element {
+	join := func(high [sqrtBatchSize]element, shift int, low *[sqrtBatchSize]element) [sqrtBatchSize]element {
 		used := high[:n]
 		for range shift {
 			for i := range used {

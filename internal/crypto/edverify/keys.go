@@ -16,9 +16,9 @@ type key struct {
 }
 
 const (
-	// promotionThreshold is the number of unbatched verifications after which a key gets a larger, faster table (see
-	// shortSpan). Building that table costs about as much as the table saves in three verifications.
-	promotionThreshold = 8
+	// largeTableThreshold is the number of unbatched verifications after which a key gets a larger, faster table (see
+	// largeTableSpan). Building that table costs about as much as the table saves in three verifications.
+	largeTableThreshold = 8
 	// maxMultiples is the maximum number of precomputed points in each generation of the cache. It allows 2,048 keys
 	// with tables of the default size, and bounds the whole cache to about 9 MB.
 	maxMultiples = 1 << 15
@@ -27,9 +27,9 @@ const (
 // keyCache keeps recently used public keys in two generations. Each use moves a key to the young generation. When the
 // young generation is full, it replaces the old generation.
 type keyCache struct {
-	mu             sync.Mutex
-	young, old     map[[32]byte]*key
-	youngMultiples int // number of precomputed points in the tables of the young generation
+	mu              sync.Mutex
+	young, old      map[[32]byte]*key
+	youngPointCount int // number of precomputed points in the tables of the young generation
 }
 
 // cache is shared by the whole process. Its content affects only the speed of a verification, never the result.
@@ -47,7 +47,7 @@ func (c *keyCache) get(encoding [32]byte) *key {
 	return k
 }
 
-// put gives k a table and caches it.
+// put attaches the precomputed table t to key k, and adds the key to the cache.
 func (c *keyCache) put(k *key, t *table) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,14 +57,15 @@ func (c *keyCache) put(k *key, t *table) {
 
 func (c *keyCache) insert(k *key) {
 	size := len(k.table.Load().multiples)
-	if c.young == nil || c.youngMultiples+size > maxMultiples {
-		c.old, c.young, c.youngMultiples = c.young, make(map[[32]byte]*key), 0
+	if c.young == nil || c.youngPointCount+size > maxMultiples {
+		c.old, c.young, c.youngPointCount = c.young, make(map[[32]byte]*key), 0
 	}
 	c.young[k.bytes] = k
-	c.youngMultiples += size
+	c.youngPointCount += size
 }
 
-// lookup appends the key of each claim to dst. Only the keys that are on the curve have a table.
+// lookup appends the decoded public key of each signature in claims to dst. Each key comes with a table of precomputed
+// multiples, unless the key is not a point on the curve.
 func (c *keyCache) lookup(dst []*key, claims []Claim) []*key {
 	var missing []decoding
 	fresh := make(map[[32]byte]*key)
@@ -96,8 +97,8 @@ func (c *keyCache) lookup(dst []*key, claims []Claim) []*key {
 
 // tableForSingleVerify returns the table for a verification outside a batch.
 func (c *keyCache) tableForSingleVerify(k *key) *table {
-	if k.singleVerifications.Add(1) == promotionThreshold {
-		c.put(k, newTables([]point{k.point()}, keyWindow, shortSpan)[0])
+	if k.singleVerifications.Add(1) == largeTableThreshold {
+		c.put(k, newTables([]point{k.point()}, keyWindow, largeTableSpan)[0])
 	}
 	return k.table.Load()
 }

@@ -34,7 +34,7 @@ func (s *sum) addTerm(position uint, a *addend, negative uint8) {
 func (s *sum) addProduct(k *edwards25519.Scalar, t *table, negative uint8) {
 	var padded [scalarBits/8 + 8]byte
 	copy(padded[:], k.Bytes())
-	const reach = 48 // zero bits that can be skipped in a loaded word while a whole window remains
+	const reach = 48 // maximum zero bits to skip per 64-bit load, so that a whole window of bits remains
 	mask, rowShift := uint64(1)<<t.window-1, uint(bits.TrailingZeros(t.span))
 	// A negative digit sets carry to 1, which turns the following run of 1 bits into 0 bits. k is below 2^253, so no
 	// carry remains at the end.

@@ -19,9 +19,9 @@ const (
 	scalarBits = 256
 	// The window widths in bits. A public key's table has 16 multiples per row, and the base point's table has 64.
 	keyWindow, baseWindow = 6, 8
-	// shortSpan is the span of a table with eight rows, which needs fewer doublings. The extra rows speed up only
+	// largeTableSpan is the span of a table with eight rows, which needs fewer doublings. The extra rows speed up only
 	// unbatched verification, because the signatures of a batch already share their doublings.
-	shortSpan = 32
+	largeTableSpan = 32
 )
 
 // newTables returns a table for each point.
@@ -59,5 +59,5 @@ func newTables(points []point, window, span uint) []*table {
 var baseTable = sync.OnceValue(func() *table {
 	b := []decoding{{bytes: [32]byte(edwards25519.NewGeneratorPoint().Bytes())}}
 	decode(b)
-	return newTables([]point{b[0].point()}, baseWindow, shortSpan)[0]
+	return newTables([]point{b[0].point()}, baseWindow, largeTableSpan)[0]
 })

@@ -36,7 +36,8 @@ func verifyWithLibrary(c Claim) bool {
 	return p.MultByCofactor(p.Subtract(p, r)).Equal(edwards25519.NewIdentityPoint()) == 1
 }
 
-// requireAgreement compares single and batch verification with the reference, and returns the invalid claims.
+// requireAgreement checks that Verify and VerifyAll agree with the reference verifier. It returns the indexes of the
+// invalid signatures.
 func requireAgreement(t testing.TB, claims []Claim) (invalid []int) {
 	t.Helper()
 	batch := VerifyAll(claims)

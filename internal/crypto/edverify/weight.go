@@ -22,7 +22,7 @@ type weight struct {
 
 const weightSlots, weightDigits = 228, 24
 
-// draw chooses a weight uniformly and returns its value.
+// draw sets w to a uniformly random weight, and returns that weight as a scalar.
 func (w *weight) draw(random *rand.ChaCha8) (value edwards25519.Scalar) {
 	var slots [4]uint64
 	for n := 0; n < weightDigits; {

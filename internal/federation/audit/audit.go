@@ -2,9 +2,12 @@
 
 // Package audit checks the invariants on money across all ledgers of a simulated federation.
 //
-// A [Ledger] derives its own books from one ledger's final transactions and their results, and compares the ledger's
-// balances and rows with them. The [Auditor] then matches the books of the hub and of each site. The books hold only
-// packets in flight, and they use no hash, proof or routing function of the rules that they check.
+// For each audited ledger, a [Ledger] keeps independent accounting records ("books"). It derives them from the final
+// transactions and their results, and compares them with the ledger's actual state. The [Auditor] then checks that the
+// hub's books agree with each site's books.
+//
+// The books store a packet only while it is in flight. To stay independent, this package uses none of the hash, proof
+// or routing functions of the code that it checks.
 package audit
 
 import (
@@ -61,7 +64,7 @@ func idOf(p *federation.Packet) paymentID { return paymentID{p.From, p.Account, 
 // Auditor checks one federation. Its methods must not run concurrently with Ledger.Record.
 type Auditor struct {
 	ledgers         []*Ledger
-	byChain         map[uint32]*Ledger
+	ledgersByChain  map[uint32]*Ledger
 	byzantineChains map[uint32]bool
 	pendingPayments map[paymentID]bool
 	pendingPerRoute map[[2]uint32]int // the number of open payments by origin and destination
@@ -71,7 +74,7 @@ type Auditor struct {
 // New returns an auditor without ledgers.
 func New() *Auditor {
 	return &Auditor{
-		byChain: make(map[uint32]*Ledger), byzantineChains: make(map[uint32]bool),
+		ledgersByChain: make(map[uint32]*Ledger), byzantineChains: make(map[uint32]bool),
 		pendingPayments: make(map[paymentID]bool),
 		pendingPerRoute: make(map[[2]uint32]int),
 	}
@@ -80,7 +83,7 @@ func New() *Auditor {
 // Add registers a ledger for auditing. The ledger must not have sent or received a packet yet.
 func (a *Auditor) Add(s *market.State) *Ledger {
 	l := newLedger(s)
-	a.ledgers, a.byChain[l.chain] = append(a.ledgers, l), l
+	a.ledgers, a.ledgersByChain[l.chain] = append(a.ledgers, l), l
 	return l
 }
 
@@ -92,7 +95,7 @@ func (a *Auditor) Distrust(chain uint32) { a.byzantineChains[chain] = true }
 // has proved to a peer. If a ledger has missed a transaction (see [Ledger.Gap]), the checks across ledgers are skipped.
 func (a *Auditor) Check() *Violation {
 	if a.firstViolation() == nil && a.Complete() {
-		for _, pass := range []func(*Ledger){a.matchPeers, a.openPayments, a.endPayments} {
+		for _, pass := range []func(*Ledger){a.crossCheckPeerBooks, a.trackNewPayments, a.trackEndedPayments} {
 			for _, l := range a.ledgers {
 				if pass(l); l.violation != nil {
 					return l.violation
@@ -156,7 +159,7 @@ func (a *Auditor) Unacknowledged() (packets int) {
 
 // isFrozen reports whether a chain is a site that has frozen its hub, or that its hub has frozen.
 func (a *Auditor) isFrozen(chain uint32) bool {
-	l := a.byChain[chain]
+	l := a.ledgersByChain[chain]
 	return l != nil && l.hub != nil && (l.hub.frozen || a.counterpartBooks(l, l.hub).frozen)
 }
 
@@ -167,29 +170,29 @@ func (a *Auditor) areBothCorrect(x, y uint32) bool {
 // counterpartBooks returns the books that the peer p keeps about the ledger l. They are empty if p has not registered l
 // as its peer.
 func (a *Auditor) counterpartBooks(l *Ledger, p *peerBooks) *peerBooks {
-	if other := a.byChain[p.chain]; other != nil && other.byChain[l.chain] != nil {
-		return other.byChain[l.chain]
+	if other := a.ledgersByChain[p.chain]; other != nil && other.peersByChain[l.chain] != nil {
+		return other.peersByChain[l.chain]
 	}
 	return new(peerBooks)
 }
 
-func (a *Auditor) matchPeers(l *Ledger) {
+func (a *Auditor) crossCheckPeerBooks(l *Ledger) {
 	for _, p := range l.peers {
 		if !a.areBothCorrect(l.chain, p.chain) {
-			p.sent.unmatchedPackets, p.taken.unmatchedPackets = nil, nil
+			p.sent.unmatchedPackets, p.received.unmatchedPackets = nil, nil
 			continue
 		}
 		q := a.counterpartBooks(l, p)
 		matchPackets(l, p, q)
-		if p.ackedCount > q.taken.count {
+		if p.ackedCount > q.received.count {
 			l.fail(Prefix, "%d packets to chain %d are deleted, but it has taken only %d", p.ackedCount, p.chain,
-				q.taken.count)
+				q.received.count)
 		}
 		if p.frozen && !p.frozenByAdmins && !q.frozenByAdmins {
 			l.fail(Freeze, "a delivery froze chain %d, which is correct", p.chain)
 		}
 		if p == l.hub && q.terms == p.terms && !q.frozen {
-			inFlight := p.sent.amount - q.taken.amount + q.sent.amount - p.taken.amount
+			inFlight := p.sent.amount - q.received.amount + q.sent.amount - p.received.amount
 			if q.backing != l.money+inFlight {
 				l.fail(Backing, "the site has %d and %d in flight, but its backing is %d", l.money, inFlight, q.backing)
 			}
@@ -199,8 +202,8 @@ func (a *Auditor) matchPeers(l *Ledger) {
 
 // matchPackets checks that the packets that l has accepted since the last call equal the packets that its peer sent.
 func matchPackets(l *Ledger, receiver, sender *peerBooks) {
-	number := receiver.taken.count - uint64(len(receiver.taken.unmatchedPackets))
-	for _, taken := range receiver.taken.unmatchedPackets {
+	number := receiver.received.count - uint64(len(receiver.received.unmatchedPackets))
+	for _, taken := range receiver.received.unmatchedPackets {
 		if number++; len(sender.sent.unmatchedPackets) == 0 {
 			l.fail(Prefix, "took packet %d from chain %d, which has sent only %d: %s",
 				number, receiver.chain, sender.sent.count, describePacket(&taken))
@@ -212,10 +215,10 @@ func matchPackets(l *Ledger, receiver, sender *peerBooks) {
 		}
 		sender.sent.unmatchedPackets = sender.sent.unmatchedPackets[1:]
 	}
-	receiver.taken.unmatchedPackets = receiver.taken.unmatchedPackets[:0]
+	receiver.received.unmatchedPackets = receiver.received.unmatchedPackets[:0]
 }
 
-func (a *Auditor) openPayments(l *Ledger) {
+func (a *Auditor) trackNewPayments(l *Ledger) {
 	for _, p := range l.newPayments {
 		if a.areBothCorrect(p.From, p.To) {
 			a.pendingPayments[idOf(&p)] = true
@@ -226,7 +229,7 @@ func (a *Auditor) openPayments(l *Ledger) {
 	l.newPayments = l.newPayments[:0]
 }
 
-func (a *Auditor) endPayments(l *Ledger) {
+func (a *Auditor) trackEndedPayments(l *Ledger) {
 	for _, r := range l.endedPayments {
 		if !a.areBothCorrect(r.From, r.To) {
 			continue

@@ -46,7 +46,7 @@ func (l *Ledger) onTransaction(tx, result []byte) bool {
 
 // touchPeer returns the books of a peer, and marks them as changed by the current transaction.
 func (l *Ledger) touchPeer(chain uint32) *peerBooks {
-	p := l.byChain[chain]
+	p := l.peersByChain[chain]
 	if p == nil {
 		l.fail(Payment, "transaction %d succeeded for chain %d, which is not a peer", l.position, chain)
 		return new(peerBooks)
@@ -62,7 +62,7 @@ func (l *Ledger) openPeer(chain uint32) *peerBooks {
 	} else {
 		p.backing = p.terms.Backing
 	}
-	l.peers, l.byChain[chain] = append(l.peers, p), p
+	l.peers, l.peersByChain[chain] = append(l.peers, p), p
 	return p
 }
 
@@ -81,7 +81,7 @@ func (l *Ledger) onPayout(t *market.UnclaimedPay) {
 }
 
 func (l *Ledger) onSend(packet federation.Packet) {
-	if !l.bookOutgoing(cmp.Or(l.hub, l.byChain[packet.To]), packet) {
+	if !l.bookOutgoing(cmp.Or(l.hub, l.peersByChain[packet.To]), packet) {
 		l.fail(Payment, "%s was accepted for an unknown, frozen or full stream", describePacket(&packet))
 	}
 	l.expectedChanges[packet.Account] -= packet.Amount
@@ -132,8 +132,8 @@ func (l *Ledger) onRelayed(op, result []byte) {
 }
 
 func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
-	if from.taken.add(r.Packet); r.Number != from.taken.count {
-		l.fail(Prefix, "took packet %d from chain %d when packet %d was next", r.Number, from.chain, from.taken.count)
+	if from.received.add(r.Packet); r.Number != from.received.count {
+		l.fail(Prefix, "took packet %d from chain %d when packet %d was next", r.Number, from.chain, from.received.count)
 	}
 	route, source := l.routePayment, r.From
 	if r.Kind != federation.Payment {
@@ -160,7 +160,7 @@ func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
 
 // routePayment books a received payment, and returns the outcome that the rules must produce.
 func (l *Ledger) routePayment(from *peerBooks, p federation.Packet) federation.Outcome {
-	recipient, next := l.lastState.AccountOf(p.Key), l.byChain[p.To]
+	recipient, next := l.lastState.AccountOf(p.Key), l.peersByChain[p.To]
 	switch {
 	case p.To == l.chain && recipient != 0:
 		l.expectedChanges[recipient] += p.Amount
@@ -189,9 +189,9 @@ func (l *Ledger) routeReturn(from *peerBooks, p federation.Packet) federation.Ou
 		l.expectedChanges[p.Account] += p.Amount
 		return federation.Refunded
 	}
-	if l.bookOutgoing(l.byChain[p.From], p) {
+	if l.bookOutgoing(l.peersByChain[p.From], p) {
 		return federation.Forwarded
 	}
-	l.touchPeer(cmp.Or(l.byChain[p.From], from).chain).unclaimed += p.Amount
+	l.touchPeer(cmp.Or(l.peersByChain[p.From], from).chain).unclaimed += p.Amount
 	return federation.LeftUnclaimed
 }

@@ -19,15 +19,15 @@ type Ledger struct {
 	lastState                     *market.State
 	position, highestSeenPosition uint64
 
-	money   uint64 // includes backings and unclaimed money
-	peers   []*peerBooks
-	byChain map[uint32]*peerBooks
-	hub     *peerBooks // nil unless the ledger is a site
+	money        uint64 // total money, including collateral held for sites and unclaimed money
+	peers        []*peerBooks
+	peersByChain map[uint32]*peerBooks
+	hub          *peerBooks // nil unless the ledger is a site
 
 	expectedChanges map[uint64]uint64 // by account: the balance change, modulo 2^64, of the current transaction
 	touchedPeers    []*peerBooks      // the peers that the current transaction changes
 
-	newPayments   []federation.Packet // since the last Check
+	newPayments   []federation.Packet // payments sent since the last call of Auditor.Check
 	endedPayments []federation.Receipt
 	violation     *Violation
 }
@@ -36,7 +36,7 @@ type Ledger struct {
 type peerBooks struct {
 	chain                  uint32
 	terms                  federation.Terms
-	sent, taken            stream
+	sent, received         stream
 	ackedCount             uint64
 	backing, unclaimed     uint64
 	frozen, frozenByAdmins bool
@@ -54,7 +54,7 @@ func (s *stream) add(p federation.Packet) {
 func newLedger(s *market.State) *Ledger {
 	l := &Ledger{
 		chain: s.Chain(), lastState: s, position: s.Position(), money: s.Federation().GenesisSupply(),
-		byChain: make(map[uint32]*peerBooks), expectedChanges: make(map[uint64]uint64),
+		peersByChain: make(map[uint32]*peerBooks), expectedChanges: make(map[uint64]uint64),
 	}
 	for _, k := range s.Federation().Peers() {
 		l.openPeer(k.Remote)
@@ -77,7 +77,7 @@ func (l *Ledger) Record(s *market.State, tx, result []byte) {
 	}
 	l.checkBalances()
 	for _, p := range l.touchedPeers {
-		l.checkRow(p)
+		l.checkPeerEntry(p)
 	}
 	l.touchedPeers = l.touchedPeers[:0]
 }
@@ -127,17 +127,17 @@ func (l *Ledger) checkBalances() {
 	}
 }
 
-func (l *Ledger) checkRow(p *peerBooks) {
+func (l *Ledger) checkPeerEntry(p *peerBooks) {
 	row := l.peerRow(p.chain)
 	for _, field := range []struct {
 		invariant, name string
 		stored, booked  uint64
 	}{
 		{Prefix, "packets sent to", row.Out.Count, p.sent.count},
-		{Prefix, "packets taken from", row.In.Count, p.taken.count},
+		{Prefix, "packets taken from", row.In.Count, p.received.count},
 		{Prefix, "packets acknowledged by", row.Acked, p.ackedCount},
 		{Money, "money sent to", row.Out.Amount, p.sent.amount},
-		{Money, "money taken from", row.In.Amount, p.taken.amount},
+		{Money, "money taken from", row.In.Amount, p.received.amount},
 		{Money, "unclaimed money of", row.Unclaimed, p.unclaimed},
 		{Backing, "backing of", row.Backing(l.peerKey(p.chain)), p.backing},
 	} {
@@ -161,7 +161,7 @@ func (l *Ledger) checkMoney() {
 		sum += pot
 	}
 	for _, p := range l.peers {
-		l.checkRow(p)
+		l.checkPeerEntry(p)
 		sum += p.backing + p.unclaimed
 	}
 	if sum != l.money {

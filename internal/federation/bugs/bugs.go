@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bugs injects bugs into the rules for DELIVER, to measure whether schedule exploration finds them. Like
-// package zoo, it wraps the correct code, which has no switches.
+// Package bugs injects bugs into the validation of DELIVER operations, to measure whether schedule exploration finds
+// them. Like package zoo, it wraps the correct code, so that code needs no flags to enable bugs.
 //
-// The rules have redundant defences, and removing a single check would change nothing. Each bug therefore removes the
-// whole protection that it names.
+// The validation has redundant checks, so removing a single check would have no effect. Each bug therefore removes all
+// checks that protect against one kind of attack.
 package bugs
 
 import (
@@ -20,7 +20,7 @@ const Correct = "federation"
 
 // Bug is a variant of the federation's rules with one injected bug.
 type Bug struct {
-	// Name, Wrong and Breaks are as in zoo.Mistake.
+	// Name identifies the bug, Wrong describes it in one line, and Breaks names the guarantee that it violates.
 	Name, Wrong, Breaks string
 	// accepts reports whether the buggy variant accepts the packets of a delivery. If it returns false, the delivery is
 	// passed to the correct rules.
@@ -50,61 +50,65 @@ func Named(name string) *Bug {
 // skipsGap accepts a delivery that skips packets. It does not verify the hash chain either, because that check would
 // also detect the gap.
 func skipsGap(a *deliveryAttempt) bool {
-	if a.After <= a.row.In.Count || len(a.Packets) == 0 || !a.isCertified() {
+	if a.After <= a.senderEntry.In.Count || len(a.Packets) == 0 || !a.isCertified() {
 		return false
 	}
 	a.ledger.WritablePeer(a.Receiver).In.Count = a.After
 	return true
 }
 
-// ignoresChainIDs accepts a delivery that was meant for another site, by verifying it as that site would. This has the
-// same effect as omitting the chain ids from the hash chain, the terms and the row keys.
+// ignoresChainIDs is a bug that accepts a delivery addressed to another site. It verifies the delivery as that other
+// site would. This simulates an implementation that omits the chain ids from the hash chain, the [federation.Terms] and
+// the state's keys.
 func ignoresChainIDs(a *deliveryAttempt) bool {
 	d := *a.Delivery
 	d.Receiver.Local = d.Sender.Terms.Site.Chain
-	row := *a.row
+	row := *a.senderEntry
 	row.Terms = d.Sender.Terms
-	return row.Terms != a.row.Terms && a.passesCorrectRules(&d, &row)
+	return row.Terms != a.senderEntry.Terms && a.passesCorrectRules(&d, &row)
 }
 
 // trustsBlocks accepts packets whose transactions are in a certified block, without proof that they reached the
 // sender's state. A delivery has no field for a Merkle path into a block, so a.wasOrdered simulates that proof.
 func trustsBlocks(a *deliveryAttempt) bool {
 	unordered := func(p federation.Packet) bool { return !a.wasOrdered(p, a.Certificate.Applied) }
-	return a.After == a.row.In.Count && len(a.Packets) > 0 && a.isCertified() && !slices.ContainsFunc(a.Packets, unordered)
+	return a.After == a.senderEntry.In.Count && len(a.Packets) > 0 && a.isCertified() &&
+		!slices.ContainsFunc(a.Packets, unordered)
 }
 
 func ignoresBacking(a *deliveryAttempt) bool {
 	a.extraBacking = federation.MaxSupply
-	return a.row.IsSite(a.Receiver) && !a.Sender.Frozen && a.passesCorrectRules(a.Delivery, a.row)
+	return a.senderEntry.IsSite(a.Receiver) && !a.Sender.Frozen && a.passesCorrectRules(a.Delivery, a.senderEntry)
 }
 
 // trustsPastEpoch accepts a delivery that the peer's initial validators have signed, even if the receiver has stored a
 // later epoch. It ignores both the number and the digest of the stored epoch.
 func trustsPastEpoch(a *deliveryAttempt) bool {
-	first, row := a.row.Terms.Hub, *a.row
+	first, row := a.senderEntry.Terms.Hub, *a.senderEntry
 	if row.IsSite(a.Receiver) {
 		first = row.Terms.Site
 	}
 	row.Epoch, row.Validators = first.Epoch, first.Validators
-	return row != *a.row && a.passesCorrectRules(a.Delivery, &row)
+	return row != *a.senderEntry && a.passesCorrectRules(a.Delivery, &row)
 }
 
 // deliveryAttempt holds a delivery from an unfrozen peer, and the context that a Bug needs to decide on it.
 type deliveryAttempt struct {
 	*federation.Delivery
 	ledger       federation.Ledger
-	row          *federation.Peer
+	senderEntry  *federation.Peer
 	verify       protocols.Verify
 	wasOrdered   Ordered
 	extraBacking uint64 // temporarily added to the site's backing in forceApply
 }
 
 func (a *deliveryAttempt) isCertified() bool {
-	return a.Validators.Digest() == a.row.Validators && a.Validators.VerifyCertificate(&a.Certificate, a.verify) == nil
+	return a.Validators.Digest() == a.senderEntry.Validators &&
+		a.Validators.VerifyCertificate(&a.Certificate, a.verify) == nil
 }
 
-// passesCorrectRules reports whether the correct rules accept a delivery at a receiver with this row.
+// passesCorrectRules reports whether the bug-free validation accepts delivery d. row is the receiver's entry for the
+// sender.
 func (a *deliveryAttempt) passesCorrectRules(d *federation.Delivery, row *federation.Peer) bool {
 	_, err := federation.Verify(receiverView{chain: d.Receiver.Local, row: row}, d.Encode(), a.verify)
 	return err == nil

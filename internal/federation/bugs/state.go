@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Ordered reports whether the ledger p.From ordered, but rejected, the payment p. It searches that ledger's operations
-// up to the height given by the second parameter.
+// Ordered reports whether payment p is in the log of its sending ledger, but was rejected on execution. It searches
+// that log up to the height applied.
 type Ordered func(p federation.Packet, applied uint64) bool
 
 // State executes operations on a marketplace with a bug.
@@ -66,8 +66,8 @@ func (s *State) applyRelayed(op []byte, verify protocols.Verify) ([]byte, error)
 	l := s.State.Federation().(federation.Ledger)
 	o, _ := federation.Decode(op) // nil if malformed
 	if d, ok := o.(*federation.Delivery); ok {
-		a := &deliveryAttempt{Delivery: d, ledger: l, row: l.Peer(d.Receiver), verify: verify, wasOrdered: s.Ordered}
-		if a.row != nil && !a.row.Frozen && s.Bug.accepts(a) {
+		a := &deliveryAttempt{Delivery: d, ledger: l, senderEntry: l.Peer(d.Receiver), verify: verify, wasOrdered: s.Ordered}
+		if a.senderEntry != nil && !a.senderEntry.Frozen && s.Bug.accepts(a) {
 			return a.forceApply()
 		}
 	}

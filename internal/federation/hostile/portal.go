@@ -20,7 +20,8 @@ const (
 // PortalAttacks lists the attacks of a Portal.
 func PortalAttacks() []string { return []string{Withhold, Trickle, FalseStatus, BadResponse} }
 
-// Portal makes a portal of the hub Byzantine, by changing its exchanges with the sites' correct relays.
+// Portal simulates a Byzantine portal at the hub. It tampers with the requests and responses that the portal exchanges
+// with the sites' relays, which are correct.
 type Portal struct {
 	Rand *rand.Rand
 

@@ -39,17 +39,17 @@ type Relayer struct {
 	Rand   *rand.Rand
 
 	source      *relay.Source
-	receiverRow *federation.Peer // the receiver's entry for the sender
+	senderEntry *federation.Peer // the receiver's entry for the sender
 	capturedOps [][]byte
 }
 
 // Attack returns an operation for the receiver, or nil if the attack is impossible at present.
 func (r *Relayer) Attack(name string) []byte {
-	if r.source, r.receiverRow = r.From.Source(), r.To.Peer(r.To.peerKey(r.From)); r.source == nil ||
-		r.receiverRow == nil {
+	if r.source, r.senderEntry = r.From.Source(), r.To.Peer(r.To.peerKey(r.From)); r.source == nil ||
+		r.senderEntry == nil {
 		return nil
 	}
-	switch taken := r.receiverRow.In.Count; name {
+	switch taken := r.senderEntry.In.Count; name {
 	case Replay:
 		return r.replay()
 	case Reorder:
@@ -81,7 +81,7 @@ func (r *Relayer) nextAuthenticOp(s *relay.Source, to *Ledger, after uint64) []b
 	if s == nil {
 		return nil
 	}
-	return s.Next(to.Chain(), relay.Cursor{Epoch: r.receiverRow.Epoch, Packets: after, Acks: r.receiverRow.Acked},
+	return s.Next(to.Chain(), relay.Cursor{Epoch: r.senderEntry.Epoch, Packets: after, Acks: r.senderEntry.Acked},
 		1+r.Rand.IntN(4), true)
 }
 
@@ -132,9 +132,9 @@ func (r *Relayer) alterField(d *federation.Delivery) {
 	changes := []func(){
 		func() { d.Sender.In.Count++ },
 		func() { d.Sender.Frozen = !d.Sender.Frozen },
-		func() { // a consistent state, with the signatures of a different state
+		func() { // forge a state with valid Merkle proofs, but keep the signatures of the real state
 			c := d.Certificate
-			*d = *forge.Delivery(d.Header, r.receiverRow, r.receiverRow.Acked, payment(r.From, r.To, 1))
+			*d = *forge.Delivery(d.Header, r.senderEntry, r.senderEntry.Acked, payment(r.From, r.To, 1))
 			c.Root = d.Certificate.Root
 			d.Certificate = c
 		},
@@ -157,12 +157,12 @@ func (r *Relayer) misdirect() []byte {
 	if r.To == r.Hub {
 		from, to = to.Source(), r.Hub
 	}
-	d := decodeDelivery(r.nextAuthenticOp(from, to, r.receiverRow.In.Count))
+	d := decodeDelivery(r.nextAuthenticOp(from, to, r.senderEntry.In.Count))
 	if d == nil {
 		return nil
 	}
 	if d.Receiver = r.To.peerKey(r.From); r.Rand.IntN(3) == 0 {
-		d.Sender.Terms = r.receiverRow.Terms
+		d.Sender.Terms = r.senderEntry.Terms
 	}
 	return d.Encode()
 }
@@ -171,10 +171,10 @@ func (r *Relayer) misdirect() []byte {
 // receiver knows to be retired, because the rules cannot detect such a forgery before the receiver has applied the
 // UPDATE.
 func (r *Relayer) useRetiredKeys() []byte {
-	if r.receiverRow.Epoch == 0 || r.receiverRow.Epoch > uint64(len(r.source.Links)) {
+	if r.senderEntry.Epoch == 0 || r.senderEntry.Epoch > uint64(len(r.source.Links)) {
 		return nil
 	}
-	past, current := r.source.Validators(r.Rand.Uint64N(r.receiverRow.Epoch)), r.source.Validators(r.receiverRow.Epoch)
+	past, current := r.source.Validators(r.Rand.Uint64N(r.senderEntry.Epoch)), r.source.Validators(r.senderEntry.Epoch)
 	retired := forge.Keys(func(id protocols.NodeID) auth.Keys {
 		if current.Record.Member(id) != nil {
 			return nil
@@ -183,10 +183,10 @@ func (r *Relayer) useRetiredKeys() []byte {
 	})
 	if r.Rand.IntN(3) == 0 { // the retired members, with the current epoch number
 		past.Record = new(*past.Record)
-		past.Record.Epoch = r.receiverRow.Epoch
+		past.Record.Epoch = r.senderEntry.Epoch
 	}
 	header := federation.Header{Receiver: r.To.peerKey(r.From), Validators: past}
-	d := forge.Delivery(header, r.receiverRow, r.receiverRow.Acked, payment(r.From, r.To, 1))
+	d := forge.Delivery(header, r.senderEntry, r.senderEntry.Acked, payment(r.From, r.To, 1))
 	if op := retired.Sign(d); len(d.Certificate.Signers) > int(past.Record.F) {
 		return op
 	}
@@ -197,7 +197,7 @@ func (r *Relayer) useRetiredKeys() []byte {
 // the payment was ordered.
 func (r *Relayer) forgeFromRejected() []byte {
 	c := r.source.Certificate
-	if len(r.From.Rejected) == 0 || c.Epoch != r.receiverRow.Epoch || c.Epoch > uint64(len(r.source.Links)) {
+	if len(r.From.Rejected) == 0 || c.Epoch != r.senderEntry.Epoch || c.Epoch > uint64(len(r.source.Links)) {
 		return nil
 	}
 	tx := pick(r.Rand, r.From.Rejected)
@@ -205,7 +205,7 @@ func (r *Relayer) forgeFromRejected() []byte {
 		return nil
 	}
 	header := federation.Header{Receiver: r.To.peerKey(r.From), Validators: r.source.Validators(c.Epoch)}
-	d := forge.Delivery(header, r.receiverRow, r.receiverRow.Acked, tx.Packet)
+	d := forge.Delivery(header, r.senderEntry, r.senderEntry.Acked, tx.Packet)
 	d.Certificate = *c
 	return d.Encode()
 }

@@ -13,13 +13,13 @@ import (
 
 // Attacks of a Site. The hub must react to Impersonate and Overdraw by freezing the site.
 const (
-	Spend       = "spend"        // pays out a part of the backing, or all of it
+	Spend       = "spend"        // pays out some or all of the collateral that the hub holds for the site
 	FalseReturn = "false-return" // returns a payment that it never received
-	Flood       = "flood"        // sends payments that come back, and acknowledges nothing
+	Flood       = "flood"        // sends payments that the hub must return, and never acknowledges the returns
 	FalseAck    = "false-ack"    // acknowledges packets that it has not taken, or that do not exist
 	FalseEpoch  = "false-epoch"  // proves a reconfiguration that did not happen
 	Impersonate = "impersonate"  // pays or returns in the name of another ledger
-	Overdraw    = "overdraw"     // pays more than the backing
+	Overdraw    = "overdraw"     // pays more than the collateral that the hub holds for the site
 )
 
 // SiteAttacks lists the attacks of a Site.
@@ -27,8 +27,8 @@ func SiteAttacks() []string {
 	return []string{Spend, FalseReturn, Flood, FalseAck, FalseEpoch, Impersonate, Overdraw}
 }
 
-// Site holds the keys of all validators of a site, and certifies invented states to the hub. The site's real ledger
-// keeps running, so the hub is offered two histories.
+// Site is an attacker that holds the keys of all validators of one site ledger. It signs invented states and presents
+// them to the hub. The site's real ledger keeps running, so the hub is offered two conflicting histories.
 type Site struct {
 	Own, Hub *Ledger
 	// Others lists all ledgers except the attacker's own site.

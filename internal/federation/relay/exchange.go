@@ -21,11 +21,12 @@ type Request struct {
 	Op []byte // may be empty
 }
 
-// Query is the fixed part of a Request.
+// Query holds the fixed-size fields of a [Request].
 type Query struct {
 	// Peer is the chain id of the caller's ledger, and Chain the chain id that the portal is expected to have.
 	Peer, Chain uint32
-	// Received, Limit and Acks are the arguments of Source.Next. With Limit 0, the response has only a status.
+	// The fields Received, Limit and Acks select the operation that the caller wants in the response; the portal passes
+	// them to [Source.Next]. If Limit is 0, the response has only a status.
 	Received Cursor
 	Limit    uint16
 	Acks     bool
@@ -45,10 +46,10 @@ type Report struct {
 }
 
 // Encode returns the body of the HTTP request.
-func (r *Request) Encode() []byte { return encode(&r.Query, r.Op) }
+func (r *Request) Encode() []byte { return encodeMessage(&r.Query, r.Op) }
 
 // Encode returns the body of the HTTP response.
-func (r *Response) Encode() []byte { return encode(&r.Report, r.Op) }
+func (r *Response) Encode() []byte { return encodeMessage(&r.Report, r.Op) }
 
 // DecodeRequest returns a request that aliases b.
 func DecodeRequest(b []byte) (r *Request, err error) {
@@ -64,7 +65,7 @@ func DecodeResponse(b []byte) (r *Response, err error) {
 	return r, err
 }
 
-func encode(fixed any, op []byte) []byte {
+func encodeMessage(fixed any, op []byte) []byte {
 	b, _ := binary.Append(nil, binary.BigEndian, fixed) // fails only for types of variable size
 	return append(b, op...)
 }
@@ -77,7 +78,7 @@ func decode(b []byte, fixed any) (op []byte, err error) {
 	return b[n:], nil
 }
 
-// Admitted is a request that a portal has checked.
+// Admitted is a [Request] that [Source.Admit] has validated against the portal's copy of the ledger.
 type Admitted struct {
 	// Op is the operation to submit, or nil. The caller must wait for its execution before calling Source.Answer.
 	Op             []byte

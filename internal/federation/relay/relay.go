@@ -13,9 +13,12 @@
 // The hub's portal calls [Source.Admit], submits and awaits the admitted operation, and responds with [Source.Answer].
 // Only the site dials, so it may be behind NAT.
 //
-// The relay of rank 0 is always active. The others only probe, because operations from several portals would make
-// Quorum abort. A standby takes over if anything that was waiting at its last probe is still waiting, so a hostile portal
-// cannot keep it passive by relaying slowly. It steps back when it sees another relay make progress.
+// The relay of rank 0 is always active. The others are standbys, which only poll the hub's status, because concurrent
+// operations from several portals would make the Quorum protocol abort.
+//
+// A standby takes over if anything that was undelivered at its previous poll is still undelivered. A hostile portal
+// therefore cannot prevent the takeover by relaying slowly. The relay returns to standby when it sees another relay
+// make progress.
 package relay
 
 import (
@@ -28,7 +31,7 @@ import (
 const (
 	// PollInterval is the time between calls of Poll.
 	PollInterval = 100 * time.Millisecond
-	// Timeout bounds a request, and the execution of an operation.
+	// Timeout is the maximum wait for the hub's response, and also for the execution of a submitted operation.
 	Timeout = 10 * time.Second
 
 	// busyPeriod is the time between exchanges while payments flow. All packets of a period share one proof.
@@ -64,17 +67,18 @@ type Relay struct {
 	acksDueAt     protocols.Time // when to send acknowledgements even without a packet
 	uploadedUpTo  Cursor         // the furthest epoch and packet of any answered request
 
-	connected  bool // the last exchange succeeded, so the fields site and hub are valid
-	site, hub  Status
-	hubTarget  progressTarget
-	siteTarget progressTarget
+	connected             bool // the last exchange succeeded, so the fields site and hub are valid
+	siteStatus, hubStatus Status
+	hubTarget             progressTarget
+	siteTarget            progressTarget
 }
 
 // progressTarget is the progress that a receiving ledger must make before a standby relay's next probe. If the ledger
 // misses the target, the standby takes over.
 type progressTarget struct {
 	requiredCursor Cursor
-	nextAcks       uint64 // acknowledgements are due one period later, because they are delayed on purpose
+	// the next target's Acks; acknowledgements are sent late on purpose, so they get an extra period
+	nextRequiredAcks uint64
 }
 
 // checkAndRenew reports whether the receiver has missed the target. It then sets the next target to what the sender
@@ -82,7 +86,7 @@ type progressTarget struct {
 func (d *progressTarget) checkAndRenew(received, offered Cursor) bool {
 	missed := !received.covers(d.requiredCursor)
 	d.requiredCursor = offered
-	d.requiredCursor.Acks, d.nextAcks = d.nextAcks, offered.Acks
+	d.requiredCursor.Acks, d.nextRequiredAcks = d.nextRequiredAcks, offered.Acks
 	return missed
 }
 
@@ -92,7 +96,7 @@ func New(rank int) *Relay {
 }
 
 // Hub returns the status that the hub's portal last reported, and whether the last exchange succeeded.
-func (r *Relay) Hub() (s Status, connected bool) { return r.hub, r.connected }
+func (r *Relay) Hub() (s Status, connected bool) { return r.hubStatus, r.connected }
 
 // Active reports whether the relay carries operations. It is false for a standby, which only probes the hub's status.
 func (r *Relay) Active() bool { return r.active }
@@ -104,14 +108,14 @@ func (r *Relay) Poll(now protocols.Time, s *Source) *Request {
 		return nil
 	}
 	site, _ := s.Status(k.Remote)
-	if site.Received.Frozen && r.hub.Received.Frozen ||
+	if site.Received.Frozen && r.hubStatus.Received.Frozen ||
 		!r.exchangeIsDue && now < r.startedAt.Add(r.exchangePeriod(now, site)) {
 		return nil
 	}
 	q := &Request{Query: Query{Peer: k.Local, Chain: k.Remote, Received: site.Received}}
 	if r.active && r.connected {
 		q.Limit, q.Acks = uint16(r.packetLimit), now >= r.acksDueAt
-		q.Op = s.Next(k.Remote, r.hub.Received, r.packetLimit, q.Acks)
+		q.Op = s.Next(k.Remote, r.hubStatus.Received, r.packetLimit, q.Acks)
 	}
 	r.request, r.startedAt, r.exchangeIsDue = q, now, false
 	return q
@@ -121,7 +125,7 @@ func (r *Relay) exchangePeriod(now protocols.Time, site Status) time.Duration {
 	switch {
 	case !r.active:
 		return time.Duration(r.rank) * probePeriod
-	case r.connected && (now < r.busyUntil || site.Offered.Packets > r.hub.Received.Packets):
+	case r.connected && (now < r.busyUntil || site.Offered.Packets > r.hubStatus.Received.Packets):
 		return busyPeriod
 	}
 	return idlePeriod
@@ -143,9 +147,9 @@ func (r *Relay) OnResponse(s *Source, m *Response, verify protocols.Verify) (op 
 		r.exchangeIsDue = r.active
 	case !r.connected:
 		r.exchangeIsDue = !m.Received.covers(site.Offered) || !site.Received.covers(m.Offered)
-	case r.recordUpload(q.Op) || hasMore(op):
+	case r.recordUpload(q.Op) || mayHaveFollowUp(op):
 		r.exchangeIsDue = true
-	case r.rank > 0 && (m.Before != r.hub.Received || site.Received != r.site.Received):
+	case r.rank > 0 && (m.Before != r.hubStatus.Received || site.Received != r.siteStatus.Received):
 		r.active = false
 		r.hubTarget.checkAndRenew(m.Received, site.Offered)
 		r.siteTarget.checkAndRenew(site.Received, m.Offered)
@@ -153,7 +157,7 @@ func (r *Relay) OnResponse(s *Source, m *Response, verify protocols.Verify) (op 
 	if len(op)+len(q.Op) > 0 {
 		r.busyUntil = r.startedAt.Add(ackDelay)
 	}
-	r.hub = m.Status
+	r.hubStatus = m.Status
 	return op, nil
 }
 
@@ -173,14 +177,14 @@ func (r *Relay) recordUpload(op []byte) bool {
 	return false
 }
 
-// hasMore reports whether another operation may follow op, because op is an UPDATE or a partial DELIVER.
-func hasMore(op []byte) bool {
+// mayHaveFollowUp reports whether another operation may follow op, because op is an UPDATE or a partial DELIVER.
+func mayHaveFollowUp(op []byte) bool {
 	o, err := federation.Decode(op)
 	d, isDelivery := o.(*federation.Delivery)
 	return err == nil && (!isDelivery || d.IsPartial())
 }
 
-// Finish ends the exchange.
+// Finish ends the exchange with the hub that Poll has started. err is nil if the exchange succeeded.
 func (r *Relay) Finish(now protocols.Time, s *Source, err error) {
 	q := r.request
 	r.request, r.connected = nil, err == nil
@@ -188,15 +192,17 @@ func (r *Relay) Finish(now protocols.Time, s *Source, err error) {
 		if q.Limit > 0 {
 			r.packetLimit = max(r.packetLimit/4, minPacketLimit)
 		}
-		// after an outage, rank 0 goes first
+		// Clear the progress targets, so that after an outage the primary relay (rank 0) can act before a standby takes
+		// over.
 		r.exchangeIsDue, r.hubTarget, r.siteTarget = false, progressTarget{}, progressTarget{}
 		return
 	}
 	if q.Limit > 0 && now < r.startedAt.Add(Timeout/4) {
 		r.packetLimit = min(2*r.packetLimit, federation.MaxPackets)
 	}
-	r.site, _ = s.Status(q.Chain)
-	if q.Acks || r.site.Received.Acks >= r.hub.Offered.Acks && r.hub.Received.Acks >= r.site.Offered.Acks {
+	r.siteStatus, _ = s.Status(q.Chain)
+	if q.Acks || r.siteStatus.Received.Acks >= r.hubStatus.Offered.Acks &&
+		r.hubStatus.Received.Acks >= r.siteStatus.Offered.Acks {
 		r.acksDueAt = now.Add(ackDelay)
 	}
 }

@@ -57,9 +57,10 @@ func (s *Source) Status(peer uint32) (Status, bool) {
 	}, true
 }
 
-// Next returns the next UPDATE or DELIVER for a peer that has reached the given cursor, or nil. The cursor need not be
-// trusted. limit bounds the approximate size of the operation, measured in packets. If only a few acknowledgements are
-// pending, Next returns a delivery only if acks is true.
+// Next returns the next UPDATE or DELIVER for a peer, or nil if there is nothing to send.
+//   - at is the progress that the peer claims. It need not be trusted.
+//   - limit is the approximate maximum size of the operation, in packets.
+//   - acks forces a delivery even if only a few acknowledgements are pending.
 func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
 	k := s.peerKey(peer)
 	p, latest := s.Peer(k), uint64(len(s.Links))
@@ -68,7 +69,7 @@ func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
 	}
 	header := federation.Header{Receiver: k.Reverse(), Validators: s.Validators(at.Epoch)}
 	if at.Epoch < latest {
-		return (&federation.Update{Header: header, Links: firstLinks(s.Links[at.Epoch:], limit)}).Encode()
+		return (&federation.Update{Header: header, Links: linksWithinSize(s.Links[at.Epoch:], limit)}).Encode()
 	}
 	after, newAcks := min(max(at.Packets, p.Acked), p.Out.Count), p.In.Count-min(at.Acks, p.In.Count)
 	acks = newAcks > 0 && (acks || newAcks >= uint64(min(p.Terms.Window/2, federation.MaxPackets)))
@@ -87,9 +88,9 @@ func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
 	return d.Encode()
 }
 
-// firstLinks returns a prefix of links that is about as large as the given number of packets, and has at least one
+// linksWithinSize returns a prefix of links that is about as large as the given number of packets, and has at least one
 // link.
-func firstLinks(links []epoch.Link, packets int) []epoch.Link {
+func linksWithinSize(links []epoch.Link, packets int) []epoch.Link {
 	n := 1
 	for size := links[0].Msgsize(); n < min(len(links), federation.MaxLinks); n++ {
 		if size += links[n].Msgsize(); size > packets*federation.PacketSize {

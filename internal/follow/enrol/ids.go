@@ -53,7 +53,7 @@ func Readers(relays protocols.Group, r *epoch.Record) protocols.Group {
 	return slices.Concat(relays, Agents(r))
 }
 
-// Agents returns the source agents of a record's members, by rank.
+// Agents returns the [AgentID] of each member of the epoch r, in the order of r.Members.
 func Agents(r *epoch.Record) protocols.Group {
 	ids := make(protocols.Group, len(r.Members))
 	for rank := range ids {

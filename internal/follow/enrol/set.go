@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// MaxRevokedLeaves bounds the revocations in a record.
+	// MaxRevokedLeaves is the maximum number of revoked leaf followers that an epoch record can list.
 	MaxRevokedLeaves = 1024
 	// DefaultRound is the length of a gossip round if neither the epoch record nor the cluster's initial configuration
 	// sets a length.
@@ -34,9 +34,8 @@ var (
 	relayPrefix  = epoch.AppSetting("relay.")
 	leafPrefix   = epoch.AppSetting("leaf.")
 	roundSetting = epoch.AppSetting("relays.round")
-	// adaptiveSetting allows the round length to grow. It applies only while its value equals the value of
-	// roundSetting. If an earlier release, which ignores adaptiveSetting, changes the round length, the new length is
-	// therefore fixed.
+	// adaptiveSetting allows the gossip round length to grow. It takes effect only if it has the same value as
+	// roundSetting. Earlier releases update only roundSetting, so a round length that they set stays fixed.
 	adaptiveSetting = epoch.AppSetting("relays.adaptive")
 )
 
@@ -53,7 +52,8 @@ type Relay struct {
 // Set describes the followers of an epoch. Relays and RevokedLeaves are in ascending order.
 type Set struct {
 	Relays []Relay
-	// Round is the shortest round, and MaxRound the length to which it can grow. MaxRound is 0 if Round is fixed.
+	// Round is the minimum length of a gossip round. MaxRound is the length to which a round can grow, or 0 if the length
+	// is fixed.
 	Round, MaxRound time.Duration
 	RevokedLeaves   []protocols.NodeID
 }
@@ -103,7 +103,7 @@ type Change struct {
 	PruneLeaves []protocols.NodeID
 	// Round is the new length of a gossip round, or 0 to keep the current length.
 	Round time.Duration
-	// Adaptive lets Round grow with the measured delay.
+	// Adaptive lets the gossip round grow beyond Round if the measured network delay requires it.
 	Adaptive bool
 }
 

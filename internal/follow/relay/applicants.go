@@ -15,19 +15,20 @@ const (
 	// maxStrikes caps the number of departures from the roster (strikes) that count against a relay. Each strike
 	// doubles the wait to rejoin, so the longest wait is 16 terms.
 	maxStrikes = 5
-	// strikeDecayTerms is the number of consecutive terms of membership that cancel one strike.
+	// strikeDecayTerms is the number of consecutive terms that a relay must stay in the roster for one earlier departure
+	// (strike) to stop counting against it.
 	strikeDecayTerms = 8
 )
 
-// applicant holds what a source agent tracks about one relay to decide on its admission to the roster. It is kept only
-// in memory.
+// applicant is a source agent's record of one relay. The agent uses it to decide whether to admit the relay to the
+// roster, the list of relays that gossip. The record is kept only in memory.
 type applicant struct {
 	readyUntil protocols.Time // monotonic
-	// neededRound is the round length that the relay needs. It expires at neededRoundExpiry.
+	// neededRound is the gossip round length that the relay has asked for. The request expires at neededRoundExpiry.
 	neededRound       time.Duration
 	neededRoundExpiry protocols.Time
-	// unresponsiveUntil is a term number that is set when the relay is proved unresponsive. The relay's membership is
-	// not renewed for any earlier term.
+	// unresponsiveUntil is set when the relay is proved unresponsive. It is the first term for which the relay's roster
+	// membership may be renewed again.
 	unresponsiveUntil uint64
 	// strikes counts the relay's recent departures from the roster. memberTerms counts its terms as a member since
 	// strikes last changed. firstRejoinTerm is the first term in which it may rejoin.

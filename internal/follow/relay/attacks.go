@@ -123,9 +123,9 @@ func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 type hideRoster struct {
 	delayer
 	victimStride int
-	term         uint64         // of the latest proposal
+	term         uint64         // term of the latest roster proposal
 	lastViewAt   protocols.Time // when the latest view was sent
-	termTime     time.Duration  // between the last two views
+	termTime     time.Duration  // measured length of a term: the time between the last two ROSTER-VIEW messages
 	hiddenRoster *Certified
 }
 

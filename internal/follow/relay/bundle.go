@@ -18,7 +18,7 @@ const (
 	lengthBytes = 4
 )
 
-// outbox holds the bundles that a source injects in the next round.
+// outbox holds the block pieces that a source agent will publish in the next gossip round, packed into bundles.
 type outbox struct {
 	bundles [][]byte
 	size    int

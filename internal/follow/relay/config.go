@@ -25,7 +25,7 @@ const (
 	wayUnicast = "unicast"
 )
 
-// Enrolled is a relay of an epoch record.
+// Enrolled describes a relay that is registered in an epoch record.
 type Enrolled struct {
 	ID protocols.NodeID
 	// Verify is the relay's public signing key. If it is zero, the host's key for ID is used.
@@ -46,8 +46,8 @@ type Config struct {
 	Gossip pag.Config
 	// Evict removes convicted relays from the roster. Without it, convictions are only reported.
 	Evict bool
-	// Relays returns the relays of a record in ascending order of id, and the length of a round. It must depend on the
-	// record alone.
+	// Relays returns the relays that are enrolled in epoch r, in ascending order of id, and the length of a gossip round.
+	// The results must depend only on r.
 	Relays func(r *epoch.Record) (ascending []Enrolled, round time.Duration)
 	// MaxRound, if set, returns the maximum round length. On slow links, the round length is doubled up to this limit.
 	// A result of 0 keeps the length fixed. The result must depend only on the record.

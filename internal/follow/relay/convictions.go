@@ -26,7 +26,8 @@ const (
 
 // Conviction is a verified verdict that bars or suspends a relay.
 type Conviction struct {
-	// Verdict and Epochs are the evidence. Its signatures verify with the keys of the record of RecordEpoch.
+	// Verdict and Epochs are the evidence against the relay. RecordEpoch is the membership epoch whose keys verify that
+	// evidence.
 	Verdict     *pag.Verdict
 	Epochs      []*pag.Epoch
 	RecordEpoch uint64
@@ -76,7 +77,8 @@ func (t *tier) verify(a protocols.Auth, p *Proof) error {
 		if !t.isCertified(a, &p.Rosters[i]) {
 			return fmt.Errorf("the roster of term %d is not certified", r.Term)
 		}
-		// A member that rejoins has no forwarding duties from earlier terms. pag.Prove does not check this.
+		// Reject a proof that spans the point at which the accused relay rejoined, because the relay need not forward
+		// updates from before that point. pag.Prove does not check this.
 		rejoined := i > 1 && hasBit(r.Joined, t.relayIndex(v.Accused))
 		if rejoined || i > 0 && !r.continues(a, &p.Rosters[i-1].Roster) {
 			return fmt.Errorf("the roster of term %d does not continue the previous one", r.Term)
@@ -94,8 +96,8 @@ func (t *tier) verify(a protocols.Auth, p *Proof) error {
 	return pag.Prove(c, epochs, recordAuth{a, t}, Path, v)
 }
 
-// onVerdict handles a PAG verdict against a relay. It builds a Proof by attaching the rosters that the verdict may
-// refer to, and then acts on that proof.
+// onVerdict handles evidence from the gossip protocol (PAG) that a relay has misbehaved. It builds a Proof by attaching
+// the rosters that the evidence may refer to, and then acts on that proof.
 func (s *Source) onVerdict(from protocols.NodeID, v *pag.Verdict) {
 	g, a, term := &s.gossip, s.gossip.env.Auth(), v.Round/TermRounds
 	c, i := g.rosters.at(term), g.tier.relayIndex(v.Accused)

@@ -94,9 +94,9 @@ func TestConvictionLastsUntilReadmission(t *testing.T) {
 	w.requireStandings(Member, nil)
 }
 
-// forgeStrangerProof builds a false proof that a correct relay contacted a non-member. It combines one of the relay's
-// requests of term 2 with a roster that omits the receiver.
-func (w *world) forgeStrangerProof(record uint64, ranks ...uint32) *Proof {
+// forgeNonMemberContactProof builds a false proof that a correct relay contacted a non-member. It combines one of the
+// relay's requests of term 2 with a roster that omits the receiver.
+func (w *world) forgeNonMemberContactProof(record uint64, ranks ...uint32) *Proof {
 	m := sentMessagesOfType(w, func(m *pag.KeyRequest) bool { return m.Exchange.From == relayID(0) })[0]
 	r := Roster{Record: record, Term: 2}
 	r.Members = bitmap(w.relays, func(i int) bool { return relayID(i) != m.Exchange.To })
@@ -129,7 +129,7 @@ func TestSecondRosterBarsNoRelay(t *testing.T) {
 				w.newRecord(0)
 			}
 			w.runTo(2, 4)
-			p := w.forgeStrangerProof(tc.record, tc.ranks...)
+			p := w.forgeNonMemberContactProof(tc.record, tc.ranks...)
 			w.send(3, p, p, &Proof{Verdict: p.Verdict})
 			w.runTo(5, 1)
 			w.requireStandings(Member, map[int]string{0: tc.want})
@@ -145,10 +145,10 @@ func TestCrossFaultBarsOnlyWithAllVotes(t *testing.T) {
 	record := *w.founding
 	record.Model, record.Members = uint8(protocols.CrossFault), record.Members[:3]
 	tier := newTier(w.config, &record, nil)
-	majority := w.forgeStrangerProof(0, 1, 2)
+	majority := w.forgeNonMemberContactProof(0, 1, 2)
 	require.NoError(t, tier.verify(w.auth(0), majority))
 	require.False(t, tier.penaltyFor(majority).barred)
-	require.True(t, tier.penaltyFor(w.forgeStrangerProof(0, 0, 1, 2)).barred)
+	require.True(t, tier.penaltyFor(w.forgeNonMemberContactProof(0, 0, 1, 2)).barred)
 }
 
 // If a roster starts afresh, its members do not forward the updates from the previous term. That must not count as an
@@ -198,8 +198,8 @@ func TestVerdictShownOnlyToMonitorsReachesAgents(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 2)
 	first := *sentMessagesOfType(w, func(m *pag.Report) bool { return m.Node == relayID(0) })[0]
-	// Obtain a conflicting report, from the same relay and round, in a second run where some of the relay's partners
-	// crash.
+	// The evidence needs two conflicting reports from the same relay and round. Obtain the second report from another
+	// simulation, in which some of the relay's partners crash.
 	other := newWorld(t, setup{})
 	other.inject(netsim.Fault{Kind: netsim.FaultCrash, At: 7.5e9}, relayID(1), relayID(2), relayID(3))
 	other.runTo(2, 2)

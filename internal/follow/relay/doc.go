@@ -5,6 +5,15 @@
 // follow.Follower, which verifies every block and pulls those that gossip does not bring. A failure of anything in this
 // package therefore costs upload, but never a follower's state or progress.
 //
+// # Vocabulary
+//
+//   - A relay is an enrolled follower that passes blocks on. A leaf is a follower that pulls blocks from relays.
+//   - An agent, or source agent, is the [Source] next to a replica.
+//   - A record is the epoch record, which holds the cluster's membership and settings.
+//   - A roster lists the relays that gossip during one term. These relays are its members.
+//   - A member's monitors are the members that audit it. A verdict is evidence that a member has misbehaved.
+//   - A suspended relay is excluded from rosters for a limited time, and a barred relay until it is enrolled again.
+//
 // # Rosters
 //
 // The epoch record enrols the relays. The subset that gossips is a roster, which the source agents sign for each term

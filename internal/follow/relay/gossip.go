@@ -24,8 +24,9 @@ type gossipNode interface {
 	Encoded() pag.Traffic
 }
 
-// gossip runs a gossip node during the terms for which the relay or source has a roster. A run is the lifetime of one
-// such node, and spans rosters that continue each other. A stopped run is never resumed.
+// gossip manages the gossip protocol node of a relay or a source agent. The node runs only during terms that have a
+// roster (a list of participants). It keeps running as long as each roster continues the previous roster. The lifetime
+// of one node is called a run. A stopped node is never resumed.
 type gossip struct {
 	env     protocols.Env // the Env returned by Sub(Path)
 	tier    *tier
@@ -33,17 +34,18 @@ type gossip struct {
 	produce func(protocols.NodeID, uint64) [][]byte
 	deliver func(protocols.NodeID, protocols.Time, uint64, *pag.Update)
 
-	pag                  pag.Node      // reused in place, because adversaries keep its address
-	node                 gossipNode    // nil between runs
-	firstTerm            uint64        // the first term of the run
-	lastRoster           *Roster       // the last roster of the run; nil for plain gossip
-	firstUnusedTerm      uint64        // this node may already have signed messages in earlier terms
-	clockBase            time.Duration // wall clock minus monotonic time at the last step
-	verdictAccepted      bool          // the node has accepted the verdict that it was given
+	pag        pag.Node   // reused in place, because adversaries keep its address
+	node       gossipNode // nil between runs
+	firstTerm  uint64     // the first term in which the current gossip node takes part
+	lastRoster *Roster    // the latest roster given to the gossip node; nil for plain push gossip
+	// first term that is safe to join; this node may have signed messages in earlier terms
+	firstUnusedTerm      uint64
+	clockBase            time.Duration // wall clock minus monotonic time at the last gossip step; reveals clock jumps
+	verdictAccepted      bool          // whether the gossip node has accepted the pag.Verdict that was last passed to it
 	stepTimer, tickTimer protocols.TimerID
 	stepDue              protocols.Time
 	lastStallAt          protocols.Time // when a step was last found overdue
-	pastTraffic          pag.Traffic    // traffic of the gossip nodes that have stopped
+	pastTraffic          pag.Traffic    // total traffic of this process's earlier gossip nodes
 }
 
 // reset stops gossip, discards all rosters, and restarts with the configuration t.
@@ -86,9 +88,9 @@ func (g *gossip) prepareNextTerm() {
 	case g.node != nil && r.continues(g.env.Auth(), g.lastRoster):
 		g.pag.Announce(t.pagEpoch(r))
 	case !source && !hasBit(r.Joined, i):
-		return // a new node could not forward earlier updates, and would be convicted for that
+		return // do not start a fresh node: it would lack earlier updates, and be convicted for not forwarding them
 	case g.node != nil && t.startOf(term).Sub(g.env.Clock()) > t.round/2:
-		return // the current run lasts until the final tick of its term
+		return // too early: the running node is replaced only at the last tick of its term
 	default:
 		g.start(t.pagEpoch(r))
 	}
@@ -147,8 +149,8 @@ func (g *gossip) timeout(t protocols.Timer) {
 	}
 	clock, round := g.env.Clock(), g.tier.round
 	base := clock.Sub(g.env.Now())
-	// Add a margin, so that a timer that fires slightly early still counts for the next term. round/40 is half the time
-	// between the last step of a round and the first step of the next round.
+	// Stop if the last roster's term is over. The first timer of the next term may fire slightly early, so add a margin
+	// of round/40. That is half the gap between the last step of a round and the first step of the next round.
 	if g.tier.termAt(clock.Add(round/40)) > g.lastRoster.Term {
 		g.withdraw("no roster of the next term includes this node")
 		return

@@ -83,7 +83,8 @@ type Pong struct {
 	Roster      *Certified
 }
 
-// View (ROSTER-VIEW) is one agent's input to the roster of a term.
+// View (ROSTER-VIEW) is one agent's signed opinion on which relays should gossip in a term. The agents' views are
+// merged into that term's roster.
 type View struct {
 	Record, Term uint64
 	// Continues is true if the agent holds an active roster of the preceding term.
@@ -97,7 +98,7 @@ type View struct {
 	Signature Signature
 }
 
-// Witnessed is a view with the signatures of the agents that have passed it on.
+// Witnessed is a [View] together with the signatures of the agents that have forwarded it.
 type Witnessed struct {
 	View      View
 	Witnesses []Signature
@@ -122,7 +123,8 @@ type Vote struct {
 	Signature Signature
 }
 
-// Proof (CONVICTION) is a verdict with the consecutive rosters that it refers to.
+// Proof (CONVICTION) shows that a relay has misbehaved. It holds the evidence, and the consecutive rosters that are
+// needed to verify that evidence.
 type Proof struct {
 	Verdict pag.Verdict
 	Rosters []Certified `msg:",limit=3"`

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Values of [Relay.Standing]. A Member receives blocks by gossip, and any other relay pulls them. A relay serves leaves
-// regardless of its standing.
+// Values of [Relay.Standing]. With the value Member, a relay receives blocks by gossip. Every other value is a reason
+// why the relay pulls its blocks instead. In all cases, the relay keeps serving its downstream followers (leaves).
 const (
 	Member     = "member"      // gossips
 	Joining    = "joining"     // waits for a roster that admits it
@@ -31,21 +31,21 @@ type Relay struct {
 	founding *epoch.Record
 	follower *follow.Follower
 	gossip   gossip
-	// deliveredUpdates holds the updates of the message that is being handled.
+	// deliveredUpdates collects the updates that the gossip node delivers while it handles one message.
 	deliveredUpdates []*pag.Update
 
 	timing           pingHistory
-	clockConfirmed   bool               // a majority of the agents have confirmed the clock since startTier
-	recentHeads      [TermRounds]uint64 // the ledger's head at the latest ticks
+	clockConfirmed   bool               // a majority of the agents have agreed with this relay's clock since startTier
+	recentHeads      [TermRounds]uint64 // the highest known ledger position at each of the last ticks
 	ticks            uint64
 	isBehind         bool
-	timelyMonitors   protocols.Group // monitors that have not answered late since the latest tick
+	timelyMonitors   protocols.Group // monitors pinged at the last tick, minus those that answered late
 	lateMonitorCount int             // number of monitors that have answered late
-	slowUntil        protocols.Time  // the relay stays out of the roster until then, because its monitors were slow
+	slowUntil        protocols.Time  // end of the relay's absence from the roster after slow replies from its monitors
 	demand           linkMeasurements
 	claims           roundClaims
 
-	reportedReady bool // as last sent to the agents
+	reportedReady bool // the value of Ping.Ready that was last sent to the agents
 	standing      string
 	gossipWait    time.Duration
 }
@@ -102,7 +102,7 @@ func (r *Relay) Start(env protocols.Env, boot protocols.Boot) {
 	r.updateStanding()
 }
 
-// enter switches to the epoch record at the end of links.
+// enter switches the relay to a new membership epoch, the last epoch in links.
 func (r *Relay) enter(links []epoch.Link) {
 	t := newTier(r.config, r.founding, links)
 	r.timing = make(pingHistory, len(t.agents))
@@ -157,8 +157,8 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 	}
 }
 
-// mayServe reports whether the relay answers a node's requests, which it does only for leaves and relays. The
-// follower's limits apply per node id, and any other process owns enough ids to lock out all peers.
+// mayServe reports whether the relay answers a node's requests. It serves only followers (leaves and other relays).
+// Other processes own many node ids, and the serving limits apply per id, so one such process could lock out all peers.
 func (r *Relay) mayServe(id protocols.NodeID) bool {
 	return r.config.IsLeaf == nil || r.config.IsLeaf(id) || r.gossip.tier.relayIndex(id) >= 0
 }
@@ -243,8 +243,8 @@ func (r *Relay) onAgentPong(rank int, m *Pong) {
 	}
 }
 
-// pingMonitors measures the round-trip times to this relay's monitors, the members that audit it. The relay's answers
-// must reach them in time.
+// pingMonitors measures the round-trip times to this relay's monitors, the gossip members that audit it. The relay can
+// take part in gossip only if its answers reach the monitors in time.
 func (r *Relay) pingMonitors() {
 	g := &r.gossip
 	r.timelyMonitors, r.lateMonitorCount, r.demand.congestedMonitors = nil, 0, nil
@@ -288,9 +288,11 @@ func (r *Relay) notReadyReason() string {
 	return r.timing.notReadyReason(g.env.Now(), g.env.Clock(), g.tier.round)
 }
 
-// isReady reports whether the relay asks for a place in the next roster. A member whose gossip node has stopped must
-// first sit out one roster. It is then listed as newly joined, which is the only way to be released from its earlier
-// forwarding duties.
+// isReady reports whether the relay should ask to be in the next roster.
+//
+// It returns false for a roster member whose gossip node has stopped. Such a relay must stay out for one term, so that
+// a later roster lists it as newly joined. Only a newly joined relay is released from the duty to forward earlier
+// updates.
 func (r *Relay) isReady() bool {
 	g := &r.gossip
 	c := g.rosters.latest()
@@ -341,7 +343,8 @@ func (r *Relay) currentStanding() string {
 	return Joining
 }
 
-// peers returns the nodes to pull from: the members while they gossip, and otherwise the agents.
+// peers returns the nodes from which this relay pulls blocks. While gossip is active, it prefers the relays that
+// gossip. Otherwise it prefers the source agents at the validators.
 func (r *Relay) peers(*epoch.Record) (preferred, fallback protocols.Group) {
 	g, t := &r.gossip, r.gossip.tier
 	self := g.env.Self()
@@ -349,8 +352,8 @@ func (r *Relay) peers(*epoch.Record) (preferred, fallback protocols.Group) {
 		return t.relays.Without(self), t.agents
 	}
 	if c := g.rosters.latest(); c != nil && t.hasEnoughMembers(&c.Roster) {
-		// A member that is not gossiping pulls from the agents instead, because such members could all wait for each
-		// other.
+		// Pull from the roster's members, unless this relay is itself a member that has stopped gossiping. If all members
+		// had stopped, they would wait for each other, so such a relay pulls from the agents.
 		if g.isRunning() || !hasBit(c.Roster.Members, t.relayIndex(self)) {
 			return selectNodes(t.relays, c.Roster.Members).Without(self), t.agents
 		}

@@ -23,7 +23,7 @@ var seeds = flag.Int("seeds", 0, "number of runs of TestRandomFaults and TestMem
 func TestGossipCarriesBlocks(t *testing.T) {
 	for _, way := range []string{wayPAG, wayPush} {
 		t.Run(way, func(t *testing.T) {
-			w := newWorld(t, setup{relays: 12, way: way})
+			w := newWorld(t, setup{relays: 12, deliveryMode: way})
 			pulled := func() (sum uint64) {
 				for _, r := range w.relay {
 					sum += r.Follower().Status().Pulled
@@ -64,7 +64,7 @@ func TestRelaysPullWithoutGossip(t *testing.T) {
 		w.requireStandings(TooFew, nil)
 		require.False(t, w.reports[0].Active)
 	}
-	w := newWorld(t, setup{way: "unicast"})
+	w := newWorld(t, setup{deliveryMode: "unicast"})
 	w.runTo(3, 1)
 	w.requireStandings(Joining, nil)
 }

@@ -85,7 +85,7 @@ func (t *tier) hasEnoughMembers(r *Roster) bool {
 	return len(selectNodes(t.relays, r.Members)) >= t.MinMembers()
 }
 
-// isCertified reports whether a quorum of this record's agents has signed a roster.
+// isCertified reports whether the roster in c is signed by a quorum of the source agents of t's epoch.
 func (t *tier) isCertified(a protocols.Auth, c *Certified) bool {
 	if c.Roster.Record != t.id() || len(c.Votes) < t.quorum() {
 		return false
@@ -121,7 +121,8 @@ func (h *rosterHistory) at(term uint64) *Certified {
 	return nil
 }
 
-// lacks reports whether a roster for this term should be stored, because its slot is empty or holds an older term.
+// lacks reports whether a roster for the given term should be stored. That is the case if the term's entry in the ring
+// buffer is empty, or holds the roster of an older term.
 func (h *rosterHistory) lacks(term uint64) bool {
 	c := h[term%keptRosters]
 	return c == nil || c.Roster.Term < term

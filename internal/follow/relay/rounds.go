@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// delaysPerRound is the round length that a relay asks for, as a multiple of its one-way delay. PAG needs a
-	// multiple of toleranceDivisor; the rest is a safety margin.
+	// delaysPerRound is the ratio of the round length that a relay asks for to its one-way network delay. PAG needs a
+	// ratio of at least toleranceDivisor; the excess is a safety margin.
 	delaysPerRound = 25
 	// A round trip to a monitor of at least round/congestionDivisor indicates a standing queue.
 	congestionDivisor = 5
@@ -24,9 +24,9 @@ const (
 	// The round grows only if at least 1/outlierDivisor of the relays need a longer round. If fewer relays need it,
 	// those relays stay out of the roster.
 	outlierDivisor = 4
-	// busyRoundBytes is the volume of blocks per round above which congestion is attributed to the ledger's load
-	// instead of PAG's fixed overhead. The relay then does not ask for a longer round, which would only carry a larger
-	// burst and add delay.
+	// busyRoundBytes is the volume of blocks per round above which a congested relay does not ask for a longer round.
+	// Above this volume, the blocks cause the congestion, and not PAG's fixed overhead per round. A longer round would
+	// then only make the bursts larger and add delay.
 	busyRoundBytes = maxBytesPerRound / 4
 )
 
@@ -47,7 +47,7 @@ func (c roundClaims) scale(t *tier) uint8 {
 
 // linkMeasurements holds the measurements from which a relay derives the round length that its links need.
 type linkMeasurements struct {
-	delay time.Duration // to a majority of the agents, at the previous ping
+	delay time.Duration // one-way delay to a majority of the agents, as of the previous ping
 	// congestedMonitors lists the monitors whose ping replies have shown congestion since the latest tick.
 	// congestedUntil is one term after the last time that a majority of the monitors were in this list.
 	congestedMonitors protocols.Group
@@ -68,9 +68,10 @@ func (d *linkMeasurements) ledgerIsBusy() bool {
 	return sum >= busyRoundBytes*TermRounds
 }
 
-// sendDemand sends the agents the shortest round length that this relay's links allow. A higher delay counts only once
-// it has been measured twice, because the first pings include the connection setup. Increases are ignored while the
-// relay's own state download fills its link.
+// sendDemand tells the agents the shortest gossip round that this relay's network delay allows.
+//
+// It uses the lower of the last two measured delays, because the first pings include the connection setup. It also
+// ignores any increase during a state download, which saturates the relay's link.
 func (r *Relay) sendDemand() {
 	g, d := &r.gossip, &r.demand
 	delay := r.timing.majorityDelay(g.env.Now(), g.tier.round)
@@ -79,7 +80,7 @@ func (r *Relay) sendDemand() {
 	}
 	round := delaysPerRound * min(delay, d.delay)
 	if toleranceDivisor*min(delay, d.delay) < g.tier.maxRound {
-		round = min(round, g.tier.maxRound) // maxRound is long enough, although without the margin
+		round = min(round, g.tier.maxRound) // maxRound suffices for this delay, though with a smaller safety margin
 	}
 	if d.delay = delay; g.env.Now() < d.minRoundExpiry {
 		round = max(round, d.minRound)
@@ -155,8 +156,10 @@ func (s *Source) demandedRound() time.Duration {
 }
 
 // claimRound announces to the other agents the longest round length that the relays have needed recently. It is called
-// once per round. The announcement must not depend on the current length, because a faulty agent could then prevent the
-// correct agents from converging.
+// once per round.
+//
+// The announced value must not depend on the round length in use. Otherwise a faulty agent could prevent the correct
+// agents from converging on one length.
 func (s *Source) claimRound() {
 	g := &s.gossip
 	round := s.claims[g.env.Self()]

@@ -24,10 +24,10 @@ func (w *world) isFaulty(id protocols.NodeID) bool {
 	return rank >= len(w.source)-int(w.founding.F) && rank < len(w.source)
 }
 
-// hoardCertificates makes the faulty agents try to be the only holders of a certified roster. They send nothing to
-// agent 0, withhold their votes, and send no rosters to the relays. They reveal a roster to the other agents only once
-// its term has begun.
-func (w *world) hoardCertificates() cluster.Hook {
+// withholdRosterCertificates makes the faulty agents try to be the only holders of a certified roster. They send
+// nothing to agent 0, withhold their votes, and send no rosters to the relays. They reveal a roster to the other agents
+// only once its term has begun.
+func (w *world) withholdRosterCertificates() cluster.Hook {
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if !w.isFaulty(env.Self()) || w.isFaulty(to) {
 			return m
@@ -78,7 +78,7 @@ func (w *world) sendErratically() cluster.Hook {
 
 func TestEveryTermHasRosterDespiteLateOrSelectiveAgents(t *testing.T) {
 	for name, attack := range map[string]func(*world) cluster.Hook{
-		"hidden roster": (*world).hoardCertificates, "erratic": (*world).sendErratically,
+		"hidden roster": (*world).withholdRosterCertificates, "erratic": (*world).sendErratically,
 	} {
 		for _, s := range []setup{
 			{protocol: pbft.Protocol, faults: 1},

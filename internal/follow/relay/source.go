@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Report is an agent's summary of the current term. Suspended and Barred include the convictions that it has verified
-// since the roster was signed.
+// Report is a source agent's summary of the current gossip term. The lists Suspended and Barred also include relays
+// that the agent has convicted after the term's roster was signed.
 type Report struct {
 	// Term is the number of the current term, scaled as if all rounds had the minimum length. Round is the current
 	// round length.
@@ -28,24 +28,26 @@ type Report struct {
 
 // SourceHooks connect a Source to its host. All fields are optional. The callbacks run on the source's event loop.
 type SourceHooks struct {
-	// Saved holds the latest Conviction.Encoded of each relay from earlier incarnations.
+	// Saved holds the convictions that the host stored before a restart: the latest Conviction.Encoded of each relay.
 	Saved [][]byte
 	// OnConviction is called for each conviction that gives a relay a new or harsher penalty. It is also called for the
 	// convictions in Saved that are still in force.
 	OnConviction func(Conviction)
-	// OnRoster is called in the first round of each term, and after a conviction, a new record or a new round length.
+	// OnRoster is called in the first round of each term. It is also called when a relay is convicted, the membership
+	// epoch changes, or the round length changes.
 	OnRoster func(Report)
 }
 
-// Source is the agent that is colocated with a replica. It reads certified blocks, injects them into gossip, serves the
-// relays that pull, signs rosters and verifies verdicts. While the ledger has no relays, it sends nothing.
+// Source is a source agent: a node that runs next to a replica and feeds the relays. It reads certified blocks,
+// publishes them by gossip, and serves the relays that pull. It also signs the lists of relays that may gossip
+// (rosters), and verifies evidence against relays. While the cluster has no relays, it sends nothing.
 type Source struct {
 	config       *Config
 	followConfig follow.Config
 	hooks        SourceHooks
 	outerEnv     protocols.Env
 	boot         protocols.Boot
-	startedAt    protocols.Time   // by the wall clock
+	startedAt    protocols.Time   // wall-clock time at which the agent started
 	follower     *follow.Follower // nil while the cluster has no relays
 	pollTimer    protocols.TimerID
 	links        []epoch.Link
@@ -53,13 +55,13 @@ type Source struct {
 	outbox       outbox
 
 	ballot             ballot
-	lastVotedTerm      [maxScale + 1]uint64 // the last term voted for under this record, by scale
-	applicants         []applicant          // by index in the record
+	lastVotedTerm      [maxScale + 1]uint64 // for each round length (tier.scale), the last term voted for in this epoch
+	applicants         []applicant          // one entry per enrolled relay, indexed by tier.relayIndex
 	penalties          map[protocols.NodeID]*penalty
 	invalidProofCounts map[protocols.NodeID]int // invalid proofs in this term, by sender
 
 	claims         roundClaims
-	holdClaimUntil protocols.Time // until then, this agent does not ask for a shorter round
+	holdClaimUntil protocols.Time // earliest time at which this agent may ask for a shorter round
 }
 
 // dormantPollInterval is how often a source in a cluster without relays checks whether a new epoch has enrolled any.
@@ -99,7 +101,7 @@ func (s *Source) Start(env protocols.Env, boot protocols.Boot) {
 	s.poll()
 }
 
-// knownLinks returns the links that the source's own replica has verified.
+// knownLinks returns the proofs of epoch changes that this agent's local replica has verified.
 func (s *Source) knownLinks() []epoch.Link {
 	if s.followConfig.Known == nil {
 		return nil
@@ -126,7 +128,7 @@ func (s *Source) schedulePoll() {
 	s.pollTimer = s.gossip.env.SetTimer(dormantPollInterval, timerDormant, 0)
 }
 
-// enter switches to the epoch record at the end of links.
+// enter switches the agent to a new membership epoch, the last epoch in links.
 func (s *Source) enter(links []epoch.Link) {
 	t := newTier(s.config, s.followConfig.Founding, links)
 	s.startTier(t.withScale(s.claims.scale(t)))

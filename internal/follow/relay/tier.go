@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxScale is the largest number of doublings of the round.
+	// maxScale is the maximum number of times that the gossip round length can be doubled.
 	maxScale = 7
 	// recordBits is the number of low bits of tier.id that hold the epoch number. The higher bits hold tier.scale.
 	recordBits = 20
@@ -42,8 +42,8 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	t := &tier{Config: c, record: founding}
 	seed := binary.BigEndian.AppendUint64([]byte("edgebft/relay/seed/v1"), c.Cluster)
 	if len(links) > 0 {
-		// The seed includes the state, which is unknown until the enrolment is ordered. A new relay therefore cannot choose
-		// its monitors through its choice of slot.
+		// Mix the ledger's state digest into the seed that assigns monitors to relays. That digest is unknown until a
+		// relay's enrolment is ordered, so a new relay cannot pick a slot that gives it particular monitors.
 		last := &links[len(links)-1]
 		t.record = &last.Record
 		seed = append(binary.BigEndian.AppendUint64(seed, last.Applied), last.State[:]...)
@@ -66,7 +66,8 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	return t
 }
 
-// id identifies the tier in all signed messages. With the shortest round it equals the record's epoch.
+// id encodes the epoch and the round length as one number, which all signed messages contain. At the minimum round
+// length, it equals the epoch number.
 func (t *tier) id() uint64 { return uint64(t.scale)<<recordBits | t.record.Epoch }
 
 func (t *tier) isAdaptive() bool { return t.maxRound > t.minRound }
@@ -144,8 +145,8 @@ func (t *tier) pagConfig(genesis *pag.Epoch) (*pag.Config, error) {
 	return &c, c.Check()
 }
 
-// recordAuth verifies signatures with the keys of a record and the rule of the offline checker. Members, agents and
-// third parties therefore agree on every signature, whatever keys their hosts hold.
+// recordAuth verifies signatures exactly as the offline checker of proofs does, and uses the keys in the epoch record
+// instead of the host's keys. Relays, agents and third parties therefore agree on whether a signature is valid.
 type recordAuth struct {
 	protocols.Auth
 	tier *tier

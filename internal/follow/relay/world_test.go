@@ -32,7 +32,7 @@ type setup struct {
 	maxRound     time.Duration
 	protocol     func() protocols.Entry // default PBFT
 	faults       int                    // default 1
-	way          string
+	deliveryMode string
 	seed         uint64
 	blockLength  int64
 	opBytes      int
@@ -75,7 +75,7 @@ func newWorld(t *testing.T, s setup) *world {
 		founding: epoch.Founding(entry.FaultModel, make([]epoch.Member, n), f, 1, nil),
 		rosters:  map[uint64]Report{}, votes: map[[3]uint64]protocols.Digest{}, actions: map[protocols.NodeID]func(){},
 	}
-	w.config = &Config{Cluster: cluster.ID, Way: cmp.Or(s.way, wayPAG), Evict: true, Agent: agentID, Relays: w.enrolledRelays}
+	w.config = &Config{Cluster: cluster.ID, Way: cmp.Or(s.deliveryMode, wayPAG), Evict: true, Agent: agentID, Relays: w.enrolledRelays}
 	w.config.MaxRound = func(*epoch.Record) time.Duration { return s.maxRound }
 	g := &w.config.Gossip
 	var err error
@@ -144,7 +144,8 @@ func (w *world) addNodes() {
 	}
 }
 
-// enrolledRelays implements Config.Relays. The record's only setting, if any, is the epoch of all enrolments.
+// enrolledRelays implements Config.Relays. If r has a setting, its value is used as the epoch in which all relays were
+// enrolled.
 func (w *world) enrolledRelays(r *epoch.Record) (relays []Enrolled, round time.Duration) {
 	for i := range w.relays {
 		relays = append(relays, Enrolled{ID: relayID(i)})

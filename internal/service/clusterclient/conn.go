@@ -85,7 +85,7 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 		First: first, Count: min(id.grant.Count, maxSessions), Loops: loops,
 		New: func(self protocols.NodeID) protocols.Client {
 			client := x.Entry.NewClient(x.Config(self, id.cluster.Resolved()))
-			if self == first { // track the membership even when idle, or all known members might leave unnoticed
+			if self == first { // one client polls for epochs even when idle, since all known replicas might be replaced
 				return epoch.Attend(client)
 			}
 			return client
@@ -130,7 +130,8 @@ func (c *Conn) replicaCounts() (connected, quorum, members int) {
 	return c.host.ConnectedOf(r.Group()), c.system.Entry.QuorumSize(len(r.Members), int(r.F)), len(r.Members)
 }
 
-// Instances returns the protocol's Entry.BaseInstances.
+// Instances returns the names of the sub-protocols between which the cluster's protocol switches; see
+// protocols.Entry.BaseInstances.
 func (c *Conn) Instances() []string { return c.system.Entry.BaseInstances }
 
 // Authority returns the device.Authority of the latest known epoch, or ErrClusterVersion if that epoch does not support

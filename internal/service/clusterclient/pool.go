@@ -55,7 +55,7 @@ func AddPool(stop context.Context, host *nettcp.Host, cfg PoolConfig) (*Pool, er
 			return nil, err
 		}
 	}
-	for rank := perLoop - 1; rank >= 0; rank-- { // neighbours in the stack belong to different loops
+	for rank := perLoop - 1; rank >= 0; rank-- { // interleave the sessions, so that load spreads over the event loops
 		for i := rank; i < cfg.Count; i += perLoop {
 			p.freeSessions = append(p.freeSessions, &p.sessions[i])
 		}

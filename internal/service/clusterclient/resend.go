@@ -63,15 +63,15 @@ func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.
 		})
 	}
 	probes := make(chan int)
-	go func() { probes <- probe(waiting, c.pool.spareSession(requests), timeout/(maxProbes+1)) }()
+	go func() { probes <- submitNoOps(waiting, c.pool.spareSession(requests), timeout/(maxProbes+1)) }()
 	wg.Wait()
 	cancel()
 	ordering := <-probes >= minProbes
 	return Resent{results, ordering}, errors.Join(ctx.Err(), c.Close())
 }
 
-// probe orders no-ops until ctx is done, and returns how many were executed. s may be nil.
-func probe(ctx context.Context, s *Session, interval time.Duration) (executed int) {
+// submitNoOps submits a no-op after each interval until ctx is done, and returns how many were executed. s may be nil.
+func submitNoOps(ctx context.Context, s *Session, interval time.Duration) (executed int) {
 	for ; s != nil && executed < maxProbes; executed++ {
 		select {
 		case <-ctx.Done():

@@ -18,7 +18,7 @@ type Session struct {
 	pool     *Pool
 	loop     *eventLoop
 	id       protocols.NodeID
-	client   countingClient // owned by the event loop
+	client   timestampTrackingClient // owned by the event loop
 	op       []byte
 	result   chan protocols.Completion
 	view     uint64
@@ -69,15 +69,15 @@ func (s *Session) Release() {
 	}()
 }
 
-// countingClient tracks the timestamp of a client's last request. Like package epoch, it relies on clients counting
-// their requests from Boot.Timestamp.
-type countingClient struct {
+// timestampTrackingClient tracks the timestamp of a client's last request. Like package epoch, it relies on clients
+// counting their requests from Boot.Timestamp.
+type timestampTrackingClient struct {
 	protocols.Client
 	timestamp uint64 // if set before Start, it overrides Boot.Timestamp
 }
 
 // Start implements protocols.Node.
-func (c *countingClient) Start(env protocols.Env, boot protocols.Boot) {
+func (c *timestampTrackingClient) Start(env protocols.Env, boot protocols.Boot) {
 	if c.timestamp != 0 {
 		boot.Incarnation, boot.Offset = uint32(c.timestamp>>32), uint32(c.timestamp)
 	}
@@ -86,7 +86,7 @@ func (c *countingClient) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 // Invoke implements protocols.Client.
-func (c *countingClient) Invoke(id uint64, op []byte) {
+func (c *timestampTrackingClient) Invoke(id uint64, op []byte) {
 	c.timestamp++
 	c.Client.Invoke(id, op)
 }

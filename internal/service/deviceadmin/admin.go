@@ -33,9 +33,9 @@ type Admin struct {
 	Roster    Roster
 	Authority *device.Authority
 
-	dir     string
-	conn    *clusterclient.Conn
-	release func()
+	dir            string
+	conn           *clusterclient.Conn
+	releaseDirLock func()
 }
 
 // Open connects to the cluster in dir and reads its devices.
@@ -53,7 +53,7 @@ func Open(ctx context.Context, dir string, own *registry.Own, logger *slog.Logge
 	if err != nil {
 		return nil, err
 	}
-	a := &Admin{dir: dir, release: release}
+	a := &Admin{dir: dir, releaseDirLock: release}
 	id, err := clusterclient.LoadOperator(operator, own, logger)
 	if err != nil {
 		release()
@@ -91,7 +91,7 @@ func (a *Admin) invoke(ctx context.Context, op []byte) ([]byte, error) {
 
 // Close releases the operator's identity and the cluster's directory.
 func (a *Admin) Close() error {
-	defer a.release()
+	defer a.releaseDirLock()
 	return a.conn.Close()
 }
 

@@ -148,7 +148,8 @@ func (p *Proposal) Signers() []HexKey {
 	return slices.DeleteFunc(slices.Clone(p.Administrators), func(k HexKey) bool { return p.Signatures[k] == nil })
 }
 
-// Missing describes the missing approvals, or returns "".
+// Missing returns a message that states how many approvals the proposal has and needs. It returns "" if there are
+// enough.
 func (p *Proposal) Missing() string {
 	if has := len(p.Signers()); has < p.Approvals {
 		return fmt.Sprintf("the change has %d of %d required administrator approvals", has, p.Approvals)

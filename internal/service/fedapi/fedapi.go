@@ -27,8 +27,8 @@ type Federation struct {
 	Applied     uint64  `json:"applied,string"`
 }
 
-// Peer returns the peer with the given chain id, or nil. It ignores peers that were opened under one of this ledger's
-// former chain ids.
+// Peer returns the peer with the given chain id, or nil. It ignores peers that this ledger registered under one of its
+// own former chain ids.
 func (f *Federation) Peer(chain uint32) *Peer {
 	for i := range f.Peers {
 		if p := &f.Peers[i]; p.Chain == chain && !p.Former {
@@ -83,7 +83,8 @@ const (
 	DestinationUnchecked = "unchecked"
 )
 
-// Destination reports whether a payment can reach another ledger. It has no proof.
+// Destination is a portal's answer to whether a payment can reach another ledger. The answer carries no cryptographic
+// proof.
 type Destination struct {
 	State  string `json:"state" doc:"open; refused; or unchecked if the hub did not respond."`
 	Detail string `json:"detail,omitempty"`

@@ -32,7 +32,8 @@ type LedgerIdentity struct {
 	Hub         *HubProof `json:"hub,omitempty"`
 }
 
-// HubProof is a Merkle proof of the row in which a site stores its hub. It leads to the root in the certificate.
+// HubProof is a Merkle proof of the entry that a site stores for its hub. The proof leads to the state root in the
+// site's certificate.
 type HubProof struct {
 	Row      string `json:"row"`
 	Leaves   uint64 `json:"leaves,string"`
@@ -78,12 +79,13 @@ func NewIdentity(s *relay.Source) (x LedgerIdentity, err error) {
 type Verified struct {
 	// Current names the ledger and its current validators.
 	Current federation.Identity
-	// Hub is the row in which a site stores its hub, or nil.
+	// Hub is the site's stored entry for its hub, or nil.
 	Hub    *federation.Peer
 	epochs *relay.Source
 }
 
-// Had reports whether i matches this ledger's chain id and validators in the current epoch or an earlier epoch.
+// Had reports whether i is a current or former identity of this ledger. The chain id must match, and so must the
+// validators of epoch i.Epoch.
 func (v *Verified) Had(i federation.Identity) bool {
 	return i.Epoch <= v.Current.Epoch && v.epochs.Validators(i.Epoch).Identity(v.Current.Chain) == i
 }

@@ -19,9 +19,9 @@ type ledger struct {
 	identity *fedapi.Verified
 }
 
-// inspect verifies a portal's identity against a fingerprint. For the administrator's own portal, fingerprint is nil,
-// and the fingerprint that the portal reports is trusted.
-func inspect(ctx context.Context, c *client.Client, fingerprint *string) (l ledger, err error) {
+// verifyPortalIdentity verifies a portal's identity against a fingerprint. For the administrator's own portal,
+// fingerprint is nil, and the fingerprint that the portal reports is trusted.
+func verifyPortalIdentity(ctx context.Context, c *client.Client, fingerprint *string) (l ledger, err error) {
 	if l.Federation, err = Status(ctx, c); err != nil {
 		return l, err
 	}
@@ -65,11 +65,11 @@ func (l ledger) checkHub(site uint32, backing uint64) error {
 func JoinTerms(
 	ctx context.Context, sitePortal, hubPortal *client.Client, hubFingerprint string,
 ) (*market.SiteOpen, error) {
-	site, err := inspect(ctx, sitePortal, nil)
+	site, err := verifyPortalIdentity(ctx, sitePortal, nil)
 	if err != nil {
 		return nil, err
 	}
-	hub, err := inspect(ctx, hubPortal, &hubFingerprint)
+	hub, err := verifyPortalIdentity(ctx, hubPortal, &hubFingerprint)
 	switch {
 	case err != nil:
 		return nil, err
@@ -87,7 +87,8 @@ func JoinTerms(
 	}), hub.checkHub(site.Chain, site.Supply)
 }
 
-// OpenTerms returns the transaction with which a hub opens a site, on the terms that the site has provably signed.
+// OpenTerms returns the transaction with which a hub registers a new site. It takes the terms from x, which proves that
+// the site has agreed to them.
 func OpenTerms(
 	ctx context.Context, hubPortal *client.Client, x *fedapi.LedgerIdentity, fingerprint string,
 ) (*market.SiteOpen, error) {
@@ -100,7 +101,7 @@ func OpenTerms(
 			usageErrorf("chain %d has not joined a hub; its administrators run edgebft portal federation join first",
 				x.Chain)
 	}
-	hub, err := inspect(ctx, hubPortal, nil)
+	hub, err := verifyPortalIdentity(ctx, hubPortal, nil)
 	switch t := site.Hub.Terms; {
 	case err != nil:
 		return nil, err
@@ -134,7 +135,7 @@ func CheckSponsor(ctx context.Context, c *client.Client, x *market.Tx, backing u
 
 // CheckFreeze returns the peer with the given chain id, or an error if that peer is unknown or already frozen.
 func CheckFreeze(ctx context.Context, c *client.Client, peer uint32) (*fedapi.Peer, error) {
-	rows, err := fetchPeerRows(ctx, c, peer)
+	rows, err := fetchPeerEntries(ctx, c, peer)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +147,7 @@ func CheckFreeze(ctx context.Context, c *client.Client, peer uint32) (*fedapi.Pe
 
 // CheckPayout returns an error if the ledger would reject a payout.
 func CheckPayout(ctx context.Context, c *client.Client, p *market.UnclaimedPay) error {
-	rows, err := fetchPeerRows(ctx, c, p.Peer)
+	rows, err := fetchPeerEntries(ctx, c, p.Peer)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fedclient implements the commands under "edgebft portal federation" on a portal's HTTP API. It checks each
-// change before it is signed, because a rejected transaction costs its fee and a wrong opening cannot be repeated.
+// Package fedclient implements the commands under "edgebft portal federation", using a portal's HTTP API. It validates
+// each transaction before signing it, for two reasons: a rejected transaction still costs its fee, and a peer that was
+// registered with wrong terms cannot be registered again.
 package fedclient
 
 import (
@@ -76,15 +77,15 @@ func Payments(ctx context.Context, c *client.Client, number uint64) ([]fedapi.Re
 
 // Backlog returns the packets that a peer has not acknowledged.
 func Backlog(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Packet, error) {
-	if _, err := fetchPeerRows(ctx, c, peer); err != nil {
+	if _, err := fetchPeerEntries(ctx, c, peer); err != nil {
 		return nil, err
 	}
 	return getAllPages[fedapi.Packet](ctx, c, fmt.Sprint("/v1/federation/backlog/", peer))
 }
 
-// fetchPeerRows returns the ledger's entries for a peer. There can be one entry for each chain id that the ledger has
-// had.
-func fetchPeerRows(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Peer, error) {
+// fetchPeerEntries returns the ledger's entries for a peer. There can be one entry for each chain id that the ledger
+// has had.
+func fetchPeerEntries(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Peer, error) {
 	f, err := Status(ctx, c)
 	if err != nil {
 		return nil, err

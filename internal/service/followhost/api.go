@@ -26,7 +26,8 @@ import (
 )
 
 const (
-	// Concurrent requests per route, which bound the memory for bodies and results.
+	// The maximum numbers of concurrent requests on each HTTP route. They bound the memory for request bodies and
+	// results.
 	maxQueries, maxInvocations, maxSubscribers = 64, 16, 64
 	// maxWaitingQueries is the maximum number of queries that may be waiting for the state to become fresh enough.
 	maxWaitingQueries = 48
@@ -81,7 +82,8 @@ type Answer struct {
 	Applied     uint64 `json:"applied"`
 	Root        string `json:"root"`
 	Epoch       uint64 `json:"epoch"`
-	// LedgerTimeMS is nil if the application has no clock. The ages are those of follow.Status.
+	// LedgerTimeMS is nil if the application has no clock. The three fields after it have the same meanings as in
+	// follow.Status.
 	LedgerTimeMS *uint64 `json:"ledger_time_ms"`
 	AgeMS        *int64  `json:"age_ms"`
 	ContactAgeMS *int64  `json:"contact_age_ms"`

@@ -24,7 +24,7 @@ const (
 
 // Demand is the freshness that a read requires of the state.
 type Demand struct {
-	// MaxAge, if set, bounds the proved age at the time of the request.
+	// MaxAge, if set, requires a proof that the state was at most this stale when the request arrived.
 	MaxAge    *time.Duration
 	MinHeight uint64
 	// Wait is how long the read waits for a state that satisfies MaxAge and MinHeight.
@@ -86,8 +86,8 @@ type Prover interface {
 	Demand(maxAge time.Duration) (met func() bool)
 }
 
-// Checker returns a check that fails while the follower's state does not satisfy d. The check must run on the
-// follower's event loop. MaxAge is relative to the check's first call.
+// Checker returns a function that returns an error as long as the follower's state is not as fresh as d requires. That
+// function must run on the follower's event loop. MaxAge is measured from its first call.
 func (d Demand) Checker(f Prover) func() error {
 	var fresh func() bool
 	return func() error {

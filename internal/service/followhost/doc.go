@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package followhost connects a follow.Follower to a real machine. The daemon restores the state with [LoadState] and
-// keeps it on disk with a [Store], holds states in transfer in a [Scratch], serves reads and transactions with an [API],
-// and gives a relay an [Orderer]. Leaves in one process share [Signatures].
+// Package followhost provides the disk storage and the HTTP API that a follow.Follower needs in a real process:
 //
-// A follower runs on one event loop, its lane. Other goroutines reach it only through a [Lane].
+//   - [Store] keeps the follower's state on disk, and [LoadState] reads it at startup.
+//   - [Scratch] provides temporary storage for state transfers.
+//   - [API] serves reads and transactions.
+//   - [Orderer] submits a relay's transactions to the replicas.
+//   - [Signatures] caches verified signatures for all leaf followers in one process.
+//
+// A follower runs on one event loop. Other goroutines must call it through a [Lane].
 package followhost
 
 // Lane runs f on the follower's event loop and waits for it. It returns false if the host stops first; f may then still

@@ -85,8 +85,8 @@ func (e cachingEnv) Auth() protocols.Auth {
 	return e.Env.Auth()
 }
 
-// cachingAuth verifies signatures through the cache. It embeds *auth.Auth instead of the interface, so that the
-// optional methods stay available.
+// cachingAuth verifies signatures through the cache. It embeds the concrete type *auth.Auth, because embedding the
+// interface protocols.Auth would hide that type's additional methods.
 type cachingAuth struct {
 	*auth.Auth
 	cache *Signatures

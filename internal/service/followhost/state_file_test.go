@@ -51,20 +51,20 @@ func TestLoadStateDetectsEveryCorruptOrMissingByte(t *testing.T) {
 	require.NoFileExists(t, path, "a discarded state is not loaded again")
 }
 
-// viewingApp is an application whose snapshot has three parts: a direct write, a deferred view.Write, and another
+// appWithViews is an application whose snapshot has three parts: a direct write, a deferred view.Write, and another
 // direct write.
-type viewingApp struct {
+type appWithViews struct {
 	protocols.Application
 	encode view.Encoder
 }
 
-func (a viewingApp) Snapshot(w io.Writer) error {
+func (a appWithViews) Snapshot(w io.Writer) error {
 	return errors.Join(view.Bytes([]byte("<"))(w), view.Write(w, 1, a.encode), view.Bytes([]byte(">"))(w))
 }
 
 func TestSaveStateEncodesOffTheLane(t *testing.T) {
 	path, onLane := filepath.Join(t.TempDir(), "state"), false
-	app := viewingApp{newRegister(), func(w io.Writer) error {
+	app := appWithViews{newRegister(), func(w io.Writer) error {
 		require.False(t, onLane)
 		return view.Bytes([]byte("view"))(w)
 	}}

@@ -56,7 +56,7 @@ type Store struct {
 
 	mu            sync.Mutex // guards the fields below, which the follower's event loop writes
 	unsavedBatch  batch
-	changed       bool // since the last call of Save
+	changed       bool // the state has changed since the last call of Save
 	dirty         bool // some change has not been written yet
 	needsSnapshot bool // some change is in neither the files nor unsavedBatch
 }
@@ -92,7 +92,8 @@ func (s *Store) Recover(m follow.Machine, trail *epoch.Trail, a protocols.Auth) 
 	return stored, errors.Join(err, f.Truncate(s.logSize))
 }
 
-// Save writes the changes if they are due. After an error it skips writing for a while, with exponential backoff.
+// Save writes the unsaved blocks to disk, if enough data has accumulated or enough time has passed. After an error it
+// skips writing for a while, with exponential backoff.
 func (s *Store) Save(now time.Time) error {
 	s.mu.Lock()
 	if s.changed {

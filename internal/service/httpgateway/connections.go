@@ -55,7 +55,7 @@ func (t *connections) evict() {
 		oldest = t.anonymous.Front()
 	}
 	c := oldest.Value.(*connection)
-	t.unlist(c)
+	t.removeFromLists(c)
 	delete(t.all, c.Conn)
 	conn := c.Conn
 	if secure, ok := conn.(*tls.Conn); ok { // tls.Conn.Close would wait for the peer to read
@@ -64,7 +64,7 @@ func (t *connections) evict() {
 	_ = conn.Close()
 }
 
-func (t *connections) unlist(c *connection) {
+func (t *connections) removeFromLists(c *connection) {
 	if c.listElement != nil {
 		t.anonymous.Remove(c.listElement) // Remove does nothing if the element is in the other list
 		t.idle.Remove(c.listElement)
@@ -77,7 +77,7 @@ func (t *connections) protectFromEviction(r *http.Request) {
 	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.unlist(c)
+		t.removeFromLists(c)
 	}
 }
 
@@ -89,7 +89,7 @@ func (t *connections) onState(conn net.Conn, state http.ConnState) {
 	case state == http.StateIdle && c.listElement == nil:
 		c.listElement = t.idle.PushBack(c)
 	case state == http.StateClosed:
-		t.unlist(c)
+		t.removeFromLists(c)
 		delete(t.all, conn)
 	}
 }

@@ -51,7 +51,7 @@ func TestHandlerRejectsBadRequests(t *testing.T) {
 		{"large", func(r *http.Request) { r.Host = "[::1]:8470" }, httpserver.TooLarge},
 		{"large and chunked", func(r *http.Request) { r.ContentLength = -1 }, httpserver.TooLarge},
 		{"device without headers", func(r *http.Request) { r.URL.Path = devicePath }, httpserver.BadRequest},
-		{"busy", func(*http.Request) { h.limits.requests <- struct{}{} }, httpserver.Unavailable},
+		{"busy", func(*http.Request) { h.limits.requestSlots <- struct{}{} }, httpserver.Unavailable},
 	} {
 		r := httptest.NewRequest(http.MethodPost, "http://localhost:8470"+invokePath, strings.NewReader(body))
 		c.change(r)

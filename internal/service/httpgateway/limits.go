@@ -28,14 +28,14 @@ const (
 
 // limits bounds the memory and the processor time that callers can occupy.
 type limits struct {
-	requests    chan struct{} // a semaphore for authenticated requests
-	largeBodies *semaphore.Weighted
-	refusals    *rate.Limiter
+	requestSlots   chan struct{} // a semaphore for authenticated requests
+	largeBodies    *semaphore.Weighted
+	refusalLimiter *rate.Limiter
 
-	mu               sync.Mutex
-	perDevice        map[deviceQuotaKey]int
-	repeatedRequests int                   // requests in perDevice with used sequence numbers
-	lastSequence     map[device.Key]uint64 // from the replicas' replies
+	mu                sync.Mutex
+	requestsPerDevice map[deviceQuotaKey]int
+	repeatedRequests  int                   // number of active requests whose sequence number is not new
+	lastSequence      map[device.Key]uint64 // each device's last sequence number, from the replicas' replies
 }
 
 // deviceQuotaKey groups the requests that count together towards maxRequestsPerDevice. It includes the sequence class
@@ -58,23 +58,24 @@ const (
 
 func newLimits(maxRequests int) *limits {
 	return &limits{
-		requests: make(chan struct{}, maxRequests), largeBodies: semaphore.NewWeighted(maxLargeBodies),
-		refusals: rate.NewLimiter(refusalsPerSecond, refusalsPerSecond), perDevice: make(map[deviceQuotaKey]int),
-		lastSequence: make(map[device.Key]uint64),
+		requestSlots: make(chan struct{}, maxRequests), largeBodies: semaphore.NewWeighted(maxLargeBodies),
+		refusalLimiter:    rate.NewLimiter(refusalsPerSecond, refusalsPerSecond),
+		requestsPerDevice: make(map[deviceQuotaKey]int),
+		lastSequence:      make(map[device.Key]uint64),
 	}
 }
 
 func (l *limits) acquireSlot() error {
 	select {
-	case l.requests <- struct{}{}:
+	case l.requestSlots <- struct{}{}:
 		return nil
 	default:
 		return httpserver.Unavailable.With("the limit of %d concurrent requests is reached; retry, or raise --max-requests",
-			cap(l.requests))
+			cap(l.requestSlots))
 	}
 }
 
-func (l *limits) releaseSlot() { <-l.requests }
+func (l *limits) releaseSlot() { <-l.requestSlots }
 
 // quotaKeyOf classifies a request. The caller holds l.mu.
 func (l *limits) quotaKeyOf(r *device.Request) deviceQuotaKey {
@@ -95,18 +96,18 @@ func (l *limits) acquireDeviceSlot(r *device.Request) (deviceQuotaKey, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	slot := l.quotaKeyOf(r)
-	if l.perDevice[slot] == maxRequestsPerDevice {
+	if l.requestsPerDevice[slot] == maxRequestsPerDevice {
 		return slot, httpserver.Unavailable.With("%d requests of this key are waiting for results; retry",
 			maxRequestsPerDevice)
 	}
-	if slot.class != newSequence && 2*l.repeatedRequests >= cap(l.requests) {
+	if slot.class != newSequence && 2*l.repeatedRequests >= cap(l.requestSlots) {
 		return slot, httpserver.Unavailable.With("%d requests with used sequence numbers are waiting; retry",
 			l.repeatedRequests)
 	}
 	if err := l.acquireSlot(); err != nil {
 		return slot, err
 	}
-	if l.perDevice[slot]++; slot.class != newSequence {
+	if l.requestsPerDevice[slot]++; slot.class != newSequence {
 		l.repeatedRequests++
 	}
 	return slot, nil
@@ -118,8 +119,8 @@ func (l *limits) releaseDeviceSlot(slot deviceQuotaKey, sequence uint64) {
 	l.releaseSlot()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.perDevice[slot]--; l.perDevice[slot] == 0 {
-		delete(l.perDevice, slot)
+	if l.requestsPerDevice[slot]--; l.requestsPerDevice[slot] == 0 {
+		delete(l.requestsPerDevice, slot)
 	}
 	if slot.class != newSequence {
 		l.repeatedRequests--
@@ -130,7 +131,7 @@ func (l *limits) releaseDeviceSlot(slot deviceQuotaKey, sequence uint64) {
 }
 
 func (l *limits) delayRefusal(ctx context.Context) {
-	if !l.refusals.Allow() {
+	if !l.refusalLimiter.Allow() {
 		select {
 		case <-time.After(refusalDelay):
 		case <-ctx.Done():

@@ -82,7 +82,7 @@ func TestReplaysCannotLockOutNewRequests(t *testing.T) {
 			l.releaseDeviceSlot(slot, last)
 		}
 		held = nil
-		require.Empty(t, l.perDevice)
+		require.Empty(t, l.requestsPerDevice)
 		for key := range byte(devices) {
 			for sequence := range last + 1 {
 				_ = enter(key, sequence)

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The gateway is ready if the cluster has committed a request within maxCommitAge, or commits a no-op within
-// probeTimeout. Only a call of /readyz orders a no-op, so an idle gateway causes no writes.
+// /readyz succeeds if the cluster has committed a request within the last maxCommitAge. Otherwise it submits a no-op,
+// which must commit within probeTimeout. No-ops are never sent periodically, so an idle gateway causes no writes.
 const maxCommitAge, probeTimeout = 5 * time.Second, 3 * time.Second
 
 // link is the gateway's connection to the cluster. It opens only after all requests that were pending at the last
@@ -28,10 +28,10 @@ type link struct {
 	stalled         chan struct{} // closed if an outage delays the recovery of pending requests
 	opened          chan struct{} // closed when the following fields are set
 
-	conn     *clusterclient.Conn
-	pipeline *pipeline
-	roster   *roster
-	probe    sharedCall
+	conn           *clusterclient.Conn
+	pipeline       *pipeline
+	roster         *roster
+	readinessProbe sharedCall
 }
 
 func newLink(keys *keystore.Store, o *Options) *link {
@@ -61,7 +61,7 @@ func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) 
 		_, err := l.conn.Authority()
 		return err
 	})
-	l.probe.run = func() (err error) {
+	l.readinessProbe.run = func() (err error) {
 		if l.pipeline.sinceCommit() > maxCommitAge {
 			_, err = invoke([]byte(padding.NoOp))
 		}
@@ -106,7 +106,7 @@ func (l *link) checkReady(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if l.probe.wait(ctx) != nil {
+	if l.readinessProbe.wait(ctx) != nil {
 		return fmt.Errorf("the cluster did not commit a no-op within %v; check edgebft cluster status", probeTimeout)
 	}
 	return nil

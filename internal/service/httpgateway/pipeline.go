@@ -47,7 +47,7 @@ func newPipeline(instances []string, senders int, canBatch func() bool, send tra
 	p := &pipeline{start: time.Now()}
 	p.batcher = batcher.New(batcher.Config{
 		Format: &batchFormat, Instances: instances, CanBundle: canBatch,
-		Unbounded: true, // the type limits already bounds the number of operations
+		Unbounded: true, // the HTTP handler already limits the number of concurrent operations
 		OnCommit:  func(uint64, int, int) { p.committedAt = time.Now() },
 	})
 	for range senders {

@@ -59,7 +59,8 @@ func resumePending(
 				return err
 			}
 		}
-		if err := s.Sync(); err != nil { // the next attempt may use the finished client ids for no-ops
+		// sync now: the next attempt may reuse the finished requests' client ids for no-ops
+		if err := s.Sync(); err != nil {
 			return err
 		}
 		pending = s.Pending()

@@ -22,7 +22,8 @@ const minRosterReadInterval = time.Second
 type roster struct {
 	checkVersion func() error
 	refresh      sharedCall
-	// readSucceeded also implies that the application can execute batches.
+	// These flags track the reading of the device list from the cluster. If readSucceeded is set, the application
+	// supports devices, and can therefore also execute batches.
 	readRequested, readSucceeded, devicesUnsupported atomic.Bool
 
 	mu      sync.RWMutex

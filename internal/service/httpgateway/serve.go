@@ -150,6 +150,6 @@ func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handle
 	}
 	draining, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	_ = server.Shutdown(draining) // the next start resumes unfinished keys
+	_ = server.Shutdown(draining) // unfinished requests with an idempotency key are resumed at the next start
 	return err
 }

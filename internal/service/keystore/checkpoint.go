@@ -32,9 +32,9 @@ type layout struct {
 	Salt                   [16]byte
 }
 
-// root describes a checkpoint. In the file, it follows the magic string and is followed by a checksum, all within one
-// sector.
-type root struct {
+// checkpointRoot describes a checkpoint. In the file, it follows the magic string and is followed by a checksum, all
+// within one sector.
+type checkpointRoot struct {
 	Layout      layout
 	Generation  int64
 	Bounds      [queueCount]bounds
@@ -48,7 +48,7 @@ func (s *Store) checkpoint() error {
 	s.savePending()
 	queues := s.queues
 	s.mu.Unlock()
-	r := root{Layout: s.layout, Generation: s.journal.generation + 1}
+	r := checkpointRoot{Layout: s.layout, Generation: s.journal.generation + 1}
 	var unused []uint32
 	for i := range queues {
 		dropped, err := queues[i].flush()
@@ -56,7 +56,7 @@ func (s *Store) checkpoint() error {
 			return err
 		}
 		unused = append(unused, dropped...)
-		r.Bounds[i], r.FirstBlocks[i] = queues[i].bounds, queues[i].chain[0]
+		r.Bounds[i], r.FirstBlocks[i] = queues[i].bounds, queues[i].blockNumbers[0]
 	}
 	if err := s.writeRoot(r); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *Store) checkpoint() error {
 	return nil
 }
 
-func (s *Store) writeRoot(r root) error {
+func (s *Store) writeRoot(r checkpointRoot) error {
 	data, err := binary.Append([]byte(magic), bigEndian, r)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *Store) savePending() {
 	for _, r := range sortedByID(s.pendingAtCheckpoint) {
 		if s.pending[r.ID] != r {
 			c := change{Request: Request{ID: r.ID}, isFinish: true}
-			for range r.Keys { // the actual outcomes are in the entry queue
+			for range r.Keys { // write placeholders, because the entry queue already stores the real outcomes
 				c.outcomes = append(c.outcomes, Outcome{NotExecuted: true})
 			}
 			q.push(appendBytes(nil, c.encode()))

@@ -40,7 +40,7 @@ func (c storeContent) filterForRestore(from *cluster.Predecessor) storeContent {
 			switch hasID := e.id.Timestamp != 0; {
 			case hasID && !from.Covers(e.id):
 				return nil
-			case !hasID && !time.Unix(0, e.finishedAt).Before(from.CompleteUntil): // it may or may not be in the backup
+			case !hasID && !time.Unix(0, e.finishedAt).Before(from.CompleteUntil): // unknown whether the backup has it
 				e.Result, e.Lost = nil, true
 			}
 			return visit(e)

@@ -20,22 +20,22 @@ import (
 
 // memFile is a file that can lose unsynced sectors.
 type memFile struct {
-	cached, durable []byte
-	onWrite         func()
-	onSync          func() error
+	pageCacheData, durable []byte
+	onWrite                func()
+	onSync                 func() error
 }
 
 func fileOf(data []byte) *memFile {
-	return &memFile{cached: bytes.Clone(data), durable: bytes.Clone(data)}
+	return &memFile{pageCacheData: bytes.Clone(data), durable: bytes.Clone(data)}
 }
 
 func (f *memFile) ReadAt(b []byte, at int64) (int, error) {
-	return bytes.NewReader(f.cached).ReadAt(b, at)
+	return bytes.NewReader(f.pageCacheData).ReadAt(b, at)
 }
 
 func (f *memFile) WriteAt(b []byte, at int64) (int, error) {
-	f.cached = append(f.cached, make([]byte, max(0, int(at)+len(b)-len(f.cached)))...)
-	copy(f.cached[at:], b)
+	f.pageCacheData = append(f.pageCacheData, make([]byte, max(0, int(at)+len(b)-len(f.pageCacheData)))...)
+	copy(f.pageCacheData[at:], b)
 	if f.onWrite != nil {
 		f.onWrite()
 	}
@@ -48,24 +48,24 @@ func (f *memFile) Sync() error {
 			return err
 		}
 	}
-	f.durable = append(f.durable[:0], f.cached...)
+	f.durable = append(f.durable[:0], f.pageCacheData...)
 	return nil
 }
 
 func (f *memFile) Close() error { return nil }
 
 func (f *memFile) afterKill() *memFile {
-	return &memFile{cached: bytes.Clone(f.cached), durable: bytes.Clone(f.durable)}
+	return &memFile{pageCacheData: bytes.Clone(f.pageCacheData), durable: bytes.Clone(f.durable)}
 }
 
 func (f *memFile) afterPowerCut(rng *rand.Rand) *memFile {
-	after := memFile{cached: bytes.Clone(f.durable)}
-	for at := rootOffset; at < len(f.cached); at += sectorSize {
+	after := memFile{pageCacheData: bytes.Clone(f.durable)}
+	for at := rootOffset; at < len(f.pageCacheData); at += sectorSize {
 		if rng.IntN(3) > 0 {
-			_, _ = after.WriteAt(f.cached[at:min(at+sectorSize, len(f.cached))], int64(at))
+			_, _ = after.WriteAt(f.pageCacheData[at:min(at+sectorSize, len(f.pageCacheData))], int64(at))
 		}
 	}
-	return fileOf(after.cached)
+	return fileOf(after.pageCacheData)
 }
 
 // smallStore returns an in-memory store with a tiny journal and tiny blocks, so that tests often hit checkpoints and

@@ -31,14 +31,14 @@ func (s *Store) MakeRoom(now time.Time) error {
 	}
 }
 
-func (s *Store) countedBytes() uint64 {
+func (s *Store) bytesTowardsLimit() uint64 {
 	return s.queues[entryQueue].size() + s.queues[indexQueue].size()/wordSize*keyOverhead
 }
 
 func (s *Store) evictIfFull(now time.Time) (evicted bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failure != nil || s.countedBytes() < max(s.config.MaxBytes, 1) {
+	if s.failure != nil || s.bytesTowardsLimit() < max(s.config.MaxBytes, 1) {
 		return false, s.failure
 	}
 	oldest, data, err := s.entryAt(s.queues[entryQueue].Start)

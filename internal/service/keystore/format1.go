@@ -93,7 +93,7 @@ func (o opener) migrate(f *os.File) (s *Store, err error) {
 }
 
 func (o opener) readFormat1(tx *bbolt.Tx) (storeContent, error) {
-	if tx.ID() <= 1 { // the creator stopped before its first commit, or this is the corrupt stub of a larger file
+	if tx.ID() <= 1 { // no commit: either the file's creation was interrupted, or it is a corrupt file of format 2
 		if info, err := os.Stat(o.Path); err != nil || info.Size() < journalSize {
 			return o.emptyContent(), err
 		}

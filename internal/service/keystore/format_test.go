@@ -43,8 +43,8 @@ func TestGoldenBytesOfFormat2(t *testing.T) {
 	const path, width = "testdata/format2.hex", 32
 	_, f := newSampleStore(t)
 	var dump strings.Builder
-	for at := 0; at < len(f.cached); at += width {
-		if row := bytes.TrimRight(f.cached[at:min(at+width, len(f.cached))], "\x00"); len(row) > 0 {
+	for at := 0; at < len(f.pageCacheData); at += width {
+		if row := bytes.TrimRight(f.pageCacheData[at:min(at+width, len(f.pageCacheData))], "\x00"); len(row) > 0 {
 			fmt.Fprintf(&dump, "%05x %x\n", at, row)
 		}
 	}
@@ -65,8 +65,8 @@ func requireCorruptOrUnchanged(t *testing.T, data []byte, want []any) {
 func TestCorruptionNeverLosesARecordSilently(t *testing.T) {
 	s, f := newSampleStore(t)
 	want := contentOf(t, s)
-	for at := rootOffset; at < len(f.cached); at += 101 {
-		data := bytes.Clone(f.cached)
+	for at := rootOffset; at < len(f.pageCacheData); at += 101 {
+		data := bytes.Clone(f.pageCacheData)
 		requireCorruptOrUnchanged(t, data[:at], want)
 		data[at] ^= 1 << (at % 8)
 		requireCorruptOrUnchanged(t, data, want)
@@ -80,7 +80,7 @@ func TestLostSyncedWriteIsCorruption(t *testing.T) {
 	for _, at := range []int{rootOffset, journalOffset} {
 		_, before := smallStore(t, 1)
 		_, f := newSampleStore(t)
-		copy(f.cached[at:at+sectorSize], before.cached[at:])
+		copy(f.pageCacheData[at:at+sectorSize], before.pageCacheData[at:])
 		_, err := load(Config{}, f)
 		require.ErrorIs(t, err, errCorrupt)
 	}
@@ -88,7 +88,7 @@ func TestLostSyncedWriteIsCorruption(t *testing.T) {
 
 func TestCorruptEntryStopsARunningStore(t *testing.T) {
 	s, f := newSampleStore(t)
-	f.cached[bytes.LastIndex(f.cached, []byte(uuid(0)))] ^= 1
+	f.pageCacheData[bytes.LastIndex(f.pageCacheData, []byte(uuid(0)))] ^= 1
 	_, err := s.Get(uuid(0))
 	require.ErrorContains(t, err, "small failed: the file is corrupt")
 	require.Equal(t, err, s.Begin(newRequest(6, 1)))
@@ -119,7 +119,7 @@ func FuzzLoad(f *testing.F) {
 	want := contentOf(f, s)
 	f.Add(uint16(journalOffset), []byte("garbage"))
 	f.Fuzz(func(t *testing.T, at uint16, garbage []byte) {
-		data := bytes.Clone(file.cached)
+		data := bytes.Clone(file.pageCacheData)
 		copy(data[int(at)%len(data):], garbage)
 		requireCorruptOrUnchanged(t, data, want)
 	})

@@ -22,12 +22,12 @@ const payloadSize = sectorSize - 8 - 4 - 4 - crc32.Size
 type journal struct {
 	file                          disk.File
 	generation                    int64
-	size, used                    uint64 // bytes
+	size, usedBytes               uint64 // bytes
 	writtenSectors, syncedSectors uint32
 }
 
 func (j *journal) fits(record []byte) bool {
-	return uint64(binary.MaxVarintLen32+len(record)) <= (j.size-j.used)/sectorSize*payloadSize
+	return uint64(binary.MaxVarintLen32+len(record)) <= (j.size-j.usedBytes)/sectorSize*payloadSize
 }
 
 func (j *journal) append(record []byte) error { return j.write(appendBytes(nil, record)) }
@@ -37,14 +37,14 @@ func (j *journal) format() error { return j.write(make([]byte, j.size/sectorSize
 
 func (j *journal) write(data []byte) error {
 	var sectors []byte
-	start, sector := journalOffset+j.used, make([]byte, sectorSize)
+	start, sector := journalOffset+j.usedBytes, make([]byte, sectorSize)
 	for payload := range slices.Chunk(data, payloadSize) {
 		clear(sector)
 		b := bigEndian.AppendUint64(sector[:0], uint64(j.generation))
 		b = bigEndian.AppendUint32(bigEndian.AppendUint32(b, j.writtenSectors), j.syncedSectors)
 		copy(sector[len(b):], payload)
-		sectors = append(sectors, appendChecksum(sector[:sectorSize-crc32.Size], journalOffset+j.used)...)
-		j.used += sectorSize
+		sectors = append(sectors, appendChecksum(sector[:sectorSize-crc32.Size], journalOffset+j.usedBytes)...)
+		j.usedBytes += sectorSize
 		j.writtenSectors++
 	}
 	return writePages(j.file, sectors, start)
@@ -53,7 +53,7 @@ func (j *journal) write(data []byte) error {
 // endPage is called before a sync, and returns the number of sectors written. It skips to the next page, so that later
 // records neither rewrite a synced page nor span more pages than they need.
 func (j *journal) endPage() uint32 {
-	j.used = (j.used + pageSize - 1) / pageSize * pageSize
+	j.usedBytes = (j.usedBytes + pageSize - 1) / pageSize * pageSize
 	return j.writtenSectors
 }
 

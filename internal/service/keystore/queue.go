@@ -14,14 +14,14 @@ const linkSize = 4 + crc32.Size
 
 // blockAllocator manages the fixed-size blocks that follow the journal in the file.
 type blockAllocator struct {
-	file           disk.File
-	base, capacity uint64 // capacity excludes the link
-	count          uint32
-	free           []uint32
+	file                       disk.File
+	firstBlockOffset, capacity uint64 // capacity excludes the link
+	count                      uint32
+	free                       []uint32
 }
 
 func (b *blockAllocator) offset(block uint32) uint64 {
-	return b.base + uint64(block)*(b.capacity+linkSize)
+	return b.firstBlockOffset + uint64(block)*(b.capacity+linkSize)
 }
 
 func (b *blockAllocator) allocate() (block uint32) {
@@ -37,7 +37,7 @@ func (b *blockAllocator) allocate() (block uint32) {
 func (b *blockAllocator) reserve(queues []queue) {
 	used := make(map[uint32]bool)
 	for _, q := range queues {
-		for _, block := range q.chain {
+		for _, block := range q.blockNumbers {
 			used[block], b.count = true, max(b.count, block+1)
 		}
 	}
@@ -58,14 +58,14 @@ type bounds struct {
 type queue struct {
 	bounds
 	blocks        *blockAllocator
-	chain         []uint32 // the queue's block numbers, in order; the last block is never full
+	blockNumbers  []uint32 // the queue's block numbers, in order; the last block is never full
 	droppedBlocks uint64   // number of blocks removed from the front of the chain
 	tail          []byte   // not yet flushed
 }
 
 // loadQueue rebuilds a queue's list of blocks by following their links, beginning at the queue's first block.
 func loadQueue(b *blockAllocator, at bounds, block uint32) (queue, error) {
-	q := queue{bounds: at, blocks: b, chain: []uint32{block}, droppedBlocks: at.Start / b.capacity}
+	q := queue{bounds: at, blocks: b, blockNumbers: []uint32{block}, droppedBlocks: at.Start / b.capacity}
 	link := make([]byte, linkSize)
 	for end := (q.droppedBlocks + 1) * b.capacity; end <= q.End; end += b.capacity {
 		if err := readFull(b.file, link, b.offset(block)+b.capacity); err != nil {
@@ -74,7 +74,7 @@ func loadQueue(b *blockAllocator, at bounds, block uint32) (queue, error) {
 			return q, corruptionErrorf("invalid link in block %d", block)
 		}
 		block = bigEndian.Uint32(link)
-		q.chain = append(q.chain, block)
+		q.blockNumbers = append(q.blockNumbers, block)
 	}
 	if q.size() == 0 {
 		return q, nil
@@ -100,7 +100,7 @@ func (q *queue) clear() { q.Start, q.StartSum = q.End, q.EndSum }
 // locate maps a queue offset to a file offset. It also returns the number of data bytes that remain in that block.
 func (q *queue) locate(at uint64) (offset, room uint64) {
 	capacity := q.blocks.capacity
-	return q.blocks.offset(q.chain[at/capacity-q.droppedBlocks]) + at%capacity, capacity - at%capacity
+	return q.blocks.offset(q.blockNumbers[at/capacity-q.droppedBlocks]) + at%capacity, capacity - at%capacity
 }
 
 // ReadAt implements io.ReaderAt.
@@ -139,7 +139,7 @@ func (q *queue) scan(visit func([]byte)) error {
 		visit(piece)
 	}
 	if sum != q.EndSum {
-		return corruptionErrorf("wrong checksum of the queue that starts in block %d", q.chain[0])
+		return corruptionErrorf("wrong checksum of the queue that starts in block %d", q.blockNumbers[0])
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (q *queue) flush() (unused []uint32, err error) {
 		data := q.tail[:n:n]
 		if n == room {
 			next := q.blocks.allocate()
-			q.chain = append(q.chain, next)
+			q.blockNumbers = append(q.blockNumbers, next)
 			data = append(data, appendChecksum(bigEndian.AppendUint32(nil, next), at+n)...)
 		}
 		if err := writePages(q.blocks.file, data, offset); err != nil {
@@ -162,6 +162,6 @@ func (q *queue) flush() (unused []uint32, err error) {
 		q.tail = q.tail[n:]
 	}
 	n := q.Start/q.blocks.capacity - q.droppedBlocks
-	unused, q.chain, q.droppedBlocks, q.tail = q.chain[:n], q.chain[n:], q.droppedBlocks+n, nil
+	unused, q.blockNumbers, q.droppedBlocks, q.tail = q.blockNumbers[:n], q.blockNumbers[n:], q.droppedBlocks+n, nil
 	return unused, nil
 }

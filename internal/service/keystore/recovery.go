@@ -21,7 +21,7 @@ func newStore(c Config, f disk.File, l layout) *Store {
 		config: c, file: f, layout: l,
 		journal: journal{file: f, size: uint64(l.JournalSize)},
 		blocks: &blockAllocator{
-			file: f, base: journalOffset + uint64(l.JournalSize), capacity: uint64(l.BlockSize) - linkSize,
+			file: f, firstBlockOffset: journalOffset + uint64(l.JournalSize), capacity: uint64(l.BlockSize) - linkSize,
 		},
 		pending: make(map[protocols.RequestKey]*Request), pendingKeys: make(map[string][32]byte),
 	}
@@ -34,7 +34,7 @@ func newStore(c Config, f disk.File, l layout) *Store {
 func create(c Config, f disk.File, l layout) (*Store, error) {
 	s, stub := newStore(c, f, l), make([]byte, rootOffset)
 	for i := range s.queues {
-		s.queues[i] = queue{blocks: s.blocks, chain: []uint32{s.blocks.allocate()}}
+		s.queues[i] = queue{blocks: s.blocks, blockNumbers: []uint32{s.blocks.allocate()}}
 	}
 	if err := s.journal.format(); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func create(c Config, f disk.File, l layout) (*Store, error) {
 	return s, err
 }
 
-func readRoot(f disk.File) (r root, err error) {
+func readRoot(f disk.File) (r checkpointRoot, err error) {
 	data := make([]byte, rootOffset+len(magic)+binary.Size(r)+crc32.Size)
 	if err := readFull(f, data, 0); err != nil {
 		return r, err
@@ -79,7 +79,7 @@ func load(c Config, f disk.File) (*Store, error) {
 	return s, s.replay(changes)
 }
 
-func (s *Store) loadCheckpoint(r root) (err error) {
+func (s *Store) loadCheckpoint(r checkpointRoot) (err error) {
 	for i := range s.queues {
 		if s.queues[i], err = loadQueue(s.blocks, r.Bounds[i], r.FirstBlocks[i]); err != nil {
 			return err

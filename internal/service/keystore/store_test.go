@@ -74,7 +74,7 @@ func TestStoreEvictsOnlyExpiredKeysWhenFull(t *testing.T) {
 		require.Nil(t, get(t, s, uuid(n-3)))
 	}
 	require.Empty(t, s.Pending())
-	require.Less(t, len(f.cached)-int(s.blocks.base), 3*9000, "blocks must be reused")
+	require.Less(t, len(f.pageCacheData)-int(s.blocks.firstBlockOffset), 3*9000, "blocks must be reused")
 }
 
 func TestKeyFromTheFutureDoesNotBlockEviction(t *testing.T) {
@@ -90,7 +90,7 @@ func TestKeyFromTheFutureDoesNotBlockEviction(t *testing.T) {
 func TestDefaultLimitHoldsADayAt50RequestsPerSecond(t *testing.T) {
 	s, _ := smallStore(t, DefaultMiB<<20)
 	require.NoError(t, execute(s, newRequest(0, 1<<20), 200, baseTime))
-	require.Less(t, s.countedBytes()*50*24*3600, s.config.MaxBytes)
+	require.Less(t, s.bytesTowardsLimit()*50*24*3600, s.config.MaxBytes)
 }
 
 func TestConcurrentBeginsShareASyncAndItsOutcome(t *testing.T) {
@@ -130,7 +130,7 @@ func TestGetAndMakeRoomDoNotWaitForACheckpoint(t *testing.T) {
 	}
 	require.NoError(t, s.Begin(newRequest(2, 20_000)))
 	require.Nil(t, get(t, s, uuid(0)))
-	require.Less(t, s.countedBytes(), s.config.MaxBytes)
+	require.Less(t, s.bytesTowardsLimit(), s.config.MaxBytes)
 }
 
 func TestConcurrentRequestsSurviveARestart(t *testing.T) {

@@ -21,10 +21,11 @@ const (
 	maxOfferBytes  = 1 << 20
 )
 
-// Offer is the maker's half of a paid market.FeatureUnlock, which the owner completes and sends.
+// Offer is a manufacturer's (maker's) signed offer to unlock a device feature for a price. The device's owner accepts
+// it by adding a signature, and sending the resulting market.FeatureUnlock transaction.
 //
-// A signature covers the sender's nonce, so the maker signs once for each of the owner's next noncesPerOffer
-// transactions. This costs the maker nothing: all variants grant the same expiry. The owner signs only the variant that
+// A signature covers the sender's nonce, so the maker signs one variant for each of the owner's next noncesPerOffer
+// nonces. That is safe for the maker, because all variants grant the same expiry. The owner signs only the variant that
 // it sends.
 type Offer struct {
 	Format  string `json:"format"`

@@ -60,7 +60,8 @@ func (o *Offer) Buy(ctx context.Context, portal *client.Client, ownerKey [32]byt
 	return o.Price, nil
 }
 
-// nextTransaction returns a draft with the owner's next nonce and the current fee, which is within the fee limit.
+// nextTransaction builds a provisional purchase transaction, without sending it. The transaction has the owner's next
+// nonce and the current fee, which is within the fee limit.
 func (o *Offer) nextTransaction(ctx context.Context, d *Device, ownerKey [32]byte) (*market.Tx, error) {
 	owner, err := d.partyAccount(ctx, ownerKey, "owner", d.Owner)
 	if err != nil {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package edtest makes signatures for tests on which the two verification rules disagree.
+// Package edtest crafts Ed25519 signatures for tests. ZIP-215 accepts these signatures, and crypto/ed25519 rejects
+// them.
 package edtest
 
 import (
