@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	benchCallers, benchBytes  = 64, 64
-	benchWarmup, benchMeasure = time.Second, 2 * time.Second
+	benchCallers, benchBytes   = 64, 64
+	benchWarmup, benchDuration = time.Second, 2 * time.Second
 )
 
 // BenchmarkAgainstLoad alternates between "edgebft load" and the library on one cluster, with the same closed-loop
@@ -27,7 +27,7 @@ func BenchmarkAgainstLoad(b *testing.B) {
 				protocol, benchCallers, benchBytes))
 			var load, library float64
 			for b.Loop() {
-				load += loadThroughput(b, cl)
+				load += measureLoadCommand(b, cl)
 				library += libraryThroughput(b, cl)
 			}
 			b.ReportMetric(0, "ns/op")
@@ -38,12 +38,12 @@ func BenchmarkAgainstLoad(b *testing.B) {
 	}
 }
 
-func loadThroughput(b *testing.B, cl cluster) float64 {
+func measureLoadCommand(b *testing.B, cl cluster) float64 {
 	var result struct {
 		Throughput float64 `json:"throughput_tps"`
 	}
 	out := cl.run(fmt.Sprintf("load --json --results %s --set window.warmup=%v --set window.measure=%v",
-		b.TempDir(), benchWarmup, benchMeasure))
+		b.TempDir(), benchWarmup, benchDuration))
 	require.NoError(b, json.Unmarshal(out, &result))
 	require.Positive(b, result.Throughput)
 	return result.Throughput
@@ -61,7 +61,7 @@ func libraryThroughput(b *testing.B, cl cluster) float64 {
 		callers.Go(func() error {
 			for {
 				_, err := c.Invoke(ctx, op)
-				if elapsed := time.Since(start); err != nil || elapsed >= benchMeasure {
+				if elapsed := time.Since(start); err != nil || elapsed >= benchDuration {
 					return err
 				} else if elapsed >= 0 {
 					completed.Add(1)
@@ -70,5 +70,5 @@ func libraryThroughput(b *testing.B, cl cluster) float64 {
 		})
 	}
 	require.NoError(b, callers.Wait())
-	return float64(completed.Load()) / benchMeasure.Seconds()
+	return float64(completed.Load()) / benchDuration.Seconds()
 }

@@ -108,7 +108,7 @@ func invokeDuring(t *testing.T, c *client.Client, action func()) int {
 func TestErrorsTellWhetherAnOperationWasSent(t *testing.T) {
 	t.Parallel()
 	cl := startCluster(t, "--workload counter --clients 1 --protocol outside")
-	outside := client.WithProtocols(outsideProtocol())
+	outside := client.WithProtocols(customProtocol())
 	_, err := client.Dial(t.Context(), cl.path("clients-0"))
 	require.ErrorContains(t, err, "client.WithProtocols")
 	c := dial(t, cl.path("clients-0"), outside)
@@ -137,7 +137,7 @@ func TestErrorsTellWhetherAnOperationWasSent(t *testing.T) {
 		require.Equal(t, cause, err)
 		g.open(t)
 	}
-	for i := 1; i <= 3; i++ { // more cancellations than client ids
+	for i := 1; i <= 3; i++ { // cancel more calls than there are client ids, to detect a leaked id
 		ctx, cancel := context.WithCancel(t.Context())
 		interrupt(ctx, cancel, context.Canceled)
 		require.Equal(t, 2*i, invokeCounter(t, c, nil))
@@ -219,8 +219,8 @@ func TestClientLinksFewModules(t *testing.T) {
 	require.LessOrEqual(t, len(modules), 13, "every program that uses the client inherits these modules: %v", modules)
 }
 
-// The client has its own protocol registry, so every protocol is tested. The quick tier tests only raft, whose entry in
-// the client's registry differs from its entry in the daemon's.
+// The client has a protocol registry separate from the daemon's, so this test connects with every protocol. The quick
+// test tier covers only raft, for which the two registries differ.
 func TestClientReachesEveryProtocol(t *testing.T) {
 	t.Parallel()
 	all := catalog.Protocols()

@@ -16,7 +16,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// The page's programs run against the application tally, whose results count the executions.
+// The example programs in docs/operations/devices.md must work. They run against tallyApp, whose results reveal a lost
+// or repeated execution.
 func TestDevicesPageRuns(t *testing.T) {
 	testenv.Needs(t, "curl, OpenSSL 3 and Python with cryptography")
 	t.Parallel()

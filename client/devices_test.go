@@ -277,7 +277,8 @@ func TestBatchedKeysSurviveKill(t *testing.T) {
 			callers.SetLimit(100)
 			for i := range results {
 				callers.Go(func() error {
-					op := []string{"x", "600000"}[i%20/18] // only one 600 kB result fits into a reply
+					// every tenth result has 600 kB, so that two of them do not fit into one reply
+					op := []string{"x", "600000"}[i%20/18]
 					got, ok := strings.CutPrefix(strings.TrimRight(g.post(fmt.Sprint(i), op), ". true"), "200 =")
 					switch {
 					case !ok && killAt < 0, ok && results[i] != "" && results[i] != got:
@@ -301,7 +302,7 @@ func TestBatchedKeysSurviveKill(t *testing.T) {
 }
 
 // requireResultsAreVerified checks that VerifyResult accepts a device's real result and rejects wrong ones. The cluster
-// must run pairsApp and have the identity clients-1.
+// must run keyValueApp and have the identity clients-1.
 func requireResultsAreVerified(t *testing.T, c cluster, reader *client.Reader) {
 	s, g := c.enrol(1)[0], c.startGateway(c.path("clients-1"))
 	require.Equal(t, "200 ", g.send(s.signedRequest(1, "a=b")))

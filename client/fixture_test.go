@@ -36,12 +36,12 @@ func TestMain(m *testing.M) {
 	testenv.UnixPackage("real replicas")
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
 		app := edgebft.NewApplication("counter", func() edgebft.StateMachine { return new(counter) }, nil)
-		edgebft.Program{Protocols: []protocols.Entry{outsideProtocol()}, Applications: []workloads.App{app, pairsApp, tallyApp}}.Main()
+		edgebft.Program{Protocols: []protocols.Entry{customProtocol()}, Applications: []workloads.App{app, keyValueApp, tallyApp}}.Main()
 	}
 	os.Exit(m.Run())
 }
 
-func outsideProtocol() protocols.Entry {
+func customProtocol() protocols.Entry {
 	e := pbft.Protocol()
 	e.Name = "outside"
 	return e

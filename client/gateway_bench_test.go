@@ -20,7 +20,7 @@ import (
 
 const gatewayCallers, gatewayWarmup = 512, 3 * time.Second
 
-var gatewayWindow = flag.Duration("window", time.Minute, "measured time of each BenchmarkGateway")
+var gatewayBenchDuration = flag.Duration("window", time.Minute, "measured time of each BenchmarkGateway")
 
 // BenchmarkGateway writes 100-byte pairs through a gateway, with synced logs and callers that wait for their results.
 // Run it with -benchtime 1x.
@@ -97,7 +97,7 @@ func measureGateway(b *testing.B, g gateway, request func(caller, n int) string)
 				if status, body, err := c.send(g.url, request(i, n)); status != http.StatusOK || body != "" || err != nil {
 					return fmt.Errorf("status %d, body %q, error %v", status, body, err)
 				}
-				if now := time.Since(start); now >= *gatewayWindow {
+				if now := time.Since(start); now >= *gatewayBenchDuration {
 					return nil
 				} else if now >= 0 {
 					latencies[i] = append(latencies[i], now-sent)
@@ -109,7 +109,7 @@ func measureGateway(b *testing.B, g gateway, request func(caller, n int) string)
 	all := slices.Concat(latencies...)
 	slices.Sort(all)
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(len(all))/gatewayWindow.Seconds(), "writes/s")
+	b.ReportMetric(float64(len(all))/gatewayBenchDuration.Seconds(), "writes/s")
 	b.ReportMetric(1000*all[len(all)/2].Seconds(), "p50-ms")
 	b.ReportMetric(1000*all[len(all)*99/100].Seconds(), "p99-ms")
 }

@@ -37,10 +37,10 @@ var followerClient = http.Client{
 type Reader struct {
 	followerURL string
 
-	mu             sync.Mutex // guards the remaining fields
-	epochTrail     *epoch.Trail
-	verifier       protocols.Auth
-	cachedAgeClaim ageClaim // the latest claim whose height the follower has reached
+	mu           sync.Mutex // guards the remaining fields
+	epochHistory *epoch.Trail
+	verifier     protocols.Auth
+	cachedClaim  freshnessClaim // the latest claim whose height the follower has reached
 }
 
 // NewReader returns a Reader for a follower's URL, such as http://127.0.0.1:8480. It trusts the public keys in dir,
@@ -66,7 +66,7 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{followerURL: strings.TrimSuffix(follower, "/"), epochTrail: epoch.NewTrail(c.Founding())}
+	r := &Reader{followerURL: strings.TrimSuffix(follower, "/"), epochHistory: epoch.NewTrail(c.Founding())}
 	if r.verifier, err = system.Verifier(); err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (r *Reader) get(ctx context.Context, path string, table byte, key string) (
 
 func (r *Reader) verifyCertificate(ctx context.Context, c *smr.Certificate) error {
 	return r.verifyInEpoch(ctx, c.Epoch, func() error {
-		return cmp.Or(r.epochTrail.Certified(c, r.verifier), r.epochTrail.Current(c))
+		return cmp.Or(r.epochHistory.Certified(c, r.verifier), r.epochHistory.Current(c))
 	})
 }
 
@@ -148,7 +148,7 @@ func (r *Reader) addEpochs(epochs []byte) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, err = r.epochTrail.Learn(&epoch.Links{Links: links}, r.verifier)
+	_, err = r.epochHistory.Learn(&epoch.Links{Links: links}, r.verifier)
 	return err
 }
 

@@ -15,16 +15,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// ageClaim is a verified statement by a quorum of replicas: the state at this height includes every write that was
-// acknowledged before the local time requestedAt.
-type ageClaim struct {
+// freshnessClaim is a verified statement by a quorum of replicas: the state at this height includes every write that
+// was acknowledged before the local time requestedAt.
+type freshnessClaim struct {
 	requestedAt   time.Time
 	epoch, height uint64
 }
 
 // age returns the time since the claim was requested. It takes the larger of the wall-clock and monotonic durations,
 // because the wall clock can be set back and the monotonic clock can stop while the machine is suspended.
-func (c ageClaim) age() time.Duration {
+func (c freshnessClaim) age() time.Duration {
 	return max(time.Since(c.requestedAt), time.Since(c.requestedAt.Round(0)))
 }
 
@@ -49,7 +49,7 @@ func (r *Reader) GetFresh(
 }
 
 func (r *Reader) getFresh(ctx context.Context, key string, maxAge time.Duration) ([]byte, uint64, error) {
-	claim, err := r.recentClaim(ctx, maxAge)
+	claim, err := r.recentFreshnessClaim(ctx, maxAge)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -61,40 +61,41 @@ func (r *Reader) getFresh(ctx context.Context, key string, maxAge time.Duration)
 		return nil, 0, fmt.Errorf("the state has height %d, but the replicas have reached %d; read from another follower",
 			applied, claim.height)
 	}
-	// Cache the claim only after the follower has reached its height, because a claimed height may be inflated or rolled
-	// back.
+	// Cache the replicas' statement of their height only now that the follower has reached that height. Until then, the
+	// height could be inflated or could still be rolled back.
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if claim.requestedAt.After(r.cachedAgeClaim.requestedAt) {
-		r.cachedAgeClaim = claim
+	if claim.requestedAt.After(r.cachedClaim.requestedAt) {
+		r.cachedClaim = claim
 	}
 	return value, applied, nil
 }
 
-// recentClaim returns the cached ageClaim if it is from the current epoch and younger than maxAge. Otherwise it fetches
-// and verifies a new claim.
-func (r *Reader) recentClaim(ctx context.Context, maxAge time.Duration) (ageClaim, error) {
+// recentFreshnessClaim returns the cached freshnessClaim if it is from the current epoch and younger than maxAge.
+// Otherwise it fetches and verifies a new claim.
+func (r *Reader) recentFreshnessClaim(ctx context.Context, maxAge time.Duration) (freshnessClaim, error) {
 	r.mu.Lock()
-	claim, known := r.cachedAgeClaim, r.epochTrail.Record().Epoch
+	claim, known := r.cachedClaim, r.epochHistory.Record().Epoch
 	r.mu.Unlock()
 	if !claim.requestedAt.IsZero() && claim.epoch == known && claim.age() < maxAge {
 		return claim, nil
 	}
-	// Claim to have the highest possible epoch, so that the follower replies with a proof and not with missing epochs.
-	claim, request := ageClaim{requestedAt: time.Now()}, &follow.GetProof{Epoch: math.MaxUint64, Urgent: true}
+	// Send the highest possible epoch number. With a lower number, the follower could reply with the epochs that the
+	// reader lacks instead of a proof.
+	claim, request := freshnessClaim{requestedAt: time.Now()}, &follow.GetProof{Epoch: math.MaxUint64, Urgent: true}
 	_, _ = rand.Read(request.Nonce[:]) // never fails
 	proof, err := r.fetchAgeProof(ctx, request)
 	if err != nil {
 		return claim, err
 	}
 	err = r.verifyInEpoch(ctx, proof.Epoch, func() error {
-		record := r.epochTrail.Record()
+		record := r.epochHistory.Record()
 		if proof.Epoch > record.Epoch {
 			return epoch.ErrLater
 		} else if proof.Epoch < record.Epoch {
 			return fmt.Errorf("the proof of age is from epoch %d, but epoch %d has begun; retry", proof.Epoch, record.Epoch)
 		}
-		claim.epoch, claim.height = proof.Epoch, proof.Position(r.epochTrail)
+		claim.epoch, claim.height = proof.Epoch, proof.Position(r.epochHistory)
 		return proof.Verify(r.verifier, record, request.Nonce)
 	})
 	return claim, err

@@ -15,8 +15,8 @@ import (
 // device need not trust its gateway. The replicas keep only the last request of each key, so call VerifyResult before
 // the device sends its next request. See docs/operations/devices.md.
 func (r *Reader) VerifyResult(ctx context.Context, key ed25519.PublicKey, sequence uint64, op, result []byte) error {
-	// max_age=0 makes the follower wait for the request's block. The age needs no verification, because an older state
-	// could not confirm a wrong result.
+	// max_age=0 makes the follower wait until it has applied the device's request. The reader need not verify that the
+	// state is fresh: a stale state can make this check fail, but cannot confirm a wrong result.
 	value, applied, err := r.get(ctx, "/v1/session?max_age=0", keyproof.DeviceTable, string(key))
 	switch s, enrolled := device.DecodeSession(value); {
 	case err != nil:

@@ -24,8 +24,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// pairsApp is a key-value store whose operations have the form KEY=VALUE.
-var pairsApp = edgebft.NewStoreApplication("pairs", func(s *edgebft.Store, op []byte) []byte {
+// keyValueApp is a key-value store whose operations have the form KEY=VALUE.
+var keyValueApp = edgebft.NewStoreApplication("pairs", func(s *edgebft.Store, op []byte) []byte {
 	key, value, _ := bytes.Cut(op, []byte("="))
 	s.Put(string(key), value)
 	return nil
@@ -42,7 +42,8 @@ func TestReaderVerifiesFollowers(t *testing.T) {
 			writer, url := dial(t, c.path("clients-0")), "http://"+relay.Metrics
 			reader, err := client.NewReader(c.path(""), url)
 			require.NoError(t, err)
-			unused, err := client.NewReader(c.path(""), url) // this reader will first see the second epoch in a proof of age
+			// this reader stays idle, and first learns of the second epoch from a freshness proof
+			unused, err := client.NewReader(c.path(""), url)
 			require.NoError(t, err)
 			roundTrip := func(key, want string) {
 				_, err := writer.Invoke(timeoutContext(t), []byte(key+"="+want))
@@ -96,7 +97,7 @@ func requireForgeriesFail(t *testing.T, c cluster, url string) {
 	defer response.Body.Close()
 	var honest followhost.Answer
 	require.NoError(t, json.NewDecoder(response.Body).Decode(&honest))
-	other := pairsApp.NewApplication(nil, nil, protocols.Options{})
+	other := keyValueApp.NewApplication(nil, nil, protocols.Options{})
 	for range honest.Applied {
 		other.Apply([]byte("colour=green"), nil)
 	}

@@ -16,8 +16,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// maxSpareParts is the largest capacity, in elements, of a []protocols.Part buffer that a connection keeps for reuse.
-const maxSpareParts = 1 << 10
+// maxReusedPartsCap is the largest capacity, in elements, of a []protocols.Part buffer that a connection keeps for
+// reuse.
+const maxReusedPartsCap = 1 << 10
 
 // admit decodes a frame, authenticates it, and adds it to the batch for its lane. An error closes the connection.
 func (c *conn) admit(b []byte, size int) error {
@@ -42,8 +43,8 @@ func (c *conn) admit(b []byte, size int) error {
 			c.sealedBytes = f.Type.Sealed(c.sealedBytes[:0], f.Message)
 			covered = c.sealedBytes
 		}
-		sum := auth.SealSum(to.keys, c.charge, f.Type.Seal, covered)
-		if !auth.CheckSeal(to.keys, c.charge, f.Type, f.Path, f.From, sum, f.Seal) {
+		sum := auth.SealSum(to.keys, c.countCryptoOp, f.Type.Seal, covered)
+		if !auth.CheckSeal(to.keys, c.countCryptoOp, f.Type, f.Path, f.From, sum, f.Seal) {
 			c.dropForged(to, f.From)
 			return nil
 		}
@@ -60,8 +61,8 @@ func (c *conn) checkDestination(f *protocols.Frame, size int) (to destination, e
 		return to, violationf("a leaf may not send a %s to node %d", f.Type.Name, f.To)
 	}
 	if !c.peer.local {
-		c.inFrames++
-		c.inBytes += uint64(size)
+		c.uncountedFrames++
+		c.uncountedBytes += uint64(size)
 	}
 	if to = c.h.destination(f.To); to.keys == nil {
 		return to, violationf("a %s is for node %d, which is not in this process", f.Type.Name, f.To)
@@ -84,12 +85,12 @@ func (c *conn) addToBatch(f *protocols.Frame, to destination, size int) error {
 	it := item{kind: itemMessage, nodeIndex: to.nodeIndex, from: f.From, size: int32(size), path: f.Path, msgType: f.Type, msg: f.Message, credit: &c.credit}
 	if f.Type.Parts != nil || f.Type.Likely != nil {
 		if c.auth == nil || c.authNode != f.To {
-			c.auth, c.authNode = auth.New(to.keys, "", c.charge).Remember(&h.signatureCache), f.To
+			c.auth, c.authNode = auth.New(to.keys, "", c.countCryptoOp).Remember(&h.signatureCache), f.To
 		}
 		if f.Type.Parts != nil {
-			c.parts = f.Type.Parts(c.parts[:0], c.auth, &c.envelope, f.Message)
+			c.authParts = f.Type.Parts(c.authParts[:0], c.auth, &c.envelope, f.Message)
 		}
-		it.verdicts = h.verifyMACs(c.parts, c.auth, to.isReplica)
+		it.verdicts = h.verifyMACs(c.authParts, c.auth, to.isReplica)
 	}
 	l := to.lane
 	if f.Type.Lane != nil && to.isReplica {
@@ -99,14 +100,14 @@ func (c *conn) addToBatch(f *protocols.Frame, to destination, size int) error {
 		}
 		l = h.replica.lanes[i]
 	}
-	i := slices.IndexFunc(c.batches, func(b laneBatch) bool { return b.lane == l })
+	i := slices.IndexFunc(c.laneBatches, func(b laneBatch) bool { return b.lane == l })
 	if i < 0 {
-		i = len(c.batches)
-		c.batches = append(c.batches, laneBatch{lane: l})
+		i = len(c.laneBatches)
+		c.laneBatches = append(c.laneBatches, laneBatch{lane: l})
 	}
-	c.batches[i].items = append(c.batches[i].items, it)
+	c.laneBatches[i].items = append(c.laneBatches[i].items, it)
 	good := it.verdicts.All()
-	c.collectSignatures(f, int32(i), int32(len(c.batches[i].items)-1), good)
+	c.collectSignatures(f, int32(i), int32(len(c.laneBatches[i].items)-1), good)
 	if good && to.isReplica {
 		c.recordArrivals(f.Message)
 	}
@@ -116,16 +117,16 @@ func (c *conn) addToBatch(f *protocols.Frame, to destination, size int) error {
 // collectSignatures queues a message's signatures for verifySignatures. It also queues prechecks: signatures that the
 // message's handler is likely to verify.
 func (c *conn) collectSignatures(f *protocols.Frame, batch, item int32, good bool) {
-	for i := range c.parts {
-		if c.parts[i].Kind == protocols.PartSignature {
-			c.signatures, c.signatureRefs = append(c.signatures, c.parts[i]), append(c.signatureRefs, signatureRef{batch, item, int32(i)})
+	for i := range c.authParts {
+		if c.authParts[i].Kind == protocols.PartSignature {
+			c.signatures, c.signatureRefs = append(c.signatures, c.authParts[i]), append(c.signatureRefs, signatureRef{batch, item, int32(i)})
 		}
 	}
 	// Clear the buffer now, so that the garbage collector can free the message data to which the parts point.
-	if clear(c.parts); cap(c.parts) > maxSpareParts {
-		c.parts = nil
+	if clear(c.authParts); cap(c.authParts) > maxReusedPartsCap {
+		c.authParts = nil
 	}
-	c.parts = c.parts[:0]
+	c.authParts = c.authParts[:0]
 	if f.Type.Likely != nil && good && c.auth.Together() && (c.precheckFailedAt.IsZero() || time.Since(c.precheckFailedAt) > precheckPause) {
 		before := len(c.signatures)
 		c.signatures = f.Type.Likely(c.signatures, c.auth, &c.envelope, f.Message)
@@ -153,12 +154,12 @@ func (c *conn) verifySignatures() bool {
 		if at := c.signatureRefs[i]; at.part < 0 {
 			c.precheckFailedAt = time.Now()
 		} else {
-			it := &c.batches[at.batch].items[at.item]
+			it := &c.laneBatches[at.batch].items[at.item]
 			it.verdicts = it.verdicts.Fail(int(at.part))
 		}
 	}
 	c.signatureRefs = c.signatureRefs[:0]
-	if clear(c.signatures); cap(c.signatures) > maxSpareParts {
+	if clear(c.signatures); cap(c.signatures) > maxReusedPartsCap {
 		c.signatures, c.signatureRefs = nil, nil
 	}
 	c.signatures = c.signatures[:0]
@@ -172,20 +173,20 @@ func (c *conn) deliver() error {
 		return errStopping
 	}
 	frames, bytes := 0, 0
-	for i := range c.batches {
-		for j := range c.batches[i].items {
-			frames, bytes = frames+1, bytes+int(c.batches[i].items[j].size)
+	for i := range c.laneBatches {
+		for j := range c.laneBatches[i].items {
+			frames, bytes = frames+1, bytes+int(c.laneBatches[i].items[j].size)
 		}
 	}
 	if frames > 0 && !c.credit.take(frames, bytes) {
 		return errStopping
 	}
-	c.h.counters.framesIn[c.class].Add(c.inFrames)
-	c.h.counters.bytesIn[c.class].Add(c.inBytes)
-	c.inFrames, c.inBytes, c.arrivedAt = 0, 0, 0
-	for i := range c.batches {
-		if b := &c.batches[i]; len(b.items) > 0 {
-			b.lane.pushAll(queueOf[c.class], b.items)
+	c.h.counters.framesIn[c.class].Add(c.uncountedFrames)
+	c.h.counters.bytesIn[c.class].Add(c.uncountedBytes)
+	c.uncountedFrames, c.uncountedBytes, c.batchArrivedAt = 0, 0, 0
+	for i := range c.laneBatches {
+		if b := &c.laneBatches[i]; len(b.items) > 0 {
+			b.lane.pushAll(queueByClass[c.class], b.items)
 			clear(b.items)
 			b.items = b.items[:0]
 		}
@@ -309,7 +310,8 @@ func (h *Host) checkInParallel(n int, check func(i int) bool) (bad []int, checke
 	return bad, !stops.Load()
 }
 
-// noticePeriod is the minimum interval at which a node receives notices of the same kind about the same peer.
+// noticePeriod is the minimum time between two protocols.Notice messages to a node that have the same kind and concern
+// the same peer.
 const noticePeriod = time.Second
 
 // maxNotices bounds the number of entries in noticeThrottle.byKey. Once that map is full, an event with a new key

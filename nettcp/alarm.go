@@ -15,7 +15,7 @@ type alarm struct {
 
 	mu                 sync.Mutex
 	poked              bool
-	precise            *preciseTimer // nil until first needed, or if unavailable
+	preciseTimer       *preciseTimer // nil until first needed, or if unavailable
 	preciseUnavailable bool          // no high-resolution timer could be created, or the alarm is closed
 	preciseInUse       bool          // a goroutine is waiting on the precise timer
 }
@@ -30,11 +30,11 @@ func (a *alarm) sleep(d time.Duration) {
 		a.mu.Unlock()
 		return
 	}
-	if d >= 0 && a.precise == nil && !a.preciseUnavailable {
-		a.precise = newPreciseTimer()
-		a.preciseUnavailable = a.precise == nil
+	if d >= 0 && a.preciseTimer == nil && !a.preciseUnavailable {
+		a.preciseTimer = newPreciseTimer()
+		a.preciseUnavailable = a.preciseTimer == nil
 	}
-	f := a.precise
+	f := a.preciseTimer
 	if d < 0 || f == nil {
 		a.mu.Unlock()
 		var due <-chan time.Time
@@ -69,8 +69,8 @@ func (a *alarm) poke() {
 	}
 	a.poked = true
 	if a.preciseInUse {
-		if a.precise != nil {
-			a.precise.set(1)
+		if a.preciseTimer != nil {
+			a.preciseTimer.set(1)
 		}
 		return
 	}
@@ -85,9 +85,9 @@ func (a *alarm) close() {
 	a.poke()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.precise != nil {
-		a.precise.close()
-		a.precise = nil
+	if a.preciseTimer != nil {
+		a.preciseTimer.close()
+		a.preciseTimer = nil
 	}
 	a.preciseUnavailable = true
 }

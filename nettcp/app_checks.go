@@ -11,17 +11,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// appChecks queues the application signatures that the host's nodes have submitted for verification with Env.Check.
-type appChecks struct {
+// signatureChecks queues the application signatures that the host's nodes have submitted for verification with
+// Env.Check.
+type signatureChecks struct {
 	mu    sync.Mutex
-	queue checkqueue.Queue[checkCaller]
+	queue checkqueue.Queue[verificationRequester]
 	// workerStarting is true while a new worker waits for a free core. No other worker is started meanwhile: the waiting
 	// worker starts the next worker itself if signatures remain in the queue.
 	workerStarting bool
 	busyWorkers    int // number of workers that are verifying a batch
 }
 
-type checkCaller struct {
+type verificationRequester struct {
 	env *env
 	id  uint64
 }
@@ -33,30 +34,30 @@ func (e *env) Check(id uint64, checks []protocols.SigCheck) {
 	for range checks {
 		e.auth.Charge(protocols.OpAppVerify, 0)
 	}
-	h.appChecks.mu.Lock()
-	defer h.appChecks.mu.Unlock()
-	h.appChecks.queue.Add(checkCaller{e, id}, checks)
-	h.startChecker()
+	h.signatureChecks.mu.Lock()
+	defer h.signatureChecks.mu.Unlock()
+	h.signatureChecks.queue.Add(verificationRequester{e, id}, checks)
+	h.startSignatureWorker()
 }
 
-// startChecker starts a verification worker if signatures are queued and no other worker is starting. The caller holds
-// h.appChecks.mu.
-func (h *Host) startChecker() {
-	if c := &h.appChecks; !c.workerStarting && !c.queue.Empty() {
+// startSignatureWorker starts a verification worker if signatures are queued and no other worker is starting. The
+// caller holds h.signatureChecks.mu.
+func (h *Host) startSignatureWorker() {
+	if c := &h.signatureChecks; !c.workerStarting && !c.queue.Empty() {
 		c.workerStarting = true
-		h.spawn(h.checkBatch)
+		h.spawn(h.verifySignatureBatch)
 	}
 }
 
-// checkBatch waits for a free core, then takes one batch of signatures from the queue and verifies it. It delivers the
-// results to the requesting nodes, unless the host is stopping.
-func (h *Host) checkBatch() {
+// verifySignatureBatch waits for a free core, then takes one batch of signatures from the queue and verifies it. It
+// delivers the results to the requesting nodes, unless the host is stopping.
+func (h *Host) verifySignatureBatch() {
 	running := h.verifierPool.Acquire(h.ctx, 1) == nil
-	c := &h.appChecks
+	c := &h.signatureChecks
 	c.mu.Lock()
 	batch := c.queue.Take(runtime.GOMAXPROCS(0) - c.busyWorkers)
 	c.workerStarting, c.busyWorkers = false, c.busyWorkers+1
-	h.startChecker()
+	h.startSignatureWorker()
 	c.mu.Unlock()
 
 	var invalid []int

@@ -121,8 +121,8 @@ func (c *conn) unbundle(b []byte) error {
 	if to.keys == nil {
 		return violationf("a bundle is for node %d, which is not in this process", first)
 	}
-	sum := auth.SealSum(to.keys, c.charge, protocols.SealMAC, x.entries)
-	good := auth.CheckSeal(to.keys, c.charge, &bundleType, x.path, x.from, sum, x.mac)
+	sum := auth.SealSum(to.keys, c.countCryptoOp, protocols.SealMAC, x.entries)
+	good := auth.CheckSeal(to.keys, c.countCryptoOp, &bundleType, x.path, x.from, sum, x.mac)
 	for len(x.entries) > 0 {
 		e, ok := x.popEntry()
 		if !ok {

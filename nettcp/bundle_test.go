@@ -26,19 +26,19 @@ func TestBundles(t *testing.T) {
 		m := &protocols.Reply{View: 1, Timestamp: uint64(i), Client: first + protocols.NodeID(i), Replica: 1, Result: make([]byte, 10*i)}
 		list = append(list, frame{e.encodePayload(m, nil), m.Client})
 	}
-	charge := replica.counters.newCharge()
+	charge := replica.counters.newOpCounter()
 	require.Equal(t, 3, bundleLen(list))
 	b := appendBundle(nil, list, charge)
 	require.Equal(t, len(b), firstFrameSize(b))
 
 	admit := func(b []byte) ([]item, error) {
-		in := &conn{h: clients.host, peer: clients.host.replicaPeers()[1], class: protocols.ClassClient, charge: clients.host.counters.newCharge()}
+		in := &conn{h: clients.host, peer: clients.host.replicaPeers()[1], class: protocols.ClassClient, countCryptoOp: clients.host.counters.newOpCounter()}
 		err := in.admit(b[4:], len(b))
-		if len(in.batches) == 0 {
+		if len(in.laneBatches) == 0 {
 			return nil, err
 		}
-		require.Len(t, in.batches, 1)
-		return in.batches[0].items, err
+		require.Len(t, in.laneBatches, 1)
+		return in.laneBatches[0].items, err
 	}
 	items, err := admit(b)
 	require.NoError(t, err)

@@ -43,7 +43,7 @@ func (h *Host) addClient(m *Member) *peer {
 // dialClient keeps a connection to a client process open until removeClient is called. The caller holds h.mu.
 func (h *Host) dialClient(m *Member) *peer {
 	p := h.addClient(m)
-	p.dialled = true
+	p.isDialledClient = true
 	h.spawn(func() { h.dialLoop(p, protocols.ClassClient) })
 	return p
 }

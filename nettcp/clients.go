@@ -21,7 +21,7 @@ type ClientsSpec struct {
 	New func(id protocols.NodeID) protocols.Client
 	// Load drives the clients. If Load is nil, the clients are idle until they are used through Host.Do.
 	Load protocols.Load
-	// Hold delays the load until Host.StartLoads is called.
+	// Hold delays the start of the load generator until Host.StartLoads is called.
 	Hold bool
 	// Outstanding is the maximum number of operations in flight per client; 0 means 1.
 	Outstanding int
@@ -39,16 +39,16 @@ type ClientsSpec struct {
 
 // clientPool runs many clients on one lane.
 type clientPool struct {
-	h           *Host
-	lane        *lane
-	spec        ClientsSpec
-	nodes       []protocols.Node
-	unwrapped   []protocols.Client
-	envs        []*env
-	wrappedEnvs []protocols.Env
-	turns       protocols.Turns
-	wakeTimer   protocols.TimerID
-	loadTimer   *loadTimer // if nil, the load is woken by wakeTimer, an ordinary lane timer
+	h                *Host
+	lane             *lane
+	spec             ClientsSpec
+	nodes            []protocols.Node
+	unwrappedClients []protocols.Client
+	envs             []*env
+	wrappedEnvs      []protocols.Env
+	queuedCalls      protocols.Turns
+	wakeTimer        protocols.TimerID
+	loadTimer        *loadTimer // if nil, the load is woken by wakeTimer, an ordinary lane timer
 }
 
 // AddClients adds a pool of clients with its own event loop. It must be called before Start.
@@ -82,7 +82,7 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 		}
 		spec.Seed = binary.BigEndian.Uint64(b[:])
 	}
-	p := &clientPool{h: h, spec: spec, lane: newLane(h, 0, spec.First), turns: protocols.Turns{Outstanding: spec.Outstanding, Open: make([]int32, spec.Count)}}
+	p := &clientPool{h: h, spec: spec, lane: newLane(h, 0, spec.First), queuedCalls: protocols.Turns{Outstanding: spec.Outstanding, Open: make([]int32, spec.Count)}}
 	p.lane.pool, p.lane.nodeLanes = p, []*lane{p.lane}
 	keys, err := h.newKeyRing()
 	if err != nil {
@@ -97,7 +97,7 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 		if a := spec.Adversary; a != nil {
 			outer, n = a.Env(i, e), a.Node(i, c)
 		}
-		p.unwrapped, p.envs = append(p.unwrapped, c), append(p.envs, e)
+		p.unwrappedClients, p.envs = append(p.unwrappedClients, c), append(p.envs, e)
 		p.wrappedEnvs, p.nodes = append(p.wrappedEnvs, outer), append(p.nodes, n)
 	}
 	h.pools = append(h.pools, p)
@@ -133,14 +133,14 @@ func (h *Host) StartLoads(began func(at protocols.Time)) {
 
 // queueCompletion records a completion. The load is notified after the current handler returns.
 func (p *clientPool) queueCompletion(sub int32, c protocols.Completion) {
-	if err := p.turns.Complete(int(sub), c); err != nil {
+	if err := p.queuedCalls.Complete(int(sub), c); err != nil {
 		p.lane.panicf("clients from %d: %v", p.spec.First, err)
 	}
 }
 
 // runQueuedCalls delivers queued completions to the load and starts queued operations. The lane calls it after every
 // handler.
-func (p *clientPool) runQueuedCalls() { p.turns.Settle(p.onCompleted, p.invoke) }
+func (p *clientPool) runQueuedCalls() { p.queuedCalls.Settle(p.onCompleted, p.invoke) }
 
 func (p *clientPool) onCompleted(client int, c protocols.Completion) {
 	if p.spec.OnComplete != nil {
@@ -158,7 +158,7 @@ func (p *clientPool) client(i int) protocols.Client {
 	if x, ok := p.nodes[i].(protocols.Client); ok {
 		return x
 	}
-	return p.unwrapped[i]
+	return p.unwrappedClients[i]
 }
 
 // Now implements protocols.LoadEnv.
@@ -182,7 +182,7 @@ func (p *clientPool) WakeAt(t protocols.Time) {
 
 // Invoke implements protocols.LoadEnv.
 func (p *clientPool) Invoke(client int, id uint64, op []byte) {
-	if err := p.turns.Invoke(client, id, op); err != nil {
+	if err := p.queuedCalls.Invoke(client, id, op); err != nil {
 		p.lane.panicf("%v", err)
 	}
 }
@@ -220,7 +220,7 @@ func (h *Host) Do(client protocols.NodeID, f func(env protocols.LoadEnv)) bool {
 		select {
 		case <-done:
 			return true
-		case <-h.stop.Done():
+		case <-h.stopSignal.Done():
 			return false
 		}
 	}

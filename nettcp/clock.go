@@ -23,7 +23,7 @@ func (h *Host) wallTime() protocols.Time { return protocols.Time(h.clock().UnixN
 // elapsed returns the real monotonic time since the host was created, even if a Controller sets the time of its nodes.
 func (h *Host) elapsed() protocols.Time { return protocols.Time(time.Since(h.createdAt)) }
 
-// minClockJump is the smallest change in wallOffset within one second that counts as a jump. It is larger than any
+// minClockJump is the smallest change in wallClockOffset within one second that counts as a jump. It is larger than any
 // gradual clock correction and smaller than a manual adjustment.
 const minClockJump = 500 * time.Millisecond
 
@@ -31,14 +31,14 @@ const minClockJump = 500 * time.Millisecond
 func (h *Host) watchClock() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	last, _ := h.wallOffset()
+	last, _ := h.wallClockOffset()
 	for {
 		select {
 		case <-t.C:
-		case <-h.stop.Done():
+		case <-h.stopSignal.Done():
 			return
 		}
-		now, ok := h.wallOffset()
+		now, ok := h.wallClockOffset()
 		if !ok {
 			continue // skip this unreliable reading; the next reading will reveal any jump
 		}
@@ -50,9 +50,9 @@ func (h *Host) watchClock() {
 	}
 }
 
-// wallOffset returns how far the wall clock is ahead of the monotonic clock. It returns false if the result is
+// wallClockOffset returns how far the wall clock is ahead of the monotonic clock. It returns false if the result is
 // unreliable because too much time passed between reading the two clocks.
-func (h *Host) wallOffset() (time.Duration, bool) {
+func (h *Host) wallClockOffset() (time.Duration, bool) {
 	before := h.elapsed()
 	d := h.wallTime().Sub(before)
 	return d, h.elapsed().Sub(before) < minClockJump/4

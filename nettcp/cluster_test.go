@@ -150,8 +150,8 @@ func (c *cluster) stop(h *Host) {
 	require.NoError(c.t, h.Stop(ctx))
 }
 
-// stopFailed stops a host whose disk has failed, and requires Stop to return an error.
-func (c *cluster) stopFailed(h *Host) {
+// stopFailedHost stops a host whose disk has failed, and requires Stop to return an error.
+func (c *cluster) stopFailedHost(h *Host) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	require.Error(c.t, h.Stop(ctx))

@@ -46,7 +46,7 @@ func (h *Host) openConn(ctx context.Context, raw net.Conn, p *peer, class protoc
 	}
 	c, err := h.newConn(t, p, class)
 	if err == nil {
-		c.supportsFinal, c.supportsBundles, c.version = x.supportsFinal, x.supportsBundles, h.versions.newestCommon(x.versions)
+		c.supportsFinalFrame, c.supportsBundles, c.version = x.supportsFinalFrame, x.supportsBundles, h.versions.newestCommonVersion(x.versions)
 	}
 	return c, err
 }
@@ -70,14 +70,14 @@ func (h *Host) accept(ln net.Listener) {
 	for {
 		raw, err := ln.Accept()
 		if err != nil {
-			if h.stop.IsSet() || errors.Is(err, net.ErrClosed) {
+			if h.stopSignal.IsSet() || errors.Is(err, net.ErrClosed) {
 				return
 			}
 			// The process is probably out of file descriptors, so wait for other connections to close.
 			h.logger.Warn("cannot accept a connection", "error", err)
 			select {
 			case <-time.After(50 * time.Millisecond):
-			case <-h.stop.Done():
+			case <-h.stopSignal.Done():
 				return
 			}
 			continue
@@ -113,9 +113,9 @@ func (h *Host) serve(raw net.Conn) {
 		_ = raw.Close() // the connection was used only for an epoch exchange
 		return
 	}
-	if !h.holdUntilConfirmed(p, c.class) {
+	if !h.blockConnUntilLogConfirmed(p, c.class) {
 		if c.class == classStream {
-			_ = c.net.Close() // c is only a placeholder, not an initialized conn
+			_ = c.net.Close() // the conn of a native stream is not fully initialized, so close only its socket
 		} else {
 			c.close(errReplaced)
 			h.conns.remove(c)
@@ -158,7 +158,7 @@ func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
 	if m.First.IsReplica() {
 		p = h.replicaPeer(m.First)
 	} else if p = h.clients[m.First]; p == nil {
-		if h.stop.IsSet() {
+		if h.stopSignal.IsSet() {
 			return nil, "the process is shutting down"
 		}
 		if h.isGuest(m) {
@@ -167,7 +167,7 @@ func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
 			}
 		}
 		p = h.addClient(m)
-	} else if p.dialled {
+	} else if p.isDialledClient {
 		return nil, "of two relays, the one with the higher id must dial"
 	}
 	p.mu.Lock()
@@ -215,43 +215,47 @@ type conn struct {
 
 	// Properties of the connection:
 	//   - inbound: the peer opened it.
-	//   - supportsFinal: the peer understands controlFinal.
+	//   - supportsFinalFrame: the peer understands controlFinal.
 	//   - isReplacement: it replaces a connection that is still open.
-	inbound, supportsFinal, isReplacement bool
-	supportsBundles                       bool // the peer understands controlBundle
+	inbound, supportsFinalFrame, isReplacement bool
+	supportsBundles                            bool // the peer understands controlBundle
 	// version is the newest wire protocol version that both ends support.
 	version uint16
-	// finalDue asks the link's writer to send controlFinal and then switch to the successor. finalSent records that the
-	// writer has sent that frame. Both flags and the field successor are guarded by link.mu.
-	finalDue, finalSent bool
-	successor           *conn
-	finalWritten        chan struct{} // closed when finalSent is set
-	released            chan struct{} // closed when a successor connection may take over
-	releaseOnce         sync.Once     // closes the channel above only once
+	// These fields control the switch to a replacement connection (successor), and are guarded by link.mu. finalFrameDue
+	// asks the link's writer to send controlFinal and then switch. finalFrameSent records that the writer has sent that
+	// frame.
+	finalFrameDue, finalFrameSent bool
+	successor                     *conn
+	finalFrameWritten             chan struct{} // closed when finalFrameSent is set
+	successorUnblocked            chan struct{} // closed when a successor connection may take over
+	unblockOnce                   sync.Once     // ensures that successorUnblocked is closed only once
 
 	// Writer state: the durable log position and the number of executed requests that were last reported to the peer.
-	sentRecord, sentHeight uint64
+	sentLSN, sentHeight uint64
 
 	// Reader state: the batches being collected for lanes, and scratch space for the message being admitted.
-	batches           []laneBatch
-	inFrames, inBytes uint64 // not yet added to the host's counters
-	envelope          protocols.Envelope
-	parts             []protocols.Part
-	sealedBytes       []byte
-	auth              *auth.Auth // verifies parts with the keys of node authNode
-	authNode          protocols.NodeID
-	signatures        []protocols.Part // unverified signatures of the batched messages
-	signatureRefs     []signatureRef   // the message and part of each signature
-	precheckFailedAt  time.Time        // when a prechecked signature was last invalid
-	charge            auth.Charge
-	arrivedAt         uint32 // arrival time of the first batched request; 0 if none
-	requestKeys       []protocols.RequestKey
+	laneBatches []laneBatch
+
+	uncountedFrames, uncountedBytes uint64 // not yet added to the host's counters
+
+	envelope         protocols.Envelope
+	authParts        []protocols.Part
+	sealedBytes      []byte
+	auth             *auth.Auth // verifies the MACs and signatures inside messages, with the keys of authNode
+	authNode         protocols.NodeID
+	signatures       []protocols.Part // unverified signatures of the batched messages
+	signatureRefs    []signatureRef   // the message and part of each signature
+	precheckFailedAt time.Time        // when a signature that was verified ahead of its handler was last found invalid
+	countCryptoOp    auth.Charge
+	batchArrivedAt   uint32 // arrival time of the first batched request; 0 if none
+	requestKeys      []protocols.RequestKey
 
 	sentHeartbeat uint64 // the value of Host.heartbeats when the writer last sent the height
 }
 
-// signatureRef identifies the message part to which a signature belongs, by its indices in conn.batches. The index part
-// is -1 for a precheck: a signature that is verified in advance because the handler will probably need it.
+// signatureRef locates a queued signature: it holds the indices of the batch in conn.laneBatches, of the message in
+// that batch, and of the signed part in that message. The part index is -1 for a signature that is only verified in
+// advance, because the message's handler will probably need it.
 type signatureRef struct{ batch, item, part int32 }
 
 // laneBatch collects the messages for one lane.
@@ -262,8 +266,8 @@ type laneBatch struct {
 
 func (h *Host) newUnshapedConn(t net.Conn, p *peer, class protocols.Class) *conn {
 	c := &conn{
-		h: h, charge: h.counters.newCharge(), peer: p, class: class, net: t,
-		closedCh: make(chan struct{}), finalWritten: make(chan struct{}), released: make(chan struct{}),
+		h: h, countCryptoOp: h.counters.newOpCounter(), peer: p, class: class, net: t,
+		closedCh: make(chan struct{}), finalFrameWritten: make(chan struct{}), successorUnblocked: make(chan struct{}),
 	}
 	c.credit.init(p.limits.creditFrames, p.limits.creditBytes)
 	return c
@@ -314,7 +318,7 @@ func (k *link) closeConns(why error) {
 	k.mu.Lock()
 	c, next := k.conn, (*conn)(nil)
 	k.conn = nil
-	k.countAbandoned(c)
+	k.countPossibleLoss(c)
 	if c != nil {
 		next = c.successor
 	}
@@ -361,7 +365,7 @@ const readBufferSize = 64 << 10
 func (c *conn) read() error {
 	err := c.readFrames()
 	if c.inbound && errors.Is(err, errFinalFrame) {
-		err = c.answerFinal()
+		err = c.answerFinalFrame()
 	}
 	var v violationError
 	if errors.As(err, &v) {
@@ -419,7 +423,8 @@ func (c *conn) readFrames() error {
 		if end == len(buf) { // a large frame has filled the buffer
 			buf = append(buf, make([]byte, min(len(buf), whole-len(buf)+4))...)
 		}
-		if end > start && limited != whole { // set the deadline, and again once the frame size is known
+		// Set the read deadline when a frame begins to arrive, and extend it once the frame's size is known.
+		if end > start && limited != whole {
 			if limited < 0 {
 				began = time.Now()
 			}
@@ -429,7 +434,8 @@ func (c *conn) readFrames() error {
 				return err
 			}
 		}
-		c.peer.lastRead.Store(int64(c.h.elapsed())) // the handshake or the previous read has received bytes
+		// Record that the peer is alive: either the handshake or the previous Read has just received bytes.
+		c.peer.lastReadAt.Store(int64(c.h.elapsed()))
 		n, err := c.net.Read(buf[end:])
 		end += n
 		if err != nil && n == 0 {
@@ -447,17 +453,17 @@ func (c *conn) readFrames() error {
 
 // credit implements flow control: it limits the frames and bytes from one connection that may be queued in lanes.
 type credit struct {
-	mu            sync.Mutex
-	available     sync.Cond
-	frames, bytes int
-	ended         bool
-	readerWaiting bool
-	resumeFrames  int
+	mu                sync.Mutex
+	available         sync.Cond
+	frames, bytes     int
+	closed            bool
+	readerWaiting     bool
+	minFramesToResume int
 }
 
 func (k *credit) init(frames, bytes int) {
 	k.available.L = &k.mu
-	k.frames, k.bytes, k.resumeFrames = frames, bytes, frames/2
+	k.frames, k.bytes, k.minFramesToResume = frames, bytes, frames/2
 }
 
 // take waits until some credit is available and deducts the given amounts, which may overdraw it. It returns false if
@@ -466,7 +472,7 @@ func (k *credit) take(frames, bytes int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for k.frames <= 0 || k.bytes <= 0 {
-		if k.ended {
+		if k.closed {
 			return false
 		}
 		k.readerWaiting = true
@@ -482,7 +488,7 @@ func (k *credit) refund(frames, bytes int) {
 	k.mu.Lock()
 	k.frames += frames
 	k.bytes += bytes
-	wake := k.readerWaiting && k.frames >= k.resumeFrames && k.bytes > 0
+	wake := k.readerWaiting && k.frames >= k.minFramesToResume && k.bytes > 0
 	if wake {
 		k.readerWaiting = false
 	}
@@ -492,7 +498,8 @@ func (k *credit) refund(frames, bytes int) {
 	}
 }
 
-// pendingRefund accumulates the credit that a lane must return for consecutive items from the same connection.
+// pendingRefund accumulates the flow-control credit of consecutive messages from one connection, so that a lane can
+// return the credit in one step.
 type pendingRefund struct {
 	credit        *credit
 	frames, bytes int
@@ -519,7 +526,7 @@ func (d *pendingRefund) flush() {
 
 func (k *credit) end() {
 	k.mu.Lock()
-	k.ended = true
+	k.closed = true
 	k.mu.Unlock()
 	k.available.Signal()
 }

@@ -37,19 +37,20 @@ func (h *Host) rotate(c *conn) {
 		case <-c.closedCh:
 			return
 		}
-		if !c.supportsFinal {
+		if !c.supportsFinalFrame {
 			c.close(errMaxAge)
 			return
 		}
 		next, err := h.connect(c.peer, c.class, true)
 		if err == nil {
-			if !c.peer.links[c.class].requestFinal(c, next) {
+			if !c.peer.links[c.class].requestFinalFrame(c, next) {
 				next.close(errReplaced)
 				h.conns.remove(next)
 			}
 			return
 		}
-		// The peer may have stopped accepting this process. In that case the peer will also close the old connection.
+		// Keep the old connection and retry. If the peer no longer accepts this process, the peer itself will close the old
+		// connection.
 		if !failed {
 			h.logger.Info("cannot open a replacement connection yet", "peer", c.peer.member.String(), "class", c.class.String(), "error", err)
 		}
@@ -61,37 +62,37 @@ func (h *Host) rotate(c *conn) {
 // once.
 func withJitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// requestFinal asks the writer to send the final frame on c and switch to the connection next, which is nil if the peer
-// opens the successor. requestFinal returns false if the link no longer uses c.
-func (k *link) requestFinal(c, next *conn) bool {
+// requestFinalFrame asks the writer to send the final frame on c and switch to the connection next, which is nil if the
+// peer opens the successor. requestFinalFrame returns false if the link no longer uses c.
+func (k *link) requestFinalFrame(c, next *conn) bool {
 	k.mu.Lock()
-	ok := k.conn == c && !k.ended
+	ok := k.conn == c && !k.stopped
 	if ok {
-		c.finalDue, c.successor = true, next
+		c.finalFrameDue, c.successor = true, next
 	}
 	k.mu.Unlock()
 	k.wakeWriter()
 	return ok
 }
 
-// onFinalSent switches the link to c's successor after the final frame has been written.
-func (k *link) onFinalSent(c *conn) {
+// onFinalFrameSent switches the link to c's successor after the final frame has been written.
+func (k *link) onFinalFrameSent(c *conn) {
 	k.mu.Lock()
-	c.finalSent = true
+	c.finalFrameSent = true
 	if k.conn == c {
 		k.conn = c.successor
 	}
 	k.mu.Unlock()
-	close(c.finalWritten)
+	close(c.finalFrameWritten)
 }
 
-// answerFinal replies to the dialling side's final frame, and waits for that side to close the connection.
-func (c *conn) answerFinal() error {
-	if !c.peer.links[c.class].requestFinal(c, nil) {
+// answerFinalFrame replies to the dialling side's final frame, and waits for that side to close the connection.
+func (c *conn) answerFinalFrame() error {
+	if !c.peer.links[c.class].requestFinalFrame(c, nil) {
 		return errReplaced
 	}
 	select {
-	case <-c.finalWritten:
+	case <-c.finalFrameWritten:
 	case <-c.closedCh:
 		return errReplaced
 	}
@@ -111,7 +112,7 @@ func (c *conn) answerFinal() error {
 }
 
 // unblockSuccessor allows the connection's successor to take over.
-func (c *conn) unblockSuccessor() { c.releaseOnce.Do(func() { close(c.released) }) }
+func (c *conn) unblockSuccessor() { c.unblockOnce.Do(func() { close(c.successorUnblocked) }) }
 
 // awaitPredecessor blocks a replacement connection until its predecessor is drained. It returns false if c must be
 // closed.
@@ -126,7 +127,7 @@ func (h *Host) awaitPredecessor(p *peer, c *conn) bool {
 	if before == nil {
 		return true
 	}
-	if !h.holdConn(p, c.class, before.released) {
+	if !h.blockConnUntil(p, c.class, before.successorUnblocked) {
 		return false
 	}
 	k.mu.Lock()

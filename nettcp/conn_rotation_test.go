@@ -77,14 +77,14 @@ func TestInboundConnectionsCloseAtMaxAge(t *testing.T) {
 // Older releases lack controlFinal and omit the hello's flag byte. Connections to such releases cannot be rotated, so
 // they are closed and reopened. The protocol tolerates the resulting message loss.
 func TestConnectionsToOlderReleases(t *testing.T) {
-	x := hello{versions: Versions{1, 1}, schemaHashes: []uint64{1}, supportsFinal: true, isReplacement: true}
+	x := hello{versions: Versions{1, 1}, schemaHashes: []uint64{1}, supportsFinalFrame: true, isReplacement: true}
 	b := x.append(nil)[6:]
 	got, err := parseHello(b)
 	require.NoError(t, err)
-	require.True(t, got.supportsFinal && got.isReplacement)
+	require.True(t, got.supportsFinalFrame && got.isReplacement)
 	got, err = parseHello(b[:len(b)-1])
 	require.NoError(t, err)
-	require.False(t, got.supportsFinal || got.isReplacement)
+	require.False(t, got.supportsFinalFrame || got.isReplacement)
 
 	c := newCluster(t, 4, nil, 4, 4)
 	short := func(cfg *Config) { cfg.Limits.Life = time.Second }

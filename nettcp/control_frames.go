@@ -35,15 +35,17 @@ func appendGap(dst []byte, lost uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendControl(dst, controlGap, 8), lost)
 }
 
-// appendStatus appends control frames with the watermark (durable log position) and the height (executed requests), if
-// the peer is a replica and is due an update. The writer calls it after dequeuing the messages that will follow. The
-// log records on which those messages depend are durable by then, so the watermark covers those records.
+// appendStatus appends control frames that tell a peer replica this replica's watermark (durable log position) and
+// height (executed requests), if an update is due.
+//
+// The writer must call it after dequeuing the next messages. A message is queued only once its log records are durable,
+// so the watermark then covers all those messages.
 func (k *link) appendStatus(buf []byte, c *conn) []byte {
 	if !k.peer.member.First.IsReplica() || k.peer.local {
 		return buf
 	}
-	if m := k.h.watermarks.own.Load(); m != nil && m.durableLSN != c.sentRecord {
-		c.sentRecord = m.durableLSN
+	if m := k.h.watermarks.own.Load(); m != nil && m.durableLSN != c.sentLSN {
+		c.sentLSN = m.durableLSN
 		buf = m.append(appendControl(buf, controlWatermark, watermarkSize))
 	}
 	if f := k.h.cfg.Height; f != nil && k.class == protocols.ClassOrder {
@@ -76,7 +78,7 @@ func (c *conn) onControlFrame(b []byte) error {
 	}
 	switch kind {
 	case controlGap:
-		c.h.counters.gaps.Add(1)
+		c.h.counters.reportedGaps.Add(1)
 		c.reportGap(max(binary.BigEndian.Uint64(b), 1))
 	case controlWatermark:
 		c.h.watermarks.update(c.peer.member.First, parseWatermark(b))

@@ -22,10 +22,10 @@ type Controller struct {
 	becameIdle sync.Cond
 	// workInProgress counts messages in transit between lanes, items in inboxes, and outputs that wait for the disk. A
 	// unit of work is subtracted only after the work that it causes has been added, so 0 means that all hosts are idle.
-	workInProgress int
-	now            protocols.Time
-	held           []*Delivery
-	lanes          []*lane
+	workInProgress    int
+	now               protocols.Time
+	pendingDeliveries []*Delivery
+	lanes             []*lane
 }
 
 // NewController returns a Controller, which several hosts can share through Config.Control.
@@ -77,8 +77,8 @@ func (c *Controller) Settle(ctx context.Context) error {
 func (c *Controller) Take() []*Delivery {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list := c.held
-	c.held = nil
+	list := c.pendingDeliveries
+	c.pendingDeliveries = nil
 	slices.SortStableFunc(list, func(a, b *Delivery) int {
 		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To), cmp.Compare(a.Type.Class, b.Type.Class))
 	})
@@ -149,8 +149,8 @@ func (c *Controller) adjustWorkCount(n int) {
 	}
 }
 
-// hold stores the messages received for a lane until the test takes them.
-func (c *Controller) hold(l *lane, queue int, its []item) {
+// interceptMessages stores the messages received for a lane until the test takes them.
+func (c *Controller) interceptMessages(l *lane, queue int, its []item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, it := range its {
@@ -158,7 +158,7 @@ func (c *Controller) hold(l *lane, queue int, its []item) {
 		if l.pool != nil {
 			to = l.pool.spec.First + protocols.NodeID(it.nodeIndex)
 		}
-		c.held = append(c.held, &Delivery{From: it.from, To: to, Path: it.path, Type: it.msgType, Message: it.msg, lane: l, queue: queue, item: it})
+		c.pendingDeliveries = append(c.pendingDeliveries, &Delivery{From: it.from, To: to, Path: it.path, Type: it.msgType, Message: it.msg, lane: l, queue: queue, item: it})
 	}
 	if c.workInProgress -= len(its); c.workInProgress == 0 {
 		c.becameIdle.Broadcast()

@@ -39,16 +39,17 @@ func (c *credentials) onlyAddsCAsTo(old *credentials) bool {
 	return c.ownCert.Equal(old.ownCert) && len(c.authorities) > n && slices.EqualFunc(c.authorities[:n], old.authorities, (*x509.Certificate).Equal)
 }
 
-// validationTime returns the time against which certificates are validated. It may be later than the wall clock, so
+// certValidationTime returns the time against which certificates are validated. It may be later than the wall clock, so
 // that a machine that boots with an old date does not reject all its peers. Moving the time forward is safe: keys are
 // pinned in the directory, so a certificate's NotBefore adds no protection.
-func (h *Host) validationTime() time.Time {
+func (h *Host) certValidationTime() time.Time {
 	now := h.clock()
 	if now.Before(h.cfg.Since) {
 		now = h.cfg.Since
 	}
 	now = now.Add(-h.cfg.Back)
-	if c := h.credentials.Load(); c != nil && now.Before(c.ownCert.NotBefore) { // no certificate predates the cluster
+	// The real time cannot be earlier than the start of this process's own certificate.
+	if c := h.credentials.Load(); c != nil && now.Before(c.ownCert.NotBefore) {
 		now = c.ownCert.NotBefore
 	}
 	return now
@@ -69,7 +70,7 @@ func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) err
 	if err != nil {
 		return fmt.Errorf("nettcp: %w", err)
 	}
-	if _, err := own.Verify(x509.VerifyOptions{Roots: c.caPool, DNSName: serverName, CurrentTime: h.validationTime()}); err != nil && !c.onlyAddsCAsTo(h.credentials.Load()) {
+	if _, err := own.Verify(x509.VerifyOptions{Roots: c.caPool, DNSName: serverName, CurrentTime: h.certValidationTime()}); err != nil && !c.onlyAddsCAsTo(h.credentials.Load()) {
 		return fmt.Errorf("nettcp: peers would reject the certificate: %w", err)
 	}
 	h.credentials.Store(c)
@@ -88,7 +89,7 @@ func (h *Host) tlsConfig(verified func(*Member)) *tls.Config {
 	c := h.credentials.Load()
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
-		Time:         h.validationTime,
+		Time:         h.certValidationTime,
 		Certificates: []tls.Certificate{c.chain},
 		RootCAs:      c.caPool, ClientCAs: c.caPool, ServerName: serverName, ClientAuth: tls.RequireAndVerifyClientCert,
 		// A leaf has no reliable clock, so it skips standard verification, which checks dates. This is safe because a leaf
@@ -97,7 +98,7 @@ func (h *Host) tlsConfig(verified func(*Member)) *tls.Config {
 		// Disable session tickets, because they would admit a peer based on an earlier handshake.
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if s.NegotiatedProtocol == epochsProtocol {
+			if s.NegotiatedProtocol == epochExchangeProtocol {
 				return nil
 			}
 			key, _ := s.PeerCertificates[0].PublicKey.(ed25519.PublicKey)

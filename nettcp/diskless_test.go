@@ -17,12 +17,12 @@ import (
 // stalledApp is an application whose snapshot encoding blocks until the channel resume is closed.
 type stalledApp struct {
 	protocols.Application
-	views  *atomic.Int64
-	resume chan struct{}
+	viewCount *atomic.Int64
+	resume    chan struct{}
 }
 
 func (a stalledApp) Snapshot(w io.Writer) error {
-	a.views.Add(1)
+	a.viewCount.Add(1)
 	return view.Write(w, 8<<20, func(io.Writer) error {
 		<-a.resume
 		return nil

@@ -35,7 +35,7 @@ var (
 )
 
 func newEnv(l *lane, sub int32, self protocols.NodeID, keys auth.Keys, path string) *env {
-	return &env{lane: l, nodeIndex: sub, self: self, path: path, keys: keys, auth: auth.New(keys, path, l.charge).Remember(&l.h.signatureCache)}
+	return &env{lane: l, nodeIndex: sub, self: self, path: path, keys: keys, auth: auth.New(keys, path, l.countCryptoOp).Remember(&l.h.signatureCache)}
 }
 
 func (e *env) Self() protocols.NodeID { return e.self }
@@ -114,7 +114,7 @@ func (e *env) sendSelf(m protocols.WireMessage) {
 		}
 		to = e.lane.nodeLanes[i]
 	}
-	e.lane.dispatchOrHold(output{lane: to, post: item{kind: itemMessage, nodeIndex: e.nodeIndex, from: e.self, fromLane: int32(e.lane.idx), size: int32(size), path: e.path, msgType: mt, msg: m}})
+	e.lane.dispatchOrHold(output{lane: to, localItem: item{kind: itemMessage, nodeIndex: e.nodeIndex, from: e.self, fromLane: int32(e.lane.idx), size: int32(size), path: e.path, msgType: mt, msg: m}})
 }
 
 func (e *env) Post(lane int, m protocols.Message) {
@@ -122,7 +122,7 @@ func (e *env) Post(lane int, m protocols.Message) {
 	if lane < 0 || lane >= len(lanes) {
 		e.lane.panicf("node %d posts to lane %d; it has lanes 0 to %d", e.self, lane, len(lanes)-1)
 	}
-	e.lane.dispatchOrHold(output{lane: lanes[lane], post: item{kind: itemLocal, nodeIndex: e.nodeIndex, from: e.self, fromLane: int32(e.lane.idx), path: e.path, msg: m}})
+	e.lane.dispatchOrHold(output{lane: lanes[lane], localItem: item{kind: itemLocal, nodeIndex: e.nodeIndex, from: e.self, fromLane: int32(e.lane.idx), path: e.path, msg: m}})
 }
 
 func (e *env) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
@@ -149,7 +149,8 @@ func (e *env) NewState() protocols.State {
 func (e *env) logRecord(m protocols.WireMessage, kind wal.Kind) {
 	if e.lane.h.log == nil || !e.self.IsReplica() {
 		if x, ok := m.(protocols.StateHolder); ok && x.Held() != nil {
-			_, _ = x.Held().ReadAt(nil, 0) // an empty read finishes the writing; a logged state must be complete
+			// Logging a snapshot must complete it, even without a disk. An empty read has that effect.
+			_, _ = x.Held().ReadAt(nil, 0)
 		}
 		return // clients and agents have no disk
 	}
@@ -196,7 +197,7 @@ func (e *env) Emit(ev protocols.Event) {
 	}
 	if r := e.lane.h.requestTimes; r != nil && ev.Kind == protocols.EventExecuted && e.self.IsReplica() {
 		if came, ok := r.takeArrival(protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}); ok {
-			e.lane.executedInTurn = append(e.lane.executedInTurn, executedRequest{came, e.lane.awaitedLSN})
+			e.lane.justExecutedRequests = append(e.lane.justExecutedRequests, executedRequest{came, e.lane.awaitedLSN})
 		}
 	}
 	if f := e.lane.h.cfg.Observer; f != nil {

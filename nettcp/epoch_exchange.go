@@ -13,11 +13,13 @@ import (
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
 )
 
-// Epochs lets two processes exchange membership changes when they cannot establish an ordinary connection. A replica
-// that has missed changes rejects the new keys. It may also know too few current members to have its log confirmed
-// (Config.Confirm). A host therefore periodically offers an exchange to every member that it is not connected to. The
-// exchange needs only a certificate from the cluster's CA, because membership proofs authenticate themselves. The
-// methods must be safe for concurrent use.
+// Epochs lets two processes exchange membership changes when they cannot establish an ordinary connection. Its methods
+// must be safe for concurrent use.
+//
+// A replica that has missed membership changes may be unable to connect for two reasons. It rejects the keys of new
+// members, and it may know fewer current members than Config.Confirm requires. A host therefore periodically offers an
+// exchange to every member that it is not connected to. The exchange needs only a certificate from the cluster's CA,
+// because membership proofs authenticate themselves.
 type Epochs interface {
 	// Current returns the number of the last known epoch.
 	Current() uint64
@@ -28,31 +30,31 @@ type Epochs interface {
 }
 
 const (
-	epochsProtocol     = "edgebft-epochs/1" // ALPN name
-	maxEpochProofBytes = 8 << 20
-	exchangeTimeout    = time.Minute
-	minExchangePause   = 2 * time.Second
-	maxExchangePause   = 30 * time.Second
+	epochExchangeProtocol = "edgebft-epochs/1" // ALPN name
+	maxEpochProofBytes    = 8 << 20
+	exchangeTimeout       = time.Minute
+	minExchangePause      = 2 * time.Second
+	maxExchangePause      = 30 * time.Second
 )
 
 // epochExchanges limits the concurrency and rate of epoch exchanges per peer. Peers are identified by public key.
 type epochExchanges struct {
 	inboundKeys sync.Map // public keys of the peers with an inbound exchange in progress
 
-	mu          sync.Mutex
-	clockOrigin time.Time
-	repeats     backoff.Repeats[string]
+	mu           sync.Mutex
+	clockOrigin  time.Time
+	retryBackoff backoff.Repeats[string]
 }
 
-// allowProof reports whether a proof of membership changes may be sent to or read from a peer now. It applies a backoff
-// to repeated exchanges in which neither side's epoch advances.
-func (h *Host) allowProof(t *tls.Conn, own, other uint64) bool {
+// allowEpochProof reports whether a proof of membership changes may be sent to or read from a peer now. It applies a
+// backoff to repeated exchanges in which neither side's epoch advances.
+func (h *Host) allowEpochProof(t *tls.Conn, own, other uint64) bool {
 	x, peer := &h.epochExchanges, t.ConnectionState().PeerCertificates[0]
 	x.mu.Lock()
 	if x.clockOrigin.IsZero() {
 		x.clockOrigin = time.Now()
 	}
-	ok, warn := x.repeats.Allow(time.Since(x.clockOrigin), string(peer.RawSubjectPublicKeyInfo), own+min(own, other))
+	ok, warn := x.retryBackoff.Allow(time.Since(x.clockOrigin), string(peer.RawSubjectPublicKeyInfo), own+min(own, other))
 	x.mu.Unlock()
 	if !ok {
 		h.counters.refused.Add(1)
@@ -64,9 +66,9 @@ func (h *Host) allowProof(t *tls.Conn, own, other uint64) bool {
 	return ok
 }
 
-// offerEpochs periodically attempts an epoch exchange with replica p while p is not connected. It runs until the host
-// stops or p leaves the cluster.
-func (h *Host) offerEpochs(p *peer) {
+// offerEpochExchanges periodically attempts an epoch exchange with replica p while p is not connected. It runs until
+// the host stops or p leaves the cluster.
+func (h *Host) offerEpochExchanges(p *peer) {
 	for pause := minExchangePause; p.membership.Load() == peerActive; {
 		if !h.sleep(pause) {
 			return
@@ -91,8 +93,8 @@ func (h *Host) dialEpochExchange(m *Member) bool {
 	defer h.conns.remove(raw)
 	defer raw.Close()
 	cfg := h.tlsConfig(func(*Member) {})
-	cfg.NextProtos = []string{epochsProtocol}
-	if t := tls.Client(raw, cfg); t.HandshakeContext(ctx) == nil && t.ConnectionState().NegotiatedProtocol == epochsProtocol {
+	cfg.NextProtos = []string{epochExchangeProtocol}
+	if t := tls.Client(raw, cfg); t.HandshakeContext(ctx) == nil && t.ConnectionState().NegotiatedProtocol == epochExchangeProtocol {
 		h.exchangeEpochs(t)
 	}
 	return true
@@ -116,7 +118,7 @@ func (h *Host) exchangeEpochs(t *tls.Conn) {
 	if t.SetDeadline(time.Now().Add(exchangeTimeout)) != nil || binary.Write(t, binary.BigEndian, own) != nil || binary.Read(t, binary.BigEndian, &other) != nil {
 		return
 	}
-	if own == other || !h.allowProof(t, own, other) {
+	if own == other || !h.allowEpochProof(t, own, other) {
 		return
 	}
 	if own > other {

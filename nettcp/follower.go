@@ -17,8 +17,9 @@ import (
 // mesh, in which the higher id dials. A leaf dials a relay when it has a message for that relay, and closes the
 // connection after 10 s without traffic. Messages for an unreachable relay are dropped.
 type Follower struct {
-	// Leaf is set for a process that neither listens nor sends to replicas. It authenticates relays only by their keys
-	// in the directory, so it needs no clock. The directory must list the leaf itself.
+	// Leaf marks a process that accepts no connections and sends no messages to replicas. A leaf authenticates relays
+	// only by their keys in the directory, and ignores certificate dates, so it needs no clock. The directory must list
+	// the leaf itself.
 	Leaf bool
 	// Guest, if set, decides whether a relay admits a client that has a certificate from the cluster's CA but is not in
 	// the directory. The error is sent to the client. Guest is called for each connection, and by Host.SetClients for
@@ -48,9 +49,9 @@ func (h *Host) isRelay(m *Member) bool {
 	return h.cfg.Follower != nil && m != nil && m.First.IsClient() && m.Address != "" && m.First != h.self.First
 }
 
-// dialLowerRelays dials the relays with lower ids. The caller holds h.mu.
-func (h *Host) dialLowerRelays() {
-	if h.isLeaf() || h.startupPhase < phaseConnecting || h.stop.IsSet() {
+// dialRelaysWithLowerIDs dials the relays with lower ids. The caller holds h.mu.
+func (h *Host) dialRelaysWithLowerIDs() {
+	if h.isLeaf() || h.startupPhase < phaseConnecting || h.stopSignal.IsSet() {
 		return
 	}
 	clients := h.clientDirectory.Load().Clients
@@ -66,7 +67,7 @@ func (h *Host) dialOnDemand(to protocols.NodeID, class protocols.Class) *link {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := h.member(to)
-	if !h.isRelay(m) || class != protocols.ClassClient || h.stop.IsSet() {
+	if !h.isRelay(m) || class != protocols.ClassClient || h.stopSignal.IsSet() {
 		return nil
 	}
 	p := h.clients[m.First]
@@ -84,7 +85,7 @@ func (h *Host) closeWhenIdle(p *peer) {
 			return
 		}
 		k.mu.Lock()
-		wait = timeout - h.elapsed().Sub(max(k.writes.firstQueuedAt, protocols.Time(p.lastRead.Load())))
+		wait = timeout - h.elapsed().Sub(max(k.writes.firstQueuedAt, protocols.Time(p.lastReadAt.Load())))
 		k.mu.Unlock()
 	}
 	h.mu.Lock()
@@ -97,14 +98,14 @@ func (h *Host) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
-	case <-h.stop.Done():
+	case <-h.stopSignal.Done():
 		return false
 	}
 }
 
-// seekEpochs polls for later epochs while this leaf is connected to no relay, because its known relays may have been
-// replaced. Each attempt asks one relay and, if that yields nothing new, one replica.
-func (h *Host) seekEpochs() {
+// pollForNewEpochs asks for membership changes while this leaf follower is connected to no relay, because the relays
+// that it knows may have been replaced. Each attempt asks one relay and, if that yields nothing new, one replica.
+func (h *Host) pollForNewEpochs() {
 	for pause, turn := minExchangePause, rand.N(1<<16); h.sleep(withJitter(pause)); turn++ {
 		h.mu.RLock()
 		connected := slices.ContainsFunc(h.clientList, (*peer).isConnected)

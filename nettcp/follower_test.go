@@ -25,9 +25,9 @@ const (
 	leaf0  = protocols.NodeID(1 << 29)
 )
 
-// followerTypes declares two message types: a Request with a MAC, and a Reply without a MAC. The Reply does not exist
-// in version 1 of the wire protocol.
-var followerTypes = []protocols.MessageType{
+// followerMessageTypes declares two message types: a Request with a MAC, and a Reply without a MAC. The Reply does not
+// exist in version 1 of the wire protocol.
+var followerMessageTypes = []protocols.MessageType{
 	{
 		Tag: protocols.TagRequest, Name: "SEALED", Class: protocols.ClassClient, Seal: protocols.SealMAC,
 		New: func() protocols.WireMessage { return new(protocols.Request) },
@@ -110,7 +110,7 @@ func newRelayCluster(t *testing.T) *cluster {
 // startFollower starts a relay that admits all guests, or a leaf.
 func (c *cluster) startFollower(id protocols.NodeID, change ...func(*Config)) *endpoint {
 	e, cfg, dir := &endpoint{mailbox: newMailbox()}, c.hostConfig(id), *c.dir
-	cfg.Directory, cfg.Table = &dir, protocols.NewMessageTable(followerTypes)
+	cfg.Directory, cfg.Table = &dir, protocols.NewMessageTable(followerMessageTypes)
 	cfg.Logger, cfg.Limits.Handshake = slog.New(slog.NewTextHandler(e, nil)), testenv.Hang
 	cfg.Follower = &Follower{Guest: func(protocols.NodeID) error { return nil }}
 	dir.Clients = append([]Member(nil), dir.Clients...)
@@ -255,7 +255,7 @@ func TestRelayBoundsTheQueueOfAGuest(t *testing.T) {
 	relay := c.startFollower(relay0)
 	k := newPeer(relay.Host, &Member{First: leaf0, Count: 1}).links[protocols.ClassClient]
 	for range 10 {
-		k.add(&payload{msgType: &followerTypes[1], body: make([]byte, 255<<10)}, leaf0)
+		k.add(&payload{msgType: &followerMessageTypes[1], body: make([]byte, 255<<10)}, leaf0)
 	}
 	require.Len(t, k.queue, 8)
 }
@@ -324,7 +324,7 @@ func (c *cluster) startMailboxReplica(speaks Versions, types []protocols.Message
 
 func TestVersion1ReplicaStaysConnectedToRelay(t *testing.T) {
 	c := newRelayCluster(t)
-	h, replica, agent := c.startMailboxReplica(Versions{1, 1}, followerTypes[:1])
+	h, replica, agent := c.startMailboxReplica(Versions{1, 1}, followerMessageTypes[:1])
 	relay := c.startFollower(relay0)
 	relay.send(protocols.FirstAgent, new(protocols.Reply))
 	relay.send(0, new(protocols.Request))
@@ -334,7 +334,7 @@ func TestVersion1ReplicaStaysConnectedToRelay(t *testing.T) {
 }
 
 func TestAgentReachesItsOwnReplica(t *testing.T) {
-	h, replica, agent := newRelayCluster(t).startMailboxReplica(Speaks, followerTypes)
+	h, replica, agent := newRelayCluster(t).startMailboxReplica(Speaks, followerMessageTypes)
 	for l, to := range map[*lane]protocols.NodeID{h.agents[0].lane: 0, h.replica.lanes[0]: protocols.FirstAgent} {
 		l.push(queueLocal, item{kind: itemCall, call: func() { l.wrappedEnv.Send(to, new(protocols.Request)) }})
 	}

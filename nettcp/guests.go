@@ -45,7 +45,8 @@ func (h *Host) admitsGuests() bool { return h.cfg.Follower != nil && h.cfg.Follo
 // members of the directory, guests have no keys for authenticating messages.
 func (h *Host) isGuest(m *Member) bool { return h.admitsGuests() && m.Public == (auth.Public{}) }
 
-// guestOf returns a Member for the client that a verified certificate names, or nil if that client cannot be a guest.
+// guestOf returns a Member for a guest: a client that has a verified certificate but is not in the directory. It
+// returns nil if the certificate names no such client, or if the host admits no guests.
 func (h *Host) guestOf(c *x509.Certificate) *Member {
 	key, _ := c.PublicKey.(ed25519.PublicKey)
 	number, named := strings.CutPrefix(c.Subject.CommonName, "node ")

@@ -36,8 +36,8 @@ func (v Versions) String() string {
 	return fmt.Sprintf("versions %d to %d", v.Oldest, v.Newest)
 }
 
-// newestCommon returns the newest version in both ranges, or 0 if they do not overlap.
-func (v Versions) newestCommon(w Versions) uint16 {
+// newestCommonVersion returns the newest version in both ranges, or 0 if they do not overlap.
+func (v Versions) newestCommonVersion(w Versions) uint16 {
 	if n := min(v.Newest, w.Newest); n >= max(v.Oldest, w.Oldest) {
 		return n
 	}
@@ -74,16 +74,16 @@ type hello struct {
 	schemaHashes []uint64
 	// refusal is the reason for refusing the connection, or "" if it is accepted.
 	refusal string
-	// supportsFinal and supportsBundles are true if the sender understands controlFinal and controlBundle, respectively.
-	// isReplacement is true if this connection replaces a connection that is still open.
-	supportsFinal, isReplacement, supportsBundles bool
+	// supportsFinalFrame and supportsBundles are true if the sender understands controlFinal and controlBundle,
+	// respectively. isReplacement is true if this connection replaces a connection that is still open.
+	supportsFinalFrame, isReplacement, supportsBundles bool
 }
 
-// Bits of the flag byte that follows the refusal. If a release omits the byte, all flags are false.
+// Bits of the flag byte at the end of a hello. Older releases omit that byte, which means that all flags are false.
 const (
-	flagFinal = 1 << iota
-	flagReplaces
-	flagBundles
+	flagSupportsFinalFrame = 1 << iota
+	flagIsReplacement
+	flagSupportsBundles
 )
 
 func (x *hello) append(dst []byte) []byte {
@@ -107,14 +107,14 @@ func (x *hello) append(dst []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(len(refusal)))
 	b = append(b, refusal...)
 	flags := byte(0)
-	if x.supportsFinal {
-		flags |= flagFinal
+	if x.supportsFinalFrame {
+		flags |= flagSupportsFinalFrame
 	}
 	if x.isReplacement {
-		flags |= flagReplaces
+		flags |= flagIsReplacement
 	}
 	if x.supportsBundles {
-		flags |= flagBundles
+		flags |= flagSupportsBundles
 	}
 	b = append(b, flags)
 	dst = append(dst, helloMagic...)
@@ -156,14 +156,14 @@ func parseHello(b []byte) (x hello, err error) {
 	}
 	x.refusal = string(b[2 : 2+n])
 	if b = b[2+n:]; len(b) > 0 {
-		x.supportsFinal, x.isReplacement, x.supportsBundles = b[0]&flagFinal != 0, b[0]&flagReplaces != 0, b[0]&flagBundles != 0
+		x.supportsFinalFrame, x.isReplacement, x.supportsBundles = b[0]&flagSupportsFinalFrame != 0, b[0]&flagIsReplacement != 0, b[0]&flagSupportsBundles != 0
 	}
 	return x, nil
 }
 
-// schemaOf returns a hash of all message types of a version, which must match at both ends of a connection. It hashes
+// schemaHash returns a hash of all message types of a version, which must match at both ends of a connection. It hashes
 // the encoding of each empty message to capture the number and types of its fields.
-func schemaOf(t *protocols.MessageTable, version uint16) uint64 {
+func schemaHash(t *protocols.MessageTable, version uint16) uint64 {
 	f := fnv.New64a()
 	for _, mt := range t.Types() {
 		if mt.Record || mt.Since > version {
@@ -180,13 +180,13 @@ func (h *Host) helloFor(to *peer, class byte) hello {
 	x := hello{
 		versions: h.versions, member: uint64(h.self.First), cluster: h.cfg.Directory.Cluster, class: class,
 		firstNode: h.self.First, nodeCount: uint32(h.self.Count), startTime: h.createdAt.UnixNano(), nonce: h.nonce, schemaHashes: h.schemaHashes,
-		supportsFinal: !h.cfg.legacyHello, supportsBundles: !h.cfg.legacyHello,
+		supportsFinalFrame: !h.cfg.legacyHello, supportsBundles: !h.cfg.legacyHello,
 	}
 	if st := h.cfg.Storage; st != nil {
 		x.genesis = st.Genesis
 	}
 	if to != nil {
-		x.receiverWatermark = h.watermarks.storedFor(to.member.First)
+		x.receiverWatermark = h.watermarks.watermarkOf(to.member.First)
 	}
 	return x
 }
@@ -196,7 +196,7 @@ func (h *Host) checkHello(x *hello, m *Member) string {
 	if x.cluster != h.cfg.Directory.Cluster {
 		return fmt.Sprintf("it belongs to cluster %d, this is cluster %d", x.cluster, h.cfg.Directory.Cluster)
 	}
-	version := h.versions.newestCommon(x.versions)
+	version := h.versions.newestCommonVersion(x.versions)
 	switch {
 	case version == 0:
 		return fmt.Sprintf("it supports %v, this process supports %v: upgrade to an intermediate release first", x.versions, h.versions)
@@ -319,13 +319,13 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 	var m *Member
 	cfg := h.tlsConfig(func(x *Member) { m = x })
 	if h.cfg.Epochs != nil {
-		cfg.NextProtos = []string{epochsProtocol}
+		cfg.NextProtos = []string{epochExchangeProtocol}
 	}
 	t := tls.Server(sockets.Direct(raw), cfg)
 	if err := t.HandshakeContext(ctx); err != nil {
 		return nil, nil, err.Error()
 	}
-	if t.ConnectionState().NegotiatedProtocol == epochsProtocol {
+	if t.ConnectionState().NegotiatedProtocol == epochExchangeProtocol {
 		h.acceptEpochExchange(t)
 		return nil, nil, ""
 	}
@@ -371,7 +371,7 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 		h.unregisterConn(p, nil)
 		return nil, nil, err.Error()
 	}
-	c.nonce, c.inbound, c.supportsFinal, c.isReplacement, c.supportsBundles = x.nonce, true, x.supportsFinal, x.isReplacement, x.supportsBundles
-	c.version = h.versions.newestCommon(x.versions)
+	c.nonce, c.inbound, c.supportsFinalFrame, c.isReplacement, c.supportsBundles = x.nonce, true, x.supportsFinalFrame, x.isReplacement, x.supportsBundles
+	c.version = h.versions.newestCommonVersion(x.versions)
 	return c, p, ""
 }

@@ -52,7 +52,7 @@ func (p *peer) isSilent(now protocols.Time) bool {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.conn != nil && k.conn.version >= heartbeatVersion && now.Sub(protocols.Time(p.lastRead.Load())) > heartbeatTimeout
+	return k.conn != nil && k.conn.version >= heartbeatVersion && now.Sub(protocols.Time(p.lastReadAt.Load())) > heartbeatTimeout
 }
 
 // reportHeight sends the replica's number of executed requests to its peers, even on idle links. It does so within a
@@ -71,7 +71,7 @@ func (h *Host) reportHeight() {
 		case <-beat.C:
 			h.heartbeats.Add(1)
 			h.broadcastStatus()
-		case <-h.stop.Done():
+		case <-h.stopSignal.Done():
 			return
 		}
 	}

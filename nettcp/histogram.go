@@ -9,7 +9,7 @@ import (
 
 // DurationBounds are the upper bounds of the histogram buckets, in ascending order; the last bucket is unbounded. Each
 // bound is at most 1.5 times the previous one, which limits the error of a quantile.
-var DurationBounds = [numBounds]time.Duration{
+var DurationBounds = [numBucketBounds]time.Duration{
 	100e3, 150e3, 200e3, 300e3, 500e3, 700e3,
 	1e6, 1.5e6, 2e6, 3e6, 5e6, 7e6,
 	10e6, 15e6, 20e6, 30e6, 50e6, 70e6,
@@ -18,17 +18,17 @@ var DurationBounds = [numBounds]time.Duration{
 	10e9,
 }
 
-const numBounds = 31
+const numBucketBounds = 31
 
 // histogram is a lock-free histogram of durations. It is safe for concurrent use.
 type histogram struct {
-	buckets [numBounds + 1]atomic.Uint64
+	buckets [numBucketBounds + 1]atomic.Uint64
 	sum     atomic.Int64
 }
 
 // bucketOf returns the index of the bucket for a duration.
 func bucketOf(t time.Duration) int {
-	low, high := 0, numBounds
+	low, high := 0, numBucketBounds
 	for low < high {
 		if middle := (low + high) / 2; t > DurationBounds[middle] {
 			low = middle + 1
@@ -46,7 +46,7 @@ func (d *histogram) add(t time.Duration) {
 
 // Durations is a histogram snapshot: the count in each bucket and the sum of all durations.
 type Durations struct {
-	Classes [numBounds + 1]uint64
+	Classes [numBucketBounds + 1]uint64
 	Sum     time.Duration
 }
 

@@ -88,7 +88,8 @@ type Config struct {
 	Address func(replica protocols.NodeID) string
 	// Epochs, if set, lets the process catch up with reconfigurations that it has missed.
 	Epochs Epochs
-	// Follower, if set, makes a client process a relay or a leaf.
+	// Follower, if set, makes a client process a non-voting follower of the cluster: either a relay, which serves other
+	// followers, or a leaf, which only connects to relays.
 	Follower *Follower
 	// Storage holds a replica's write-ahead log. If it is nil, nothing is persisted.
 	Storage *Storage
@@ -110,9 +111,10 @@ type Config struct {
 	Limits Limits
 	// Clock is the wall clock; nil means the system clock.
 	Clock func() time.Time
-	// Since is a time known to be in the past, such as the build time. To validate certificates, the host takes the later
-	// of Since and the wall clock, and subtracts the duration Back. The result is never earlier than the start of this
-	// process's own certificate.
+	// Since and Back adjust the time at which certificates are validated. Since is a time known to be in the past, such
+	// as the build time; the host uses it if the wall clock shows an earlier time. Back is then subtracted, so that
+	// recently expired certificates still pass. The result is never earlier than the start of this process's own
+	// certificate.
 	Since time.Time
 	Back  time.Duration
 	// Logger receives the host's logs; nil means slog.Default.
@@ -159,23 +161,26 @@ type Host struct {
 	agents  []*agent
 	lanes   []*lane
 
-	durableLSN      atomic.Uint64
-	lostFileCleared atomic.Bool
-	firstLSN        atomic.Uint64 // the first record of this incarnation; 0 until one is logged
+	durableLSN            atomic.Uint64
+	diskLostMarkerCleared atomic.Bool
+	firstLSN              atomic.Uint64 // the first record of this incarnation; 0 until one is logged
 
-	watermarks       watermarks
-	nativePosition   atomic.Pointer[logPosition]    // a native replica's log position; nil if the host's log is used
-	earlyWatermarks  map[protocols.NodeID]watermark // received before the replica started; guarded by confirmMu
-	watermarkReports watermarkReports
-	replicaStarted   chan struct{} // closed when the replica has replayed its log and started
-	startingLanes    atomic.Int32  // number of lanes that are still starting
-	logConfirmed     latch
-	confirmMu        sync.Mutex          // serializes setting confirmed with checking watermarks
-	lossProven       bool                // a peer's watermark is beyond the log; guarded by confirmMu
+	watermarks watermarks
+	// the log position of a replica that manages its own log; nil if the host's log is used
+	nativeLogPosition atomic.Pointer[logPosition]
+	earlyWatermarks   map[protocols.NodeID]watermark // received before the replica started; guarded by logConfirmMu
+	watermarkReports  watermarkReports
+	replicaStarted    chan struct{} // closed when the replica has replayed its log and started
+	startingLanes     atomic.Int32  // number of lanes that are still starting
+	logConfirmed      latch
+	// prevents logConfirmed from being set while a peer's watermark is being checked
+	logConfirmMu sync.Mutex
+	// a peer has seen a position beyond the end of the local log; guarded by logConfirmMu
+	recordLossProven bool
 	failed           atomic.Bool         // the host cannot continue
 	storageClosed    atomic.Bool         // the storage was closed, or is about to be
 	verifierPool     *semaphore.Weighted // limits the verification workers
-	appChecks        appChecks
+	signatureChecks  signatureChecks
 	signatureCache   auth.Known // cache of valid signatures
 
 	peers           atomic.Pointer[[]*peer]       // by replica id; nil for this replica; changed under mu
@@ -184,19 +189,19 @@ type Host struct {
 	startupPhase    int                           // guarded by mu
 	mu              sync.RWMutex
 	clients         map[protocols.NodeID]*peer // connected client processes, by first id
-	clientList      []*peer                    // the values of the map above
+	clientList      []*peer                    // the values of the map clients
 	departedPeers   []*peer                    // departed replicas that are still dialled, oldest first
 
 	localLinks [protocols.NumClasses]*link // see localLink; guarded by mu
 
 	ctx        context.Context
 	cancel     context.CancelFunc
-	stop       latch
+	stopSignal latch
 	goroutines sync.WaitGroup
 	started    bool
 	notices    noticeThrottle
 	shaper     shaper
-	streams    *nativeStreamSet // used by native protocols; guarded by mu
+	streams    *nativeStreamSet // connections of protocols that have their own wire format; guarded by mu
 	conns      connSet
 
 	pendingConns   pendingConns
@@ -238,7 +243,7 @@ func New(cfg Config) (*Host, error) {
 		h.logger = slog.Default()
 	}
 	h.logger = h.logger.With("process", h.self.String())
-	h.counters.byType = newTypeCounts(cfg.Table, h.logger)
+	h.counters.sentByType = newTypeCounts(cfg.Table, h.logger)
 	h.verifierPool = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
 	h.pendingConns = pendingConns{conns: make(map[net.Conn]struct{}), limit: h.limits.Pending}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -252,9 +257,9 @@ func New(cfg Config) (*Host, error) {
 		h.versions = Speaks
 	}
 	for i := range int(h.versions.Newest) - int(h.versions.Oldest) + 1 {
-		schema := schemaOf(cfg.Table, h.versions.Oldest+uint16(i))
+		schema := schemaHash(cfg.Table, h.versions.Oldest+uint16(i))
 		if cfg.Directory.algorithms().Signatures == auth.Batch {
-			schema = ^schema // makes the handshake fail with peers that use another signature rule
+			schema = ^schema // invert the hash, so that the handshake fails with peers that do not use auth.Batch
 		}
 		h.schemaHashes = append(h.schemaHashes, schema)
 	}
@@ -337,7 +342,7 @@ func (h *Host) Start() (err error) {
 		}
 	}()
 	h.mu.Lock()
-	h.startupPhase = phaseWriting
+	h.startupPhase = phaseWritersStarted
 	for _, p := range h.replicaPeers() {
 		if p != nil {
 			p.startWriters(h)
@@ -364,7 +369,7 @@ func (h *Host) Start() (err error) {
 		h.watermarks.incarnation, h.watermarks.generation = uint64(h.storage.boot.Incarnation), h.storage.recovery.Birth
 		h.watermarks.restore(h.storage.recovery.Beside)
 		h.log, boot, records = h.storage.log, h.storage.boot, h.storage.recovery.Records
-		h.lostFileCleared.Store(boot.Kind != protocols.Wiped)
+		h.diskLostMarkerCleared.Store(boot.Kind != protocols.Wiped)
 		h.durableLSN.Store(h.log.Durable())
 		h.logger.Info("storage opened", "boot", boot.Kind.String(), "incarnation", boot.Incarnation, "log", h.storage.recovery.String())
 		h.storage.recovery.Records = nil // do not retain the whole log in memory
@@ -399,7 +404,7 @@ func (h *Host) Start() (err error) {
 			h.keepConnected(p)
 		}
 	}
-	h.dialLowerRelays()
+	h.dialRelaysWithLowerIDs()
 	h.mu.Unlock()
 	h.spawn(h.confirmLog)
 	if h.log != nil {
@@ -415,7 +420,7 @@ func (h *Host) Start() (err error) {
 	if !h.isLeaf() {
 		h.spawn(h.watchClock)
 	} else if h.cfg.Epochs != nil {
-		h.spawn(h.seekEpochs)
+		h.spawn(h.pollForNewEpochs)
 	}
 	return nil
 }
@@ -465,8 +470,9 @@ func (h *Host) ConnectedOf(replicas protocols.Group) int {
 	return n
 }
 
-// watermarkSyncSeconds is the interval at which the host of a native replica persists its peers' watermarks. Normally
-// watermarks are written along with the replica's records, but a native replica keeps those in its own log.
+// watermarkSyncSeconds is the interval at which the host persists its peers' watermarks if the replica is native, that
+// is, manages its own log. Normally the watermarks are written together with the replica's records. A native replica
+// writes no records to the host's log, so a timer is needed instead.
 const watermarkSyncSeconds = 60
 
 // flushPeriodically flushes the log every second, so that lazy records eventually become durable.
@@ -476,17 +482,17 @@ func (h *Host) flushPeriodically() {
 	for second := 1; ; second++ {
 		select {
 		case <-t.C:
-			if second%watermarkSyncSeconds == 0 && h.nativePosition.Load() != nil {
+			if second%watermarkSyncSeconds == 0 && h.nativeLogPosition.Load() != nil {
 				h.log.Note()
 			}
 			h.log.Flush()
-		case <-h.stop.Done():
+		case <-h.stopSignal.Done():
 			return
 		}
 	}
 }
 
-// owner returns the owner that this process's stored data must have.
+// owner returns the cluster, member and genesis to which this process's stored data must belong.
 func (h *Host) owner() dataOwner {
 	return dataOwner{cluster: h.cfg.Directory.Cluster, member: uint64(h.self.First), genesis: h.cfg.Storage.Genesis}
 }
@@ -510,10 +516,10 @@ func (h *Host) scrubPeriodically() {
 	for {
 		select {
 		case <-t.C:
-		case <-h.stop.Done():
+		case <-h.stopSignal.Done():
 			return
 		}
-		if err := h.log.Verify(scrubPause, h.stop.Done()); err != nil {
+		if err := h.log.Verify(scrubPause, h.stopSignal.Done()); err != nil {
 			h.logger.Error("the log of this running replica is corrupt: replace the disk and restart the replica without its data", "error", err)
 			h.reportCorruption("running")
 		}
@@ -591,17 +597,18 @@ func decodeRecord(mt *protocols.MessageType, body []byte) (protocols.WireMessage
 
 // onDurable releases the outputs that were waiting for records up to lsn.
 func (h *Host) onDurable(lsn uint64) {
-	// Publish before any dependent message can be sent.
-	if h.watermarks.own.Load() != nil && h.nativePosition.Load() == nil {
+	// Advance the watermark (the log position that is announced to peers) first. It must cover the new records before any
+	// message that depends on them is sent.
+	if h.watermarks.own.Load() != nil && h.nativeLogPosition.Load() == nil {
 		h.watermarks.publish(lsn)
 	}
 	h.durableLSN.Store(lsn)
-	if first := h.firstLSN.Load(); !h.lostFileCleared.Load() && first > 0 && first <= lsn {
-		if err := h.cfg.Storage.clearLost(); err != nil {
+	if first := h.firstLSN.Load(); !h.diskLostMarkerCleared.Load() && first > 0 && first <= lsn {
+		if err := h.cfg.Storage.clearDiskLostMarker(); err != nil {
 			h.onFailed(err)
 			return
 		}
-		h.lostFileCleared.Store(true)
+		h.diskLostMarkerCleared.Store(true)
 	}
 	for _, l := range h.lanes {
 		l.releaseOutputs(lsn)
@@ -631,10 +638,10 @@ func (h *Host) onFailed(err error) {
 // Stop shuts the host down: it stops connections and handlers and makes all logged records durable. It returns early
 // with an error when ctx is done.
 func (h *Host) Stop(ctx context.Context) error {
-	h.stop.Set()
+	h.stopSignal.Set()
 	h.cancel()
 	h.conns.closeAll()
-	h.stopNative()
+	h.stopNativeReplica()
 	for _, l := range h.lanes {
 		l.stop()
 	}
@@ -648,14 +655,14 @@ func (h *Host) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("nettcp: stopping: %w", ctx.Err())
 	}
-	h.counters.byType.flush(h.logger)
+	h.counters.sentByType.flush(h.logger)
 	var err error
 	if f := h.incarnationLock; f != nil {
 		h.incarnationLock = nil
 		err = f.Close()
 	}
 	if o := h.storage; o != nil && !h.storageClosed.Swap(true) {
-		if h.nativePosition.Load() != nil {
+		if h.nativeLogPosition.Load() != nil {
 			o.log.Note()
 		}
 		err = errors.Join(err, o.close())

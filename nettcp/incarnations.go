@@ -94,7 +94,9 @@ func LiveAfter(dir string, last uint32) error {
 
 // beginIncarnation starts a new incarnation of this process's clients.
 func (h *Host) beginIncarnation() (boot protocols.Boot, err error) {
-	if h.cfg.Control != nil { // a controlled test run never restarts, and must match the run on other hosts
+	// Under a test Controller, clients never restart. Use a fixed incarnation, so that the run matches the same test in
+	// the simulator.
+	if h.cfg.Control != nil {
 		return protocols.Boot{Kind: protocols.Fresh}, nil
 	}
 	dir := h.cfg.Identity.Dir

@@ -24,7 +24,7 @@ const (
 	numQueues
 )
 
-var queueOf = [protocols.NumClasses]int{
+var queueByClass = [protocols.NumClasses]int{
 	protocols.ClassClient: queueClient, protocols.ClassOrder: queueOrder,
 	protocols.ClassBulk: queueBulk, protocols.ClassGossip: queueGossip,
 }
@@ -61,34 +61,34 @@ type lane struct {
 	h   *Host
 	idx int
 
-	mu     sync.Mutex
-	queues [numQueues][]item
-	asleep bool
-	ended  bool
-	wake   chan struct{}
+	mu      sync.Mutex
+	queues  [numQueues][]item
+	asleep  bool
+	stopped bool
+	wake    chan struct{}
 
 	// State owned by the event loop.
-	self             protocols.NodeID // the id of the lane's node
-	node             protocols.Node   // the replica or agent; unset if the lane runs a client pool
-	nodeLanes        []*lane          // all lanes of the node
-	wrappedEnv       protocols.Env
-	pool             *clientPool
-	time             protocols.Time
-	timers           timerHeap
-	timersByID       map[protocols.TimerID]*timer
-	lastTimerID      protocols.TimerID
-	envelope         protocols.Envelope
-	charge           auth.Charge
-	awaitedLSN       uint64 // the log record that must be durable before new outputs are sent
-	syncRequestedLSN uint64 // the value of awaitedLSN when a sync was last requested
-	dirtyLinks       []*link
-	recordBuf        []byte            // scratch buffer for encoding a record
-	nodeFailed       atomic.Bool       // the node cannot continue, and may not have read all its stored data
-	executedInTurn   []executedRequest // requests executed in this iteration of the event loop
+	self                 protocols.NodeID // the id of the lane's node
+	node                 protocols.Node   // the replica or agent; unset if the lane runs a client pool
+	nodeLanes            []*lane          // all lanes of the node
+	wrappedEnv           protocols.Env
+	pool                 *clientPool
+	time                 protocols.Time
+	timers               timerHeap
+	timersByID           map[protocols.TimerID]*timer
+	lastTimerID          protocols.TimerID
+	envelope             protocols.Envelope
+	countCryptoOp        auth.Charge
+	awaitedLSN           uint64 // the log record that must be durable before new outputs are sent
+	syncRequestedLSN     uint64 // the value of awaitedLSN when a sync was last requested
+	dirtyLinks           []*link
+	recordBuf            []byte            // scratch buffer for encoding a record
+	nodeFailed           atomic.Bool       // the node cannot continue, and may not have read all its stored data
+	justExecutedRequests []executedRequest // requests executed in this iteration of the event loop
 	// backlog is the node's number of unexecuted requests. It is valid only if reportsBacklog is true; see sampleBacklog.
 	backlog        atomic.Int64
 	reportsBacklog atomic.Bool
-	taken          [numQueues]takenItems
+	dequeued       [numQueues]dequeuedItems
 
 	control *Controller // nil unless a test controls the host
 
@@ -99,7 +99,7 @@ type lane struct {
 }
 
 func newLane(h *Host, idx int, self protocols.NodeID) *lane {
-	l := &lane{h: h, charge: h.counters.newCharge(), idx: idx, self: self, wake: make(chan struct{}, 1), timersByID: make(map[protocols.TimerID]*timer), control: h.cfg.Control}
+	l := &lane{h: h, countCryptoOp: h.counters.newOpCounter(), idx: idx, self: self, wake: make(chan struct{}, 1), timersByID: make(map[protocols.TimerID]*timer), control: h.cfg.Control}
 	l.control.registerLane(l)
 	return l
 }
@@ -120,7 +120,7 @@ func (l *lane) push(queue int, it item) {
 // pushAll puts several items of one queue into the inbox.
 func (l *lane) pushAll(queue int, its []item) {
 	if l.control != nil {
-		l.control.hold(l, queue, its)
+		l.control.interceptMessages(l, queue, its)
 		return
 	}
 	l.mu.Lock()
@@ -136,7 +136,7 @@ func (l *lane) pushAll(queue int, its []item) {
 // stop makes the event loop return.
 func (l *lane) stop() {
 	l.mu.Lock()
-	l.ended = true
+	l.stopped = true
 	asleep := l.asleep
 	l.asleep = false
 	l.mu.Unlock()
@@ -145,18 +145,19 @@ func (l *lane) stop() {
 	}
 }
 
-// takenItems holds the items that the loop has taken from one queue, and the index of the next item to handle. The loop
-// takes a whole queue by swapping it with the previous, drained slice.
-type takenItems struct {
+// dequeuedItems holds the items that the loop has taken from one queue, and the index of the next item to handle. The
+// loop takes a whole queue by swapping it with the previous, drained slice.
+type dequeuedItems struct {
 	items []item
 	next  int
 }
 
-// takeItems refills each drained takenItems from its queue. It returns false if no items are waiting.
+// takeItems moves the items of each inbox queue to l.dequeued, provided that the items previously taken from that queue
+// have all been handled. It returns false if no items are waiting.
 func (l *lane) takeItems() bool {
 	any := false
 	for q := range l.queues {
-		t := &l.taken[q]
+		t := &l.dequeued[q]
 		if t.next == len(t.items) && len(l.queues[q]) > 0 {
 			t.items, l.queues[q], t.next = l.queues[q], t.items[:0], 0
 		}
@@ -172,7 +173,7 @@ func (l *lane) run() {
 	for {
 		l.mu.Lock()
 		any := l.takeItems()
-		if l.ended {
+		if l.stopped {
 			l.mu.Unlock()
 			return
 		}
@@ -207,8 +208,8 @@ func (l *lane) run() {
 		l.mu.Unlock()
 		handled, more := 0, false
 		var owed pendingRefund
-		for q := range l.taken {
-			t := &l.taken[q]
+		for q := range l.dequeued {
+			t := &l.dequeued[q]
 			n := min(len(t.items)-t.next, itemsPerTurn)
 			handled += n
 			for range n {
@@ -239,7 +240,7 @@ func (l *lane) run() {
 }
 
 func (l *lane) handle(it *item) {
-	l.h.counters.steps.Add(1)
+	l.h.counters.handledItems.Add(1)
 	if it.kind == itemCall {
 		it.call()
 	} else {
@@ -255,12 +256,13 @@ func (l *lane) handle(it *item) {
 	}
 }
 
-// fireTimers handles the timers that are due now. Timers that become due in the meantime fire after the next messages.
+// fireTimers handles the timers that are due at the start of the call. A timer that becomes due while their handlers
+// run waits for the next iteration of the event loop.
 func (l *lane) fireTimers() {
 	for due := l.time; len(l.timers) > 0 && l.timers[0].at <= due; {
 		t := heap.Pop(&l.timers).(*timer)
 		delete(l.timersByID, t.id)
-		l.h.counters.timers.Add(1)
+		l.h.counters.firedTimers.Add(1)
 		l.time = l.h.now()
 		if t.call != nil {
 			t.call()
@@ -335,14 +337,14 @@ func (h *timerHeap) Pop() any {
 	return t
 }
 
-// output is a message to other nodes, or a post to a lane.
+// output is something that a handler has sent: a message to other nodes, or a local item for a lane's inbox.
 type output struct {
 	lsn       uint64
 	payload   *payload
 	to        protocols.NodeID // the receiver of a unicast
 	receivers protocols.Group  // the receivers of a multicast; the sender is skipped
-	lane      *lane            // the target of a post
-	post      item
+	lane      *lane            // the lane that receives localItem; nil for a network message
+	localItem item
 }
 
 // dispatchOrHold dispatches an output, or holds it until the lane's earlier records are durable.
@@ -387,7 +389,7 @@ func (l *lane) releaseOutputs(lsn uint64) {
 // is left to flush; otherwise they are woken immediately.
 func (l *lane) dispatch(o *output, onLoop bool) {
 	if o.lane != nil {
-		o.lane.push(queueLocal, o.post)
+		o.lane.push(queueLocal, o.localItem)
 		return
 	}
 	defer o.payload.release()
@@ -403,7 +405,7 @@ func (l *lane) dispatch(o *output, onLoop bool) {
 }
 
 func (l *lane) enqueueCopy(pl *payload, to protocols.NodeID, onLoop bool) {
-	l.h.counters.byType.add(pl.msgType)
+	l.h.counters.sentByType.add(pl.msgType)
 	k := l.h.linkTo(to, pl.msgType.Class)
 	if k == nil {
 		l.h.counters.noRoute.Add(1)
@@ -436,9 +438,9 @@ func (l *lane) flush() {
 		l.dirtyLinks[i] = nil
 	}
 	l.dirtyLinks = l.dirtyLinks[:0]
-	if len(l.executedInTurn) > 0 {
-		l.h.requestTimes.onExecuted(l.h, l.executedInTurn)
-		l.executedInTurn = l.executedInTurn[:0]
+	if len(l.justExecutedRequests) > 0 {
+		l.h.requestTimes.onExecuted(l.h, l.justExecutedRequests)
+		l.justExecutedRequests = l.justExecutedRequests[:0]
 	}
 	if l.awaitedLSN > l.syncRequestedLSN {
 		l.syncRequestedLSN = l.awaitedLSN

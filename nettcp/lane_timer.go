@@ -12,26 +12,26 @@ import (
 // in an idle process. That is negligible for replica timeouts. It matters for clients that send on a schedule, because
 // a whole request takes about as long.
 type laneTimer struct {
-	fired  <-chan time.Time
-	coarse *time.Timer
+	fired       <-chan time.Time
+	coarseTimer *time.Timer
 
 	// Used if a high-resolution timer is available.
-	precise  *preciseTimer
-	deadline protocols.Time // the expiry time to which the high-resolution timer was last set
+	preciseTimer *preciseTimer
+	deadline     protocols.Time // the expiry time to which the high-resolution timer was last set
 }
 
 // newLaneTimer creates a timer. If exact is true, it uses a high-resolution timer where available.
 func newLaneTimer(exact bool) *laneTimer {
 	b := new(laneTimer)
 	if exact {
-		b.precise = newPreciseTimer()
+		b.preciseTimer = newPreciseTimer()
 	}
-	if b.precise == nil {
-		b.coarse = time.NewTimer(time.Hour)
-		b.fired = b.coarse.C
+	if b.preciseTimer == nil {
+		b.coarseTimer = time.NewTimer(time.Hour)
+		b.fired = b.coarseTimer.C
 		return b
 	}
-	fired, f := make(chan time.Time, 1), b.precise
+	fired, f := make(chan time.Time, 1), b.preciseTimer
 	b.fired = fired
 	go func() {
 		for f.wait() {
@@ -47,18 +47,18 @@ func newLaneTimer(exact bool) *laneTimer {
 // set makes the timer fire no later than the given deadline. The timer may fire sooner because of a previous deadline.
 func (b *laneTimer) set(now, at protocols.Time) {
 	switch {
-	case b.precise == nil:
-		b.coarse.Reset(at.Sub(now))
+	case b.preciseTimer == nil:
+		b.coarseTimer.Reset(at.Sub(now))
 	case b.deadline <= now || at < b.deadline:
 		b.deadline = at
-		b.precise.set(max(at.Sub(now), 1))
+		b.preciseTimer.set(max(at.Sub(now), 1))
 	}
 }
 
 func (b *laneTimer) close() {
-	if b.precise != nil {
-		b.precise.close()
+	if b.preciseTimer != nil {
+		b.preciseTimer.close()
 		return
 	}
-	b.coarse.Stop()
+	b.coarseTimer.Stop()
 }

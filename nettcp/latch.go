@@ -10,14 +10,14 @@ import (
 // latch is a flag that is set at most once and can be awaited. The zero value is unset. It replaces chansync.SetOnce,
 // which would add five modules to every client program.
 type latch struct {
-	set    atomic.Bool
-	create sync.Once
-	done   chan struct{}
+	set      atomic.Bool
+	initOnce sync.Once
+	done     chan struct{}
 }
 
 // Done returns a channel that Set closes.
 func (l *latch) Done() <-chan struct{} {
-	l.create.Do(func() { l.done = make(chan struct{}) })
+	l.initOnce.Do(func() { l.done = make(chan struct{}) })
 	return l.done
 }
 

@@ -23,12 +23,12 @@ type payload struct {
 	path            string
 	from            protocols.NodeID
 	body            []byte
-	sealedBytes     []byte // the bytes that the seal covers, if they differ from the body
+	sealedBytes     []byte // the bytes that the MAC or signature covers, if they differ from the body
 	keys            auth.Keys
 	corruptsSealFor func(protocols.NodeID) bool
 
 	sealOnce sync.Once
-	sum      auth.Sum
+	digest   auth.Sum
 	sig      []byte
 
 	// refs counts the references: one for the sending lane, and one for each copy in a link's queue. If a copy is dropped
@@ -97,15 +97,15 @@ func (pl *payload) append(dst []byte, to protocols.NodeID, charge auth.Charge) [
 		if pl.msgType.Sealed != nil {
 			covered = pl.sealedBytes
 		}
-		pl.sum = auth.SealSum(pl.keys, charge, pl.msgType.Seal, covered)
+		pl.digest = auth.SealSum(pl.keys, charge, pl.msgType.Seal, covered)
 		if pl.msgType.Seal == protocols.SealSignature {
-			pl.sig = auth.Seal(nil, pl.keys, charge, pl.msgType, pl.path, protocols.Nobody, pl.sum)
+			pl.sig = auth.Seal(nil, pl.keys, charge, pl.msgType, pl.path, protocols.Nobody, pl.digest)
 		}
 	})
 	if pl.sig != nil {
 		dst = append(dst, pl.sig...)
 	} else {
-		dst = auth.Seal(dst, pl.keys, charge, pl.msgType, pl.path, to, pl.sum)
+		dst = auth.Seal(dst, pl.keys, charge, pl.msgType, pl.path, to, pl.digest)
 	}
 	if pl.corruptsSealFor != nil && pl.corruptsSealFor(to) {
 		dst[start+pl.size()-1] ^= 1
@@ -113,8 +113,8 @@ func (pl *payload) append(dst []byte, to protocols.NodeID, charge auth.Charge) [
 	return dst
 }
 
-// maxMessagesPerFlush is the maximum number of messages to one peer that share a flush, as in the simulator. At that
-// count, the writer is woken even though the lane is still busy.
+// maxMessagesPerFlush is the number of messages queued for one peer at which the link's writer is woken, even though
+// the sending lane is still busy. The simulator uses the same limit.
 const maxMessagesPerFlush = 16
 
 // frame is an entry in a link's send queue: a message and one of its receivers.
@@ -136,19 +136,19 @@ type link struct {
 	unreportedLosses uint64 // lost messages not yet reported to the peer
 	conn             *conn
 	writerAsleep     bool
-	ended            bool
+	stopped          bool
 	partitioned      bool // an injected partition blocks the link
-	statusDue        bool // broadcastStatus has requested a write
+	statusDue        bool // the writer must send any new log position or height, even if the queue is empty
 	wake             chan struct{}
 	writes           writeHistory
 
-	charge auth.Charge // used by the writer
+	countCryptoOp auth.Charge // counts the writer's cryptographic operations
 
 	lossLoggedAt time.Time // time of the last log line about a loss
 }
 
 func newLink(h *Host, p *peer, class protocols.Class) *link {
-	return &link{h: h, peer: p, class: class, charge: h.counters.newCharge(), wake: make(chan struct{}, 1)}
+	return &link{h: h, peer: p, class: class, countCryptoOp: h.counters.newOpCounter(), wake: make(chan struct{}, 1)}
 }
 
 // add queues a message for one receiver, taking a reference to the payload. It reports whether the writer should be
@@ -157,7 +157,7 @@ func (k *link) add(pl *payload, to protocols.NodeID) bool {
 	n := pl.size()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.ended || k.partitioned || k.queuedBytes > 0 && k.queuedBytes+n > k.peer.limits.queueBytes {
+	if k.stopped || k.partitioned || k.queuedBytes > 0 && k.queuedBytes+n > k.peer.limits.queueBytes {
 		k.unreportedLosses++
 		k.h.counters.dropped.Add(1)
 		return false
@@ -180,7 +180,7 @@ func (k *link) add(pl *payload, to protocols.NodeID) bool {
 func (k *link) wakeWriter() {
 	k.mu.Lock()
 	k.queuedSinceWake = 0
-	asleep := k.writerAsleep && k.conn != nil && (len(k.queue) > 0 || k.unreportedLosses > 0 || k.statusDue || k.conn.finalDue) || k.writerAsleep && k.ended
+	asleep := k.writerAsleep && k.conn != nil && (len(k.queue) > 0 || k.unreportedLosses > 0 || k.statusDue || k.conn.finalFrameDue) || k.writerAsleep && k.stopped
 	if asleep {
 		k.writerAsleep = false
 	}
@@ -193,14 +193,14 @@ func (k *link) wakeWriter() {
 // attach makes an established connection the link's current connection, and closes the previous one.
 func (k *link) attach(c *conn) {
 	k.mu.Lock()
-	if k.partitioned || k.ended {
+	if k.partitioned || k.stopped {
 		k.mu.Unlock()
 		c.close(errPartitioned)
 		return
 	}
 	old := k.conn
 	k.conn = c
-	k.countAbandoned(old)
+	k.countPossibleLoss(old)
 	k.mu.Unlock()
 	if old != nil {
 		old.close(errReplaced)
@@ -208,9 +208,9 @@ func (k *link) attach(c *conn) {
 	k.wakeWriter()
 }
 
-// countAbandoned counts a loss if the link abandons a connection that it has written to, because some of that data may
-// not have arrived.
-func (k *link) countAbandoned(old *conn) {
+// countPossibleLoss is called when the link stops using a connection. If anything was written to that connection, it
+// counts one lost message, because some of the data may not have arrived.
+func (k *link) countPossibleLoss(old *conn) {
 	if old != nil && old.hasWritten.Load() {
 		k.unreportedLosses++
 	}
@@ -225,10 +225,10 @@ func (k *link) detach(c *conn, why error) *conn {
 	if had {
 		k.conn = next
 	}
-	// Count a loss unless both sides have sent their final frames, in which case no data is in flight. The condition uses
-	// finalDue, because the writer may not have set finalSent yet.
-	if whole := c.finalDue && errors.Is(why, errFinalFrame); !whole && (had || c.finalSent) {
-		k.countAbandoned(c)
+	// Data may have been lost with the connection, unless both sides have sent their final frames. The condition tests
+	// finalFrameDue instead of finalFrameSent, because the writer may not have set the latter yet.
+	if whole := c.finalFrameDue && errors.Is(why, errFinalFrame); !whole && (had || c.finalFrameSent) {
+		k.countPossibleLoss(c)
 	}
 	k.mu.Unlock()
 	k.wakeWriter()
@@ -247,7 +247,7 @@ func (k *link) discardQueue() {
 // stopWriter makes the writer return.
 func (k *link) stopWriter() {
 	k.mu.Lock()
-	k.ended = true
+	k.stopped = true
 	k.mu.Unlock()
 	k.wakeWriter()
 }
@@ -262,23 +262,23 @@ func (k *link) writeLoop() {
 	for {
 		k.mu.Lock()
 		k.writes.writing = false
-		for !k.ended && (k.conn == nil ||
-			len(k.queue) == 0 && k.unreportedLosses == 0 && !k.statusDue && !k.conn.finalDue) {
+		for !k.stopped && (k.conn == nil ||
+			len(k.queue) == 0 && k.unreportedLosses == 0 && !k.statusDue && !k.conn.finalFrameDue) {
 			k.writerAsleep = true
 			k.mu.Unlock()
 			select {
 			case <-k.wake:
-			case <-k.h.stop.Done():
+			case <-k.h.stopSignal.Done():
 				return
 			}
 			k.mu.Lock()
 		}
-		if k.ended {
+		if k.stopped {
 			k.mu.Unlock()
 			return
 		}
 		c, lost := k.conn, k.unreportedLosses
-		last := c.finalDue
+		last := c.finalFrameDue
 		taken, k.queue = k.queue, taken[:0]
 		k.writes.beginBatch(k.queuedBytes)
 		k.queuedBytes, k.queuedSinceWake, k.unreportedLosses, k.statusDue = 0, 0, 0, false
@@ -302,9 +302,9 @@ func (k *link) writeLoop() {
 			}
 			if err == nil && rest[0].payload.msgType.Since <= c.version { // an older peer would reject the type as malformed
 				if n > 1 {
-					buf = appendBundle(buf, rest[:n], k.charge)
+					buf = appendBundle(buf, rest[:n], k.countCryptoOp)
 				} else {
-					buf = rest[0].payload.append(buf, rest[0].to, k.charge)
+					buf = rest[0].payload.append(buf, rest[0].to, k.countCryptoOp)
 				}
 				frames += uint64(n)
 				if len(buf) >= targetWriteBytes {
@@ -336,13 +336,14 @@ func (k *link) writeLoop() {
 		if err != nil {
 			// It is unknown how much arrived, so report all these messages to the peer as lost.
 			k.mu.Lock()
-			k.unreportedLosses += uint64(len(taken)) // detach counts one more loss for earlier writes
+			// detach adds one more loss, because earlier writes may not have arrived either
+			k.unreportedLosses += uint64(len(taken))
 			k.mu.Unlock()
 			k.h.counters.dropped.Add(uint64(len(taken)))
 			c.close(err)
 			k.detach(c, err)
 		} else if last {
-			k.onFinalSent(c)
+			k.onFinalFrameSent(c)
 		}
 	}
 }
@@ -362,11 +363,11 @@ type peer struct {
 	links   [protocols.NumClasses]*link
 	limits  peerLimits
 
-	local   bool // the peer is this process
-	dialled bool // the peer is a client process that this side dials; guarded by Host.mu
+	local           bool // the peer is this process
+	isDialledClient bool // the peer is a client process that this side dials; guarded by Host.mu
 
 	mu           sync.Mutex
-	nonce        uint64 // identifies the connected incarnation
+	nonce        uint64 // random number that identifies the peer's current incarnation
 	startTime    int64
 	inboundConns int // number of open inbound connections
 	waiting
@@ -374,7 +375,7 @@ type peer struct {
 	membership atomic.Int32 // peerActive, peerDeparted or peerRemoved
 
 	height     atomic.Uint64 // number of executed requests that the peer last reported
-	lastRead   atomic.Int64  // the value of Host.elapsed when bytes last arrived from the peer
+	lastReadAt atomic.Int64  // the value of Host.elapsed when bytes last arrived from the peer
 	roundTrips histogram     // network round-trip times
 }
 
@@ -471,7 +472,7 @@ func (h *Host) dialLoop(p *peer, class protocols.Class) {
 	for h.ctx.Err() == nil && p.membership.Load() != peerRemoved {
 		changed := h.shaper.changeSignal()
 		c, err := h.connect(p, class, false)
-		if err == nil && !h.awaitConfirmed() {
+		if err == nil && !h.awaitLogConfirmed() {
 			return
 		}
 		if err == nil {
@@ -481,8 +482,8 @@ func (h *Host) dialLoop(p *peer, class protocols.Class) {
 			for c != nil {
 				current := c
 				h.spawn(func() { h.rotate(current) })
-				// Close the connection even if no successor is opened in time, for example because this side no longer trusts
-				// the peer.
+				// Enforce a maximum age in case the rotation fails. It fails, for example, if this side no longer trusts the
+				// peer.
 				old := time.AfterFunc(withJitter(h.limits.Stay), func() { current.close(errMaxAge) })
 				err = c.read() // blocks until the connection closes
 				old.Stop()

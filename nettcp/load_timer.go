@@ -16,8 +16,8 @@ type loadTimer struct {
 	timer *preciseTimer
 	due   protocols.Time // 0 if no wake-up is scheduled; owned by the event loop
 
-	mu    sync.Mutex
-	ended bool // the timer is closed
+	mu     sync.Mutex
+	closed bool // the timer is closed
 }
 
 // newLoadTimer returns nil if the pool has no load, a Controller schedules the timers, or the system has no
@@ -32,14 +32,14 @@ func (p *clientPool) newLoadTimer() *loadTimer {
 	}
 	h := p.h
 	h.spawn(func() {
-		<-h.stop.Done()
+		<-h.stopSignal.Done()
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.ended = true
+		m.closed = true
 		m.timer.close()
 	})
 	h.spawn(func() {
-		for !h.stop.IsSet() {
+		for !h.stopSignal.IsSet() {
 			m.timer.wait()
 			p.lane.push(queueLocal, item{kind: itemCall, call: m.onExpiry})
 		}
@@ -52,7 +52,7 @@ func (m *loadTimer) wakeAt(t protocols.Time) {
 	m.due = max(t, 1)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.ended {
+	if !m.closed {
 		m.timer.set(max(t.Sub(m.pool.h.now()), 1))
 	}
 }

@@ -16,7 +16,7 @@ import (
 func (h *Host) localLink(class protocols.Class) *link {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.localLinks[class] == nil && !h.stop.IsSet() {
+	if h.localLinks[class] == nil && !h.stopSignal.IsSet() {
 		p := &peer{member: h.self, shaping: new(shapedPath), limits: h.limitsOf(h.self), local: true}
 		k := newLink(h, p, class)
 		p.links[class], h.localLinks[class] = k, k
@@ -27,7 +27,7 @@ func (h *Host) localLink(class protocols.Class) *link {
 }
 
 func (k *link) readLocal() {
-	for k.h.awaitConfirmed() {
+	for k.h.awaitLogConfirmed() {
 		out, in := net.Pipe()
 		c := k.h.newUnshapedConn(loopbackConn{out, in}, k.peer, k.class)
 		c.version = k.h.versions.Newest

@@ -74,7 +74,7 @@ func (h *Host) measureRoundTrips() {
 	for {
 		select {
 		case <-t.C:
-		case <-h.stop.Done():
+		case <-h.stopSignal.Done():
 			return
 		}
 		for _, p := range h.replicaPeers() {

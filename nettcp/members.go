@@ -140,7 +140,7 @@ func (h *Host) SetClients(clients []Member) error {
 				h.removeClient(p, errRevoked)
 			}
 		}
-		h.dialLowerRelays()
+		h.dialRelaysWithLowerIDs()
 	}
 	for _, p := range h.clientList {
 		if err := h.authorizeClient(p.member); err != nil {
@@ -206,7 +206,7 @@ func (h *Host) addReplicaPeer(m *Member) {
 	p := newPeer(h, m)
 	list[m.First] = p
 	h.peers.Store(&list)
-	if h.startupPhase >= phaseWriting {
+	if h.startupPhase >= phaseWritersStarted {
 		p.startWriters(h)
 	}
 	if h.startupPhase >= phaseConnecting {
@@ -216,8 +216,8 @@ func (h *Host) addReplicaPeer(m *Member) {
 
 // Startup phases of a host, which determine how a new peer is set up.
 const (
-	phaseWriting    = iota + 1 // the link writers are running
-	phaseConnecting            // peers are also being dialled
+	phaseWritersStarted = iota + 1 // the link writers are running
+	phaseConnecting                // peers are also being dialled
 )
 
 // keepConnected starts offering epoch exchanges to a replica, and keeps connections to it open if this side dials.
@@ -226,7 +226,7 @@ func (h *Host) keepConnected(p *peer) {
 		return
 	}
 	if h.cfg.Epochs != nil && p.member.First.IsReplica() {
-		h.spawn(func() { h.offerEpochs(p) })
+		h.spawn(func() { h.offerEpochExchanges(p) })
 	}
 	if !h.shouldDial(p.member) {
 		return

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// classStream replaces the traffic class in the hello of a stream. A stream is a connection that carries a native
-// protocol's own wire format.
+// classStream is a special value for the traffic class in a handshake. It requests a connection that carries a
+// protocol's own wire format instead of this package's frames.
 const classStream = 0xff
 
 // nativeDir is the subdirectory of Storage.Dir that a native protocol uses.
@@ -73,15 +73,17 @@ func (h *Host) nativeStreams() *nativeStreamSet {
 // is partitioned.
 type nativeStream struct {
 	*stream
-	h          *Host
-	once       sync.Once
-	registered atomic.Bool // added to Host.conns; until then Close skips conns.remove, which could deadlock
+	h         *Host
+	closeOnce sync.Once
+	// registered is set once the stream is in Host.conns. Before that, Close must not call conns.remove, because the call
+	// could deadlock.
+	registered atomic.Bool
 	closedCh   chan struct{}
 }
 
 // Close implements net.Conn.
 func (s *nativeStream) Close() (err error) {
-	s.once.Do(func() {
+	s.closeOnce.Do(func() {
 		x := s.h.nativeStreams()
 		x.mu.Lock()
 		delete(x.open, s)
@@ -149,8 +151,8 @@ func (h *Host) closePartitionedStreams() {
 	}
 }
 
-// stopNative runs the callbacks that the replica registered with OnStop.
-func (h *Host) stopNative() {
+// stopNativeReplica runs the callbacks that the replica registered with OnStop.
+func (h *Host) stopNativeReplica() {
 	x := h.nativeStreams()
 	if x == nil {
 		return
@@ -171,17 +173,19 @@ func (n *nativeHost) Damaged() { n.h.reportCorruption("log") }
 
 // Found implements protocols.NativeLog.
 func (n *nativeHost) Found(birth, at uint64) {
-	// Use the higher generation, because the host's log starts a new generation when the whole disk was lost.
+	// The replica's own log and the host's log each have a generation number. Use the higher number, because the host's
+	// log starts a new generation when the whole disk was lost.
 	p := &logPosition{generation: max(birth, n.h.storage.recovery.Birth), endAtStart: at}
 	p.currentEnd.Store(at)
 	n.h.watermarks.generation = p.generation // safe to change, because no watermark has been published yet
-	n.h.nativePosition.Store(p)
+	n.h.nativeLogPosition.Store(p)
 }
 
 // Reached implements protocols.NativeLog.
 func (n *nativeHost) Reached(at uint64) {
-	n.h.nativePosition.Load().currentEnd.Store(at)
-	if n.h.watermarks.own.Load() != nil { // otherwise the log is not confirmed, and nothing may be sent yet
+	n.h.nativeLogPosition.Load().currentEnd.Store(at)
+	// Announce the position only after peers have confirmed that the log is complete. Nothing may be sent before then.
+	if n.h.watermarks.own.Load() != nil {
 		n.h.watermarks.publish(at)
 		n.h.broadcastStatus()
 	}
@@ -202,7 +206,7 @@ func (n *nativeHost) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWr
 	if p.shaping.isPartitioned() {
 		return nil, errPartitioned
 	}
-	if !h.awaitConfirmed() {
+	if !h.awaitLogConfirmed() {
 		return nil, errStopping
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, min(timeout, h.limits.Handshake))
@@ -223,7 +227,7 @@ func (n *nativeHost) Accept() (io.ReadWriteCloser, error) {
 	select {
 	case s := <-n.h.nativeStreams().accepted:
 		return s, nil
-	case <-n.h.stop.Done():
+	case <-n.h.stopSignal.Done():
 		return nil, io.EOF
 	}
 }

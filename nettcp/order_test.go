@@ -34,7 +34,7 @@ func TestOutputsWaitForDurability(t *testing.T) {
 	h.log, _, err = wal.Open(filepath.Join(t.TempDir(), "log"), wal.Options{Policy: wal.Never})
 	require.NoError(t, err)
 	h.durableLSN.Store(h.log.Durable())
-	h.lostFileCleared.Store(true)
+	h.diskLostMarkerCleared.Store(true)
 	l := newLane(h, 0, 0)
 	l.nodeLanes, h.lanes = []*lane{l}, []*lane{l}
 	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return nil }}))

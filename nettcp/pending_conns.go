@@ -37,19 +37,20 @@ func (s *pendingConns) remove(c net.Conn) {
 	delete(s.conns, c)
 }
 
-// waiting holds the channels that cancel a peer's connections while they are blocked in Host.holdConn. It has one entry
-// per traffic class, and a last entry for native streams.
+// waiting holds the channels that cancel a peer's connections while they are blocked in Host.blockConnUntil. It has one
+// entry per traffic class, and a last entry for native streams.
 type waiting [protocols.NumClasses + 1]chan struct{}
 
-// holdUntilConfirmed blocks a connection until enough peers have confirmed that the host's log is complete. It returns
-// false if the connection must be closed.
-func (h *Host) holdUntilConfirmed(p *peer, class protocols.Class) bool {
-	return h.logConfirmed.IsSet() || h.holdConn(p, class, h.logConfirmed.Done())
+// blockConnUntilLogConfirmed blocks a connection until enough peers have confirmed that the host's log is complete. It
+// returns false if the connection must be closed.
+func (h *Host) blockConnUntilLogConfirmed(p *peer, class protocols.Class) bool {
+	return h.logConfirmed.IsSet() || h.blockConnUntil(p, class, h.logConfirmed.Done())
 }
 
-// holdConn blocks a connection until the given channel is closed. A newer connection of the same peer and class cancels
-// the wait, which bounds the number of waiting connections. holdConn returns false if the connection must be closed.
-func (h *Host) holdConn(p *peer, class protocols.Class, until <-chan struct{}) bool {
+// blockConnUntil blocks a connection until the given channel is closed. A newer connection of the same peer and class
+// cancels the wait, which bounds the number of waiting connections. blockConnUntil returns false if the connection must
+// be closed.
+func (h *Host) blockConnUntil(p *peer, class protocols.Class, until <-chan struct{}) bool {
 	i := min(class, protocols.NumClasses)
 	gone := make(chan struct{})
 	p.mu.Lock()
@@ -64,7 +65,7 @@ func (h *Host) holdConn(p *peer, class protocols.Class, until <-chan struct{}) b
 		return false
 	case <-until:
 		held = true
-	case <-h.stop.Done():
+	case <-h.stopSignal.Done():
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

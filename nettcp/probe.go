@@ -21,7 +21,7 @@ func (h *Host) Probe(answered, written func()) {
 				return
 			}
 			// A lane's post to itself is delivered once its earlier records are durable.
-			l.dispatchOrHold(output{lane: l, post: item{kind: itemCall, call: func() {
+			l.dispatchOrHold(output{lane: l, localItem: item{kind: itemCall, call: func() {
 				if logs.Add(-1) == 0 {
 					written()
 				}

@@ -16,7 +16,7 @@ const minQueueDelay = time.Millisecond
 type writeHistory struct {
 	firstQueuedAt protocols.Time // when the first frame in the queue was added
 	writing       bool
-	recentBatches [32]writtenBatch // ring buffer; its newest batch is in progress if the flag above is set
+	recentBatches [32]writtenBatch // ring buffer; the newest batch is still being written if the field writing is true
 	batchCount    uint
 }
 
@@ -34,9 +34,9 @@ func (w *writeHistory) beginBatch(bytes int) {
 	}
 }
 
-// oldestUnsent returns the time at which the oldest untransmitted batch was queued, given the number of unsent bytes in
-// the socket.
-func (w *writeHistory) oldestUnsent(unsent int) (since protocols.Time, ok bool) {
+// oldestUnsentTime returns the time at which the oldest untransmitted batch was queued, given the number of unsent
+// bytes in the socket.
+func (w *writeHistory) oldestUnsentTime(unsent int) (since protocols.Time, ok bool) {
 	for back := uint(1); back <= min(w.batchCount, uint(len(w.recentBatches))); back++ {
 		x := w.recentBatches[(w.batchCount-back)%uint(len(w.recentBatches))]
 		if unsent <= 0 && (back > 1 || !w.writing) {
@@ -58,7 +58,7 @@ func (k *link) queueDelay(now protocols.Time) time.Duration {
 	unsent := unsentBytes(c.net)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	since, ok := k.writes.oldestUnsent(unsent)
+	since, ok := k.writes.oldestUnsentTime(unsent)
 	if !ok && len(k.queue) > 0 {
 		since, ok = k.writes.firstQueuedAt, true
 	}

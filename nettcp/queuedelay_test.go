@@ -25,7 +25,7 @@ func TestWriteLogFindsTheOldestUnsentWrite(t *testing.T) {
 		want    protocols.Time // 0 is none
 	}{{false, 0, 0}, {true, 0, 30}, {false, 100, 30}, {false, 101, 20}, {true, 5000, 10}} {
 		w.writing = c.writing
-		since, ok := w.oldestUnsent(c.unsent)
+		since, ok := w.oldestUnsentTime(c.unsent)
 		require.Equal(t, c.want, since, "%+v", c)
 		require.Equal(t, c.want > 0, ok)
 	}

@@ -44,8 +44,8 @@ func slotOf(k protocols.RequestKey) (slot int, mark uint64) {
 	return int(h >> (64 - slotIndexBits)), (h<<slotIndexBits | 1<<32) &^ (1<<32 - 1)
 }
 
-// micros converts a time to a 32-bit count of microseconds, which wraps around after 71 minutes.
-func micros(t protocols.Time) uint32 { return uint32(uint64(t) / 1000) }
+// toMicros converts a time to a 32-bit count of microseconds, which wraps around after 71 minutes.
+func toMicros(t protocols.Time) uint32 { return uint32(uint64(t) / 1000) }
 
 // recordArrival stores a request's arrival time, unless its slot is occupied.
 func (r *requestTimes) recordArrival(k protocols.RequestKey, now uint32) {
@@ -75,7 +75,7 @@ func (r *requestTimes) onExecuted(h *Host, list []executedRequest) {
 	r.awaitingSync = append(r.awaitingSync, list...)
 	durable := uint64(math.MaxUint64)
 	if h.log != nil {
-		durable = h.durableLSN.Load() // onDurable handles the remaining requests when this advances
+		durable = h.durableLSN.Load() // requests that wait for later records are measured in onDurable
 	}
 	r.recordLatencies(h, durable)
 }
@@ -89,10 +89,10 @@ func (r *requestTimes) onDurable(h *Host, lsn uint64) {
 	}
 }
 
-// recordLatencies adds to the histogram the latency of each waiting request that needs no log record after lsn. The
-// caller holds r.mu.
+// recordLatencies adds latencies to the histogram, for the executed requests whose log records are durable. lsn is the
+// last durable record. The caller holds r.mu.
 func (r *requestTimes) recordLatencies(h *Host, lsn uint64) {
-	now, keep, sum := micros(h.now()), r.awaitingSync[:0], time.Duration(0)
+	now, keep, sum := toMicros(h.now()), r.awaitingSync[:0], time.Duration(0)
 	for _, x := range r.awaitingSync {
 		if x.lsn > lsn {
 			keep = append(keep, x)
@@ -113,11 +113,11 @@ func (c *conn) recordArrivals(m protocols.Message) {
 	if !ok || c.h.requestTimes == nil {
 		return
 	}
-	if c.arrivedAt == 0 {
-		c.arrivedAt = micros(c.h.now())
+	if c.batchArrivedAt == 0 {
+		c.batchArrivedAt = toMicros(c.h.now())
 	}
 	c.requestKeys = x.Brings(c.requestKeys[:0])
 	for _, k := range c.requestKeys {
-		c.h.requestTimes.recordArrival(k, c.arrivedAt)
+		c.h.requestTimes.recordArrival(k, c.batchArrivedAt)
 	}
 }

@@ -18,14 +18,14 @@ func TestDurations(t *testing.T) {
 	for _, tc := range []struct {
 		took  time.Duration
 		class int
-	}{{0, 0}, {100 * time.Microsecond, 0}, {100*time.Microsecond + 1, 1}, {time.Millisecond, 6}, {10 * time.Second, numBounds - 1}, {time.Hour, numBounds}} {
+	}{{0, 0}, {100 * time.Microsecond, 0}, {100*time.Microsecond + 1, 1}, {time.Millisecond, 6}, {10 * time.Second, numBucketBounds - 1}, {time.Hour, numBucketBounds}} {
 		before := d.snapshot()
 		d.add(tc.took)
 		after := d.snapshot()
 		require.Equal(t, before.Classes[tc.class]+1, after.Classes[tc.class], tc.took)
 		require.Equal(t, before.Sum+tc.took, after.Sum)
 	}
-	for i := 1; i < numBounds; i++ {
+	for i := 1; i < numBucketBounds; i++ {
 		require.Greater(t, DurationBounds[i], DurationBounds[i-1])
 	}
 }

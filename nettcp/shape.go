@@ -204,7 +204,7 @@ func (h *Host) Shape(s Shape) error {
 		if m == nil && h.cfg.Directory.Member(id) != nil { // the node was revoked after the host started
 			continue
 		}
-		if m == nil && id.IsReplica() { // the path applies once the replica has joined
+		if m == nil && id.IsReplica() { // accept a path to an unknown replica, which may join the cluster later
 			m = &Member{First: id, Count: 1}
 		}
 		if m == nil || m.First == h.self.First {
@@ -308,7 +308,7 @@ type stream struct {
 	chunks           []chunk
 	writeBuf         []byte         // scratch buffer of writeLoop
 	bytesInFlight    int            // total size of chunks, plus the data being written
-	lastDue          protocols.Time // due time of the last chunk
+	lastDueAt        protocols.Time // due time of the last chunk
 	messageBytesLeft int            // remaining bytes of a partly scheduled message
 	messageDelay     time.Duration  // the delay of the partly scheduled message
 
@@ -321,8 +321,8 @@ type chunk struct {
 	data           []byte
 }
 
-// maxWriteAhead is how early Write may return before its data has left the rate limiters. Returning early keeps the
-// emulated link busy while the caller wakes up.
+// maxWriteAhead is how long before the end of its data's emulated transmission Write may return. The caller can then
+// write again in time to keep the emulated link busy.
 const maxWriteAhead = 5 * time.Millisecond
 
 // Rate-limited data is split into chunks that take about chunkDuration to transmit. The chunk size is at least
@@ -403,8 +403,8 @@ func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Ti
 	s.bytesInFlight += len(b)
 	if path == nil {
 		s.messageBytesLeft = 0
-		s.lastDue = max(s.lastDue, now)
-		s.chunks = append(s.chunks, chunk{now, s.lastDue, b})
+		s.lastDueAt = max(s.lastDueAt, now)
+		s.chunks = append(s.chunks, chunk{now, s.lastDueAt, b})
 		return now
 	}
 	piece, left := len(b), now
@@ -422,22 +422,23 @@ func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Ti
 		}
 		n := min(piece, len(b), s.messageBytesLeft)
 		left = s.shaping.limiter.reserve(n, s.h.shaper.up.reserve(n, now))
-		s.lastDue = max(s.lastDue, left.Add(s.messageDelay))
-		s.chunks = append(s.chunks, chunk{left, s.lastDue, b[:n:n]})
+		s.lastDueAt = max(s.lastDueAt, left.Add(s.messageDelay))
+		s.chunks = append(s.chunks, chunk{left, s.lastDueAt, b[:n:n]})
 		b = b[n:]
 		s.messageBytesLeft -= n
 	}
 	return left
 }
 
-// reschedule makes the data in flight arrive no later than if it were sent now. If rateChanged is true, data that has
-// not departed reserves its transmission time again.
+// reschedule updates the arrival times of delayed data after the shaping has changed. No chunk arrives later than it
+// would if it were sent now. If rateChanged is true, the departure times of unsent chunks are recomputed at the new
+// rate.
 func (s *stream) reschedule(now protocols.Time, rateChanged bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path := s.shaping.path.Load()
 	if path == nil || len(s.chunks) == 0 {
-		return // writeLoop is not waiting for a due time
+		return // no data is being delayed, so there is nothing to reschedule
 	}
 	last := protocols.Time(0)
 	for i := range s.chunks {
@@ -449,7 +450,7 @@ func (s *stream) reschedule(now protocols.Time, rateChanged bool) {
 		last = max(last, min(p.due, left.Add(path.drawDelay(s.shaping.seed, left))))
 		p.due = last
 	}
-	s.lastDue = last
+	s.lastDueAt = last
 }
 
 // firstFrameSize returns the size of the frame at the start of b.
@@ -532,16 +533,17 @@ func (h *Host) explainWriteError(err error) error {
 	return err
 }
 
-// minReadWait is the threshold below which Read does not sleep. Shorter waits accumulate in the rate limiter.
-const minReadWait = 50 * time.Microsecond
+// minReadSleep is the threshold below which Read does not sleep. Shorter waits accumulate in the rate limiter.
+const minReadSleep = 50 * time.Microsecond
 
 // Read implements net.Conn.
 func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
 	if rate := s.h.shaper.down.rate.Load(); n > 0 && rate > 0 {
 		end := s.h.shaper.down.reserve(n, s.h.elapsed())
-		for wait := end.Sub(s.h.elapsed()); wait > minReadWait && s.h.shaper.down.rate.Load() > 0; wait = end.Sub(s.h.elapsed()) {
-			if now := s.h.shaper.down.rate.Load(); now != rate { // reserve again at the new rate
+		for wait := end.Sub(s.h.elapsed()); wait > minReadSleep && s.h.shaper.down.rate.Load() > 0; wait = end.Sub(s.h.elapsed()) {
+			// the download rate has changed, so recompute when the wait ends
+			if now := s.h.shaper.down.rate.Load(); now != rate {
 				rate, end = now, min(end, s.h.shaper.down.reserve(n, s.h.elapsed()))
 				continue
 			}

@@ -25,9 +25,9 @@ func TestVerdictsOfManyMessages(t *testing.T) {
 		c := &conn{h: h, auth: auth.New(h.keys, "", nil)}
 		want := make([][]bool, 2)
 		for b := range want {
-			c.batches = append(c.batches, laneBatch{lane: h.replica.lanes[0]})
+			c.laneBatches = append(c.laneBatches, laneBatch{lane: h.replica.lanes[0]})
 			for i := range 40 {
-				c.batches[b].items = append(c.batches[b].items, item{})
+				c.laneBatches[b].items = append(c.laneBatches[b].items, item{})
 				for part := range int32(2) {
 					p := protocols.Part{Kind: protocols.PartSignature, Signer: 1, Type: 9, Digest: protocols.Digest{byte(b), byte(i), byte(part)}}
 					p.Proof = signer.Sign(9, p.Digest)
@@ -46,7 +46,7 @@ func TestVerdictsOfManyMessages(t *testing.T) {
 		require.False(t, c.precheckFailedAt.IsZero())
 		for b := range want {
 			var got []bool
-			for _, it := range c.batches[b].items {
+			for _, it := range c.laneBatches[b].items {
 				got = append(got, it.verdicts.OK(0), it.verdicts.OK(1))
 			}
 			require.Equal(t, want[b], got)

@@ -195,15 +195,15 @@ func (x *progressTracker) heightsOf(hosts []*Host) (list []uint64) {
 // reconfigurer changes a cluster's membership through its second client process.
 type reconfigurer struct {
 	*cluster
-	adminKey [32]byte // the administrator's private key
-	links    atomic.Pointer[[]epoch.Link]
-	answer   chan []byte
+	adminKey   [32]byte // the administrator's private key
+	epochLinks atomic.Pointer[[]epoch.Link]
+	answer     chan []byte
 }
 
 // enableReconfiguration makes the cluster reconfigurable. Call it before starting the cluster.
 func (c *cluster) enableReconfiguration() *reconfigurer {
 	x := &reconfigurer{cluster: c, adminKey: [32]byte{1}, answer: make(chan []byte, 1)}
-	x.links.Store(new([]epoch.Link))
+	x.epochLinks.Store(new([]epoch.Link))
 	var founders []epoch.Member
 	for i := range c.n {
 		founders = append(founders, x.member(protocols.NodeID(i)))
@@ -211,7 +211,7 @@ func (c *cluster) enableReconfiguration() *reconfigurer {
 	first := epoch.Founding(protocols.Byzantine, founders, c.f, 1, []protocols.Digest{auth.RealApp().Public(x.adminKey)})
 	var err error
 	c.entry, err = epoch.Of(c.entry, first, epoch.Options{
-		Known:  func() []epoch.Link { return *x.links.Load() },
+		Known:  func() []epoch.Link { return *x.epochLinks.Load() },
 		Beside: func(client protocols.NodeID) protocols.NodeID { return client },
 	})
 	require.NoError(c.t, err)
@@ -250,5 +250,5 @@ func (x *reconfigurer) replace(oldest protocols.NodeID) {
 	x.stop(h)
 	require.NoError(x.t, epoch.Verdict(<-x.answer))
 	links := o.Links()
-	x.links.Store(&links)
+	x.epochLinks.Store(&links)
 }

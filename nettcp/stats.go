@@ -11,14 +11,14 @@ import (
 
 // counters holds a host's monotonically increasing counters.
 type counters struct {
-	framesIn, framesOut, bytesIn, bytesOut [protocols.NumClasses]atomic.Uint64
-	badSeal, badFrame, refused, dropped    atomic.Uint64
-	noRoute, gaps, connects, disconnects   atomic.Uint64
-	clockJumps                             atomic.Uint64
-	steps, timers                          atomic.Uint64
-	shards                                 [numCounterShards]counterShard
-	shardsAssigned                         atomic.Uint32 // number of shard assignments, for round-robin selection
-	byType                                 typeCounts
+	framesIn, framesOut, bytesIn, bytesOut       [protocols.NumClasses]atomic.Uint64
+	badSeal, badFrame, refused, dropped          atomic.Uint64
+	noRoute, reportedGaps, connects, disconnects atomic.Uint64
+	clockJumps                                   atomic.Uint64
+	handledItems, firedTimers                    atomic.Uint64
+	shards                                       [numCounterShards]counterShard
+	shardsAssigned                               atomic.Uint32 // number of shard assignments, for round-robin selection
+	sentByType                                   typeCounts
 }
 
 // numCounterShards is the number of shards of the operation counters.
@@ -30,11 +30,11 @@ type counterShard struct {
 	_   [128]byte
 }
 
-func (s *counterShard) charge(op protocols.Op, _ int) { s.ops[op].Add(1) }
+func (s *counterShard) countOp(op protocols.Op, _ int) { s.ops[op].Add(1) }
 
-// newCharge returns an auth.Charge for one goroutine. It counts operations in a shard that is chosen round-robin.
-func (c *counters) newCharge() auth.Charge {
-	return c.shards[c.shardsAssigned.Add(1)%numCounterShards].charge
+// newOpCounter returns an auth.Charge for one goroutine. It counts operations in a shard that is chosen round-robin.
+func (c *counters) newOpCounter() auth.Charge {
+	return c.shards[c.shardsAssigned.Add(1)%numCounterShards].countOp
 }
 
 // Stats is a snapshot of a host's counters.
@@ -50,9 +50,9 @@ type Stats struct {
 	Connects, Disconnects uint64
 	// ClockJumps counts jumps of the wall clock by half a second or more.
 	ClockJumps uint64
-	// Steps and Timers count handler calls.
+	// Steps counts the inbox items that lanes have handled, and Timers counts the timers that have fired.
 	Steps, Timers uint64
-	// Ops counts cryptographic and other charged operations.
+	// Ops counts, by kind, the operations whose cost the nodes report, such as MACs and signatures.
 	Ops [protocols.NumOps]uint64
 	// LogSyncs, LogBytes and LogAlive are the write-ahead log's number of syncs, total bytes and live bytes.
 	LogSyncs           uint64
@@ -68,10 +68,10 @@ func (h *Host) Stats() Stats {
 		s.BytesIn[i], s.BytesOut[i] = c.bytesIn[i].Load(), c.bytesOut[i].Load()
 	}
 	s.BadSeal, s.BadFrame, s.Refused = c.badSeal.Load(), c.badFrame.Load(), c.refused.Load()
-	s.Dropped, s.NoRoute, s.Gaps = c.dropped.Load(), c.noRoute.Load(), c.gaps.Load()
+	s.Dropped, s.NoRoute, s.Gaps = c.dropped.Load(), c.noRoute.Load(), c.reportedGaps.Load()
 	s.Connects, s.Disconnects = c.connects.Load(), c.disconnects.Load()
 	s.ClockJumps = c.clockJumps.Load()
-	s.Steps, s.Timers = c.steps.Load(), c.timers.Load()
+	s.Steps, s.Timers = c.handledItems.Load(), c.firedTimers.Load()
 	for i := range s.Ops {
 		for k := range c.shards {
 			s.Ops[i] += c.shards[k].ops[i].Load()

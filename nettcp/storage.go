@@ -30,15 +30,15 @@ type Storage struct {
 
 // Files in the data directory.
 const (
-	// freshFile marks a node that has never run. It is written when the cluster is created. The marker is overridden if a
-	// peer has a watermark for the node, because that proves that the node has run.
-	freshFile       = "never-started"
-	incarnationFile = "lives"
-	lockFile        = "lock"
-	logDir          = "log"
-	// lostFile marks a node that lost its disk and has made no record durable since. If the node is killed in that state,
-	// it boots as wiped again. The file may contain the minimum number of the next incarnation.
-	lostFile = "lost"
+	// neverStartedFile is written when the cluster is created, and marks a node that has never run. The marker is
+	// overridden if a peer has stored a log position of the node, which proves that the node has run.
+	neverStartedFile = "never-started"
+	incarnationFile  = "lives"
+	lockFile         = "lock"
+	logDir           = "log"
+	// diskLostFile marks a node that lost its disk and has made no record durable since. If the node is killed in that
+	// state, it boots as wiped again. The file may contain the minimum number of the next incarnation.
+	diskLostFile = "lost"
 )
 
 // Prepare initializes the directory for a node that has never run. Without it, an empty directory is treated as a lost
@@ -52,17 +52,17 @@ func (s *Storage) Prepare() error {
 			return fmt.Errorf("%s contains the log of a node that has already run; remove it only if that node's votes may safely be lost", s.Dir)
 		}
 	}
-	return os.WriteFile(filepath.Join(s.Dir, freshFile), []byte("remove this file only with the whole directory\n"), 0o600)
+	return os.WriteFile(filepath.Join(s.Dir, neverStartedFile), []byte("remove this file only with the whole directory\n"), 0o600)
 }
 
 // Fresh returns the name and content of the marker file that Prepare wrote. It returns empty strings if there is no
 // marker or the node has already run.
 func (s *Storage) Fresh() (name, content string, err error) {
-	if !s.hasFile(freshFile) || s.hasFile(incarnationFile) || s.hasFile(logDir) {
+	if !s.hasFile(neverStartedFile) || s.hasFile(incarnationFile) || s.hasFile(logDir) {
 		return "", "", nil
 	}
-	data, err := os.ReadFile(filepath.Join(s.Dir, freshFile))
-	return freshFile, string(data), err
+	data, err := os.ReadFile(filepath.Join(s.Dir, neverStartedFile))
+	return neverStartedFile, string(data), err
 }
 
 // CopyTo copies the data of a stopped replica into an empty directory. The copy must never join the cluster.
@@ -70,7 +70,7 @@ func (s *Storage) CopyTo(dir string) error {
 	lock, err := disk.Lock(filepath.Join(s.Dir, lockFile))
 	if errors.Is(err, disk.ErrLocked) {
 		return fmt.Errorf("%s is in use; stop the replica first", s.Dir)
-	} else if err == nil { // a read-only disk cannot be locked
+	} else if err == nil { // other errors are ignored, so that a read-only disk can be copied without the lock
 		defer lock.Close()
 	}
 	if err := os.CopyFS(dir, os.DirFS(s.Dir)); err != nil {
@@ -119,12 +119,12 @@ func (s *Storage) open(now int64, self dataOwner, opt wal.Options) (o *openedSto
 	if err != nil {
 		return o, err
 	}
-	minNext, lost, err := readIncarnation(filepath.Join(s.Dir, lostFile))
+	minNext, lost, err := readIncarnation(filepath.Join(s.Dir, diskLostFile))
 	if err != nil {
 		return o, err
 	}
-	lost = lost || s.hasFile(lostFile)
-	fresh := !counted && !lost && s.hasFile(freshFile)
+	lost = lost || s.hasFile(diskLostFile)
+	fresh := !counted && !lost && s.hasFile(neverStartedFile)
 	// The incarnation to use if the node has lost its data.
 	afterLoss := max(uint32(now), previous+1, minNext)
 	opt.Owner = self.append(nil)
@@ -162,16 +162,16 @@ func (s *Storage) open(now int64, self dataOwner, opt wal.Options) (o *openedSto
 	case fresh:
 		o.boot.Kind = protocols.Fresh
 	case o.recovery.Damaged == nil && o.recovery.Last > 0:
-		// The log writes its own record at the start of every incarnation, so a surviving log is non-empty even if the node
-		// logged nothing. Use the log's incarnation count, because incarnationFile may be stale.
+		// The log survived: it is never empty after an earlier run, because every incarnation begins with an internal
+		// record. Take the incarnation number from the log, because incarnationFile may be stale.
 		o.boot.Kind, o.boot.Incarnation = protocols.Recovered, uint32(o.recovery.Life)
 	default:
 		o.boot.Kind, o.boot.Incarnation = protocols.Wiped, afterLoss
-		if err := s.markLost(afterLoss); err != nil {
+		if err := s.markDiskLost(afterLoss); err != nil {
 			return o, err
 		}
 	}
-	// From here on, the node counts as having run.
+	// Once the incarnation file exists, later starts no longer treat the node as new.
 	if err := disk.Replace(filepath.Join(s.Dir, incarnationFile), formatIncarnation(o.boot.Incarnation)); err != nil {
 		return o, err
 	}
@@ -180,7 +180,7 @@ func (s *Storage) open(now int64, self dataOwner, opt wal.Options) (o *openedSto
 			return o, err
 		}
 	}
-	if err := os.Remove(filepath.Join(s.Dir, freshFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(s.Dir, neverStartedFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return o, err
 	}
 	return o, nil
@@ -191,9 +191,9 @@ func (s *Storage) writeOwner(self dataOwner) error {
 	return disk.Replace(filepath.Join(s.Dir, ownerFile), []byte(self.String()))
 }
 
-// markLost records that the node has lost its disk. minNext is the minimum number of its next incarnation.
-func (s *Storage) markLost(minNext uint32) error {
-	return disk.Replace(filepath.Join(s.Dir, lostFile), formatIncarnation(minNext))
+// markDiskLost records that the node has lost its disk. minNext is the minimum number of its next incarnation.
+func (s *Storage) markDiskLost(minNext uint32) error {
+	return disk.Replace(filepath.Join(s.Dir, diskLostFile), formatIncarnation(minNext))
 }
 
 func (s *Storage) hasFile(name string) bool {
@@ -201,9 +201,9 @@ func (s *Storage) hasFile(name string) bool {
 	return err == nil
 }
 
-// clearLost removes lostFile. It is called once this incarnation has made a record durable.
-func (s *Storage) clearLost() error {
-	err := os.Remove(filepath.Join(s.Dir, lostFile))
+// clearDiskLostMarker removes diskLostFile. It is called once this incarnation has made a record durable.
+func (s *Storage) clearDiskLostMarker() error {
+	err := os.Remove(filepath.Join(s.Dir, diskLostFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -28,7 +28,7 @@ func TestBootKinds(t *testing.T) {
 		require.NoError(t, err)
 		if log {
 			require.NoError(t, o.log.Wait(o.log.Append(wal.Record{Kind: wal.Sync, Body: []byte("x")})))
-			require.NoError(t, s.clearLost())
+			require.NoError(t, s.clearDiskLostMarker())
 		}
 		require.NoError(t, o.close())
 		return o.boot
@@ -209,7 +209,7 @@ func TestFailingDisks(t *testing.T) {
 			return len(failed) > 0
 		})
 		require.ErrorIs(t, <-failed, fault.why)
-		c.stopFailed(c.hosts[i])
+		c.stopFailedHost(c.hosts[i])
 		c.start(i)
 	}
 	d.wait(t)

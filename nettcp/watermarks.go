@@ -53,13 +53,14 @@ func (m *watermark) isNewerThan(n *watermark) bool {
 
 // watermarks holds this replica's watermark and the latest watermarks of the other replicas.
 type watermarks struct {
-	own         atomic.Pointer[watermark] // nil until the log is confirmed, and on clients
-	incarnation uint64                    // this process's incarnation
-	generation  uint64                    // the local log's generation
+	// this replica's watermark; nil on clients, and until peers have confirmed that the log is complete
+	own         atomic.Pointer[watermark]
+	incarnation uint64 // this process's incarnation
+	generation  uint64 // the local log's generation
 	mu          sync.Mutex
 	mac         hash.Hash
 	peers       []watermark // indexed by replica; the zero value means none
-	dirty       bool        // a peer's watermark has changed since they were last logged
+	dirty       bool        // the field peers has changed since it was last written to the log
 }
 
 func (x *watermarks) init(cluster uint64, seed [32]byte) {
@@ -91,8 +92,8 @@ func (x *watermarks) computeMAC(m *watermark) (proof [watermarkMACSize]byte) {
 	return proof
 }
 
-// storedFor returns the stored watermark of a replica, or the zero value.
-func (x *watermarks) storedFor(id protocols.NodeID) watermark {
+// watermarkOf returns the stored watermark of a replica, or the zero value.
+func (x *watermarks) watermarkOf(id protocols.NodeID) watermark {
 	if !id.IsReplica() {
 		return watermark{}
 	}
@@ -163,37 +164,39 @@ func (h *Host) onWatermarkReport(from *Member, m watermark) error {
 // loss and fails the host.
 func (h *Host) checkWatermark(from protocols.NodeID, m watermark) error {
 	rec, incarnation := h.storage.recovery, uint64(h.storage.boot.Incarnation)
-	h.confirmMu.Lock()
+	h.logConfirmMu.Lock()
 	select {
 	case <-h.replicaStarted:
-	default: // defer the check: a native replica reports its log position only when it starts
+	// Save the watermark and check it later, because a replica that manages its own log reports its position only when it
+	// starts.
+	default:
 		if h.earlyWatermarks == nil {
 			h.earlyWatermarks = make(map[protocols.NodeID]watermark)
 		}
 		h.earlyWatermarks[from] = m
-		h.confirmMu.Unlock()
+		h.logConfirmMu.Unlock()
 		return nil
 	}
 	generation, logEnd, now := rec.Birth, rec.Whole, h.log.Durable
-	if p := h.nativePosition.Load(); p != nil {
+	if p := h.nativeLogPosition.Load(); p != nil {
 		generation, logEnd, now = p.generation, p.endAtStart, p.currentEnd.Load
 	}
-	// The watermark may come from this very incarnation, so compare it with the current end of the log instead of the end
-	// at startup.
+	// Normally the watermark is compared with the end of the log at startup. A watermark from the running incarnation may
+	// refer to newer records, so compare it with the current end instead.
 	if m.incarnation == incarnation && h.logConfirmed.IsSet() {
 		logEnd = now()
 	}
 	refuted := m.incarnation > incarnation || m.generation > generation ||
 		m.generation == generation && m.durableLSN > logEnd
-	first := refuted && !h.lossProven
-	h.lossProven = h.lossProven || refuted
-	h.confirmMu.Unlock()
+	first := refuted && !h.recordLossProven
+	h.recordLossProven = h.recordLossProven || refuted
+	h.logConfirmMu.Unlock()
 	if refuted && !first {
 		return errRecordsLost
 	}
 	if refuted {
 		err := fmt.Errorf("%w: replica %d has a watermark for record %d of incarnation %d, but the log ends at %d", errRecordsLost, from, m.durableLSN, m.incarnation, logEnd)
-		if e := h.cfg.Storage.markLost(uint32(max(m.incarnation, m.generation, incarnation)) + 1); e != nil {
+		if e := h.cfg.Storage.markDiskLost(uint32(max(m.incarnation, m.generation, incarnation)) + 1); e != nil {
 			err = errors.Join(err, e)
 		}
 		h.onFailed(err)
@@ -205,10 +208,10 @@ func (h *Host) checkWatermark(from protocols.NodeID, m watermark) error {
 // checkEarlyWatermarks checks the watermarks received before the replica started, and reports whether the log covers
 // them all.
 func (h *Host) checkEarlyWatermarks() bool {
-	h.confirmMu.Lock()
+	h.logConfirmMu.Lock()
 	early := h.earlyWatermarks
 	h.earlyWatermarks = nil
-	h.confirmMu.Unlock()
+	h.logConfirmMu.Unlock()
 	for from, m := range early {
 		if h.checkWatermark(from, m) != nil {
 			return false
@@ -250,7 +253,7 @@ func (h *Host) confirmLog() {
 	for _, wait := range []<-chan struct{}{h.replicaStarted, h.watermarkReports.enoughReported} {
 		select {
 		case <-wait:
-		case <-h.stop.Done():
+		case <-h.stopSignal.Done():
 			return
 		}
 		if !h.checkEarlyWatermarks() {
@@ -270,24 +273,24 @@ func (h *Host) confirmLog() {
 			return
 		}
 		reached := o.log.Durable()
-		if p := h.nativePosition.Load(); p != nil {
+		if p := h.nativeLogPosition.Load(); p != nil {
 			reached = p.currentEnd.Load()
 		}
 		h.watermarks.publish(reached)
 	}
-	h.confirmMu.Lock()
-	defer h.confirmMu.Unlock()
-	if !h.lossProven {
+	h.logConfirmMu.Lock()
+	defer h.logConfirmMu.Unlock()
+	if !h.recordLossProven {
 		h.logConfirmed.Set()
 	}
 }
 
-// awaitConfirmed waits until the process may send messages. It returns false if the host stops first.
-func (h *Host) awaitConfirmed() bool {
+// awaitLogConfirmed waits until the process may send messages. It returns false if the host stops first.
+func (h *Host) awaitLogConfirmed() bool {
 	select {
 	case <-h.logConfirmed.Done():
 		return true
-	case <-h.stop.Done():
+	case <-h.stopSignal.Done():
 		return false
 	}
 }

@@ -41,7 +41,7 @@ func TestWatermarksDetectLostRecords(t *testing.T) {
 			c.start(2)
 			c.startClients(1, 50, 16).wait(t)
 			testenv.Eventually(t, "a peer has stored a watermark", func() bool {
-				return c.hosts[0].watermarks.storedFor(2).durableLSN > 0 && c.hosts[2].logConfirmed.IsSet()
+				return c.hosts[0].watermarks.watermarkOf(2).durableLSN > 0 && c.hosts[2].logConfirmed.IsSet()
 			})
 			// Stop all replicas, so that the watermarks must come from their disks.
 			for _, h := range c.hosts {
@@ -83,13 +83,13 @@ func TestWatermarksAreAuthenticated(t *testing.T) {
 
 	own.update(2, m)
 	own.update(2, watermark{incarnation: 1, generation: 2, durableLSN: 2})
-	require.Equal(t, m, own.storedFor(2))
+	require.Equal(t, m, own.watermarkOf(2))
 	written := own.encodeIfDirty()
 	require.Nil(t, own.encodeIfDirty(), "nothing is new")
 	var back watermarks
 	back.init(7, seedOf(1))
 	back.restore(written)
-	require.Equal(t, m, back.storedFor(2))
+	require.Equal(t, m, back.watermarkOf(2))
 }
 
 // TestMixedReleases performs a rolling upgrade, during which replicas of adjacent releases share a cluster.
@@ -223,5 +223,5 @@ func TestNativeReplicaThatFails(t *testing.T) {
 	}
 	c.stop(h)
 	require.Empty(t, failed)
-	require.False(t, cfg.Storage.hasFile(lostFile))
+	require.False(t, cfg.Storage.hasFile(diskLostFile))
 }

@@ -12,7 +12,7 @@ type (
 	Camera = agent.Camera
 	// Verifier checks camera services by uptime, sampling, voting or simulated attestation.
 	Verifier = agent.Verifier
-	// Verification is a Verifier's result for an epoch.
+	// Verification is the result of a Verifier's check of a service, for one epoch (billing period).
 	Verification = agent.Verification
 	// ServiceContract reads, watches and ends a posted service.
 	ServiceContract = agent.ServiceContract
@@ -22,7 +22,7 @@ type (
 	ServiceVerdict = agent.ServiceVerdict
 	// ServiceFrame is an image from a service's active provider.
 	ServiceFrame = agent.ServiceFrame
-	// ServiceReading is a message from a hired sensor.
+	// ServiceReading is a sensor message that the provider of a service delivered.
 	ServiceReading = agent.ServiceReading
 	// Staker manages the stake of a provider or voter.
 	Staker = agent.Staker

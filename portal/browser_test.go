@@ -22,8 +22,8 @@ func (g *testPortal) signIn(t *testing.T, key [32]byte) *browser.Tab {
 	return tab
 }
 
-// requireSupply checks that balances, stakes and escrows add up to the supply of the genesis.
-func (w *testMarket) requireSupply(g *testPortal) {
+// requireSupplyConserved checks that balances, stakes and escrows add up to the supply of the genesis.
+func (w *testMarket) requireSupplyConserved(g *testPortal) {
 	w.t.Helper()
 	var t struct {
 		Supply, Balances, Stakes uint64 `json:",string"`

@@ -65,11 +65,11 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	testenv.Campaign(t)
 	ctx, w := t.Context(), &manualClockMarket{testMarket: newTestMarket(t, nil)}
 	w.g = w.startPortal(0)
-	w.tick(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
+	w.setLedgerTime(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
 	seller, buyer, driver := w.newPerson(t, "seller", "", 0), w.newPerson(t, "buyer", "", 0), w.newPerson(t, "driver", "", 500)
 	records := make(chan string, 2)
 	c := &Charger{
-		Portal: w.g.url, Hardware: w.hardware([32]byte{1}, seller), Tariff: &market.Tariff{KwhPrice: 10, HourPrice: 8},
+		Portal: w.g.url, Hardware: w.newUnregisteredDevice([32]byte{1}, seller), Tariff: &market.Tariff{KwhPrice: 10, HourPrice: 8},
 		Charges: filepath.Join(t.TempDir(), "charges"), Stopped: func(r string) { records <- r },
 	}
 	url, end := w.startCharger(t, c)
@@ -109,8 +109,8 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	require.NoError(t, err)
 	account, err := client.New(w.g.url).Account(ctx, seller.Key)
 	require.NoError(t, err)
-	_, err = account.Send(ctx, &market.OwnershipTransfer{Device: c.ID(), To: buyer.number, PrevLink: market.Hash(head)},
-		market.Signer{Role: market.RoleCounterparty, Account: buyer.number, Seed: buyer.Key})
+	_, err = account.Send(ctx, &market.OwnershipTransfer{Device: c.ID(), To: buyer.accountNumber, PrevLink: market.Hash(head)},
+		market.Signer{Role: market.RoleCounterparty, Account: buyer.accountNumber, Seed: buyer.Key})
 	require.NoError(t, err)
 	c.Owner, c.Tariff = &buyer.Key, nil
 	url, end = w.startCharger(t, c)

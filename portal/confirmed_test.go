@@ -18,7 +18,7 @@ func TestIfConfirmedWithholdsPages(t *testing.T) {
 	for status, err := range map[int]error{http.StatusOK: nil, http.StatusServiceUnavailable: errors.New("retired keys")} {
 		w, served := httptest.NewRecorder(), false
 		pages := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served = true })
-		serveIfConfirmed(func() error { return err }, pages)(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		serveIfStateConfirmed(func() error { return err }, pages)(w, httptest.NewRequest(http.MethodGet, "/", nil))
 		require.Equal(t, status, w.Code)
 		require.Equal(t, err == nil, served)
 	}
@@ -27,7 +27,7 @@ func TestIfConfirmedWithholdsPages(t *testing.T) {
 func TestReadyReportsUnprovedAgeInHeader(t *testing.T) {
 	for proved, header := range map[bool]string{true: "", false: "unproved"} {
 		w := httptest.NewRecorder()
-		writeReady(w, proved)
+		writeReadyResponse(w, proved)
 		require.Equal(t, "ok\n", w.Body.String())
 		require.Equal(t, header, w.Header().Get("Edgebft-Age"))
 	}
@@ -37,7 +37,7 @@ func TestIdleLedgerIsConfirmedAfterValidatorsAreReplaced(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	w := newTestMarket(t, nil, "protocol=pbft")
-	g := w.startPortal(0, envPortalReserve+"=yes") // no clock ticks
+	g := w.startPortal(0, envPortalNoClock+"=yes") // no clock ticks
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	for id := range 3 {
 		w.replaceValidator(id, bob.Account)

@@ -37,9 +37,9 @@ type fleet struct {
 	wallets []*market.Wallet
 	urls    [2]atomic.Value // the portals' URLs
 
-	acknowledged, pending atomic.Int64 // responses with status 200 and 202
-	stopping              atomic.Bool
-	running               sync.WaitGroup
+	acknowledged, pendingResponses atomic.Int64 // responses with status 200 and 202
+	stopping                       atomic.Bool
+	running                        sync.WaitGroup
 }
 
 // enrol adds the sink and the devices to a genesis.
@@ -108,16 +108,17 @@ func (f *fleet) post(g *testPortal, path string, body []byte) bool {
 	switch {
 	case err != nil, status == http.StatusServiceUnavailable:
 	case status == http.StatusConflict && strings.Contains(fmt.Sprint(x), "/problems/107"):
-		// This portal has not seen the device's last transaction yet. Package client does not switch to such a portal.
+		// The portal has not seen the device's previous transaction yet. The test tolerates this, because a real client
+		// would not switch to a lagging portal.
 	case status == http.StatusAccepted:
-		f.pending.Add(1)
+		f.pendingResponses.Add(1)
 	case status != http.StatusOK:
 		f.t.Errorf("status %d: %v", status, x)
 	}
 	return err == nil && status == http.StatusOK
 }
 
-// awaitProgress waits until the portals have acknowledged twice as many further transactions as the fleet can have in
+// awaitProgress waits for two more acknowledged transactions per device, on average. That is twice as many as can be in
 // flight.
 func (f *fleet) awaitProgress(when string) {
 	target := f.acknowledged.Load() + 2*int64(len(f.wallets))
@@ -138,7 +139,7 @@ func (f *fleet) finish(portals ...*testPortal) {
 		require.Positive(f.t, g.opsSavedByBundles())
 	}
 	f.t.Logf("%d transactions of %d devices; %d responses had status 202", f.acknowledged.Load(), len(f.wallets),
-		f.pending.Load())
+		f.pendingResponses.Load())
 }
 
 // opsSavedByBundles returns the number of transactions minus the number of consensus operations that carried them.
@@ -221,7 +222,7 @@ func TestSimulatedHTTPSizes(t *testing.T) {
 func TestBatchLeavesAsOneBundle(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 20) }).startPortal(0, envPortalReserve+"=1")
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 20) }).startPortal(0, envPortalNoClock+"=1")
 	_, body, ops := buildTransferRequest(f.wallets[:17])
 	body[len(body)-40]++
 	_, second, _ := buildTransferRequest(f.wallets[:1])

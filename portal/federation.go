@@ -34,9 +34,9 @@ func readHubCA(path string) (*x509.CertPool, error) {
 }
 
 func (p *process) startUplink() {
-	local := &exchange.Local{Ledger: p.ledger, Cluster: uint64(p.cluster.ID), Epochs: p.link.Epochs, Submit: p.link.Submit}
+	local := &exchange.Local{Ledger: p.ledger, Cluster: uint64(p.cluster.ID), Epochs: p.clusterLink.Epochs, Submit: p.clusterLink.Submit}
 	p.uplink = exchange.StartUplink(local, exchange.UplinkConfig{
-		Hubs: p.Hubs, Roots: p.hubRoots, Portal: p.portalIndex, Portals: len(cluster.PortalGrants(p.cluster)),
+		Hubs: p.Hubs, Roots: p.hubCAs, Portal: p.portalIndex, Portals: len(cluster.PortalGrants(p.cluster)),
 		Logger: p.Logger,
 	})
 }
@@ -48,7 +48,7 @@ func (p *process) canFederate() error {
 	}
 	var rules uint64
 	p.ledger.View(func(v *ledger.View) { rules = v.Param(market.RulesVersion) })
-	record, links := p.link.Epochs()
+	record, links := p.clusterLink.Epochs()
 	if len(links) > 0 {
 		record = &links[len(links)-1].Record
 	}
@@ -62,5 +62,5 @@ func (p *process) canFederate() error {
 	if length := cluster.OptionsAt(p.cluster, record).Int(scenario.BlockOption); length != 1 {
 		return fmt.Errorf("the block length is %d; run edgebft cluster upgrade --set options.block=1", length)
 	}
-	return p.link.CheckAge()
+	return p.clusterLink.CheckAge()
 }

@@ -36,8 +36,8 @@ const envPortalDir = "EDGEBFT_TEST_PORTAL"
 // envPortalMQTT sets the broker's address, which stays the same across portal restarts.
 const envPortalMQTT = "EDGEBFT_TEST_MQTT"
 
-// envPortalReserve, if set, keeps the portal from advancing ledger time.
-const envPortalReserve = "EDGEBFT_TEST_RESERVE"
+// envPortalNoClock, if set, keeps the portal from advancing ledger time.
+const envPortalNoClock = "EDGEBFT_TEST_RESERVE"
 
 // envPortalMosquitto, if set, is the URL, including the password, of a Mosquitto that replaces the embedded broker.
 const envPortalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
@@ -54,7 +54,7 @@ func TestMain(m *testing.M) {
 	o := Options{
 		Dir: dir, Catalog: node.Catalog(), Listen: "127.0.0.1:0", MQTT: os.Getenv(envPortalMQTT),
 		SaveEvery: 500 * time.Millisecond, Reads: 1e6, Writes: 1e6,
-		Streams: 100, Reserve: os.Getenv(envPortalReserve) != "",
+		Streams: 100, Reserve: os.Getenv(envPortalNoClock) != "",
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Ready:  func(address string) { fmt.Println(address) },
 	}
@@ -72,10 +72,10 @@ func TestMain(m *testing.M) {
 // testMarket is a marketplace on real validators, together with the private keys of all participants.
 type testMarket struct {
 	*deploy.Cluster
-	t          testing.TB
-	file       *founding.File
-	seeds      map[string]founders.Seed
-	daemonPath string // edgebftd
+	t           testing.TB
+	genesisFile *founding.File
+	seeds       map[string]founders.Seed
+	daemonPath  string // edgebftd
 }
 
 func newTestMarket(t testing.TB, change func(*founding.File), set ...string) *testMarket {
@@ -93,7 +93,7 @@ func newTestMarketOfSize(t testing.TB, validators int, change func(*founding.Fil
 	permitClockJumps(f)
 	_, err = f.Encode()
 	require.NoError(t, err)
-	w := &testMarket{t: t, file: f, seeds: make(map[string]founders.Seed)}
+	w := &testMarket{t: t, genesisFile: f, seeds: make(map[string]founders.Seed)}
 	var seeds [][32]byte
 	for _, p := range parties {
 		w.seeds[p.Name] = p.Seed
@@ -128,8 +128,8 @@ func (w *testMarket) startValidators(dir string) {
 	})
 }
 
-// skipIfShort skips a test under -short, which is used with the race detector. The detector misses nothing, because
-// other tests start the same goroutines.
+// skipIfShort skips a slow test under -short, the mode in which the race detector runs. No race coverage is lost,
+// because other tests start the same goroutines.
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -143,9 +143,9 @@ const waitTimeout = time.Minute
 // wallet returns the wallet of the named genesis account.
 func (w *testMarket) wallet(name string) *market.Wallet {
 	w.t.Helper()
-	for i := range w.file.Accounts {
-		if a := &w.file.Accounts[i]; a.Name == name {
-			return &market.Wallet{Scheme: auth.RealApp(), Chain: uint32(w.file.Chain), Account: uint64(a.Account), Seed: w.seeds[name]}
+	for i := range w.genesisFile.Accounts {
+		if a := &w.genesisFile.Accounts[i]; a.Name == name {
+			return &market.Wallet{Scheme: auth.RealApp(), Chain: uint32(w.genesisFile.Chain), Account: uint64(a.Account), Seed: w.seeds[name]}
 		}
 	}
 	require.Fail(w.t, "no genesis account has this name", name)

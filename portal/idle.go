@@ -61,11 +61,12 @@ func (p *process) minTickPeriod() time.Duration {
 	}
 	period, now := p.IdleTick, p.ledger.TimeAt(time.Since(time.Unix(0, p.cluster.Origin)))
 	p.ledger.View(func(v *ledger.View) {
-		if v.MaxAdvance(0) != market.Forever { // cap the period, or the ledger would count it as an outage
+		// Limit the time between clock ticks, because the ledger would treat a longer gap as an outage.
+		if v.MaxAdvance(0) != market.Forever {
 			period = time.Duration(min(uint64(period.Milliseconds()), v.Param(market.IdleTickMS))) * time.Millisecond
 		}
 		for _, id := range v.Services {
-			if s, _ := v.Service(id); phaseBegins(&s, v.Param(market.CommitTenths), v.Now(), now) {
+			if s, _ := v.Service(id); servicePhaseBeginsIn(&s, v.Param(market.CommitTenths), v.Now(), now) {
 				period = 0
 			}
 		}
@@ -73,16 +74,17 @@ func (p *process) minTickPeriod() time.Duration {
 	return period
 }
 
-// phaseBegins reports whether a service epoch or a reveal window begins in (from, to]. If so, verifiers need an
-// immediate clock tick.
-func phaseBegins(s *market.Service, commitTenths, from, to uint64) bool {
+// servicePhaseBeginsIn reports whether a service starts a new epoch, or the window for revealing votes, in the time
+// interval (from, to]. If so, the service's verifiers need an immediate clock tick.
+func servicePhaseBeginsIn(s *market.Service, commitTenths, from, to uint64) bool {
 	epoch := uint64(s.EpochMS)
 	reveal := s.Start + uint64(s.Epoch)*epoch + epoch*commitTenths/10
 	return from < s.NextEdge && s.NextEdge <= to ||
 		s.Mechanism == market.Voting && s.Pending > 0 && from < reveal && reveal <= to
 }
 
-// awaitTick waits briefly until ledger time is current, because visitors derive deadlines from it.
+// awaitTick waits up to two seconds for a clock tick that brings ledger time up to date. Clients need the current
+// ledger time to compute deadlines.
 func (p *process) awaitTick(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

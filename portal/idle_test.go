@@ -18,7 +18,7 @@ import (
 func TestServicePhasesNeedTicks(t *testing.T) {
 	s := &market.Service{Mechanism: market.Voting, Start: 5, EpochMS: 20, Epoch: 1, NextEdge: 45, Pending: 1}
 	for span, want := range map[[2]uint64]bool{{25, 32}: false, {25, 33}: true, {33, 44}: false, {33, 45}: true} {
-		require.Equal(t, want, phaseBegins(s, 4, span[0], span[1]), span)
+		require.Equal(t, want, servicePhaseBeginsIn(s, 4, span[0], span[1]), span)
 	}
 }
 

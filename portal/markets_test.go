@@ -34,7 +34,7 @@ type manualClockMarket struct {
 // person is a participant with an account.
 type person struct {
 	User
-	number uint64
+	accountNumber uint64
 }
 
 func (w *manualClockMarket) newPerson(t *testing.T, name, role string, tokens uint64) person {
@@ -44,8 +44,8 @@ func (w *manualClockMarket) newPerson(t *testing.T, name, role string, tokens ui
 	return person{User{Portal: o.Portal, Key: o.Key}, number}
 }
 
-// hardware returns a device that is not registered yet.
-func (w *manualClockMarket) hardware(key [32]byte, owner person) Hardware {
+// newUnregisteredDevice returns a device that is not registered yet.
+func (w *manualClockMarket) newUnregisteredDevice(key [32]byte, owner person) Hardware {
 	maker := [32]byte(w.seeds["maker"])
 	return Hardware{Key: key, Maker: &maker, Owner: &owner.Key}
 }
@@ -53,12 +53,12 @@ func (w *manualClockMarket) hardware(key [32]byte, owner person) Hardware {
 func (w *manualClockMarket) requireBalances(t *testing.T, want map[person]uint64) {
 	t.Helper()
 	for p, balance := range want {
-		require.Equal(t, balance, w.g.getNumber(fmt.Sprintf("/v1/accounts/%d", p.number), "balance"), "account %d", p.number)
+		require.Equal(t, balance, w.g.getNumber(fmt.Sprintf("/v1/accounts/%d", p.accountNumber), "balance"), "account %d", p.accountNumber)
 	}
 }
 
 func (w *manualClockMarket) advanceTime(d time.Duration) {
-	w.tick(w.g, w.g.getNumber("/v1/status", "time")+uint64(d.Milliseconds()))
+	w.setLedgerTime(w.g, w.g.getNumber("/v1/status", "time")+uint64(d.Milliseconds()))
 }
 
 // nextMessage waits for an agent's next message.
@@ -87,9 +87,9 @@ func (w *manualClockMarket) startCharger(t *testing.T, c *Charger) (url string, 
 func TestChargingParcelEnergyAndInsuranceMarkets(t *testing.T) {
 	testenv.Campaign(t)
 	w := &manualClockMarket{testMarket: newTestMarket(t, nil)}
-	w.g = w.startPortal(0, envPortalReserve+"=1")
+	w.g = w.startPortal(0, envPortalNoClock+"=1")
 	require.NoError(t, w.Fault(deploy.Kill, 3, ""))
-	w.tick(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
+	w.setLedgerTime(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
 	t.Run("charging", w.testCharging)
 	t.Run("third-party station", w.testThirdPartyStation)
 	t.Run("parcel", w.testParcel)
@@ -109,7 +109,7 @@ func (w *manualClockMarket) testCharging(t *testing.T) {
 	cpo, driver, poor := w.newPerson(t, "cpo", "", 0), w.newPerson(t, "driver", "", 5000), w.newPerson(t, "poor", "", 300)
 	records := make(chan string, 2)
 	c := &Charger{
-		Portal: w.g.url, Hardware: w.hardware([32]byte{1}, cpo), Tariff: &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60},
+		Portal: w.g.url, Hardware: w.newUnregisteredDevice([32]byte{1}, cpo), Tariff: &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60},
 		Charges: filepath.Join(t.TempDir(), "charges"), Car: &Car{Wh: 41_120, Takes: 150 * time.Minute}, Stopped: func(r string) { records <- r },
 	}
 	charge := func(p person, maxCost uint64) Charging {
@@ -143,7 +143,7 @@ func (w *manualClockMarket) testThirdPartyStation(t *testing.T) {
 	records := make(chan string, 1)
 	link := w.g.startInterruptibleProxy(t)
 	c := &Charger{
-		Portal: link.URL, Hardware: w.hardware([32]byte{2}, cpo), Tariff: &market.Tariff{KwhPrice: 25, HourPrice: 60}, Password: "sixteen or more letters",
+		Portal: link.URL, Hardware: w.newUnregisteredDevice([32]byte{2}, cpo), Tariff: &market.Tariff{KwhPrice: 25, HourPrice: 60}, Password: "sixteen or more letters",
 		Charges: filepath.Join(t.TempDir(), "charges"), Stopped: func(r string) { records <- r },
 	}
 	url, end := w.startCharger(t, c)
@@ -196,11 +196,11 @@ func (w *manualClockMarket) testParcel(t *testing.T) {
 	var messages []string
 	trip := Trip{Carrier: Carrier{User: shipper.User, Told: func(s string) { messages = append(messages, s) }}, Parcel: name, Save: t.TempDir(), Celsius: []float64{9.1, 9.4}}
 	require.ErrorContains(t, trip.Ship(t.Context()), "--to")
-	id, err := (&Escrow{User: buyer.User, Parcel: name, Payee: shipper.number, Amount: 10_000, Within: 48 * time.Hour, Celsius: 8, Penalty: 15}).Lock(t.Context())
+	id, err := (&Escrow{User: buyer.User, Parcel: name, Payee: shipper.accountNumber, Amount: 10_000, Within: 48 * time.Hour, Celsius: 8, Penalty: 15}).Lock(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, trip.Ship(t.Context()))
 
-	// The saved files contain the events that were anchored.
+	// The saved files must contain the events whose hashes are already in the ledger.
 	files, err := filepath.Glob(filepath.Join(trip.Save, "*.json"))
 	require.NoError(t, err)
 	events, err := ReadEvents(files...)
@@ -247,7 +247,7 @@ func (w *manualClockMarket) testEnergy(t *testing.T) {
 		m := &Meter{Portal: w.g.url, Hardware: Hardware{Key: p.Key}, Schedule: street, Profile: Fixed(h.wh, h.flowed), Price: &h.price, Told: func(s string) { messages <- s }}
 		if h.wh != h.flowed { // this meter is a device that a household owns
 			p = w.newPerson(t, "household", "", 60) // the collateral
-			m.Hardware = w.hardware(m.Key, p)
+			m.Hardware = w.newUnregisteredDevice(m.Key, p)
 		}
 		meters, want[p] = append(meters, m), h.endsAt
 	}
@@ -275,7 +275,7 @@ func (w *manualClockMarket) testEnergy(t *testing.T) {
 	w.advanceTime(35 * time.Minute)
 	require.Contains(t, nextMessage(t, messages), "bought 1200 Wh for 27")
 	require.NoError(t, end())
-	require.EqualValues(t, 2, w.g.getNumber(fmt.Sprintf("/v1/accounts/%d", w.newPerson(t, "0", "meter", 0).number), "nonce"))
+	require.EqualValues(t, 2, w.g.getNumber(fmt.Sprintf("/v1/accounts/%d", w.newPerson(t, "0", "meter", 0).accountNumber), "nonce"))
 	meters = meters[1:]
 	require.Contains(t, all(), "sold 1100 Wh for 24; 1000 Wh metered, charged 4")
 	w.requireBalances(t, want)
@@ -287,9 +287,9 @@ func (w *manualClockMarket) testInsurance(t *testing.T) {
 		insurer, insured, sensor := w.newPerson(t, name+"insurer", "", 10_000), w.newPerson(t, name+"insured", "", 100), w.newPerson(t, name, "", 0)
 		device, _ := w.register(w.g, sensor.Key, 0, 0)
 		asInsurer, has, asSensor := Covers{User: insurer.User}, Covers{User: insured.User}, Covers{User: sensor.User}
-		_, err := asInsurer.Open(t.Context(), market.CoverOpen{Insured: insured.number, Device: device, Gateway: insured.number})
+		_, err := asInsurer.Open(t.Context(), market.CoverOpen{Insured: insured.accountNumber, Device: device, Gateway: insured.accountNumber})
 		require.ErrorContains(t, err, "the device has no gateway")
-		c, err := asInsurer.Open(t.Context(), market.CoverOpen{Insured: insured.number, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2})
+		c, err := asInsurer.Open(t.Context(), market.CoverOpen{Insured: insured.accountNumber, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2})
 		require.NoError(t, err)
 		c, err = has.Pay(t.Context(), c.ID, 30)
 		require.NoError(t, err)

@@ -25,7 +25,7 @@ func TestWithoutCertificates(t *testing.T) {
 	for _, protocol := range []string{"aliph", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
 			w := newTestMarket(t, nil, "protocol="+protocol, "options.block=0")
-			here, there := w.startPortal(0), w.startPortal(1, envPortalReserve+"=yes")
+			here, there := w.startPortal(0), w.startPortal(1, envPortalNoClock+"=yes")
 			supply := here.get("/v1/totals")["supply"]
 			buyer := w.wallet("alice")
 			to := fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
@@ -56,7 +56,7 @@ func TestWithoutCertificates(t *testing.T) {
 			plan, _, err := w.Step(nil, nil, 1)
 			require.NoError(t, err)
 			plan.Version, plan.Settings = epoch.MaxVersion(), w.MissingCertificates()
-			w.approveAndChange(plan)
+			w.approveAndReconfigure(plan)
 			require.Nil(t, w.MissingCertificates())
 			for _, g := range []*testPortal{here, there} {
 				testenv.Eventually(t, "the portal proves a balance", func() bool {
@@ -72,7 +72,7 @@ func TestWithoutCertificates(t *testing.T) {
 	}
 }
 
-func (w *testMarket) approveAndChange(plan *epoch.Plan) {
+func (w *testMarket) approveAndReconfigure(plan *epoch.Plan) {
 	change := func() error { return w.Change(w.t.Context(), plan, slog.New(slog.DiscardHandler), nil) }
 	require.ErrorContains(w.t, change(), "approvals")
 	p, err := w.Waiting()

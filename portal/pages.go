@@ -36,23 +36,23 @@ func (p *process) pageHandler(chosenName func(uint64) string) (http.Handler, err
 		clients, lastHeard = p.broker.Clients, p.broker.LastHeard
 	}
 	options := page.Options{
-		Unproven: p.uncertifiedProtocol(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
+		Unproven: p.protocolNameIfUncertified(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger, Relay: &p.relay,
 		Consensus: p.monitor.Snapshot, SetValidator: p.SetValidator, AccountName: p.AccountName,
 		ChosenName: chosenName, SampleDevice: p.SampleDevice, HubUplink: p.uplink.Status, UplinkCut: p.UplinkCut,
-		Validators: func() (up, need, all int) { return p.link.Up(), p.link.Quorum(), p.link.N() },
+		Validators: func() (up, need, all int) { return p.clusterLink.Up(), p.clusterLink.Quorum(), p.clusterLink.N() },
 		Origin:     func() time.Time { return time.Unix(0, p.cluster.Origin) },
 	}
 	if p.Follow != nil {
-		options.Validators, options.Consensus, options.Uplink = nil, nil, p.link.Uplink
+		options.Validators, options.Consensus, options.Uplink = nil, nil, p.clusterLink.Uplink
 	} else {
-		options.ClockProblem = p.link.ClockProblem
+		options.ClockProblem = p.clusterLink.ClockProblem
 	}
 	return page.New(p.ledger, options)
 }
 
-// uncertifiedProtocol returns the protocol's name if the cluster does not certify blocks, and "" otherwise.
-func (p *process) uncertifiedProtocol() string {
+// protocolNameIfUncertified returns the protocol's name if the cluster does not certify blocks, and "" otherwise.
+func (p *process) protocolNameIfUncertified() string {
 	if !p.cluster.CertifiesBlocks(p.cluster.Record()) {
 		return p.cluster.Resolved().Protocol
 	}

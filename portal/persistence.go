@@ -80,7 +80,7 @@ func (p *process) openStore() {
 	}
 }
 
-// saveAtShutdown writes a current snapshot. The connection to the cluster (p.link) must have stopped.
+// saveAtShutdown writes a current snapshot. The connection to the cluster (p.clusterLink) must have stopped.
 func (p *process) saveAtShutdown() error {
 	if p.store == nil {
 		return p.save()

@@ -20,10 +20,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// openPurchasesElsewhere continues the auction test, in which bob won access to two devices. The first of these devices
-// is offline. Bob buys access to a third device with an unknown password. A fresh browser and the command must then be
-// able to open all three purchases with only bob's key.
-func (w *testMarket) openPurchasesElsewhere(t *testing.T, g *testPortal, won []*plug) {
+// openPurchasesInFreshClients continues the auction test, in which bob won access to two devices. The first of these
+// devices is offline. Bob buys access to a third device with an unknown password. A fresh browser and the command must
+// then be able to open all three purchases with only bob's key.
+func (w *testMarket) openPurchasesInFreshClients(t *testing.T, g *testPortal, won []*plug) {
 	bought := w.newPlug(g, 9)
 	bought.Title, bought.Unit = "Heat pump", "VA"
 	for _, p := range []*plug{won[0], bought} {
@@ -33,7 +33,7 @@ func (w *testMarket) openPurchasesElsewhere(t *testing.T, g *testPortal, won []*
 	bob, err := client.New(g.url).Account(t.Context(), w.seeds["bob"])
 	require.NoError(t, err)
 	_, err = bob.Send(t.Context(), &market.AccessBuy{
-		Topic: feed.ID(uint32(w.file.Chain), bought.id, feed.Live), Units: 1, MaxTotal: 100,
+		Topic: feed.ID(uint32(w.genesisFile.Chain), bought.id, feed.Live), Units: 1, MaxTotal: 100,
 		Cred: bytes.Repeat([]byte{1}, market.SealedSize),
 	})
 	require.NoError(t, err)

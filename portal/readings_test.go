@@ -51,7 +51,7 @@ func (w *testMarket) requireBalancesByName(g *testPortal, want map[string]string
 	for name, balance := range want {
 		require.Equal(w.t, balance, g.get(fmt.Sprintf("/v1/accounts/%d", w.wallet(name).Account))["balance"], name)
 	}
-	w.requireSupply(g)
+	w.requireSupplyConserved(g)
 }
 
 // plug is a device that alice owns, with an agent that can be started and stopped.
@@ -144,7 +144,8 @@ func (r *reader) next() (topic, text string) {
 	}
 }
 
-// A plug publishes each minute's mean for free, and sells its live readings by the hour.
+// A smart plug publishes its average reading of each minute for free, and sells access to its live readings by the
+// hour.
 func TestBuyHourlyAccess(t *testing.T) {
 	testenv.Campaign(t)
 	w := newTestMarket(t, func(f *founding.File) {
@@ -265,7 +266,7 @@ func checkAccessAcrossCrashes(w *testMarket, g *testPortal, crashes ...restartab
 	device := paho.NewClient(paho.NewClientOptions().AddBroker(status["address"].(string)).SetProtocolVersion(4).
 		SetConnectRetry(true).SetConnectRetryInterval(10 * time.Millisecond).SetMaxReconnectInterval(10 * time.Millisecond).
 		SetCredentialsProvider(func() (string, string) {
-			return fmt.Sprintf("%x", p.id), feed.NewPass(auth.RealApp(), p.Key, uint32(w.file.Chain), p.id, [32]byte(key), now()+60_000).Password()
+			return fmt.Sprintf("%x", p.id), feed.NewPass(auth.RealApp(), p.Key, uint32(w.genesisFile.Chain), p.id, [32]byte(key), now()+60_000).Password()
 		}))
 	device.Connect().Wait()
 	defer device.Disconnect(0)

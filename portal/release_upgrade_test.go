@@ -47,7 +47,7 @@ func startReleasedMarket(t *testing.T, programs, protocol string, validators int
 	run("cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=3",
 		"--protocol", protocol)
 	w := &testMarket{
-		t: t, file: file, seeds: make(map[string]founders.Seed), daemonPath: filepath.Join(programs, "edgebftd"),
+		t: t, genesisFile: file, seeds: make(map[string]founders.Seed), daemonPath: filepath.Join(programs, "edgebftd"),
 	}
 	for _, name := range []string{"administrator-0", "administrator-2"} {
 		w.seeds[name], err = founders.ReadSeed(dir + "/shop/keys/" + name + ".key")
@@ -64,8 +64,8 @@ type outdatedProcess struct {
 	height atomic.Uint64 // the highest ledger height from which a read was served
 }
 
-// startOutdated starts a program, and polls the given HTTP path until the program exits.
-func startOutdated(t *testing.T, path, program string, args ...string) *outdatedProcess {
+// startOutdatedProcess starts a program, and polls the given HTTP path until the program exits.
+func startOutdatedProcess(t *testing.T, path, program string, args ...string) *outdatedProcess {
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
 	address := fmt.Sprint("127.0.0.1:", free[0])
@@ -105,9 +105,9 @@ func (o *outdatedProcess) requireStop(height uint64, code int, message string) {
 func (w *testMarket) startOutdatedLeafAndPortal(t *testing.T, programs string) (check func()) {
 	require.NoError(t, w.AddLeaves([]string{"leaf-outdated"}, time.Now()))
 	query := fmt.Sprintf("/v1/query?wait=0s&q=%x", market.NewQuery(market.QueryRoot))
-	leaf := startOutdated(t, query, filepath.Join(programs, "edgebftd"),
+	leaf := startOutdatedProcess(t, query, filepath.Join(programs, "edgebftd"),
 		"--join", w.Path("followers/leaf-outdated.leaf"))
-	portal := startOutdated(t, fmt.Sprint("/v1/accounts/", sinkAccount, "?wait=0s"), filepath.Join(programs, "edgebft"),
+	portal := startOutdatedProcess(t, fmt.Sprint("/v1/accounts/", sinkAccount, "?wait=0s"), filepath.Join(programs, "edgebft"),
 		"portal", "serve", w.Path(deploy.PortalName(2)), "--mqtt=")
 	testenv.Eventually(t, "the outdated programs serve reads", func() bool {
 		return leaf.height.Load() > 0 && portal.height.Load() > 0
@@ -184,7 +184,7 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 		plan.Version = epoch.MaxVersion()
 		plan.Settings = []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: int64(market.MaxRules())}}
 		w.reconfigure(plan)
-		for _, g := range portals { // each portal must bundle on its own, without a restart
+		for _, g := range portals { // each portal must start to bundle transactions, without a restart
 			f.urls[0].Store(g.url)
 			f.urls[1].Store(g.url)
 			f.awaitProgress("under the new rules")

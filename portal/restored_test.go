@@ -89,7 +89,7 @@ func (w *testMarket) backUpAndRestore(between func()) *testMarket {
 // allBalances returns the balances of all genesis accounts, by name.
 func (w *testMarket) allBalances(g *testPortal) map[string]int64 {
 	all := make(map[string]int64)
-	for _, a := range w.file.Accounts {
+	for _, a := range w.genesisFile.Accounts {
 		balance, err := strconv.ParseInt(g.get(fmt.Sprint("/v1/accounts/", a.Account))["balance"].(string), 10, 64)
 		require.NoError(w.t, err)
 		all[a.Name] = balance

@@ -30,7 +30,7 @@ func (p *process) listen(ctx context.Context, api http.Handler) (net.Listener, e
 	if p.scenario.Listen == nil {
 		return netaddr.Listen(ctx, net.ListenConfig{}, p.Listen, p.Logger)
 	}
-	return p.scenario.Listen(p.link.Host(), api, func(query []byte) []byte {
+	return p.scenario.Listen(p.clusterLink.Host(), api, func(query []byte) []byte {
 		answer, _ := p.ledger.Prove(query)
 		return answer
 	})

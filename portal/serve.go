@@ -92,8 +92,8 @@ type Options struct {
 	SampleDevice func() (certificate []byte, key [32]byte)
 	// SetValidator, if set, lets every visitor of the operator's page stop and restart validators. Use it only in demos.
 	SetValidator func(ctx context.Context, validator int, running bool) error
-	// UplinkCut, if set, adds a switch to the web page of a federation's site. Any visitor can flip the switch. While its
-	// value is true, the demo's proxy disconnects the site from the hub.
+	// UplinkCut, if set, adds a toggle button to the web page of a site (a ledger that is connected to a hub ledger). Any
+	// visitor can press the button. While the value is true, the demo's proxy disconnects the site from the hub.
 	UplinkCut *atomic.Bool
 }
 
@@ -140,7 +140,7 @@ func (p *process) serve(ctx context.Context) (err error) {
 		if errors.Is(context.Cause(ctx), link.ErrCertified) {
 			err = link.ErrCertified
 		}
-		cancel(nil) // releases the clients that wait in the broker
+		cancel(nil) // unblocks the MQTT clients that are waiting for the broker
 		return errors.Join(err, p.close())
 	}
 	p.savePeriodically(ctx)
@@ -153,28 +153,28 @@ func (p *process) serve(ctx context.Context) (err error) {
 // process is a running portal.
 type process struct {
 	Options
-	scenario cluster.ScenarioPortal // zero outside a scenario
+	scenario cluster.ScenarioPortal // set only if the portal runs as part of an experiment scenario
 	store    *followhost.Store      // nil if the validators certify no blocks
 	directory
-	ledger   *ledger.Ledger
-	link     *link.Link
-	visitors visitors
-	monitor  *monitor.Monitor
-	queue    *order.Queue
-	relay    relay.Relay
-	peers    *thing.Peers
-	uplink   *exchange.Uplink
-	hubRoots *x509.CertPool
-	server   *http.Server
-	control  *node.Control
-	broker   broker.Broker
-	started  bool
-	fail     context.CancelCauseFunc
+	ledger      *ledger.Ledger
+	clusterLink *link.Link
+	visitors    visitors
+	monitor     *monitor.Monitor
+	txQueue     *order.Queue
+	relay       relay.Relay
+	peerPortals *thing.Peers
+	uplink      *exchange.Uplink
+	hubCAs      *x509.CertPool
+	server      *http.Server
+	control     *node.Control
+	broker      broker.Broker
+	started     bool
+	fail        context.CancelCauseFunc
 }
 
 // open loads the portal's configuration and its saved ledger.
 func (p *process) open() (err error) {
-	if p.hubRoots, err = readHubCA(p.HubCA); err != nil {
+	if p.hubCAs, err = readHubCA(p.HubCA); err != nil {
 		return err
 	}
 	if p.directory, err = openDirectory(p.Dir, p.Catalog); err == nil {
@@ -188,7 +188,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.visitors.add(0) // startup counts as a visit
 	p.monitor = monitor.New(p.cluster.Resolved().Protocol, p.cluster.Resolved().Entry().Instances)
 	p.openStore()
-	if p.link, err = link.New(link.Config{
+	if p.clusterLink, err = link.New(link.Config{
 		Store:   p.store,
 		Cluster: p.cluster, Node: p.node, Portal: p.portalIndex, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger,
 		Failed:    p.fail,
@@ -196,19 +196,19 @@ func (p *process) start(ctx context.Context) (err error) {
 	}); err != nil {
 		return err
 	}
-	if p.control, err = p.link.Control(p.Dir, p.Logger); err != nil {
+	if p.control, err = p.clusterLink.Control(p.Dir, p.Logger); err != nil {
 		return err
 	}
-	if err := p.link.Start(); err != nil {
+	if err := p.clusterLink.Start(); err != nil {
 		return err
 	}
 	p.started = true
 	p.catchUp(ctx)
-	p.link.CaughtUp()
+	p.clusterLink.CaughtUp()
 	if p.Follow == nil {
 		p.watchConsensus(ctx)
 	}
-	p.queue = order.NewQueue(p.ledger, p.link, order.Options{Quorum: p.link.Quorum})
+	p.txQueue = order.NewQueue(p.ledger, p.clusterLink, order.Options{Quorum: p.clusterLink.Quorum})
 	p.startUplink()
 	f := p.genesisFile()
 	mqtt, live, err := p.startBroker(ctx)
@@ -220,23 +220,23 @@ func (p *process) start(ctx context.Context) (err error) {
 		lastHeard = p.broker.LastHeard
 	}
 	options := api.Options{
-		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.uncertifiedProtocol(), Validators: func() (up, all int) { return p.link.Up(), p.link.N() },
-		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
+		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.protocolNameIfUncertified(), Validators: func() (up, all int) { return p.clusterLink.Up(), p.clusterLink.N() },
+		Epochs: p.clusterLink.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
 		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, Relay: &p.relay, LastHeard: lastHeard,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
-		ProvedAge: p.link.ProvedAge, Await: p.link.Await, Federation: p.uplink, CanFederate: p.canFederate,
+		ProvedAge: p.clusterLink.ProvedAge, Await: p.clusterLink.Await, Federation: p.uplink, CanFederate: p.canFederate,
 	}
 	if p.Follow != nil {
-		options.Validators, options.Uplink = nil, p.link.Uplink
+		options.Validators, options.Uplink = nil, p.clusterLink.Uplink
 	}
 	if options.Names, err = nickname.Open(filepath.Join(p.Dir, "names")); err != nil {
 		return err
 	}
 	if len(p.Peers) > 0 {
-		p.peers = thing.NewPeers(p.Peers, p.Logger)
-		options.Peers = p.peers
+		p.peerPortals = thing.NewPeers(p.Peers, p.Logger)
+		options.Peers = p.peerPortals
 	}
-	handler, err := api.New(p.ledger, p.queue, options)
+	handler, err := api.New(p.ledger, p.txQueue, options)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", api.Limited(p.Reads, serveIfConfirmed(p.link.Confirmed, pages)))
+	mux.Handle("/", api.Limited(p.Reads, serveIfStateConfirmed(p.clusterLink.Confirmed, pages)))
 	for _, path := range []string{"/v1/", "/problems/", "/openapi.json"} {
 		mux.Handle(path, handler)
 	}
@@ -289,7 +289,7 @@ func (p *process) start(ctx context.Context) (err error) {
 func (p *process) catchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	answer, err := p.link.Submit(ctx, market.NewRead(market.NewQuery(market.QueryRoot)))
+	answer, err := p.clusterLink.Submit(ctx, market.NewRead(market.NewQuery(market.QueryRoot)))
 	var a market.Answer
 	if err == nil {
 		a, err = market.DecodeAnswer(answer)
@@ -309,9 +309,10 @@ func (p *process) catchUp(ctx context.Context) {
 // catchUpTimeout bounds the wait for the validators at startup.
 const catchUpTimeout = 10 * time.Second
 
-// serveIfConfirmed serves the pages only while the callback returns nil, and otherwise responds with status 503. An
-// unconfirmed state could have been forged with the keys of former validators.
-func serveIfConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
+// serveIfStateConfirmed responds with status 503 while the callback returns an error, and otherwise serves the pages.
+// The callback reports whether the portal's copy of the ledger is confirmed to be current. An unconfirmed copy could
+// have been forged with the keys of former validators.
+func serveIfStateConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := confirmed(); err != nil {
 			http.Error(w, "this portal is catching up: "+err.Error(), http.StatusServiceUnavailable)
@@ -324,27 +325,27 @@ func serveIfConfirmed(confirmed func() error, pages http.Handler) http.HandlerFu
 // serveReady handles the readiness probe. The portal is ready if transactions can be ordered and its state is recent.
 func (p *process) serveReady(w http.ResponseWriter, _ *http.Request) {
 	if p.Follow != nil {
-		if problem := p.link.Uplink().Problem(); problem != "" {
+		if problem := p.clusterLink.Uplink().Problem(); problem != "" {
 			http.Error(w, problem, http.StatusServiceUnavailable)
 			return
 		}
 	}
-	if up, need := p.link.Up(), p.link.Quorum(); up < need {
+	if up, need := p.clusterLink.Up(), p.clusterLink.Quorum(); up < need {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		fmt.Fprintf(w, "%d of %d validators can be reached, %d are needed\n", up, p.link.N(), need)
+		fmt.Fprintf(w, "%d of %d validators can be reached, %d are needed\n", up, p.clusterLink.N(), need)
 		return
 	}
-	if err := errors.Join(p.link.CheckAge(), p.link.CheckCommits()); err != nil {
+	if err := errors.Join(p.clusterLink.CheckAge(), p.clusterLink.CheckCommits()); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	_, proved := p.link.ProvedAge()
-	writeReady(w, proved)
+	_, proved := p.clusterLink.ProvedAge()
+	writeReadyResponse(w, proved)
 }
 
-// writeReady writes the response of a ready portal. Readiness probes expect a fixed body, so any further information
-// goes into headers.
-func writeReady(w http.ResponseWriter, ageProved bool) {
+// writeReadyResponse writes the response of a ready portal. Readiness probes expect a fixed body, so any further
+// information goes into headers.
+func writeReadyResponse(w http.ResponseWriter, ageProved bool) {
 	if !ageProved {
 		w.Header().Set("Edgebft-Age", "unproved")
 	}
@@ -359,18 +360,18 @@ func (p *process) serveMetrics(w http.ResponseWriter, _ *http.Request) {
 	gauge("transactions", "Transactions in certified blocks that this portal has executed.", float64(p.ledger.Position()))
 	gauge("operations", "The same in ordered operations, of which a bundle is one.", float64(p.ledger.Applied()))
 	if p.Follow == nil {
-		gauge("validators_up", "Validators that this portal is connected to.", float64(p.link.Up()))
-		gauge("validators", "Validators of the cluster.", float64(p.link.N()))
+		gauge("validators_up", "Validators that this portal is connected to.", float64(p.clusterLink.Up()))
+		gauge("validators", "Validators of the cluster.", float64(p.clusterLink.N()))
 	} else {
 		up := 0.0
-		if p.link.Uplink() == monitor.UplinkUp {
+		if p.clusterLink.Uplink() == monitor.UplinkUp {
 			up = 1
 		}
 		gauge("uplink_up", "1 if the portal's follower answers and has an upstream.", up)
 		age := p.ledger.Age(time.Unix(0, p.cluster.Origin), time.Now())
 		gauge("state_age_seconds", "Age of the state that reads return.", age.Seconds())
 	}
-	if age, ok := p.link.ProvedAge(); ok {
+	if age, ok := p.clusterLink.ProvedAge(); ok {
 		gauge("proved_age_seconds", "Time since a quorum of validators vouched for the state.", age.Seconds())
 	}
 	if p.broker != nil {
@@ -401,17 +402,17 @@ func (p *process) close() error {
 	if p.broker != nil {
 		errs = append(errs, p.broker.Close())
 	}
-	if p.peers != nil {
-		p.peers.Close()
+	if p.peerPortals != nil {
+		p.peerPortals.Close()
 	}
 	if p.uplink != nil {
 		p.uplink.Close()
 	}
-	if p.queue != nil {
-		p.queue.Close()
+	if p.txQueue != nil {
+		p.txQueue.Close()
 	}
 	if p.started {
-		errs = append(errs, withShutdownTimeout(p.link.Stop))
+		errs = append(errs, withShutdownTimeout(p.clusterLink.Stop))
 	}
 	if p.control != nil {
 		errs = append(errs, p.control.Close())

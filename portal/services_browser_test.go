@@ -23,14 +23,14 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	skipIfShort(t)
 	w := newTestMarket(t, func(f *founding.File) { addProviderRole(f, "bob") })
-	g := w.startPortal(0, envPortalReserve+"=1")
+	g := w.startPortal(0, envPortalNoClock+"=1")
 	camera := w.newPlug(g, 1)
 	camera.Title = "Garden camera"
 	camera.start()
 	camera.stop()
 	const epochMS = 30_000
 	begin := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + 1000
-	w.tick(g, begin)
+	w.setLedgerTime(g, begin)
 
 	alice := g.signIn(t, w.seeds["alice"])
 	alice.Go("/services")
@@ -85,12 +85,12 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 	auditor, err := client.New(g.url).Account(t.Context(), w.seeds["auditor"])
 	require.NoError(t, err)
 	reportUptime := func(epoch uint32, delay uint16) {
-		w.tick(g, begin+uint64(epoch+2)*epochMS)
+		w.setLedgerTime(g, begin+uint64(epoch+2)*epochMS)
 		_, err := auditor.Send(t.Context(),
 			&market.UptimeReport{Service: id, Epoch: epoch, UpMS: epochMS, TotalMS: epochMS, DelayMS: delay})
 		require.NoError(t, err)
 	}
-	w.tick(g, begin+epochMS)
+	w.setLedgerTime(g, begin+epochMS)
 	reportUptime(0, 500)
 	reportUptime(1, 501)
 	reportUptime(2, 80)

@@ -36,8 +36,9 @@ func addProviderRole(f *founding.File, name string) {
 	}
 }
 
-// permitClockJumps changes the genesis so that testMarket.tick can advance ledger time by any amount, by declaring the
-// gap as idle time. Gaps between a portal's own ticks still count as outages.
+// permitClockJumps raises the genesis parameter idle_tick_ms, so that setLedgerTime can advance ledger time by any
+// amount without the ledger treating the jump as an outage. Gaps between a portal's own clock ticks still count as
+// outages.
 func permitClockJumps(f *founding.File) {
 	if uint64(f.Rules) >= market.IdleTickMS.Since() {
 		params := founding.Params{market.IdleTickMS.String(): 1 << 40}
@@ -46,22 +47,22 @@ func permitClockJumps(f *founding.File) {
 	}
 }
 
-// tick sets the ledger time to the given value, by signing clock readings with the validators' keys. The portal must
-// not advance the time itself.
-func (w *testMarket) tick(g *testPortal, now uint64) {
+// setLedgerTime sets the ledger time to the given value, by signing clock readings with the validators' keys. The
+// portal must not advance the time itself.
+func (w *testMarket) setLedgerTime(g *testPortal, now uint64) {
 	w.t.Helper()
 	var clock struct {
 		Tick, Paused uint64 `json:",string"`
 	}
 	c := client.New(g.url)
 	require.NoError(w.t, c.Get(context.Background(), "/v1/clock", &clock))
-	chain := uint32(w.file.Chain)
+	chain := uint32(w.genesisFile.Chain)
 	var reports []market.ClockReport
 	for r := range uint16(3) {
 		seed := founding.ClockSeed(w.seeds[fmt.Sprintf("validator-%d", r)])
 		reports = append(reports, market.SignClock(auth.RealApp(), seed, chain, r, clock.Tick+1, now+clock.Paused))
 	}
-	tick := &market.ClockTick{Reports: reports, IdleMS: uint64(w.file.Params[market.IdleTickMS.String()])}
+	tick := &market.ClockTick{Reports: reports, IdleMS: uint64(w.genesisFile.Params[market.IdleTickMS.String()])}
 	op, err := market.Sign(nil, market.Envelope{Chain: chain, Nonce: clock.Tick + 1, ValidUntil: market.Forever}, tick)
 	require.NoError(w.t, err)
 	_, err = c.Post(context.Background(), op)
@@ -101,7 +102,7 @@ func (w *testMarket) newRawSensor(g *testPortal, p *plug) *rawSensor {
 	require.NoError(w.t, err)
 	end := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + feed.PassMS/2
 	user, address := fmt.Sprintf("%x", p.id), broker["address"].(string)
-	password := feed.NewPass(auth.RealApp(), w.seeds["alice"], uint32(w.file.Chain), p.id, [32]byte(key), end).Password()
+	password := feed.NewPass(auth.RealApp(), w.seeds["alice"], uint32(w.genesisFile.Chain), p.id, [32]byte(key), end).Password()
 	r := &rawSensor{testMarket: w, topic: feed.Topic(p.id, "sensor/raw")}
 	r.topicURL = fmt.Sprintf("mqtt://%s:%s@%s/%s", user, password, address[len("mqtt://"):], r.topic)
 	r.Client = paho.NewClient(paho.NewClientOptions().AddBroker(address).SetProtocolVersion(4).SetUsername(user).SetPassword(password))
@@ -112,8 +113,8 @@ func (w *testMarket) newRawSensor(g *testPortal, p *plug) *rawSensor {
 	return r
 }
 
-// publishUntilAudited republishes a value until the auditor receives it, because a provider may not yet have detected
-// that it is active.
+// publishUntilAudited republishes a value until the auditor receives it. The first attempts can be lost, because a
+// newly selected provider may not be forwarding readings yet.
 func (r *rawSensor) publishUntilAudited(value int, audited <-chan string) {
 	r.t.Helper()
 	want := fmt.Sprint(value)
@@ -154,14 +155,14 @@ func TestUptimeOfAnHour(t *testing.T) {
 		t.Run(fmt.Sprint(missing), func(t *testing.T) {
 			t.Parallel()
 			w := newTestMarket(t, func(f *founding.File) { addProviderRole(f, "bob") })
-			g := w.startPortal(0, envPortalReserve+"=1")
+			g := w.startPortal(0, envPortalNoClock+"=1")
 			p := w.newPlug(g, 1)
 			p.start()
 			p.stop()
 			plug := w.newRawSensor(g, p)
 			const hour = 3_600_000
 			begin := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + 1000
-			w.tick(g, begin)
+			w.setLedgerTime(g, begin)
 			service, err := (&Service{
 				Portal: g.url, Key: w.seeds["alice"], Device: p.id, Price: 1200, Fee: 50, Stake: 1000, Uptime: 9900, Epoch: time.Hour, Epochs: 2,
 			}).Post(t.Context())
@@ -200,7 +201,7 @@ func TestUptimeOfAnHour(t *testing.T) {
 
 			begin += hour // the start of the first epoch
 			at.Store(begin)
-			w.tick(g, begin)
+			w.setLedgerTime(g, begin)
 			require.EqualValues(t, fmt.Sprint(w.wallet("provider").Account), g.get(path)["active"])
 			for i := range 7200 {
 				if i%90 == 89 && i/90 < missing {
@@ -210,7 +211,7 @@ func TestUptimeOfAnHour(t *testing.T) {
 				plug.publishUntilAudited(i, audited)
 			}
 			at.Store(begin + hour)
-			w.tick(g, begin+hour)
+			w.setLedgerTime(g, begin+hour)
 			var e Epoch
 			select {
 			case e = <-verdicts:
@@ -253,7 +254,7 @@ func TestServiceSurvivesAgentRestarts(t *testing.T) {
 	testenv.Campaign(t)
 	skipIfShort(t)
 	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"tick_period_ms": 100} })
-	g := w.startPortal(0, envPortalReserve+"=1")
+	g := w.startPortal(0, envPortalNoClock+"=1")
 	activations := make(chan int, 100)
 	ends := make([]func() error, 3)
 	startClock := func(i int) {
@@ -319,7 +320,7 @@ func TestServiceSurvivesAgentRestarts(t *testing.T) {
 			require.Equal(t, 2, nextActive())
 		}
 	}
-	// Each epoch has one verdict, and the provider's published data is anchored.
+	// Each epoch must have one verdict, and the ledger must hold hashes of the data that the provider published.
 	var s struct{ Judged uint32 }
 	require.NoError(t, events.Get(t.Context(), path, &s))
 	reports, anchors := uint64(0), 0

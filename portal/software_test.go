@@ -64,7 +64,7 @@ func runInSoftwareShop(t *testing.T, test func(*softwareShop)) {
 		require.NoError(t, err)
 		s.connect(s.startDelayedPortal())
 		test(s)
-		<-time.After(time.Minute) // in virtual time, for the client's background requests
+		<-time.After(time.Minute) // let the client's background requests finish; the time is virtual
 	})
 }
 
@@ -193,10 +193,11 @@ func TestSoftwareFetchKeepsTheFileAfterABadDownload(t *testing.T) {
 func TestSoftwareFeatureIsPaidOnce(t *testing.T) {
 	runInSoftwareShop(t, func(s *softwareShop) {
 		offer, overlapping := s.offer(300, time.Hour), s.offer(300, time.Hour+time.Second)
-		s.unlockFeatureAsOwner(market.Forever) // also uses the offer's first nonce
+		s.unlockFeatureAsOwner(market.Forever) // this also consumes the first nonce that a purchase of the offer would use
 		require.Equal(s, "locked: it has not been bought", s.feature().String())
 		results := make(chan error)
-		for i := range 12 { // the first purchase executes between any two requests of another attempt
+		// Stagger the attempts, so that the first purchase executes at a different step of each other attempt.
+		for i := range 12 {
 			time.AfterFunc(time.Duration(i)*51*time.Millisecond, func() { results <- s.buy(offer, 300) })
 		}
 		for range 12 {

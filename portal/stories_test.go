@@ -62,7 +62,7 @@ func (g *testPortal) tamperingClient(change func(path string, fields map[string]
 
 // checker returns a light client that trusts only the validators.
 func (w *testMarket) checker() *client.Checker {
-	k := &client.Checker{Cluster: uint64(w.ID), Faults: int(w.file.F)}
+	k := &client.Checker{Cluster: uint64(w.ID), Faults: int(w.genesisFile.F)}
 	for _, r := range w.Replicas {
 		k.Validators = append(k.Validators, r.Verify)
 	}
@@ -78,18 +78,18 @@ func (w *testMarket) register(g *testPortal, seed founders.Seed, lat, lon int32)
 	require.NoError(w.t, err)
 	key := market.Key(seed.Public())
 	id = market.DeviceID(key)
-	description = w.describe(id)
-	h, err := c.PutThing(ctx, description, market.ID(w.file.Models[0].ID))
+	description = w.deviceDescription(id)
+	h, err := c.PutThing(ctx, description, market.ID(w.genesisFile.Models[0].ID))
 	require.NoError(w.t, err)
-	_, err = maker.Send(ctx, &market.DeviceRegister{DeviceKey: key, Model: market.ID(w.file.Models[0].ID), TDHash: h, Lat: lat, Lon: lon},
+	_, err = maker.Send(ctx, &market.DeviceRegister{DeviceKey: key, Model: market.ID(w.genesisFile.Models[0].ID), TDHash: h, Lat: lat, Lon: lon},
 		w.wallet("alice").Signer(market.RoleOwner), market.Signer{Role: market.RoleDevice, Seed: seed})
 	require.NoError(w.t, err)
 	return id, description
 }
 
-func (w *testMarket) describe(id market.ID) []byte {
+func (w *testMarket) deviceDescription(id market.ID) []byte {
 	return fmt.Appendf(nil, `{"@context":"https://www.w3.org/2022/wot/td/v1.1","id":%q,"title":"Kitchen plug",
-"securityDefinitions":{"free":{"scheme":"nosec"}},"security":"free"}`, thing.URN(uint32(w.file.Chain), id))
+"securityDefinitions":{"free":{"scheme":"nosec"}},"security":"free"}`, thing.URN(uint32(w.genesisFile.Chain), id))
 }
 
 // A proof exposes a portal's false record, and a second portal exposes an omitted one. A withheld transaction expires.
@@ -165,10 +165,10 @@ func TestDeviceRegistrationAndSearch(t *testing.T) {
 	seed := founders.Seed{1, 31: 1}
 	key := market.Key(seed.Public())
 	id := market.DeviceID(key)
-	description := w.describe(id)
+	description := w.deviceDescription(id)
 	h := sha256.Sum256(description)
 	put := func(description []byte) (int, map[string]any) {
-		path := fmt.Sprintf("/v1/things/%x?model=%x", sha256.Sum256(description), market.ID(w.file.Models[0].ID))
+		path := fmt.Sprintf("/v1/things/%x?model=%x", sha256.Sum256(description), market.ID(w.genesisFile.Models[0].ID))
 		status, x, err := g.do(http.MethodPut, path, description)
 		require.NoError(t, err)
 		return status, x
@@ -193,7 +193,7 @@ func TestDeviceRegistrationAndSearch(t *testing.T) {
 	require.Contains(t, x["detail"], "'Kitchen plum' does not match")
 
 	maker := w.wallet("maker")
-	op, err := maker.Tx(&market.DeviceRegister{DeviceKey: key, Model: market.ID(w.file.Models[0].ID), TDHash: h}, w.wallet("alice").Signer(market.RoleOwner))
+	op, err := maker.Tx(&market.DeviceRegister{DeviceKey: key, Model: market.ID(w.genesisFile.Models[0].ID), TDHash: h}, w.wallet("alice").Signer(market.RoleOwner))
 	require.NoError(t, err)
 	status, x, err = g.do(http.MethodPost, "/v1/transactions", op)
 	require.NoError(t, err)
@@ -220,7 +220,7 @@ func TestDeviceRegistrationAndSearch(t *testing.T) {
 	p.start()
 	buy := Access{Buyer: Buyer{Portal: g.url, Key: w.seeds["bob"]}, Device: id, For: time.Hour}
 	require.NoError(t, buy.Run(ctx))
-	topic := feed.ID(uint32(w.file.Chain), id, feed.Live)
+	topic := feed.ID(uint32(w.genesisFile.Chain), id, feed.Live)
 	watch := func(name, origin string) (status int, first string) {
 		now, err := client.New(g.url).Status(ctx)
 		require.NoError(t, err)

@@ -135,7 +135,7 @@ func TestPortalFollowsValidatorReplacement(t *testing.T) {
 	for _, protocol := range []string{"pbft", "rbft", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
 			w := newTestMarket(t, withFastTicks, "protocol="+protocol)
-			here, away := w.startPortal(0), w.startPortal(1, envPortalReserve+"=yes")
+			here, away := w.startPortal(0), w.startPortal(1, envPortalNoClock+"=yes")
 			away.Kill()
 			k := w.checker()
 			device, _ := w.register(here, founders.Seed{31: 1}, 0, 0)
@@ -175,7 +175,7 @@ func TestPortalFollowsValidatorReplacement(t *testing.T) {
 			}
 			if protocol == "pbft" {
 				t.Run("python", func(t *testing.T) { w.checkProofsInPython(t, here, balance, stale) })
-				t.Run("browser", func(t *testing.T) { require.Contains(t, badgeOf(t, here, device), "✓ Verified") })
+				t.Run("browser", func(t *testing.T) { require.Contains(t, verificationBadgeText(t, here, device), "✓ Verified") })
 				t.Run("restored", func(t *testing.T) { w.checkRestoreAfterChanges(t, here, device, feeAccount) })
 			}
 
@@ -237,8 +237,8 @@ print(balance(portal))
 	require.Equal(t, []string{"4", "refused", fmt.Sprint(balance), "refused"}, strings.Fields(out))
 }
 
-// badgeOf returns the text of a device's verification badge in a fresh browser.
-func badgeOf(t *testing.T, g *testPortal, device market.ID) string {
+// verificationBadgeText returns the text of a device's verification badge in a fresh browser.
+func verificationBadgeText(t *testing.T, g *testPortal, device market.ID) string {
 	return browser.Open(t, g.recordRequests()).Look(fmt.Sprintf("/devices/%x", device), 1280, `
 		const badge = await until(() => document.querySelector('#badge.fine, #badge.problem'));
 		badge.querySelector('summary').click();
@@ -271,7 +271,7 @@ func (w *testMarket) checkRestoreAfterChanges(t *testing.T, g *testPortal, devic
 	next.replaceValidator(0, 0)
 	there.awaitLedgerTime(100)
 	there.awaitResponse("/readyz", http.StatusOK, "ok")
-	fingerprint, badge := next.Fingerprint(), badgeOf(t, there, device)
+	fingerprint, badge := next.Fingerprint(), verificationBadgeText(t, there, device)
 	require.Contains(t, badge, "✓ Verified")
 	require.Contains(t, badge, fmt.Sprintf("%x %x", fingerprint[:2], fingerprint[2:4]))
 }
@@ -292,7 +292,7 @@ func TestRestoredWithSomeFounders(t *testing.T) {
 	require.NoError(t, err)
 	next, err := deploy.Open(dir, node.Catalog())
 	require.NoError(t, err)
-	for i, v := range w.file.Validators {
+	for i, v := range w.genesisFile.Validators {
 		_, err := os.Stat(filepath.Join(next.Path(deploy.ReplicaName(i)), node.SeedFile))
 		require.Equal(t, i == 1, err == nil, "the private key of replica %d", i)
 		require.Equal(t, i == 1, next.Replicas[i].Verify != v.Verify)

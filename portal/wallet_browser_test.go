@@ -177,7 +177,7 @@ func TestAuctionsInBrowser(t *testing.T) {
 	portaltest.LoseKey(t, site, plugs[0].id)
 	w.requireBalancesByName(g, after)
 
-	w.openPurchasesElsewhere(t, g, plugs[:2])
+	w.openPurchasesInFreshClients(t, g, plugs[:2])
 }
 
 // placeCompetingBid bids on a device from the provider's account, and returns when the bid is revealed.
@@ -192,7 +192,7 @@ func (w *testMarket) placeCompetingBid(g *testPortal, device market.ID, amount u
 	auction, err := ParseID(d.LiveAuction)
 	require.NoError(w.t, err)
 	salt := market.Hash{1}
-	r, err := a.Send(ctx, &market.BidCommit{Auction: auction, Commitment: market.BidCommitment(uint32(w.file.Chain), auction, a.Number, amount, salt), Lock: amount})
+	r, err := a.Send(ctx, &market.BidCommit{Auction: auction, Commitment: market.BidCommitment(uint32(w.genesisFile.Chain), auction, a.Number, amount, salt), Lock: amount})
 	require.NoError(w.t, err)
 	for _, err := range c.Events(ctx, fmt.Sprintf("type=auctionRevealing&device=%x", device), fmt.Sprint(r.Applied)) {
 		require.NoError(w.t, err)

@@ -94,7 +94,8 @@ func TestCostsOfKauri(t *testing.T) {
 	const blocks = 4 // blocks needed for one request; the first carries no QC
 	for _, c := range []struct{ f, m, children int }{{2, 2, 2}, {10, 5, 5}} {
 		n, q := 3*c.f+1, 2*c.f+1
-		sums := (q - 1 + c.children) / (c.children + 1) // aggregates that the root needs in addition to its own vote
+		// the number of vote aggregates that the root needs for a quorum, besides its own vote
+		sums := (q - 1 + c.children) / (c.children + 1)
 		for votes, want := range []struct {
 			name              string
 			root, inner, leaf int
@@ -152,7 +153,8 @@ func TestCostsUnderLoad(t *testing.T) {
 func TestCostsOfBullshark(t *testing.T) {
 	for _, f := range []int{1, 5} {
 		n, q := 3*f+1, 2*f+1
-		roundStart := map[uint64]protocols.Time{} // when the anchor's author began a round
+		// maps each round to the time at which the observed replica sent its header
+		roundStart := map[uint64]protocols.Time{}
 		tap := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if h, ok := m.(*bullshark.Header); ok {
 				roundStart[h.Round] = env.Now()
@@ -166,7 +168,7 @@ func TestCostsOfBullshark(t *testing.T) {
 		})
 		w.Run(t, time.Minute)
 		w.Finish(t, 0)
-		const anchor = 3 // a round whose anchor replica 1 proposes
+		const anchor = 3 // a round in which replica 1 proposes the anchor (the leader's vertex)
 		require.Equal(t, 3*cluster.Hop, roundStart[anchor+1].Sub(roundStart[anchor]).Round(cluster.Hop))
 		first := map[protocols.NodeID]protocols.Time{}
 		for _, e := range log.Of(protocols.EventCommitted) {

@@ -34,11 +34,11 @@ func TestCapabilityTableMatchesTheRegistry(t *testing.T) {
 		table += fmt.Sprintf("| `%s` | %s | %df+%d | %s | %s | %s |\n", name, e.FaultModel, perFault, e.Replicas(1)-perFault,
 			yes[e.Hosts&protocols.OnSimulator != 0], yes[node.Changing(s.Entry())], yes[s.Certifies()])
 	}
-	requireGenerated(t, "../docs/concepts/protocols.md", "capabilities", table)
+	requireGeneratedSection(t, "../docs/concepts/protocols.md", "capabilities", table)
 }
 
-// requireGenerated compares the marked section of a page with its expected text, or rewrites it with -update.
-func requireGenerated(t *testing.T, file, marker, want string) {
+// requireGeneratedSection compares the marked section of a page with its expected text, or rewrites it with -update.
+func requireGeneratedSection(t *testing.T, file, marker, want string) {
 	t.Helper()
 	begin, end := "<!-- "+marker+" -->\n", "<!-- end -->"
 	text, err := os.ReadFile(file)

@@ -25,7 +25,8 @@ type coalescingApp struct{ protocols.Application }
 
 func (coalescingApp) CoalescesBlocks() bool { return true }
 
-// The reader checks that the blocks have no gap and lead to the certified roots.
+// Several blocks are coalesced into one. Readers must still receive blocks without gaps, and executing the blocks must
+// give the certified state roots.
 func TestCoalescedBlocksReachReaders(t *testing.T) {
 	const clients = 24
 	restart := []netsim.Fault{{Kind: netsim.FaultCrash, At: protocols.Time(time.Second), For: time.Second, Nodes: protocols.Replicas(4)}}
@@ -106,7 +107,8 @@ func TestStoreRootsAreComputedOnlyForBatchesAndCheckpoints(t *testing.T) {
 						return rootRecorder{app.NewApplication(nil, nil, protocols.Options{}).(coalescer), roots}
 					},
 					Config: func(c *netsim.Config) {
-						if events.Watch(c); name == "quorum" { // only its Backup has batches
+						// Quorum batches requests only in its Backup protocol, so crash a replica to force the switch.
+						if events.Watch(c); name == "quorum" {
 							c.Faults = []netsim.Fault{cluster.Crash(1, 0, 3)}
 						}
 					},

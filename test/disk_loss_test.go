@@ -76,7 +76,8 @@ func (s *reconfigureOnceLoad) Start(env protocols.LoadEnv, _ int) {
 func (s *reconfigureOnceLoad) Wake(protocols.Time)               { s.env.Invoke(0, 0, nil) }
 func (*reconfigureOnceLoad) Completed(int, protocols.Completion) {}
 
-// Only replica 0 has entered epoch 1. If it recovered in epoch 0, it could sign a second time in epoch 1.
+// Replica 0 is the only replica that has entered epoch 1 when it loses its disk. It must not recover in epoch 0,
+// because it could then enter epoch 1 again and sign conflicting messages there.
 func TestNoRecoveryInAnEndedEpoch(t *testing.T) {
 	forEachSlotProtocol(t, func(t *testing.T, inner *protocols.Entry) {
 		n := inner.Replicas(1)

@@ -62,37 +62,37 @@ func (n censorNode) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 // sensorLoad is a load in which each client sends one report per period, unless its last report is still unanswered.
 type sensorLoad struct {
 	period     time.Duration
-	maxReports uint64 // of all clients together; 0 is no limit
+	maxReports uint64 // limits the total number of reports from all clients; 0 means no limit
 
-	env      protocols.LoadEnv
-	openedAt []protocols.Time // by client; 0 if it is idle
-	reports  uint64
-	maxWait  time.Duration
+	env          protocols.LoadEnv
+	pendingSince []protocols.Time // when each client sent its unanswered report; 0 for an idle client
+	reports      uint64
+	maxWait      time.Duration
 }
 
 func (s *sensorLoad) Start(env protocols.LoadEnv, clients int) {
-	s.env, s.openedAt = env, make([]protocols.Time, clients)
+	s.env, s.pendingSince = env, make([]protocols.Time, clients)
 	env.WakeAt(protocols.Time(s.period / time.Duration(clients+2)))
 }
 
 func (s *sensorLoad) Wake(now protocols.Time) {
-	if client := int(s.reports) % len(s.openedAt); s.openedAt[client] == 0 {
-		s.openedAt[client] = now
+	if client := int(s.reports) % len(s.pendingSince); s.pendingSince[client] == 0 {
+		s.pendingSince[client] = now
 		s.env.Invoke(client, s.reports+1, binary.LittleEndian.AppendUint64(make([]byte, 8), s.reports))
 	}
 	if s.reports++; s.reports != s.maxReports {
-		s.env.WakeAt(now.Add(s.period / time.Duration(len(s.openedAt))))
+		s.env.WakeAt(now.Add(s.period / time.Duration(len(s.pendingSince))))
 	}
 }
 
 func (s *sensorLoad) Completed(client int, _ protocols.Completion) {
-	s.maxWait, s.openedAt[client] = max(s.maxWait, s.env.Now().Sub(s.openedAt[client])), 0
+	s.maxWait, s.pendingSince[client] = max(s.maxWait, s.env.Now().Sub(s.pendingSince[client])), 0
 }
 
 // longestWait returns the highest latency of any report, including reports that are still unanswered.
 func (s *sensorLoad) longestWait(now protocols.Time) time.Duration {
 	longest := s.maxWait
-	for _, at := range s.openedAt {
+	for _, at := range s.pendingSince {
 		if at != 0 {
 			longest = max(longest, now.Sub(at))
 		}

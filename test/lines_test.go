@@ -61,5 +61,5 @@ func TestInstancesAreSmall(t *testing.T) {
 		}
 		fmt.Fprintf(&rows, "| `%s` | %d | %d %% |\n", dir, roundUpLines(n), 100*roundUpLines(n)/roundUpLines(all))
 	}
-	requireGenerated(t, "../docs/concepts/architecture.md", "lines of code", rows.String())
+	requireGeneratedSection(t, "../docs/concepts/architecture.md", "lines of code", rows.String())
 }

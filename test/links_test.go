@@ -16,11 +16,11 @@ import (
 )
 
 var (
-	codeBlock   = regexp.MustCompile("(?ms)^ *```.*?^ *```")
-	link        = regexp.MustCompile(`\]\(([^):\s]+)\)`)
-	heading     = regexp.MustCompile(`(?m)^#+ (.+)`)
-	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
-	pageName    = regexp.MustCompile(`\bdocs/[\w/-]+\.md`)
+	codeBlock          = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	link               = regexp.MustCompile(`\]\(([^):\s]+)\)`)
+	heading            = regexp.MustCompile(`(?m)^#+ (.+)`)
+	punctuationPattern = regexp.MustCompile(`[^\pL\pN _-]`)
+	pageNamePattern    = regexp.MustCompile(`\bdocs/[\w/-]+\.md`)
 )
 
 // Every relative link in the documents must lead to an existing page and anchor. Pages named in messages and comments
@@ -53,7 +53,7 @@ func TestLinksToDocumentsResolve(t *testing.T) {
 				resolves(name, path.Join(path.Dir(name), target), anchor)
 			}
 		case slices.Contains([]string{".go", ".js", ".py", ".yaml", ".service"}, path.Ext(name)):
-			for _, page := range pageName.FindAllString(read(name), -1) {
+			for _, page := range pageNamePattern.FindAllString(read(name), -1) {
 				resolves(name, page, "")
 			}
 		}
@@ -65,7 +65,7 @@ func TestLinksToDocumentsResolve(t *testing.T) {
 // anchors returns the anchors that GitHub gives to the headings of a page.
 func anchors(page string) (list []string) {
 	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
-		list = append(list, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+		list = append(list, strings.ReplaceAll(punctuationPattern.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
 	}
 	return list
 }

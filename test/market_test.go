@@ -75,7 +75,7 @@ type script struct {
 	system
 	realSignatures bool // use real signatures instead of modelled ones
 	options        map[string]int64
-	gap            time.Duration // the time between two submissions; 0 waits for each result
+	submitInterval time.Duration // the time between two submissions; 0 waits for each result
 	// faultAfterOps is the number of operations that execute before fault is injected.
 	faultAfterOps uint64
 	fault         netsim.Fault
@@ -152,7 +152,7 @@ func runReplicated(t *testing.T, st *stories.Story, sc script) outcome {
 		_, err = sim.AddNode(netsim.NodeSpec{ID: c.Self, Host: host, Adversary: attacker, New: func() []protocols.Node { return entry.NewReplica(c) }})
 		require.NoError(t, err)
 	}
-	load := &replayLoad{submitInterval: sc.gap}
+	load := &replayLoad{submitInterval: sc.submitInterval}
 	for _, step := range st.Steps {
 		load.ops = append(load.ops, step.Tx)
 	}
@@ -191,7 +191,7 @@ func runReplicated(t *testing.T, st *stories.Story, sc script) outcome {
 	return out
 }
 
-// referenceRun is a story with the state root that it produces without replication.
+// referenceRun is a fixed sequence of transactions (a story), with the state root that it produces without replication.
 type referenceRun struct {
 	stories.Story
 	root protocols.Digest
@@ -234,8 +234,8 @@ type system struct {
 	f        int
 	// proposalType is the message type that carries a batch, or "" if the protocol has none.
 	proposalType string
-	// recoveryTypes lists the message types that are sent only after a required replica has failed.
-	recoveryTypes []string
+	// recoveryMessageTypes lists the message types that are sent only after a required replica has failed.
+	recoveryMessageTypes []string
 }
 
 var systems = []system{
@@ -297,11 +297,11 @@ func TestStoriesThroughProtocols(t *testing.T) {
 						continue // takes seconds and adds no coverage
 					}
 					t.Log(batching.name)
-					o := runReplicated(t, &st.Story, script{system: sys, gap: batching.gap, options: sys.supportedOptions(t, map[string]int64{
+					o := runReplicated(t, &st.Story, script{system: sys, submitInterval: batching.gap, options: sys.supportedOptions(t, map[string]int64{
 						"batch_max": batching.batch, "pipeline": 1, "client_timeout": hour, "client_timeout_max": hour, "view_change_timeout": hour, "request_timeout": hour,
 					})})
 					st.requireSameOutcome(t, o)
-					for _, messageType := range sys.recoveryTypes {
+					for _, messageType := range sys.recoveryMessageTypes {
 						require.Zero(t, o.stats.Type(messageType).Sent, messageType)
 					}
 					proposals[batching.batch] = o.stats.Type(sys.proposalType).Sent
@@ -361,11 +361,12 @@ func TestReplayUnderFaults(t *testing.T) {
 			{"replica 0 equivocates", script{attack: "equivocate"}, false, false},
 		}
 		for _, r := range sys.replicas(t) {
-			// Every protocol needs replica 0, either as the leader or because it needs all replicas.
+			// Only the crash of replica 0 triggers a recovery in every protocol: either replica 0 is the leader, or the
+			// protocol needs all replicas.
 			name := fmt.Sprintf("replica %d is killed between the bond-mode close and the payment", r)
 			incidents = append(incidents, incident{name, script{faultAfterOps: closed, fault: crash(3*time.Second, false, r)}, r == 0, false})
 		}
-		// The quick tests give each system a different incident.
+		// The quick test tier runs only one fault per protocol configuration, and a different one for each.
 		for _, incident := range testenv.Size(incidents[(i+1)%len(incidents):][:1], incidents) {
 			t.Run(sys.String()+", "+incident.name, func(t *testing.T) {
 				sc := incident.script
@@ -375,8 +376,9 @@ func TestReplayUnderFaults(t *testing.T) {
 				})
 				o := runReplicated(t, &log.Story, sc)
 				log.requireSameOutcome(t, o)
-				for _, messageType := range sys.recoveryTypes {
-					// Replicas can detect the crash, and send ABORT, before any client panics.
+				for _, messageType := range sys.recoveryMessageTypes {
+					// PANIC messages are optional, because replicas can detect the crash and send ABORT before any client sends
+					// PANIC.
 					if incident.recovers && messageType != "PANIC" {
 						require.NotZero(t, o.stats.Type(messageType).Sent, messageType)
 					}

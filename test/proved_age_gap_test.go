@@ -15,9 +15,9 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// proposeAhead makes a primary send an extra, empty proposal, whose sequence number exceeds that of its first proposal
-// by distance. Only backups with an ID <= last receive it. The primary also withholds its VOUCH messages.
-func proposeAhead(distance uint64, last protocols.NodeID, sent map[protocols.NodeID]bool) cluster.Hook {
+// proposeFutureSequence makes a primary send an extra, empty proposal, whose sequence number exceeds that of its first
+// proposal by distance. Only backups with an ID <= last receive it. The primary also withholds its VOUCH messages.
+func proposeFutureSequence(distance uint64, last protocols.NodeID, sent map[protocols.NodeID]bool) cluster.Hook {
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if pp, ok := m.(*pbft.PrePrepare); ok && to <= last && !sent[to] {
 			sent[to] = true
@@ -59,10 +59,10 @@ func TestUndeliveredSlotDoesNotStallTheProvedAge(t *testing.T) {
 				})
 				x := newSite(t, protocol, cluster.Setup{
 					Plan:  steadyRequests(c.requests),
-					Liars: map[protocols.NodeID]protocols.Adversary{0: proposeAhead(c.distance, c.last, sent)},
+					Liars: map[protocols.NodeID]protocols.Adversary{0: proposeFutureSequence(c.distance, c.last, sent)},
 					Taps:  map[protocols.NodeID]protocols.Adversary{3: forceBackup},
 				}, 1)
-				x.requireAges(25*time.Second, 0, 6)
+				x.requireStateAges(25*time.Second, 0, 6)
 				require.NotEmpty(t, sent)
 				x.Finish(t, time.Minute)
 			})
@@ -79,7 +79,7 @@ func TestChallengesDoNotReplaceACorrectPrimary(t *testing.T) {
 			t.Run(protocol+"/"+name, func(t *testing.T) {
 				x := newSite(t, protocol, cluster.Setup{Plan: steadyRequests(100)}, 1)
 				require.NoError(t, x.Sim.Inject(fault))
-				x.requireAges(30*time.Second, 0, 8)
+				x.requireStateAges(30*time.Second, 0, 8)
 				stats := x.Sim.Stats()
 				require.Zero(t, stats.Type("VIEW-CHANGE").Sent)
 			})

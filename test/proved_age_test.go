@@ -72,9 +72,9 @@ func newSite(t *testing.T, protocol string, s cluster.Setup, leaves int) *site {
 	return x
 }
 
-// requireAges runs the simulation for d. It then requires that the proved age of every follower's state is in [low,
-// high] seconds.
-func (x *site) requireAges(d time.Duration, low, high float64) {
+// requireStateAges runs the simulation for d. It then checks, for every follower, the time since its state was last
+// proved to be current. That time must be in [low, high] seconds.
+func (x *site) requireStateAges(d time.Duration, low, high float64) {
 	x.t.Helper()
 	x.Run(x.t, d)
 	for i, f := range x.followers {
@@ -90,9 +90,9 @@ func forEachEdgeProtocol(t *testing.T, test func(t *testing.T, protocol string))
 	}
 }
 
-// vouchFor makes a replica sign the given position in all its VOUCH messages, whatever its real position. The replica
-// withholds other messages for which the predicate drop returns true.
-func vouchFor(position uint64, drop func(to protocols.NodeID, m protocols.WireMessage) bool) cluster.Hook {
+// forgeVouchedPosition makes a replica sign the given position in all its VOUCH messages, whatever its real position.
+// The replica withholds other messages for which the predicate drop returns true.
+func forgeVouchedPosition(position uint64, drop func(to protocols.NodeID, m protocols.WireMessage) bool) cluster.Hook {
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if v, ok := m.(*vouch.Vouch); ok {
 			signature := env.Auth().Sign(smr.TagCertify, vouch.Statement(env.Auth(), 0, position, v.Nonce))
@@ -114,41 +114,43 @@ func dropMessagesIf(drop func(to protocols.NodeID, m protocols.WireMessage) bool
 func TestProvedAgeGrowsOnlyWithoutAQuorum(t *testing.T) {
 	forEachEdgeProtocol(t, func(t *testing.T, protocol string) {
 		x := newSite(t, protocol, cluster.Setup{Plan: []cluster.Shift{{Ops: 3}, {Begin: 70 * time.Second, Ops: 3}}}, 1)
-		x.requireAges(30*time.Second, 0, 5)
+		x.requireStateAges(30*time.Second, 0, 5)
 		require.NoError(t, x.Sim.Crash(0))
-		x.requireAges(30*time.Second, 0, 6)
+		x.requireStateAges(30*time.Second, 0, 6)
 		require.NoError(t, x.Sim.Recover(true, 0))
 		rest := append(protocols.Replicas(x.N).Without(2), protocols.FirstClient, protocols.FirstClient+1)
 		require.NoError(t, x.Sim.Partition(time.Minute, append(protocols.Group{2}, x.followerIDs...), rest))
-		x.requireAges(59*time.Second, 59, 65)
-		x.requireAges(time.Minute, 0, 5)
+		x.requireStateAges(59*time.Second, 59, 65)
+		x.requireStateAges(time.Minute, 0, 5)
 		x.Finish(t, 0)
 	})
 }
 
 func TestInflatedPositionDoesNotRaiseTheProvedAge(t *testing.T) {
 	forEachEdgeProtocol(t, func(t *testing.T, protocol string) {
-		byzantine := map[protocols.NodeID]protocols.Adversary{0: vouchFor(1<<60, nil)}
+		byzantine := map[protocols.NodeID]protocols.Adversary{0: forgeVouchedPosition(1<<60, nil)}
 		x := newSite(t, protocol, cluster.Setup{Clients: 1, PerClient: 1000, Liars: byzantine}, 1)
 		slow := protocols.Group{2, protocols.FirstClient}
 		require.NoError(t, x.Sim.Inject(netsim.Fault{Kind: netsim.FaultDelay, Nodes: slow, Delay: 20 * time.Millisecond}))
-		x.requireAges(15*time.Second, 0, 6)
+		x.requireStateAges(15*time.Second, 0, 6)
 		require.Less(t, len(x.Samples), 1000, "the load lasts")
 	})
 }
 
-// Replicas 0 and 1 acknowledge a write that the other replicas do not execute. Replica 1 then vouches for a position
-// before the write, and no block reaches the followers. The followers must not consider their state fresh.
+// Replicas 0 and 1 acknowledge a write that the other replicas do not execute. The Byzantine replica 1 then signs a
+// statement that the log ends before that write, and no block reaches the followers. The followers must not consider
+// their state fresh.
 func TestReplicasDoNotVouchBelowWhatTheyHelpedToCommit(t *testing.T) {
 	forEachEdgeProtocol(t, func(t *testing.T, protocol string) {
 		hide := func(to protocols.NodeID, m protocols.WireMessage) bool {
 			executes := m.Tag() == pbft.TagCommit || m.Tag() == pbft.TagStatus || m.Tag() == pbft.TagBatch
 			return m.Tag() == smr.TagBlock || to > 1 && executes
 		}
-		byzantine := vouchFor(0, func(to protocols.NodeID, m protocols.WireMessage) bool {
+		byzantine := forgeVouchedPosition(0, func(to protocols.NodeID, m protocols.WireMessage) bool {
 			return hide(to, m) || m.Tag() == xpaxos.TagLazy
 		})
-		silent := func(to protocols.NodeID, m protocols.WireMessage) bool { // replica 3 forces a Backup
+		// Replica 3 stays silent, which makes Quorum and Chain switch to their Backup protocol.
+		silent := func(to protocols.NodeID, m protocols.WireMessage) bool {
 			return hide(to, m) || (protocol == "quorum" || protocol == "chain") && m.Tag() != vouch.TagVouch
 		}
 		x := newSite(t, protocol, cluster.Setup{
@@ -156,7 +158,7 @@ func TestReplicasDoNotVouchBelowWhatTheyHelpedToCommit(t *testing.T) {
 			Liars: map[protocols.NodeID]protocols.Adversary{1: byzantine},
 			Taps:  map[protocols.NodeID]protocols.Adversary{0: dropMessagesIf(hide), 2: dropMessagesIf(hide), 3: dropMessagesIf(silent)},
 		}, 1)
-		x.requireAges(30*time.Second, 20, 30)
+		x.requireStateAges(30*time.Second, 20, 30)
 		require.Len(t, x.Samples, 1)
 	})
 }
@@ -166,7 +168,7 @@ func TestValidatorsSignNoMoreForMoreLeaves(t *testing.T) {
 		x := newSite(t, "pbft", cluster.Setup{Clients: 1, PerClient: 1}, leaves)
 		x.Run(t, 10*time.Second)
 		before := x.Sim.Stats()
-		x.requireAges(20*time.Second, 0, 5)
+		x.requireStateAges(20*time.Second, 0, 5)
 		after := x.Sim.Stats()
 		return float64(after.Type("VOUCH").Sent - before.Type("VOUCH").Sent)
 	}

@@ -25,9 +25,9 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// newQuestionFlooder returns an adversary that runs the attack named "questions" on the last replica of a cluster with
-// f = 1.
-func newQuestionFlooder(t *testing.T, e *protocols.Entry) map[protocols.NodeID]protocols.Adversary {
+// newQueryFloodAdversary returns an adversary that runs the attack named "questions" on the last replica of a cluster
+// with f = 1.
+func newQueryFloodAdversary(t *testing.T, e *protocols.Entry) map[protocols.NodeID]protocols.Adversary {
 	attacks := adversary.All(e.Messages())
 	attack := attacks[slices.IndexFunc(attacks, func(a protocols.Attack) bool { return a.Name == "questions" })]
 	options, err := protocols.ResolveOptions(attack.Options, nil)
@@ -38,8 +38,11 @@ func newQuestionFlooder(t *testing.T, e *protocols.Entry) map[protocols.NodeID]p
 	return map[protocols.NodeID]protocols.Adversary{self: attack.New(c, options, protocols.Group{self})}
 }
 
-// The links are the bottleneck, so each byte served to the attacker costs throughput. Spinning, Aardvark, Jolteon,
-// Kauri and the other compositions are omitted, because they share their handlers with a listed protocol.
+// A Byzantine replica floods its peers with requests for data, which must not ruin the throughput. The links are the
+// bottleneck, so each byte served to the attacker costs throughput.
+//
+// Spinning, Aardvark, Jolteon, Kauri and the other compositions are omitted, because they share their handlers with a
+// listed protocol.
 func TestFloodOfQuestionsLeavesThroughput(t *testing.T) {
 	const warmup, window = 2 * time.Second, 2 * time.Second
 	for _, e := range []protocols.Entry{
@@ -64,7 +67,7 @@ func TestFloodOfQuestionsLeavesThroughput(t *testing.T) {
 				w.Run(t, window)
 				return len(w.Samples) - before
 			}
-			healthy, attacked := answered(nil), answered(newQuestionFlooder(t, &e))
+			healthy, attacked := answered(nil), answered(newQueryFloodAdversary(t, &e))
 			t.Logf("%d of %d requests", attacked, healthy)
 			require.Positive(t, healthy)
 			require.GreaterOrEqual(t, 100*attacked, 75*healthy)

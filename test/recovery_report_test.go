@@ -63,8 +63,8 @@ func TestIdleClusterReplacesAllDisks(t *testing.T) {
 	}
 }
 
-// A crash makes the composed protocol switch to Backup instances. Depending on the number of requests, the last Backup
-// has ended or is still running.
+// A crash makes Quorum switch to its Backup protocol, and then all disks are replaced. The number of requests varies,
+// so that the test covers both a finished and a running Backup instance.
 func TestIdleBackupReplacesAllDisks(t *testing.T) {
 	for ops := 1; ops <= 3; ops++ {
 		replaceDisks(t, "quorum", []cluster.Shift{{Ops: ops}},

@@ -52,7 +52,8 @@ func TestSleepingClientFindsTheLeaderWithOneProbe(t *testing.T) {
 					w.Run(t, shift.Begin-time.Duration(w.Sim.Now()))
 					want := len(w.Samples) + shift.Ops
 					w.Answered(t, spacing, want)
-					// A probe is sent after half of the timeout, so this bound holds only if the second request needs no probe.
+					// Finding the leader with a probe costs half of client_timeout. Both requests finish within the timeout only
+					// if the client remembers the leader for its second request.
 					require.Less(t, time.Duration(w.Sim.Now())-shift.Begin, options.Duration("client_timeout"))
 				}
 				w.Finish(t, 0)

@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// trickleConfirmations delays a replica's CONFIRM messages: it queues them, and releases one new position per interval.
+// trickleConfirmations delays a replica's CONFIRM messages, so that the position they confirm advances by only one
+// message per interval.
 func trickleConfirmations(interval time.Duration) cluster.Hook {
 	var queue []*smr.Confirm
 	return func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -33,7 +34,7 @@ func trickleConfirmations(interval time.Duration) cluster.Hook {
 func TestSlowConfirmationsEndTheTerm(t *testing.T) {
 	const seconds = 60
 	forEachSpeculativeProtocol(t, func(t *testing.T, e protocols.Entry) {
-		bound := 10            // client_timeout_max, and 2 s for the next term to begin
+		bound := 10            // in seconds: client_timeout_max, plus 2 s for the next protocol instance to begin
 		if e.Name == "aliph" { // Quorum, then Chain
 			bound *= 2
 		}
@@ -56,8 +57,8 @@ func TestSlowConfirmationsEndTheTerm(t *testing.T) {
 	})
 }
 
-// The links between replicas have a delay above client_timeout_max. Quorum orders requests without these links, so only
-// its CONFIRM messages are late.
+// The delay between replicas exceeds client_timeout_max. The Quorum protocol orders requests without messages between
+// replicas, so only its CONFIRM messages are late. No replica may be suspected because of that.
 func TestSlowLinksBetweenAllReplicasDoNotEndTheTerm(t *testing.T) {
 	e, err := catalog.Protocols().Lookup("quorum")
 	require.NoError(t, err)

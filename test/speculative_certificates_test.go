@@ -30,22 +30,22 @@ func withCrash(at, length time.Duration, nodes ...protocols.NodeID) func(*netsim
 	}
 }
 
-// unconfirmingReplica is a replica that withholds CONFIRM and CERTIFY.
-type unconfirmingReplica struct{ protocols.Node }
+// confirmWithholdingReplica is a replica that withholds CONFIRM and CERTIFY.
+type confirmWithholdingReplica struct{ protocols.Node }
 
-type unconfirmingEnv struct{ protocols.Env }
+type confirmWithholdingEnv struct{ protocols.Env }
 
-func (n unconfirmingReplica) Start(env protocols.Env, boot protocols.Boot) {
-	n.Node.Start(unconfirmingEnv{env}, boot)
+func (n confirmWithholdingReplica) Start(env protocols.Env, boot protocols.Boot) {
+	n.Node.Start(confirmWithholdingEnv{env}, boot)
 }
 
-func (e unconfirmingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+func (e confirmWithholdingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	if _, drop := m.(*smr.Confirm); !drop {
 		e.Env.Send(to, m)
 	}
 }
 
-func (e unconfirmingEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
+func (e confirmWithholdingEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 	if m.Tag() != smr.TagCertify {
 		e.Env.Multicast(to, m)
 	}
@@ -78,7 +78,7 @@ func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
 					Replica: func(cfg *protocols.Config) []protocols.Node {
 						lanes := e.NewReplica(cfg)
 						if c.withheld && cfg.Self == 1 {
-							lanes[0] = unconfirmingReplica{lanes[0]}
+							lanes[0] = confirmWithholdingReplica{lanes[0]}
 						}
 						return lanes
 					},

@@ -54,7 +54,8 @@ func (s *State) Busy() bool {
 	}
 }
 
-// waitUntilIdle blocks until the state is not busy. Until then, its contents belong to the background goroutine.
+// waitUntilIdle blocks until the background work on the state has finished. Until then, only the background goroutine
+// may access the state's contents.
 func (s *State) waitUntilIdle() {
 	if s.workDone != nil {
 		<-s.workDone
@@ -131,13 +132,13 @@ func (l *Log) stopBackground() {
 	l.background.Wait()
 }
 
-// slowRemovalBytes is the minimum total file size at which removal takes long enough to delay requests.
-const slowRemovalBytes = 8 << 20
+// minBackgroundRemovalBytes is the minimum total file size at which removal takes long enough to delay requests.
+const minBackgroundRemovalBytes = 8 << 20
 
 // runRemoval calls a function that removes files of about the given total size. The function runs in the background if
-// that size is at least slowRemovalBytes.
+// that size is at least minBackgroundRemovalBytes.
 func (l *Log) runRemoval(size int64, remove func()) {
-	if size < slowRemovalBytes {
+	if size < minBackgroundRemovalBytes {
 		remove()
 	} else {
 		l.runInBackground(remove)

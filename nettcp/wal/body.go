@@ -13,12 +13,12 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// Bodies of at least minExternalSize bytes, which are service snapshots, are stored in separate files, so that they are
-// not rewritten with the records around them. Such a file is a sequence of chunks, each preceded by its CRC-32C. The
-// log record holds the file's number, the body's size, and the checksum of the chunk checksums.
+// Bodies of at least minExternalBodyBytes bytes, which are service snapshots, are stored in separate files, so that
+// they are not rewritten with the records around them. Such a file is a sequence of chunks, each preceded by its
+// CRC-32C. The log record holds the file's number, the body's size, and the checksum of the chunk checksums.
 const (
-	minExternalSize = 1 << 20
-	chunkSize       = 1 << 20
+	minExternalBodyBytes = 1 << 20
+	chunkSize            = 1 << 20
 )
 
 // pendingBody is a large record body or a State that has its own file and is not yet durable.
@@ -45,7 +45,7 @@ func (x fileRef) append(dst []byte) []byte {
 
 // fileRef returns the file reference of a record with an external body or a state.
 func (r *Record) fileRef() (fileRef, error) {
-	if r.Kind&attachedState != 0 {
+	if r.Kind&flagAttachedState != 0 {
 		return readFileRef(r.Body[max(len(r.Body)-fileRefSize, 0):])
 	}
 	return readFileRef(r.Body)
@@ -58,12 +58,12 @@ func readFileRef(b []byte) (fileRef, error) {
 	return fileRef{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint32(b[16:])}, nil
 }
 
-// appendExternal adds a record whose body is stored in a separate file.
-func (l *Log) appendExternal(r *Record) uint64 {
+// appendWithExternalBody adds a record whose body is stored in a separate file.
+func (l *Log) appendWithExternalBody(r *Record) uint64 {
 	b := &pendingBody{fileNumber: l.nextIndex, data: r.Body}
-	r.Kind |= externalBody
+	r.Kind |= flagExternalBody
 	r.Body = fileRef{fileNumber: b.fileNumber, size: uint64(len(b.data))}.append(nil)
-	l.bodies, l.bodyBytes = append(l.bodies, b), l.bodyBytes+len(b.data)
+	l.pendingBodies, l.bodyBytes = append(l.pendingBodies, b), l.bodyBytes+len(b.data)
 	index := l.append(r)
 	b.refOffset = len(l.buf) - fileRefSize
 	return index

@@ -39,29 +39,31 @@ func (l *Log) removeDeadFiles(gone []segment, bodies []uint64) {
 // rewriteOldRecords copies live records to the tail of the log, so that old segments can be removed. It does so only if
 // the log has too many dead bytes. The copies all join the next group, so they become durable atomically.
 func (l *Log) rewriteOldRecords() {
-	total, alive := l.totalBytes(), l.live.liveBytes
+	total, alive := l.totalBytes(), l.liveIndex.liveBytes
 	if total-alive <= l.opt.Garbage+4*alive || l.closing || len(l.segments) < 2 {
 		return
 	}
 	edge := l.segments[len(l.segments)/2].firstIndex // the end of the older half of the segments
-	for _, k := range l.live.sortedOwners() {
-		o := l.live.owners[k]
+	for _, k := range l.liveIndex.sortedOwners() {
+		o := l.liveIndex.owners[k]
 		if len(o.refs) == 0 || o.refs[0].index >= edge || o.refs[len(o.refs)-1].index > l.durableIndex {
 			continue
 		}
 		list, err := l.loadRecords(o.refs)
-		if err != nil { // the next Open reports the error; keeping the old records loses nothing
+		// Skip this owner. Its old records stay in place, so nothing is lost, and the next Open reports the error.
+		if err != nil {
 			continue
 		}
-		l.append(&Record{Lane: k.lane, Path: k.path, Kind: kindRewritten})
+		l.append(&Record{Lane: k.lane, Path: k.path, Kind: kindRewriteMarker})
 		for i := range list {
 			r := &list[i].Record
 			if r.Kind&^fileFlags == Compact {
-				r.Kind = Sync | r.Kind&fileFlags // the copy need not compact: the superseded records are already dead
+				// Copy a Compact record as an ordinary record, because the records that it superseded are already dead.
+				r.Kind = Sync | r.Kind&fileFlags
 			}
 			l.append(r)
 		}
-		l.live.deadBodyFiles = slices.DeleteFunc(l.live.deadBodyFiles, func(n uint64) bool {
+		l.liveIndex.deadBodyFiles = slices.DeleteFunc(l.liveIndex.deadBodyFiles, func(n uint64) bool {
 			return slices.ContainsFunc(o.refs, func(x recordRef) bool { return x.bodyFile == n })
 		})
 	}
@@ -96,7 +98,7 @@ func (l *Log) loadRecords(refs []recordRef) ([]indexedRecord, error) {
 		for _, r := range all {
 			if wanted[r.index] {
 				found++
-				if r.Kind != kindRewritten {
+				if r.Kind != kindRewriteMarker {
 					out = append(out, r)
 				}
 			}
@@ -115,7 +117,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 	l.mu.Lock()
 	list := slices.Clone(l.segments[:max(len(l.segments)-1, 0)]) // skip the last segment, which is being written
 	var bodies []recordRef
-	for _, o := range l.live.owners {
+	for _, o := range l.liveIndex.owners {
 		for _, x := range o.refs {
 			if x.bodyFile != 0 && x.index <= l.durableIndex {
 				bodies = append(bodies, x)
@@ -161,7 +163,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 	for _, x := range bodies {
 		if err := checkBody(fileName(l.dir, x.bodyFile, bodySuffix), x.bodySize); errors.As(err, new(corruptionError)) {
 			l.mu.Lock()
-			needed := l.live.refersTo(x.bodyFile)
+			needed := l.liveIndex.refersTo(x.bodyFile)
 			l.mu.Unlock()
 			if needed {
 				return err

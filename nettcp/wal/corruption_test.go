@@ -131,7 +131,7 @@ func TestRandomCorruptionIsDetected(t *testing.T) {
 
 // newReadOnlyLog returns a Log for calling recover, which changes nothing on disk.
 func newReadOnlyLog(dir string) *Log {
-	return &Log{root: dir, dir: filepath.Join(dir, journalDir), live: newLiveIndex()}
+	return &Log{root: dir, dir: filepath.Join(dir, journalDir), liveIndex: newLiveIndex()}
 }
 
 // A log cannot detect that it lost its tail, for example to a disk that ignores syncs. Only a peer that has stored a
@@ -367,7 +367,7 @@ func (d *failingSyncDirDisk) SyncDir(path string) error {
 	return d.Disk.SyncDir(path)
 }
 
-// The failing sync is the directory sync that makes a new segment's name durable.
+// The directory sync after the creation of a segment fails once. The log must fail permanently instead of retrying it.
 func TestFailedSyncIsNotRepeated(t *testing.T) {
 	d := &failingSyncDirDisk{Disk: disk.Real{}}
 	l, _ := mustOpen(t, filepath.Join(t.TempDir(), "log"), Options{Segment: 16 << 10, Disk: d})
@@ -439,7 +439,7 @@ func FuzzSegment(f *testing.F) {
 			return
 		}
 		for _, r := range liveRecords(all) {
-			if r.Kind&externalBody != 0 {
+			if r.Kind&flagExternalBody != 0 {
 				_, _ = readFileRef(r.Body) // only checks that decoding does not panic
 			}
 		}

@@ -37,7 +37,7 @@ func TestAbandonedLog(t *testing.T) {
 			})
 			kept := l.Append(newRecord("a", Sync, "kept"))
 			require.NoError(t, l.Wait(kept))
-			stop := "sync" // the operating system already has the write
+			stop := "sync" // the disk operation to interrupt; the write has reached the operating system by then
 			if tc.policy == Drill {
 				stop = "write" // the Drill disk defers its writes until the sync
 			}

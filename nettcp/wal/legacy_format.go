@@ -37,15 +37,15 @@ const (
 	legacyFrameSize        = 8
 	legacyRecordHeaderSize = 4 + 8 + 1 + 1 + 2 + 1
 
-	frameEntry  = 1
-	frameIndex  = 2
-	frameCommit = 3
+	frameTypeEntry  = 1
+	frameTypeIndex  = 2
+	frameTypeCommit = 3
 )
 
-// findLegacy looks for a log of format 1. Such a log takes precedence over the journal (the current format), because an
-// earlier release may have appended to it. Ignoring the journal is safe: the node sends nothing that relies on the
+// findLegacyLog looks for a log of format 1. Such a log takes precedence over the journal (the current format), because
+// an earlier release may have appended to it. Ignoring the journal is safe: the node sends nothing that relies on the
 // journal until RemoveFormer has removed the legacy log.
-func (l *Log) findLegacy() error {
+func (l *Log) findLegacyLog() error {
 	entries, err := os.ReadDir(l.root)
 	if err != nil {
 		return err
@@ -76,8 +76,8 @@ func (l *Log) findLegacy() error {
 	return nil
 }
 
-// readLegacy reads the log of format 1.
-func (l *Log) readLegacy() (*Recovery, error) {
+// readLegacyLog reads the log of format 1.
+func (l *Log) readLegacyLog() (*Recovery, error) {
 	segments, err := legacySegments(l.legacyDir)
 	if err != nil {
 		return nil, err
@@ -90,9 +90,10 @@ func (l *Log) readLegacy() (*Recovery, error) {
 		return new(Recovery), nil
 	}
 	first, last := all[0].index, all[len(all)-1].index
-	// Drop the kindOpened records, because in format 1 they do not invalidate earlier records. They still count as
-	// evidence that the node ran, since a native protocol logs no other records.
-	rec, err := l.buildRecovery(slices.DeleteFunc(all, func(r indexedRecord) bool { return r.Kind == kindOpened }))
+	// Drop the kindIncarnationStart records: buildRecovery would discard everything before them, which is wrong for
+	// format 1. They still count in First and Last, which show that the node has run. A protocol that manages its own log
+	// writes no other records here.
+	rec, err := l.buildRecovery(slices.DeleteFunc(all, func(r indexedRecord) bool { return r.Kind == kindIncarnationStart }))
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +172,7 @@ func readLegacySegment(data []byte, s legacySegment) (list []indexedRecord, whol
 	}
 	// The rest is a torn write or corruption. A complete group further on proves corruption.
 	for at := from; at+legacyFrameSize <= len(data); at += 8 {
-		if data[at] != frameEntry {
+		if data[at] != frameTypeEntry {
 			continue
 		}
 		group, end, ok := readLegacyGroup(data, at, at)
@@ -188,13 +189,13 @@ func readLegacySegment(data []byte, s legacySegment) (list []indexedRecord, whol
 func readLegacyGroup(data []byte, at, sumFrom int) (list []indexedRecord, end int, ok bool) {
 	for at+legacyFrameSize <= len(data) {
 		kind, n := data[at], int(binary.LittleEndian.Uint32(data[at+4:]))
-		if kind == frameCommit {
+		if kind == frameTypeCommit {
 			return list, at + legacyFrameSize, len(list) > 0 && crc32.Checksum(data[sumFrom:at], castagnoli) == uint32(n)
 		}
-		if kind != frameEntry && kind != frameIndex || n < 0 || n > len(data)-at-legacyFrameSize {
+		if kind != frameTypeEntry && kind != frameTypeIndex || n < 0 || n > len(data)-at-legacyFrameSize {
 			break
 		}
-		if kind == frameEntry {
+		if kind == frameTypeEntry {
 			r, err := readLegacyEntry(data[at+legacyFrameSize : at+legacyFrameSize+n])
 			if err != nil {
 				break
@@ -225,7 +226,7 @@ func readLegacyEntry(b []byte) (r indexedRecord, err error) {
 	r.index = binary.BigEndian.Uint64(b[4:])
 	r.Kind, r.Lane, r.Tag = Kind(b[12]), b[13], protocols.Tag(binary.BigEndian.Uint16(b[14:]))
 	path := int(b[16])
-	if r.Kind == 0 || r.Kind > kindOpened || len(b) < legacyRecordHeaderSize+path {
+	if r.Kind == 0 || r.Kind > kindIncarnationStart || len(b) < legacyRecordHeaderSize+path {
 		return r, errTruncatedRecord
 	}
 	r.Path = string(b[legacyRecordHeaderSize : legacyRecordHeaderSize+path])

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// owner identifies the writer of a record by lane and path.
+// owner identifies the writer of a record: an event loop (lane) and a protocol instance on that loop (path).
 type owner struct {
 	lane uint8
 	path string
@@ -17,7 +17,7 @@ type owner struct {
 // Paths of the log's internal records. No protocol instance has such a path.
 const (
 	identityPath = "\x00about"  // a logIdentity
-	metadataPath = "\x00beside" // the result of Options.Beside
+	metadataPath = "\x00beside" // the metadata that the callback Options.Beside returned
 )
 
 // recordRef describes a live record.
@@ -46,7 +46,7 @@ func newLiveIndex() liveIndex { return liveIndex{owners: make(map[owner]*ownerRe
 
 // add indexes a record and drops the records that it supersedes.
 func (a *liveIndex) add(r *Record, index uint64) {
-	if r.Kind == kindOpened {
+	if r.Kind == kindIncarnationStart {
 		for _, o := range a.owners {
 			a.drop(o)
 		}
@@ -58,7 +58,7 @@ func (a *liveIndex) add(r *Record, index uint64) {
 		o = new(ownerRecords)
 		a.owners[k] = o
 	}
-	if k := r.Kind &^ fileFlags; k == Compact || k == kindRewritten {
+	if k := r.Kind &^ fileFlags; k == Compact || k == kindRewriteMarker {
 		a.drop(o)
 	}
 	x := recordRef{index: index, size: r.size()}
@@ -154,5 +154,5 @@ func liveRecords(all []indexedRecord) []indexedRecord {
 			alive[x.index] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(r indexedRecord) bool { return !alive[r.index] || r.Kind == kindRewritten })
+	return slices.DeleteFunc(slices.Clone(all), func(r indexedRecord) bool { return !alive[r.index] || r.Kind == kindRewriteMarker })
 }

@@ -96,7 +96,7 @@ func (l *Log) open() (*Recovery, error) {
 	}
 	if rec.Damaged != nil {
 		l.recoveredRecords = nil
-		if rec.Aside, err = l.setAside(); err != nil {
+		if rec.Aside, err = l.moveCorruptLogAside(); err != nil {
 			return nil, errors.Join(fmt.Errorf("the log is corrupt: %w", rec.Damaged), err)
 		}
 	}
@@ -111,11 +111,11 @@ func (l *Log) open() (*Recovery, error) {
 
 // recover reads the journal, or the legacy log if one exists. It changes nothing on disk.
 func (l *Log) recover() (*Recovery, error) {
-	if err := l.findLegacy(); err != nil {
+	if err := l.findLegacyLog(); err != nil {
 		return nil, err
 	}
 	if l.legacyDir != "" {
-		return l.readLegacy()
+		return l.readLegacyLog()
 	}
 	if _, err := os.Stat(l.dir); err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -133,7 +133,7 @@ func (l *Log) recover() (*Recovery, error) {
 	if len(list) > 0 {
 		l.lastSegment = list[len(list)-1]
 	}
-	needed, err := l.readNeededSegments(list)
+	needed, err := l.readLiveSegments(list)
 	if err != nil {
 		return nil, err
 	}
@@ -165,8 +165,8 @@ func (l *Log) buildRecovery(all []indexedRecord) (*Recovery, error) {
 				return nil, corruptionError{err}
 			}
 			rec.Birth, rec.Life, rec.Owner = b.generation, b.incarnation+1, b.owner
-			if b.knownEnd != endConfirmed {
-				rec.Whole = b.knownEnd
+			if b.knownEndIndex != knownEndConfirmed {
+				rec.Whole = b.knownEndIndex
 			}
 			continue
 		case metadataPath:
@@ -176,10 +176,10 @@ func (l *Log) buildRecovery(all []indexedRecord) (*Recovery, error) {
 		l.recoveredRecords = append(l.recoveredRecords, r)
 		var err error
 		switch {
-		case r.Kind&externalBody != 0:
+		case r.Kind&flagExternalBody != 0:
 			r.Body, err = readBody(l.dir, &r)
-			r.Kind &^= externalBody
-		case r.Kind&attachedState != 0:
+			r.Kind &^= flagExternalBody
+		case r.Kind&flagAttachedState != 0:
 			err = l.openState(&r)
 		}
 		if err != nil {
@@ -190,10 +190,10 @@ func (l *Log) buildRecovery(all []indexedRecord) (*Recovery, error) {
 	return rec, nil
 }
 
-// readNeededSegments returns the segments that hold live records, and verifies that they form an unbroken chain.
-func (l *Log) readNeededSegments(list []uint64) ([]segmentContent, error) {
+// readLiveSegments returns the segments that hold live records, and verifies that they form an unbroken chain.
+func (l *Log) readLiveSegments(list []uint64) ([]segmentContent, error) {
 	var out []segmentContent
-	var trailing segmentContent // the first of the empty segments at the end
+	var trailing segmentContent // the earliest segment after the last one that holds records
 	front := uint64(0)
 	for i := len(list) - 1; i >= 0 && (len(out) == 0 || list[i] >= front); i-- {
 		data, err := readFile(fileName(l.dir, list[i], segmentSuffix))
@@ -214,7 +214,8 @@ func (l *Log) readNeededSegments(list []uint64) ([]segmentContent, error) {
 		out = append(out, s)
 	}
 	slices.Reverse(out)
-	if len(out) == 0 { // corrupt: a journal is renamed into place only after its first group is written
+	// This is corruption, not a new log: a log directory gets its final name only after its first group is written.
+	if len(out) == 0 {
 		return nil, corruptionf("no group of records is left in %s", l.dir)
 	}
 	if out[0].number != front {
@@ -239,10 +240,10 @@ func (l *Log) readNeededSegments(list []uint64) ([]segmentContent, error) {
 		}
 	}
 	end := out[len(out)-1].number
-	if last.flags&flagNextExists != 0 && !slices.Contains(list, end+1) {
+	if last.flags&flagNextSegmentExists != 0 && !slices.Contains(list, end+1) {
 		return nil, corruptionf("segment %d is missing", end+1)
 	}
-	if last.flags&flagNextExists != 0 && trailing.headerErr != nil {
+	if last.flags&flagNextSegmentExists != 0 && trailing.headerErr != nil {
 		return nil, corruptionf("segment %d: %w", trailing.number, trailing.headerErr)
 	}
 	l.lastChecksum = last.checksum
@@ -263,8 +264,8 @@ func classifyReadError(err error) error {
 	return err
 }
 
-// setAside moves the corrupt log to a unique name, which it returns.
-func (l *Log) setAside() (string, error) {
+// moveCorruptLogAside moves the corrupt log to a unique name, which it returns.
+func (l *Log) moveCorruptLogAside() (string, error) {
 	from := l.dir
 	if l.legacyDir != "" {
 		from = l.legacyDir
@@ -293,10 +294,10 @@ func (l *Log) beginIncarnation(rec *Recovery) error {
 		l.lastSegment, l.lastChecksum = 0, 0
 	}
 	l.generation, l.nextIndex, l.durableIndex = rec.Birth, rec.Last+1, rec.Last
-	l.append(&Record{Kind: kindOpened})
+	l.append(&Record{Kind: kindIncarnationStart})
 	rec.Life = max(rec.Life, l.opt.Life)
 	l.incarnation = rec.Life
-	b := logIdentity{generation: rec.Birth, knownEnd: rec.Whole, incarnation: rec.Life, owner: rec.Owner}
+	b := logIdentity{generation: rec.Birth, knownEndIndex: rec.Whole, incarnation: rec.Life, owner: rec.Owner}
 	if rec.Last == 0 {
 		b.owner = l.opt.Owner
 	}
@@ -306,12 +307,13 @@ func (l *Log) beginIncarnation(rec *Recovery) error {
 	}
 	for _, r := range l.recoveredRecords {
 		if r.Kind&^fileFlags == Compact {
-			r.Kind = Sync | r.Kind&fileFlags // the copy need not compact: the superseded records are already dead
+			// Copy a Compact record as an ordinary record, because the records that it superseded are already gone.
+			r.Kind = Sync | r.Kind&fileFlags
 		}
-		if len(r.Body) < minExternalSize || r.Kind&attachedState != 0 {
+		if len(r.Body) < minExternalBodyBytes || r.Kind&flagAttachedState != 0 {
 			l.append(&r)
 		} else {
-			l.appendExternal(&r)
+			l.appendWithExternalBody(&r)
 		}
 	}
 	l.recoveredRecords = nil
@@ -327,7 +329,7 @@ func (l *Log) beginIncarnation(rec *Recovery) error {
 	if err != nil {
 		return errors.Join(err, l.w.close())
 	}
-	l.w.collectNextSegment(true) // the next segment may be in preparation
+	l.w.collectNextSegment(true) // wait for any background creation of the next segment
 	l.markDurable(g)
 	l.syncUpTo = l.durableIndex
 	if fresh {
@@ -345,7 +347,7 @@ func (l *Log) beginIncarnation(rec *Recovery) error {
 	return l.removeUnusedFiles()
 }
 
-// activateJournal marks the journal as authoritative in currentFile.
+// activateJournal records in currentFile that the log has the current format, so any log of format 1 is obsolete.
 func (l *Log) activateJournal() error {
 	path := filepath.Join(l.root, currentFile)
 	if text, err := os.ReadFile(path); err == nil && string(text) == downgradeGuardText {
@@ -367,7 +369,7 @@ func (l *Log) removeUnusedFiles() error {
 	}
 	bodies, e := fileNumbers(l.dir, bodySuffix)
 	for _, n := range bodies {
-		if !l.live.refersTo(n) {
+		if !l.liveIndex.refersTo(n) {
 			e = errors.Join(e, os.Remove(fileName(l.dir, n, bodySuffix)))
 		}
 	}

@@ -21,19 +21,20 @@ const (
 	Lazy
 	// Compact is like Sync, and also supersedes all earlier records of the same owner.
 	Compact
-	// kindRewritten precedes the rewritten copies of an owner's live records. All earlier records of that owner are dead.
-	kindRewritten
-	// kindOpened begins an incarnation. All earlier records of the log are dead.
-	kindOpened
+	// kindRewriteMarker precedes the rewritten copies of an owner's live records. All earlier records of that owner are
+	// dead.
+	kindRewriteMarker
+	// kindIncarnationStart begins an incarnation. All earlier records of the log are dead.
+	kindIncarnationStart
 	numKinds
 )
 
-// Flags in a record's kind. externalBody marks a body that is stored in a separate file, and attachedState a record
-// with a State. fileFlags is the mask of both.
+// Flags in a record's kind. flagExternalBody marks a body that is stored in a separate file, and flagAttachedState a
+// record with a State. fileFlags is the mask of both.
 const (
-	externalBody  = 0x80
-	attachedState = 0x40
-	fileFlags     = externalBody | attachedState
+	flagExternalBody  = 0x80
+	flagAttachedState = 0x40
+	fileFlags         = flagExternalBody | flagAttachedState
 )
 
 // Record is a log entry.
@@ -89,23 +90,24 @@ func readRecord(b []byte) (r Record, rest []byte, err error) {
 	return r, b[path+size:], nil
 }
 
-// logIdentity is the internal record with which each incarnation describes the log.
+// logIdentity is an internal record that each incarnation writes. It identifies the log and its owner.
 type logIdentity struct {
-	// generation distinguishes this log from the logs that the node lost.
+	// generation increases each time that the node loses its log and starts a new one.
 	generation uint64
-	// knownEnd is the index of the last record of earlier incarnations. A peer with a higher watermark proves that the
-	// log lost its tail. Log.Confirm replaces the index with endConfirmed.
-	knownEnd    uint64
-	incarnation uint64 // the incarnation that wrote this record
-	owner       []byte
+	// knownEndIndex is the index of the last record that earlier incarnations left on disk. If a peer has seen a higher
+	// index, the log has lost its tail. Once the peers have ruled that out, Log.Confirm stores knownEndConfirmed here.
+	knownEndIndex uint64
+	incarnation   uint64 // the incarnation that wrote this record
+	owner         []byte
 }
 
-// endConfirmed is the value of knownEnd once no peer has a watermark beyond the end of the log.
-const endConfirmed = 1<<64 - 1
+// knownEndConfirmed is a special value of logIdentity.knownEndIndex. It means that peers have confirmed that no records
+// are missing from the end of the log.
+const knownEndConfirmed = 1<<64 - 1
 
 func (x *logIdentity) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, x.generation)
-	dst = binary.BigEndian.AppendUint64(dst, x.knownEnd)
+	dst = binary.BigEndian.AppendUint64(dst, x.knownEndIndex)
 	dst = binary.BigEndian.AppendUint64(dst, x.incarnation)
 	return append(dst, x.owner...)
 }

@@ -35,8 +35,8 @@ const (
 	groupHeaderSize   = 40
 	groupAlign        = 8
 
-	// flagNextExists is a group flag: the next segment has been created, and recovery must find it.
-	flagNextExists = 1
+	// flagNextSegmentExists is a group flag: the next segment has been created, and recovery must find it.
+	flagNextSegmentExists = 1
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -180,7 +180,7 @@ type segmentContent struct {
 func readSegment(data []byte, number uint64) segmentContent {
 	c := segmentContent{number: number, headerErr: checkSegmentHeader(data, number)}
 	if c.headerErr != nil {
-		return c // groups cannot be found without the salt
+		return c // the groups cannot be verified without the checksum salt from the header
 	}
 	s := salt(binary.BigEndian.Uint64(data[16:]))
 	last := segmentHeaderSize // where the last group ended

@@ -30,8 +30,10 @@ type State struct {
 	checksum   uint32 // checksum of the chunk checksums
 	complete   bool   // further writes are rejected
 	logged     bool
-	fileNumber uint64       // assigned when the state is logged
-	refCount   atomic.Int32 // held by the owner, by background work, and by the log until the record is durable
+	fileNumber uint64 // assigned when the state is logged
+	// refCount counts the users of the state: its creator, any background work, and the log until the state's record is
+	// durable.
+	refCount atomic.Int32
 
 	buf        []byte // a checksum, then the chunk that is being written or was read last
 	chunkIndex int64  // index of the chunk in buf
@@ -168,23 +170,25 @@ func (s *State) Release() {
 	})
 }
 
-// appendState adds a record with a state. The reference to its file follows the body.
+// appendState appends a record that has a snapshot (State) attached. A reference to the snapshot's file is stored after
+// the record's body.
 func (l *Log) appendState(r *Record) uint64 {
 	s := r.State
 	if !s.logged {
 		s.logged, s.fileNumber = true, l.nextIndex
 		s.refCount.Add(1)
-		l.bodies = append(l.bodies, &pendingBody{fileNumber: s.fileNumber, state: s})
-	} else if !l.live.refersTo(s.fileNumber) {
+		l.pendingBodies = append(l.pendingBodies, &pendingBody{fileNumber: s.fileNumber, state: s})
+	} else if !l.liveIndex.refersTo(s.fileNumber) {
 		l.err = fmt.Errorf("wal: %s: a record refers to a state that has been removed with an earlier record", l.root)
 		l.durableChanged.Broadcast()
 		l.wake.Signal()
 	}
-	r.Kind |= attachedState
+	r.Kind |= flagAttachedState
 	r.Body = fileRef{fileNumber: s.fileNumber, size: uint64(s.size), checksum: s.checksum}.append(slices.Clip(r.Body))
 	index := l.append(r)
-	// Keep the state's file: it is listed as dead if the record that this record replaces referred to the same state.
-	l.live.deadBodyFiles = slices.DeleteFunc(l.live.deadBodyFiles, func(name uint64) bool { return name == s.fileNumber })
+	// The new record may have superseded an older record with the same state. That marks the state's file for deletion,
+	// so remove the mark.
+	l.liveIndex.deadBodyFiles = slices.DeleteFunc(l.liveIndex.deadBodyFiles, func(name uint64) bool { return name == s.fileNumber })
 	return index
 }
 
@@ -219,6 +223,6 @@ func (l *Log) openState(r *Record) error {
 		log: l, file: f, size: int64(size), checksum: sum, complete: true, logged: true, fileNumber: x.fileNumber, chunkIndex: -1,
 	}
 	r.State.refCount.Store(1)
-	r.Kind, r.Body = r.Kind&^attachedState, r.Body[:len(r.Body)-fileRefSize]
+	r.Kind, r.Body = r.Kind&^flagAttachedState, r.Body[:len(r.Body)-fileRefSize]
 	return nil
 }

@@ -76,26 +76,26 @@ type Log struct {
 	generation, incarnation uint64
 	legacyDir               string // directory of a log of format 1, or ""
 
-	mu             sync.Mutex
-	wake           sync.Cond
-	buf            []byte         // the next group: space for its header, then records
-	pendingRecords int            // number of records in buf
-	bodies         []*pendingBody // external bodies and states of the records in buf
-	bodyBytes      int            // total size of the external bodies
-	spareBuf       []byte         // the previous group's buffer, for reuse
-	lastNonLazy    uint64         // index of the last record that is not lazy
-	syncUpTo       uint64         // records up to this index must be synced now
-	nextIndex      uint64
-	durableIndex   uint64
-	closing        bool
-	abandoned      bool
-	drillDisk      *disk.Forgetful // set if the policy is Drill
-	err            error
-	durableChanged sync.Cond // signalled when durableIndex or err changes
+	mu                  sync.Mutex
+	wake                sync.Cond
+	buf                 []byte         // the next group: space for its header, then records
+	pendingRecords      int            // number of records in buf
+	pendingBodies       []*pendingBody // external bodies and states of the records in buf
+	bodyBytes           int            // total size of the external bodies
+	spareBuf            []byte         // the previous group's buffer, for reuse
+	lastNonLazyIndex    uint64         // index of the last record that is not lazy
+	syncUpTo            uint64         // records up to this index must be synced now
+	nextIndex           uint64
+	durableIndex        uint64
+	closing             bool
+	abandoned           bool
+	crashSimulatingDisk *disk.Forgetful // set if the policy is Drill
+	err                 error
+	durableChanged      sync.Cond // signalled when durableIndex or err changes
 
-	live     liveIndex
-	segments []segment // in ascending order
-	syncs    uint64
+	liveIndex liveIndex
+	segments  []segment // in ascending order
+	syncs     uint64
 
 	statesCreated atomic.Uint64 // number of states created in this incarnation
 	done          chan struct{}
@@ -132,15 +132,15 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 	if opt.Disk == nil {
 		opt.Disk = disk.Real{}
 	}
-	l := &Log{root: dir, opt: opt, live: newLiveIndex(), done: make(chan struct{})}
+	l := &Log{root: dir, opt: opt, liveIndex: newLiveIndex(), done: make(chan struct{})}
 	l.wake.L, l.durableChanged.L = &l.mu, &l.mu
 	l.w = writer{disk: opt.Disk, segmentSize: int64(opt.Segment)}
 	switch opt.Policy {
 	case Never:
 		l.w.disk = disk.Unsynced{Disk: opt.Disk}
 	case Drill:
-		l.drillDisk = &disk.Forgetful{Disk: opt.Disk}
-		l.w.disk = l.drillDisk
+		l.crashSimulatingDisk = &disk.Forgetful{Disk: opt.Disk}
+		l.w.disk = l.crashSimulatingDisk
 	}
 	rec, err := l.open()
 	if err != nil {
@@ -150,8 +150,8 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 	return l, rec, nil
 }
 
-// maxSpareBytes is the capacity of the largest buffer that is reused for the next group.
-const maxSpareBytes = 1 << 20
+// maxReusedBufferBytes is the capacity of the largest buffer that is reused for the next group.
+const maxReusedBufferBytes = 1 << 20
 
 // Append adds a record and returns its index. It copies the body and never blocks. The record becomes durable after
 // Kick, Wait or Flush, or when enough data is pending. After a disk failure, the returned index never becomes durable.
@@ -175,13 +175,13 @@ func (l *Log) add(r Record, owned bool) uint64 {
 	if r.State != nil {
 		return l.appendState(&r)
 	}
-	if len(r.Body) < minExternalSize {
+	if len(r.Body) < minExternalBodyBytes {
 		return l.append(&r)
 	}
 	if !owned {
 		r.Body = slices.Clone(r.Body)
 	}
-	return l.appendExternal(&r)
+	return l.appendWithExternalBody(&r)
 }
 
 // abort fails the log: no further record becomes durable, and Options.Failed is called with err.
@@ -207,9 +207,9 @@ func (l *Log) append(r *Record) uint64 {
 	}
 	l.buf = r.append(l.buf)
 	l.pendingRecords++
-	l.live.add(r, index)
+	l.liveIndex.add(r, index)
 	if r.Kind&^fileFlags != Lazy {
-		l.lastNonLazy = index
+		l.lastNonLazyIndex = index
 	}
 	if l.pendingBytes() > l.opt.Pending/2 {
 		l.requestSync(index)
@@ -233,7 +233,7 @@ func (l *Log) requestSync(index uint64) {
 func (l *Log) Kick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.requestSync(l.lastNonLazy)
+	l.requestSync(l.lastNonLazyIndex)
 }
 
 // Flush starts making all appended records durable and does not wait. Hosts call it periodically, so that lazy records
@@ -244,7 +244,8 @@ func (l *Log) Flush() {
 	l.requestSync(l.nextIndex - 1)
 }
 
-// Note starts making the metadata from Options.Beside durable, even if there is no new record. It does not wait.
+// Note starts a write of the metadata that the callback Options.Beside returns, even if there is no new record. It does
+// not wait until the metadata is durable.
 func (l *Log) Note() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -278,7 +279,7 @@ func (l *Log) Syncs() uint64 {
 func (l *Log) Size() (total, alive int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.totalBytes(), l.live.liveBytes
+	return l.totalBytes(), l.liveIndex.liveBytes
 }
 
 func (l *Log) totalBytes() int64 {
@@ -293,7 +294,7 @@ func (l *Log) totalBytes() int64 {
 // beyond the log's end. Until then, a truncated log cannot be distinguished from a complete one; see Recovery.Whole.
 func (l *Log) Confirm() error {
 	l.mu.Lock()
-	b := logIdentity{generation: l.generation, knownEnd: endConfirmed, incarnation: l.incarnation, owner: l.opt.Owner}
+	b := logIdentity{generation: l.generation, knownEndIndex: knownEndConfirmed, incarnation: l.incarnation, owner: l.opt.Owner}
 	index := l.append(&Record{Path: identityPath, Kind: Compact, Body: b.append(nil)})
 	l.mu.Unlock()
 	return l.Wait(index)
@@ -351,10 +352,10 @@ func (l *Log) Abandon() error {
 	first := !l.closing
 	if first {
 		l.closing, l.abandoned = true, true
-		if l.drillDisk != nil {
-			l.drillDisk.Dead.Store(true)
+		if l.crashSimulatingDisk != nil {
+			l.crashSimulatingDisk.Dead.Store(true)
 		}
-		l.buf, l.pendingRecords, l.bodies, l.bodyBytes = nil, 0, nil, 0
+		l.buf, l.pendingRecords, l.pendingBodies, l.bodyBytes = nil, 0, nil, 0
 		if l.err == nil {
 			l.err = errAbandoned
 		}
@@ -370,7 +371,7 @@ func (l *Log) Abandon() error {
 	return l.w.close()
 }
 
-// batch is a group that is being written.
+// batch holds the records and files of one group commit while they are being written.
 type batch struct {
 	group
 	buf           []byte
@@ -378,14 +379,16 @@ type batch struct {
 	deadBodyFiles []uint64 // body files to remove once the group is durable
 }
 
-// takeBatch removes the pending records and returns them as a group. The group's firstNeededSegment may already exclude
-// the records that the group supersedes, because those records are dead as soon as the group is durable.
+// takeBatch removes the pending records and returns them as one group commit.
+//
+// The group's header names the oldest segment that recovery needs. That calculation already ignores the records that
+// this group supersedes. This is safe, because the header and the superseding records become durable together.
 func (l *Log) takeBatch() *batch {
-	b := &batch{buf: l.buf, bodies: l.bodies, deadBodyFiles: l.live.deadBodyFiles}
+	b := &batch{buf: l.buf, bodies: l.pendingBodies, deadBodyFiles: l.liveIndex.deadBodyFiles}
 	b.firstIndex, b.count = l.nextIndex-uint64(l.pendingRecords), uint32(l.pendingRecords)
-	l.buf, l.pendingRecords, l.bodies, l.bodyBytes, l.live.deadBodyFiles = nil, 0, nil, 0, nil
+	l.buf, l.pendingRecords, l.pendingBodies, l.bodyBytes, l.liveIndex.deadBodyFiles = nil, 0, nil, 0, nil
 	b.firstNeededSegment = l.w.segmentFor(len(b.buf))
-	if least := l.live.minIndex(b.firstIndex); least < b.firstIndex {
+	if least := l.liveIndex.minIndex(b.firstIndex); least < b.firstIndex {
 		for _, s := range l.segments {
 			if s.firstIndex <= least {
 				b.firstNeededSegment = s.number
@@ -465,7 +468,7 @@ func (l *Log) appendMetadata() {
 func (l *Log) markDurable(b *batch) (gone []segment) {
 	l.durableIndex = b.firstIndex + uint64(b.count) - 1
 	l.syncs++
-	if cap(b.buf) <= maxSpareBytes && l.spareBuf == nil {
+	if cap(b.buf) <= maxReusedBufferBytes && l.spareBuf == nil {
 		l.spareBuf = b.buf[:0]
 	}
 	if last := len(l.segments) - 1; last < 0 || l.segments[last].number != l.w.segmentNumber {

@@ -54,7 +54,7 @@ func TestRecordsComeBackInOrder(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// Each combination of lane and path is a separate owner.
+// A Compact record supersedes only the earlier records with the same lane and the same path.
 func TestCompactSupersedesOnlyItsOwnersRecords(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := mustOpen(t, dir, Options{})
@@ -222,7 +222,7 @@ func TestAgainstModel(t *testing.T) {
 			default:
 				size := rapid.IntRange(0, 3000).Draw(rt, "size")
 				if size == 3000 {
-					size = minExternalSize
+					size = minExternalBodyBytes
 				}
 				r := newRecord(rapid.SampledFrom([]string{"a", "b", "c/d"}).Draw(rt, "path"), rapid.SampledFrom([]Kind{Sync, Sync, Lazy, Compact}).Draw(rt, "kind"), fmt.Sprint(i)+string(make([]byte, size)))
 				l.Append(r)

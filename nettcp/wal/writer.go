@@ -15,16 +15,16 @@ type writer struct {
 	disk        disk.Disk
 	segmentSize int64 // in bytes, allocated in advance; one large group may exceed it
 
-	segmentNumber      uint64 // identifies the current segment
-	file               disk.File
-	offset             int64
-	salt               salt
-	lastChecksum       uint32 // checksum of the last group
-	firstNeededSegment uint64 // as stored in the last group
-	wroteNextExists    bool   // a group of this segment has flagNextExists set
+	segmentNumber       uint64 // identifies the current segment
+	file                disk.File
+	offset              int64
+	salt                salt
+	lastChecksum        uint32 // checksum of the last group
+	firstNeededSegment  uint64 // the oldest segment that recovery needs, as stored in the last group
+	nextSegmentRecorded bool   // a group of this segment has flagNextSegmentExists set
 
-	preparing   chan preparedSegment // set while the next segment is being created
-	nextSegment preparedSegment      // the next segment, once it has been created
+	nextSegmentResult chan preparedSegment // set while the next segment is being created
+	nextSegment       preparedSegment      // the next segment, once it has been created
 }
 
 // preparedSegment is the result of createSegment. file is nil if no segment was created.
@@ -65,8 +65,8 @@ func (w *writer) start(number uint64, sum uint32) error {
 	return err
 }
 
-// fits reports whether a group fits into the current segment. It reserves space for the empty group that rotate may
-// append to set flagNextExists.
+// fits reports whether a group of the given size fits into the current segment. It leaves space for one more group
+// header, because rotate may append an empty group to record that the next segment exists.
 func (w *writer) fits(size int) bool {
 	return w.offset == segmentHeaderSize || w.offset+int64(paddedSize(size)+groupHeaderSize) <= w.segmentSize
 }
@@ -92,9 +92,9 @@ func (w *writer) write(g *group, b []byte) error {
 	if err := w.appendAndSync(g, b); err != nil {
 		return err
 	}
-	if w.preparing == nil && w.nextSegment.file == nil && w.offset > w.segmentSize/2 {
+	if w.nextSegmentResult == nil && w.nextSegment.file == nil && w.offset > w.segmentSize/2 {
 		number, coming := w.segmentNumber+1, make(chan preparedSegment, 1)
-		w.preparing = coming
+		w.nextSegmentResult = coming
 		go func() {
 			m, _ := w.createSegment(number) // a fatal error is also in m.fatalErr; rotate retries after other errors
 			coming <- m
@@ -107,7 +107,7 @@ func (w *writer) write(g *group, b []byte) error {
 func (w *writer) appendAndSync(g *group, b []byte) error {
 	g.previousChecksum, g.flags = w.lastChecksum, 0
 	if w.nextSegment.file != nil {
-		g.flags = flagNextExists
+		g.flags = flagNextSegmentExists
 	}
 	b = g.seal(b, w.salt)
 	if _, err := w.file.WriteAt(b, w.offset); err != nil {
@@ -117,23 +117,23 @@ func (w *writer) appendAndSync(g *group, b []byte) error {
 		return err
 	}
 	w.offset += int64(len(b))
-	w.lastChecksum, w.firstNeededSegment, w.wroteNextExists = g.checksum, g.firstNeededSegment, w.wroteNextExists || g.flags&flagNextExists != 0
+	w.lastChecksum, w.firstNeededSegment, w.nextSegmentRecorded = g.checksum, g.firstNeededSegment, w.nextSegmentRecorded || g.flags&flagNextSegmentExists != 0
 	return nil
 }
 
 // collectNextSegment takes the next segment from the goroutine that creates it, and blocks only if wait is set. If the
 // disk had no space for the segment, rotate retries.
 func (w *writer) collectNextSegment(wait bool) {
-	if w.preparing == nil {
+	if w.nextSegmentResult == nil {
 		return
 	}
 	if wait {
-		w.nextSegment, w.preparing = <-w.preparing, nil
+		w.nextSegment, w.nextSegmentResult = <-w.nextSegmentResult, nil
 		return
 	}
 	select {
-	case w.nextSegment = <-w.preparing:
-		w.preparing = nil
+	case w.nextSegment = <-w.nextSegmentResult:
+		w.nextSegmentResult = nil
 	default:
 	}
 }
@@ -148,7 +148,7 @@ func (w *writer) rotate(g *group) (err error) {
 			return err
 		}
 	}
-	if !w.wroteNextExists { // without flagNextExists, recovery could not detect a lost next segment
+	if !w.nextSegmentRecorded { // without flagNextSegmentExists, recovery could not detect a lost next segment
 		if err := w.appendAndSync(&group{firstIndex: g.firstIndex, firstNeededSegment: w.firstNeededSegment}, make([]byte, groupHeaderSize)); err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func (w *writer) rotate(g *group) (err error) {
 		return err
 	}
 	w.file, w.salt, w.nextSegment = w.nextSegment.file, w.nextSegment.salt, preparedSegment{}
-	w.segmentNumber, w.offset, w.wroteNextExists = w.segmentNumber+1, segmentHeaderSize, false
+	w.segmentNumber, w.offset, w.nextSegmentRecorded = w.segmentNumber+1, segmentHeaderSize, false
 	return nil
 }
 

@@ -82,8 +82,8 @@ func init() { maxFee.Store(MostFee) }
 // SetMostFee sets the maximum fee per transaction for all accounts in this process.
 func SetMostFee(fee uint32) { maxFee.Store(fee) }
 
-// errFee reports that the ledger's minimum fee exceeds maxFee.
-var errFee = errors.New("the fee is too high")
+// errFeeTooHigh reports that the ledger's minimum fee exceeds maxFee.
+var errFeeTooHigh = errors.New("the fee is too high")
 
 // feeCacheTTL is how long Send reuses the minimum fee before fetching it again.
 const feeCacheTTL = 10 * time.Minute
@@ -125,7 +125,7 @@ func (a *Account) refresh(ctx context.Context) error {
 // checkFee returns an error if the fee exceeds maxFee.
 func (a *Account) checkFee() error {
 	if limit := maxFee.Load(); a.wallet.Fee > limit {
-		return fmt.Errorf("%w: the portal reports a fee of %d per transaction, and the limit is %d; if other portals confirm the fee (/v1/params), raise --max-fee", errFee, a.wallet.Fee, limit)
+		return fmt.Errorf("%w: the portal reports a fee of %d per transaction, and the limit is %d; if other portals confirm the fee (/v1/params), raise --max-fee", errFeeTooHigh, a.wallet.Fee, limit)
 	}
 	return nil
 }
@@ -173,7 +173,9 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 			return nil, err
 		}
 		proved := a.client.portals.provedLedger.Load() != nil
-		if proved { // fetch the nonce first, because a rejection for an outdated nonce could not be verified
+		// Fetch the current nonce before sending. If a portal rejected an outdated nonce, the client could not verify that
+		// rejection.
+		if proved {
 			if nonce, err := a.lastNonce(ctx); err == nil {
 				a.wallet.Nonce = nonce
 			}
@@ -193,8 +195,9 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 			a.wallet.Nonce = refusal.NextNonce - 1
 		}
 		if c := market.Code(refusal.Code); (c == market.ErrExpired || c == market.ErrFee) && !refreshed {
-			// If the sender merely could not afford the fee, the transaction can still execute later. Do not sign a duplicate
-			// in that case.
+			// Retry with the current fee and ledger time. There is one exception when responses are verified: if the fee has
+			// not risen, the sender merely could not afford it. The rejected transaction can then still execute later, so
+			// signing a second one could pay twice.
 			if refreshed = a.refresh(ctx) == nil; refreshed && (!proved || c == market.ErrExpired || a.wallet.Fee > fee) {
 				continue
 			}
@@ -215,7 +218,7 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 			return nil, err
 		} else if l != nil {
 			if x, _, err := market.DecodeTx(op); err == nil && x.Sender != 0 {
-				if r, err := c.postProved(ctx, l, x, op); !errors.Is(err, errLedgerReplaced) {
+				if r, err := c.postVerified(ctx, l, x, op); !errors.Is(err, errLedgerReplaced) {
 					return r, err
 				}
 				continue

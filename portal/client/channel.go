@@ -26,17 +26,17 @@ type ReadingOffer struct {
 func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingOffer, err error) {
 	err = c.Get(ctx, fmt.Sprintf("/v1/devices/%x/offer", device), &o)
 	if hasStatus(err, http.StatusNotFound) {
-		if o.Price = c.directPrice(ctx, device); o.Price > 0 {
-			err = c.correctOffer(ctx, device, &o)
+		if o.Price = c.fetchPriceFromDevice(ctx, device); o.Price > 0 {
+			err = c.applyLedgerTerms(ctx, device, &o)
 		}
 	} else if err == nil && c.portals.provedLedger.Load() != nil {
-		err = c.correctOffer(ctx, device, &o)
+		err = c.applyLedgerTerms(ctx, device, &o)
 	}
 	return o, err
 }
 
-// correctOffer overwrites the offer's terms with the values in the ledger. Only the price remains unverified.
-func (c *Client) correctOffer(ctx context.Context, device market.ID, o *ReadingOffer) error {
+// applyLedgerTerms overwrites the offer's terms with the values in the ledger. Only the price remains unverified.
+func (c *Client) applyLedgerTerms(ctx context.Context, device market.ID, o *ReadingOffer) error {
 	var d, payee struct {
 		Key            string
 		Account, Owner uint64 `json:",string"`
@@ -74,7 +74,8 @@ type ChannelRecord struct {
 	// Price is the price of a reading when the channel was opened. Owner is the device's owner, who receives the payment.
 	// Claimed is the amount of the device's pending claim. All three exist since rules version 6.
 	Price, Owner, Claimed uint64 `json:",string"`
-	// PayerKey is the public key, in hex, that opened the channel. It is empty or zero for the payer's first key.
+	// PayerKey is the public key, in hex, that opened the channel. It is empty or zero if that key was the original key
+	// of the payer's account.
 	PayerKey string
 }
 
@@ -87,8 +88,8 @@ type ChannelRecord struct {
 type Channel struct {
 	ID market.ID
 	ChannelRecord
-	// MaxPrice limits the price of a reading. It defaults to the price at the opening. If it is 0, because the ledger has
-	// no record of that price, it is set to the first price that the device quotes.
+	// MaxPrice limits the price of a reading. It defaults to the price at the time the channel was opened. If the ledger
+	// did not record that price, MaxPrice is 0 until the device quotes a price, and then takes that value.
 	MaxPrice uint64
 	// OnRetry, if set, is called with the cause before Pay retries.
 	OnRetry func(error)
@@ -118,7 +119,8 @@ func (a *Account) OpenChannel(ctx context.Context, o ReadingOffer, deposit uint6
 		return nil, fmt.Errorf("a deposit of %d buys no reading; deposit at least the price, %d", deposit, o.Price)
 	}
 	open := &market.ChannelOpen{Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS}
-	if o.Owner != 0 { // earlier rules versions reject a transaction that has a price
+	// Owner is set from version 6 of the ledger's rules. Earlier versions reject a ChannelOpen that has a price.
+	if o.Owner != 0 {
 		open.Price = o.Price
 	}
 	r, err := a.Send(ctx, open)
@@ -168,7 +170,7 @@ func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
 			if err != nil {
 				return nil, err
 			}
-			// list entries have no proofs
+			// List entries have no proofs, so fetch the channel again on its own to verify it.
 			if x.Payer == a.Number && x.State != "closed" && a.client.portals.provedLedger.Load() != nil {
 				x.ChannelRecord = ChannelRecord{}
 				if err := a.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", id), &x.ChannelRecord); err != nil {
@@ -201,7 +203,7 @@ func parseChannelID(text string) (id market.ID, err error) {
 }
 
 func (c *Channel) refresh(ctx context.Context) error {
-	c.Claimed = 0 // the portal omits zero
+	c.Claimed = 0 // reset the field, because the portal's response omits it if it is zero
 	return c.account.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", c.ID), &c.ChannelRecord)
 }
 
@@ -211,8 +213,8 @@ func (c *Channel) Last(ctx context.Context) (Sale, error) { return c.sendPromise
 // Pay buys one new reading. It retries until ctx ends while the portal, the device or a new reading is unavailable.
 // Neither a retry nor a call after an error pays twice.
 func (c *Channel) Pay(ctx context.Context) (Sale, error) {
-	// A device may refuse a promise and still keep it. Record the amounts that this call signs. If the device later
-	// reports one of them as its total, the reading is paid and needs no further promise.
+	// Remember every total that this call signs, because a device may refuse a payment promise and still keep it. If the
+	// device later reports one of these totals, the reading is already paid for.
 	signed := map[uint64]bool{}
 	for {
 		cum, err := c.nextPromiseAmount(ctx)
@@ -227,7 +229,9 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 			return Sale{}, errors.New("the device used the promise for a call on the same channel; buy the reading again")
 		case err == nil && s.Cum > 0 && signed[s.Cum]:
 			return s, nil
-		case err == nil: // the reply only updated the total: the channel was resumed, or another process paid first
+		// The reply carried only the current total, so try again. This happens when a channel is resumed, or when another
+		// process paid first.
+		case err == nil:
 			continue
 		case ctx.Err() != nil:
 			return Sale{}, context.Cause(ctx)
@@ -246,7 +250,8 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 	}
 }
 
-// nextPromiseAmount returns the amount of the next promise, or 0 if total and price must be fetched first.
+// nextPromiseAmount returns the cumulative amount to sign for the next reading. It returns 0 if the channel's total and
+// the price must first be fetched from the device.
 func (c *Channel) nextPromiseAmount(ctx context.Context) (uint64, error) {
 	cum, price := c.lastSale.Cum, c.lastSale.Price
 	if price == 0 {

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// directInterval is the time between two lookups of a device, and the pause after a failed direct connection.
-	directInterval = time.Minute
-	lookupTimeout  = 3 * time.Second
-	directTimeout  = 15 * time.Second
+	// directRetryInterval is the time between two lookups of a device, and the pause after a failed direct connection.
+	directRetryInterval  = time.Minute
+	lookupTimeout        = 3 * time.Second
+	directRequestTimeout = 15 * time.Second
 )
 
 // directPath is a channel's direct connection to its device.
@@ -27,11 +27,11 @@ type directPath struct {
 	lookedUpAt, failedAt time.Time
 }
 
-// findDevice looks up the device's address at most once per directInterval. It keeps the last result while the portals
-// are down.
+// findDevice looks up the device's address at most once per directRetryInterval. It keeps the last result while the
+// portals are down.
 func (c *Channel) findDevice(ctx context.Context) {
 	d, api := &c.direct, c.account.client
-	if time.Since(d.lookedUpAt) < directInterval {
+	if time.Since(d.lookedUpAt) < directRetryInterval {
 		return
 	}
 	d.lookedUpAt = time.Now()
@@ -57,8 +57,8 @@ func (c *Channel) findDevice(ctx context.Context) {
 func (c *Channel) post(ctx context.Context, route string, body []byte, into any) error {
 	c.findDevice(ctx)
 	d, path := &c.direct, fmt.Sprintf("%x/%s", c.ID, route)
-	if d.link != nil && time.Since(d.failedAt) > directInterval {
-		request, cancel := context.WithTimeout(ctx, directTimeout)
+	if d.link != nil && time.Since(d.failedAt) > directRetryInterval {
+		request, cancel := context.WithTimeout(ctx, directRequestTimeout)
 		defer cancel()
 		err := d.link.Ask(request, direct.ChannelsPath+path, body, into)
 		if p, ok := errors.AsType[direct.Problem](err); ok && p.Code != direct.UnknownChannel.Code {
@@ -69,9 +69,10 @@ func (c *Channel) post(ctx context.Context, route string, body []byte, into any)
 		}
 		d.failedAt = time.Now()
 	}
-	if d.link != nil { // a hanging portal must not prevent the next direct attempt
+	// Limit the wait for the portal, so that the direct connection can be retried even if the portal hangs.
+	if d.link != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, directTimeout)
+		ctx, cancel = context.WithTimeout(ctx, directRequestTimeout)
 		defer cancel()
 	}
 	_, err := c.account.client.send(ctx, http.MethodPost, "/v1/channels/"+path, "application/json", body, into)
@@ -81,9 +82,9 @@ func (c *Channel) post(ctx context.Context, route string, body []byte, into any)
 	return err
 }
 
-// directPrice asks a device for its price per reading, and returns 0 if that fails.
-func (c *Client) directPrice(ctx context.Context, device market.ID) uint64 {
-	ctx, cancel := context.WithTimeout(ctx, directTimeout)
+// fetchPriceFromDevice asks a device for its price per reading, and returns 0 if that fails.
+func (c *Client) fetchPriceFromDevice(ctx context.Context, device market.ID) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, directRequestTimeout)
 	defer cancel()
 	var terms direct.Terms
 	if p, err := direct.Find(ctx, c, direct.Peer{Device: direct.ID(device)}); err == nil && !p.Revoked {

@@ -57,8 +57,8 @@ func (p *Problem) Error() string { return p.Detail }
 // maxResponseSize is the maximum number of bytes read from a response.
 const maxResponseSize = 64 << 20
 
-// staleAge is the age of a portal's state above which commands warn.
-const staleAge = 10 * time.Second
+// staleWarningAge is the age of a portal's state above which commands warn.
+const staleWarningAge = 10 * time.Second
 
 // ageFromHeader returns the duration in the named response header, or 0 if the header is missing.
 func ageFromHeader(h http.Header, name string) time.Duration {
@@ -74,7 +74,7 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 		return err
 	}
 	if l != nil {
-		body, err := c.getProved(ctx, l, path)
+		body, err := c.getVerified(ctx, l, path)
 		if hasStatus(err, http.StatusServiceUnavailable) {
 			c.checkPortal(ctx, probeInterval) // the ledger may have been restored from a backup
 		}
@@ -104,7 +104,7 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		return 0, err
 	}
 	defer a.Body.Close()
-	if age := max(ageFromHeader(a.Header, "Edgebft-Age-Ms"), ageFromHeader(a.Header, "Edgebft-Proved-Age-Ms")); age > staleAge {
+	if age := max(ageFromHeader(a.Header, "Edgebft-Age-Ms"), ageFromHeader(a.Header, "Edgebft-Proved-Age-Ms")); age > staleWarningAge {
 		warn.Printf(ctx, "the portal's data is %v old: its uplink is down or slow, or ledger time has stopped "+
 			"(see edgebft portal clock --help)", age.Round(time.Second))
 	}

@@ -31,9 +31,9 @@ var Lists = []string{"devices", "models", "services", "auctions"}
 var ErrNoList = errors.New("unknown list")
 
 const (
-	// compareRounds is the number of consecutive comparisons in which a record must differ to be reported. A record that
-	// keeps changing while the lists are read is never reported.
-	compareRounds = 3
+	// comparisonRounds is the number of consecutive comparisons in which a record must differ to be reported. A record
+	// that keeps changing while the lists are read is never reported.
+	comparisonRounds = 3
 	// maxCompareLag is how long one portal may lag behind the other.
 	maxCompareLag = 10 * time.Second
 	// maxPageItems is the maximum number of records per page. pageTimeout bounds the request for one page.
@@ -55,7 +55,7 @@ func Compare(ctx context.Context, first, second *Client, list string) ([]Differe
 		return nil, err
 	}
 	var found []Difference
-	for round := range compareRounds {
+	for round := range comparisonRounds {
 		now, err := compareOnce(ctx, first, second, list)
 		if err != nil {
 			return nil, err
@@ -89,8 +89,10 @@ func checkSameMarket(ctx context.Context, first, second *Client) error {
 }
 
 // compareOnce reads the list from the first portal, then from the second, then from the first again. A record that is
-// unchanged in both reads of the first portal must be the same at the second. Each portal's record count bounds the
-// other's list, because a portal that invents records could otherwise return pages forever.
+// unchanged in both reads of the first portal must be the same at the second.
+//
+// A faulty portal could return invented records forever. The length of each portal's list is therefore limited by the
+// record count that the other portal reports.
 func compareOnce(ctx context.Context, first, second *Client, list string) (found []Difference, err error) {
 	firstCount, err := first.countRecords(ctx, list)
 	if err != nil {
@@ -100,15 +102,15 @@ func compareOnce(ctx context.Context, first, second *Client, list string) (found
 	if err != nil {
 		return nil, err
 	}
-	before, err := first.list(ctx, list, 0, secondCount)
+	before, err := first.fetchList(ctx, list, 0, secondCount)
 	if err != nil {
 		return nil, err
 	}
-	between, err := second.list(ctx, list, before.lastPageHeight, firstCount)
+	between, err := second.fetchList(ctx, list, before.lastPageHeight, firstCount)
 	if err != nil {
 		return nil, err
 	}
-	after, err := first.list(ctx, list, between.lastPageHeight, secondCount)
+	after, err := first.fetchList(ctx, list, between.lastPageHeight, secondCount)
 	if err != nil {
 		return nil, err
 	}
@@ -146,9 +148,9 @@ func (c *Client) countRecords(ctx context.Context, list string) (uint64, error) 
 	return map[string]uint64{"device": totals.Devices, "model": totals.Models, "service": totals.Services, "auction": totals.Auctions}[kindOf(list)], err
 }
 
-// list reads all pages of a list. It waits until the portal has reached the ledger height in the parameter applied.
-// otherCount is the number of records according to the other portal.
-func (c *Client) list(ctx context.Context, list string, applied, otherCount uint64) (l listing, err error) {
+// fetchList reads all pages of a list. It waits until the portal has reached the ledger height in the parameter
+// applied. otherCount is the number of records that the other portal reports, and limits how many records are accepted.
+func (c *Client) fetchList(ctx context.Context, list string, applied, otherCount uint64) (l listing, err error) {
 	until := time.Now().Add(maxCompareLag)
 	path := fmt.Sprintf("/v1/%s?limit=%d", list, maxPageItems)
 	if strings.Contains(list, "?") {
@@ -189,8 +191,8 @@ func (c *Client) list(ctx context.Context, list string, applied, otherCount uint
 		if page.Next == "" {
 			return l, nil
 		}
-		// The number of pages is bounded too: except at the end of the list, a portal returns a partial page only after
-		// scanning many more records than a page holds.
+		// Limit the number of pages as well as records. A correct portal stays within the limit, because it scans at least
+		// a full page of records for every page except the last.
 		if pages++; uint64(len(l.items)) > maxRecords || pages > maxRecords/maxPageItems+1 {
 			return l, fmt.Errorf("%s returned too many %s, of which the other portal has %d: one of the portals is faulty", c.URL(), list, otherCount)
 		}

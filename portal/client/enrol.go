@@ -29,8 +29,8 @@ func (a *Account) Newcomers(ctx context.Context) ([]Newcomer, error) {
 	return x.Items, err
 }
 
-// Admit accepts an enrolment request. draft identifies the transaction that opens the account, which the applicant must
-// co-sign.
+// Admit accepts a request to open an account for a key. The parameter draft is the ID that [Account.Draft] returned for
+// the opening transaction. The applicant must co-sign that transaction.
 func (a *Account) Admit(ctx context.Context, key market.Key, draft market.Hash) error {
 	return a.answerEnrolment(ctx, key, draft, "")
 }

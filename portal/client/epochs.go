@@ -54,7 +54,7 @@ func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoc
 		}
 		for i := range answer.Links[:min(uint64(len(answer.Links)), want-r.Epoch)] {
 			var err error
-			if r, err = k.verifyLink(r, &answer.Links[i]); err != nil {
+			if r, err = k.verifyEpochLink(r, &answer.Links[i]); err != nil {
 				return nil, err
 			}
 			k.storeEpoch(r)
@@ -71,10 +71,11 @@ func (k *Checker) storeEpoch(r *epoch.Record) {
 	}
 }
 
-// verifyLink verifies the reconfiguration that ends epoch r, and returns the next validator set. As for a block, f+1
-// valid signatures suffice. A link carries more signatures, but they cannot all be required: a Byzantine validator's
-// signature may pass the replicas' verification rule and fail the rule used here.
-func (k *Checker) verifyLink(r *epoch.Record, l *epochLink) (*epoch.Record, error) {
+// verifyEpochLink verifies the reconfiguration that ends epoch r, and returns the next validator set.
+//
+// It requires f+1 valid signatures, as for a block, although the reconfiguration carries more. Requiring all of them
+// would be wrong: a Byzantine validator can craft a signature that the replicas accept but ed25519.Verify rejects.
+func (k *Checker) verifyEpochLink(r *epoch.Record, l *epochLink) (*epoch.Record, error) {
 	record, err := hex.DecodeString(l.Record)
 	if err != nil {
 		return nil, fmt.Errorf("reconfiguration after epoch %d: %w", r.Epoch, err)

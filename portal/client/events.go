@@ -26,7 +26,7 @@ type Event struct {
 	Amount, Until         uint64 `json:",string"`
 	Epoch                 uint32
 	Verdict               string
-	// Chain is the other ledger of a remote payment, and Reason the cause of its return.
+	// For a payment between two ledgers, Chain identifies the other ledger. If the payment was returned, Reason says why.
 	Chain  uint32
 	Reason string
 }

@@ -31,16 +31,17 @@ const (
 // another portal responds.
 type portalSelector struct {
 	urls []string
-	// provedLedger is set once a portal has shown a certificate. Until then, conflict holds the error that requests
-	// return while the portals serve different ledgers, or while a portal rate-limits the client.
-	provedLedger atomic.Pointer[provedLedger]
-	conflict     atomic.Pointer[Problem]
+	// provedLedger is set once a portal has returned a validators' certificate. Before that, requests fail with
+	// identificationErr if it is set. It is set while the portals serve different ledgers, or while a portal rate-limits
+	// the client.
+	provedLedger      atomic.Pointer[provedLedger]
+	identificationErr atomic.Pointer[Problem]
 
-	// checkLock is held during a health check, and guards the next three fields.
-	checkLock      chan struct{}
-	checkedAt      time.Time
-	nextIdentifyAt time.Time
-	lastHealth     health // the last report of the portal in use
+	// healthCheckLock is held during a health check, and guards the next three fields.
+	healthCheckLock   chan struct{}
+	checkedAt         time.Time
+	nextLedgerCheckAt time.Time
+	lastHealth        health // the last report of the portal in use
 
 	mu         sync.Mutex
 	currentURL string
@@ -54,7 +55,7 @@ type health struct {
 }
 
 func newPortalSelector(list string) *portalSelector {
-	p := &portalSelector{checkLock: make(chan struct{}, 1)}
+	p := &portalSelector{healthCheckLock: make(chan struct{}, 1)}
 	for url := range strings.SplitSeq(list, ",") {
 		p.urls = append(p.urls, strings.TrimSuffix(strings.TrimSpace(url), "/"))
 	}
@@ -114,12 +115,12 @@ func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
 func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 	p := c.portals
 	select {
-	case p.checkLock <- struct{}{}:
+	case p.healthCheckLock <- struct{}{}:
 	case <-ctx.Done():
 		return
 	}
 	if time.Since(p.checkedAt) < maxAge {
-		<-p.checkLock
+		<-p.healthCheckLock
 		return
 	}
 	done := make(chan struct{})
@@ -127,7 +128,7 @@ func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 		defer close(done)
 		c.checkHealth(context.WithoutCancel(ctx))
 		p.checkedAt = time.Now()
-		<-p.checkLock
+		<-p.healthCheckLock
 	}()
 	select {
 	case <-done:
@@ -140,7 +141,7 @@ func (c *Client) checkHealth(ctx context.Context) {
 	if l := p.provedLedger.Load(); l != nil && l.sawUndecodableRecord.Load() {
 		warn.Printf(ctx, "this release cannot verify the ledger's records, and trusts the portal in use; upgrade it")
 		p.provedLedger.Store(nil)
-		p.nextIdentifyAt = time.Now().Add(math.MaxInt64)
+		p.nextLedgerCheckAt = time.Now().Add(math.MaxInt64)
 	} else if l != nil {
 		if _, err := c.selectPortal(ctx, l); err != nil {
 			c.identifyLedger(ctx)
@@ -149,7 +150,7 @@ func (c *Client) checkHealth(ctx context.Context) {
 	}
 	var identifying sync.WaitGroup
 	defer identifying.Wait()
-	if time.Now().After(p.nextIdentifyAt) {
+	if time.Now().After(p.nextLedgerCheckAt) {
 		identifying.Go(func() { c.identifyLedger(ctx) })
 	}
 	own, err := c.probe(ctx, c.URL())
@@ -157,14 +158,14 @@ func (c *Client) checkHealth(ctx context.Context) {
 	case err == nil:
 		p.lastHealth = own
 		if p.observeHeight(own.Applied); own.Behind > maxLagMS {
-			c.failOver(ctx, own.Time+maxLagMS/2, errBehind)
+			c.failOver(ctx, own.Time+maxLagMS/2, errPortalBehind)
 		}
 	case !errors.Is(err, errThrottled):
 		c.failOver(ctx, 0, err)
 	}
 }
 
-// failOver selects the first other portal that serves the same ledger and has reached minTime.
+// failOver switches to the first other portal that serves the same ledger and whose ledger time is at least minTime.
 func (c *Client) failOver(ctx context.Context, minTime uint64, reason error) {
 	p, failed := c.portals, c.URL()
 	for _, url := range p.urls {

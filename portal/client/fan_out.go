@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// catchUpTime is how long a correct portal may take to report what another portal has reported.
-	catchUpTime = maxLagMS*time.Millisecond + probeTimeout
-	// requestTimeout exceeds the 10 seconds after which a portal reports a transaction as pending.
+	// maxCatchUpDelay is how long a correct portal may take to report what another portal has reported.
+	maxCatchUpDelay = maxLagMS*time.Millisecond + probeTimeout
+	// requestTimeout bounds one request to a portal. It must exceed 10 seconds, which is how long a portal waits before
+	// it reports a transaction as pending.
 	requestTimeout = 15 * time.Second
 )
 
-var errBehind = errors.New("its data is out of date")
+var errPortalBehind = errors.New("its data is out of date")
 
 // response is the result of a request to one of several portals.
 type response[T any] struct {
@@ -37,7 +38,7 @@ func isThrottled(err error) bool {
 	return errors.Is(err, errThrottled) || hasStatus(err, http.StatusTooManyRequests)
 }
 
-// withoutWarnings suppresses the warnings about portals that are not in use.
+// withoutWarnings returns a context that discards warnings. It is for requests to portals other than the selected one.
 func withoutWarnings(ctx context.Context) context.Context { return warn.To(ctx, io.Discard) }
 
 // retryTransient repeats a request while the portal lags or rate-limits the client, until ctx ends.
@@ -47,7 +48,7 @@ func retryTransient[T any](ctx context.Context, request func() (T, error)) (r re
 		if r.value, r.err = request(); r.err != nil && ctx.Err() != nil && isThrottled(previous.err) {
 			return previous // report the rate limit instead of the timeout, so that the portal does not count as down
 		}
-		if !isThrottled(r.err) && !errors.Is(r.err, errBehind) || pause(ctx, retryInterval) != nil {
+		if !isThrottled(r.err) && !errors.Is(r.err, errPortalBehind) || pause(ctx, retryInterval) != nil {
 			return r
 		}
 	}
@@ -70,12 +71,13 @@ func askAll[T any](ctx context.Context, peers []*Client, request func(context.Co
 // firstSuccess sends a request to all portals and returns the first successful result. The function request must verify
 // the response before it reports success.
 //
-// If a portal responds "not found" and no other portal succeeds within catchUpTime, that error is returned. All other
-// failures are returned as temporary.
+// If a portal responds "not found" and no other portal succeeds within maxCatchUpDelay, that error is returned. All
+// other failures are returned as temporary.
 func firstSuccess[T any](ctx context.Context, peers []*Client, request func(context.Context, *Client) (T, error),
 ) (none T, err error) {
 	requests, abort := context.WithTimeout(withoutWarnings(ctx), requestTimeout)
-	defer time.AfterFunc(probeTimeout, abort) // aborting the slower requests now would close their connections
+	// Let the slower requests finish after this call returns. Aborting them at once would close their connections.
+	defer time.AfterFunc(probeTimeout, abort)
 	undecided, decide := context.WithCancel(requests)
 	defer decide()
 	responses := make(chan response[T], len(peers))
@@ -90,7 +92,7 @@ func firstSuccess[T any](ctx context.Context, peers []*Client, request func(cont
 		}
 		if err = errors.Join(err, r.err); hasStatus(r.err, http.StatusNotFound) {
 			absent = r.err
-			time.AfterFunc(catchUpTime, abort)
+			time.AfterFunc(maxCatchUpDelay, abort)
 		}
 	}
 	switch {

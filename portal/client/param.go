@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// approvalTime is how long administrators have to sign one change, by ledger time.
-const approvalTime = 7 * 24 * time.Hour
+// approvalWindow is how long administrators have to sign one change, by ledger time.
+const approvalWindow = 7 * 24 * time.Hour
 
 // Approve signs a parameter change as an administrator. The parameter signed is the result of the previous
 // administrator's call, or nil for the first administrator. The first administrator is the transaction's sender, and
@@ -54,7 +54,7 @@ func (a *Account) CoSign(ctx context.Context, change market.Payload, signed []by
 	}
 	others := slices.DeleteFunc(x.Signatures, func(g market.Signature) bool { return g.Signer == a.Number })
 	if len(others) == 0 {
-		x.ValidUntil = now + uint64(approvalTime.Milliseconds())
+		x.ValidUntil = now + uint64(approvalWindow.Milliseconds())
 	}
 	if op, err = market.Sign(w.Scheme, x.Envelope, p, w.Signer(market.RoleAdmin)); err != nil {
 		return nil, err

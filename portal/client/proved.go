@@ -39,7 +39,7 @@ func (h *health) identity() identity { return identity{h.Chain, h.Genesis, h.Clu
 type provedLedger struct {
 	identity
 	checker *Checker
-	peers   []*Client // one per portal
+	portals []*Client // one per portal
 	// sawUndecodableRecord is set once a portal has returned a certified record that this release cannot decode.
 	sawUndecodableRecord atomic.Bool
 
@@ -52,7 +52,7 @@ type provedLedger struct {
 
 // progress describes how far the ledger is proven to have advanced. It holds the highest verified height, the latest
 // verified ledger time, and the height at which that time was read.
-type progress struct{ height, time, clockHeight uint64 }
+type progress struct{ height, time, heightOfTime uint64 }
 
 func (l *provedLedger) progress() progress {
 	l.mu.Lock()
@@ -68,7 +68,7 @@ func (c *Client) provedLedger(ctx context.Context) (*provedLedger, error) {
 		if c.checkPortal(ctx, probeInterval); ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if conflict := p.conflict.Load(); conflict != nil {
+		if conflict := p.identificationErr.Load(); conflict != nil {
 			return nil, conflict
 		}
 	}
@@ -76,47 +76,47 @@ func (c *Client) provedLedger(ctx context.Context) (*provedLedger, error) {
 }
 
 // identifyLedger determines which ledger the responding portals serve. The ledger can change, for example after a
-// restore from a backup, but the client accepts a change only if all portals agree. The caller holds checkLock.
+// restore from a backup, but the client accepts a change only if all portals agree. The caller holds healthCheckLock.
 func (c *Client) identifyLedger(ctx context.Context) {
 	p, l := c.portals, new(provedLedger)
 	for _, url := range p.urls {
-		l.peers = append(l.peers, &Client{portals: &portalSelector{urls: []string{url}, currentURL: url}, http: c.http})
+		l.portals = append(l.portals, &Client{portals: &portalSelector{urls: []string{url}, currentURL: url}, http: c.http})
 	}
-	reports := askAll(ctx, l.peers, func(ctx context.Context, peer *Client) (health, error) {
+	reports := askAll(ctx, l.portals, func(ctx context.Context, peer *Client) (health, error) {
 		return peer.probe(ctx, peer.URL())
 	})
 	var up []*Client
 	for i, r := range reports {
 		if isThrottled(r.err) {
-			p.conflict.Store(rateLimitProblem(l.peers[i]))
+			p.identificationErr.Store(rateLimitProblem(l.portals[i]))
 			return
 		}
 		if r.err != nil || r.value.Genesis == "" {
 			continue
 		}
 		if len(up) > 0 && r.value.identity() != l.identity {
-			p.conflict.Store(disagreementProblem(up[0], l.peers[i], "the marketplace that they serve (/v1/status)"))
+			p.identificationErr.Store(disagreementProblem(up[0], l.portals[i], "the marketplace that they serve (/v1/status)"))
 			return
 		}
-		l.identity, up = r.value.identity(), append(up, l.peers[i])
+		l.identity, up = r.value.identity(), append(up, l.portals[i])
 	}
 	old := p.provedLedger.Load()
-	if len(up) == 0 || old != nil && (len(up) < len(l.peers) || old.identity == l.identity) {
-		p.conflict.Store(nil)
+	if len(up) == 0 || old != nil && (len(up) < len(l.portals) || old.identity == l.identity) {
+		p.identificationErr.Store(nil)
 		return
 	}
 	if limiting := l.start(ctx, up); l.progress().height == 0 {
 		if limiting != nil {
-			p.conflict.Store(rateLimitProblem(limiting))
+			p.identificationErr.Store(rateLimitProblem(limiting))
 			return
 		}
-		if p.nextIdentifyAt.IsZero() {
+		if p.nextLedgerCheckAt.IsZero() {
 			warn.Printf(ctx, "no portal has shown a certificate; trusting the portal in use until one does")
 		}
-		p.nextIdentifyAt, l = time.Now().Add(catchUpTime), nil
+		p.nextLedgerCheckAt, l = time.Now().Add(maxCatchUpDelay), nil
 	}
 	p.provedLedger.Store(l)
-	p.conflict.Store(nil)
+	p.identificationErr.Store(nil)
 }
 
 // start fetches the validators and the first certificates. If a portal rate-limited one of these requests, start
@@ -224,8 +224,8 @@ func (l *provedLedger) fetchClock(ctx context.Context, peer *Client) (progress, 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if height > l.newestProgress.clockHeight {
-		l.newestProgress.time, l.newestProgress.clockHeight = clock.Now, height
+	if height > l.newestProgress.heightOfTime {
+		l.newestProgress.time, l.newestProgress.heightOfTime = clock.Now, height
 	}
 	return progress{height, clock.Now, height}, nil
 }
@@ -233,10 +233,10 @@ func (l *provedLedger) fetchClock(ctx context.Context, peer *Client) (progress, 
 // hasReached reports whether a certificate confirms that the ledger has reached the given height. It asks peer for a
 // newer certificate if necessary. After it returns true, all reads reflect at least that height.
 func (l *provedLedger) hasReached(ctx context.Context, peer *Client, height uint64) bool {
-	if height > l.progress().clockHeight {
+	if height > l.progress().heightOfTime {
 		_, _ = l.fetchClock(ctx, peer)
 	}
-	return height <= l.progress().clockHeight
+	return height <= l.progress().heightOfTime
 }
 
 // isLagging reports whether a portal's certified ledger time is more than maxLagMS behind the latest verified time.
@@ -265,11 +265,11 @@ func (l *provedLedger) minProgress(ctx context.Context) progress {
 		l.pollDone = done
 		go func() {
 			defer close(done)
-			l.poll(context.WithoutCancel(ctx), l.peers)
+			l.poll(context.WithoutCancel(ctx), l.portals)
 		}()
 	}
 	l.mu.Unlock()
-	if age > catchUpTime {
+	if age > maxCatchUpDelay {
 		select {
 		case <-done:
 		case <-ctx.Done():
@@ -280,6 +280,6 @@ func (l *provedLedger) minProgress(ctx context.Context) progress {
 
 // peersStartingWith returns the portals in their order, except that the one at url is first.
 func (l *provedLedger) peersStartingWith(url string) []*Client {
-	i := slices.IndexFunc(l.peers, func(peer *Client) bool { return peer.URL() == url })
-	return slices.Concat(l.peers[i:i+1], l.peers[:i], l.peers[i+1:])
+	i := slices.IndexFunc(l.portals, func(peer *Client) bool { return peer.URL() == url })
+	return slices.Concat(l.portals[i:i+1], l.portals[:i], l.portals[i+1:])
 }

@@ -13,30 +13,32 @@ import (
 // maxRecentEvents is the capacity of each of the two maps in eventComparison.recentEvents.
 const maxRecentEvents = 4096
 
-// eventComparison streams the events of all portals and delivers those of the portal in use. Events have no proofs, so
-// if only another portal reports an event, the caller receives a Resync instead of that event.
+// eventComparison detects events that the portal in use omits. It streams the events of all portals, but delivers only
+// those of the portal in use. An event that only another portal reports cannot be trusted, because events have no
+// proofs. The caller receives a Resync event in its place.
 type eventComparison struct {
-	client *Client
-	ledger *provedLedger
-	out    chan response[Event]
+	client  *Client
+	ledger  *provedLedger
+	results chan response[Event]
 
-	mu           sync.Mutex
-	recentEvents [2]map[Event]bool // the delivered events; when map 0 is full, it replaces map 1
+	mu sync.Mutex
+	// recentEvents holds the recently delivered events in two generations. When map 0 is full, it replaces map 1.
+	recentEvents [2]map[Event]bool
 }
 
-// compareEvents streams events through an eventComparison. It returns true if the ledger was replaced and the caller
-// wants more events.
+// compareEvents streams events from all portals, cross-checks them (see eventComparison), and passes them to yield. It
+// returns true if the stream must be restarted, because the ledger was replaced and the caller wants more events.
 func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, after string, yield func(Event, error) bool,
 ) bool {
 	ctx, cancel := c.watchLedger(ctx, l)
 	defer cancel()
-	x := &eventComparison{client: c, ledger: l, out: make(chan response[Event]), recentEvents: [2]map[Event]bool{{}}}
-	for _, peer := range l.peers {
+	x := &eventComparison{client: c, ledger: l, results: make(chan response[Event]), recentEvents: [2]map[Event]bool{{}}}
+	for _, peer := range l.portals {
 		go x.follow(withoutWarnings(ctx), peer, query, after)
 	}
-	for streams := len(l.peers); ; {
+	for streams := len(l.portals); ; {
 		select {
-		case r := <-x.out:
+		case r := <-x.results:
 			if r.err == nil {
 				if x.addIfNew(r.value) && !yield(r.value, nil) {
 					return false
@@ -56,14 +58,14 @@ func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, afte
 }
 
 func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after string) {
-	var resynced uint64 // the height that this stream's last Resync covers
+	var resynced uint64 // the ledger height of the last Resync event that this portal's stream caused
 	inUse := func() bool { return x.client.URL() == peer.URL() }
 	for e, err := range peer.Events(ctx, query, after) {
 		if err == nil {
 			if e.Applied <= resynced && !inUse() {
 				continue
 			}
-			for begun := time.Now(); !inUse() && !x.wasDelivered(e) && time.Since(begun) < catchUpTime; {
+			for begun := time.Now(); !inUse() && !x.wasDelivered(e) && time.Since(begun) < maxCatchUpDelay; {
 				if pause(ctx, retryInterval) != nil {
 					return
 				}
@@ -77,12 +79,12 @@ func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after
 				}
 			}
 			if !inUse() {
-				resynced = x.ledger.progress().clockHeight
+				resynced = x.ledger.progress().heightOfTime
 				e = Event{Type: Resync, ID: fmt.Sprint(resynced), Applied: resynced}
 			}
 		}
 		select {
-		case x.out <- response[Event]{e, err}:
+		case x.results <- response[Event]{e, err}:
 		case <-ctx.Done():
 			return
 		}

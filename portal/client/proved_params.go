@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// The ledger's parameters are cached only if fetching them was slow. The cache lifetime is paramsReuseFactor * (fetch
-// duration - fastParamsLatency).
+// The ledger's parameters are cached only if fetching them was slow. The cache lifetime is paramsCacheTTLFactor *
+// (fetch duration - minLatencyToCacheParams).
 const (
-	fastParamsLatency = 50 * time.Millisecond
-	paramsReuseFactor = 8
+	minLatencyToCacheParams = 50 * time.Millisecond
+	paramsCacheTTLFactor    = 8
 )
 
 // agreedParams is the last response to /v1/params that no portal contradicted.
@@ -42,9 +42,9 @@ func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
 		return last.body, nil
 	}
 	begun := time.Now()
-	body, err := l.mergeParams(askAll(ctx, l.peers, func(ctx context.Context, peer *Client) (p paramsBody, err error) {
+	body, err := l.mergeParams(askAll(ctx, l.portals, func(ctx context.Context, peer *Client) (p paramsBody, err error) {
 		if l.isLagging(ctx, peer) {
-			return p, errBehind
+			return p, errPortalBehind
 		}
 		err = peer.Get(ctx, "/v1/params", &p)
 		return p, err
@@ -59,7 +59,7 @@ func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
 	case l.params.body == nil:
 		return nil, err
 	}
-	l.params.reuseUntil = time.Now().Add(paramsReuseFactor * (time.Since(begun) - fastParamsLatency))
+	l.params.reuseUntil = time.Now().Add(paramsCacheTTLFactor * (time.Since(begun) - minLatencyToCacheParams))
 	return l.params.body, nil
 }
 
@@ -79,15 +79,16 @@ func (l *provedLedger) mergeParams(responses []response[paramsBody]) ([]byte, er
 			merged.Applied, merged.Position = r.value.Applied, r.value.Position
 		}
 		for name, value := range r.value.Params {
-			// Skip non-canonical entries: encoding/json could decode a different spelling into a real parameter's field.
+			// Skip names and numbers that are not spelled canonically. Such an entry would escape the comparison, yet
+			// encoding/json could decode it into the field of a real parameter.
 			if n, _ := strconv.ParseUint(value, 10, 64); strconv.FormatUint(n, 10) != value ||
 				!paramNamePattern.MatchString(name) {
 				continue
 			}
 			if other := source[name]; other != nil && merged.Params[name] != value {
-				return nil, disagreementProblem(other, l.peers[i], name+" (/v1/params)")
+				return nil, disagreementProblem(other, l.portals[i], name+" (/v1/params)")
 			}
-			merged.Params[name], source[name] = value, l.peers[i]
+			merged.Params[name], source[name] = value, l.portals[i]
 		}
 	}
 	if len(source) == 0 {

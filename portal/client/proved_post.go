@@ -15,26 +15,26 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// evidence classifies a portal's response to a transaction.
+// evidence describes how much a portal's response establishes about the outcome of a transaction.
 type evidence int
 
 const (
 	evidenceNoResponse  evidence = iota // no response yet
 	evidenceUnavailable                 // the portal is down or out of date
 	evidencePending
-	evidenceClaimed // the portal reports an outcome, but has no proof for it
+	evidenceUnproven // the portal reports an outcome, but has no proof for it
 	evidenceProven
 )
 
-// outcome is one portal's latest response to a transaction. With evidenceClaimed or evidenceProven, the result is in
+// outcome is one portal's latest response to a transaction. With evidenceUnproven or evidenceProven, the result is in
 // receipt or refusal.
 type outcome struct {
 	portalIndex int
 	evidence    evidence
 	receipt     *Receipt
 	refusal     *Problem
-	// nonceUsed is set if a proof shows that the nonce was consumed. Unless the outcome is proven too, another
-	// transaction may have consumed it.
+	// nonceUsed is set if a proof shows that the transaction's nonce was consumed. This alone does not prove that the
+	// transaction executed, because a different transaction may have used the nonce.
 	nonceUsed bool
 }
 
@@ -52,10 +52,10 @@ func (o *outcome) hasCode(code market.Code) bool {
 	return o.refusal != nil && o.refusal.Code == int(code)
 }
 
-// postProved submits a transaction at one portal, and shortly afterwards at the others. It accepts an outcome if the
+// postVerified submits a transaction at one portal, and shortly afterwards at the others. It accepts an outcome if the
 // certified record of the sender's account confirms it, or if all portals report it. An account records only its last
 // transaction, so the outcome may remain unknown if another program uses the account.
-func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, op []byte) (*Receipt, error) {
+func (c *Client) postVerified(ctx context.Context, l *provedLedger, x *market.Tx, op []byte) (*Receipt, error) {
 	ctx, cancel := c.watchLedger(ctx, l)
 	defer cancel()
 	outcomes, peers := make(chan outcome), l.peersStartingWith(c.URL())
@@ -71,7 +71,7 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 			}
 		}()
 	}
-	latest, slow := make([]outcome, len(l.peers)), time.Tick(catchUpTime)
+	latest, slow := make([]outcome, len(l.portals)), time.Tick(maxCatchUpDelay)
 	var deadline <-chan time.Time
 	clocks := make(chan []response[progress], 1)
 	for overdue, probing := false, false; !overdue; {
@@ -81,9 +81,11 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 				return o.result()
 			}
 			if o.nonceUsed && deadline == nil {
-				deadline = time.After(catchUpTime)
+				deadline = time.After(maxCatchUpDelay)
 			}
-			if o.evidence == evidenceClaimed && !probing { // find the broken portals, which would never confirm this outcome
+			// An unproven outcome needs the agreement of all working portals. Probe the portals to find out which are
+			// working.
+			if o.evidence == evidenceUnproven && !probing {
 				probing = true
 				go func() { clocks <- askAll(ctx, peers, l.fetchClock) }()
 			}
@@ -107,11 +109,11 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 		"check the account before you repeat the command", x.ID())
 }
 
-// withoutBrokenPortals returns the outcomes of the working portals. A portal is broken if it has neither reported an
-// outcome nor returned a certified clock. A portal that rate-limits the client counts as working.
+// withoutBrokenPortals returns the outcomes of the working portals. A portal counts as working if it has reported an
+// outcome, returned a certified ledger time, or rate-limited the client.
 func withoutBrokenPortals(latest []outcome, clocks []response[progress]) (working []outcome) {
 	for i, o := range latest {
-		if err := clocks[i].err; err == nil || isThrottled(err) || o.evidence == evidenceClaimed {
+		if err := clocks[i].err; err == nil || isThrottled(err) || o.evidence == evidenceUnproven {
 			working = append(working, o)
 		}
 	}
@@ -123,7 +125,7 @@ func unanimousOutcome(latest []outcome, ignoreSilent bool) (agreed *outcome) {
 	for _, o := range latest {
 		switch {
 		case o.evidence == evidenceUnavailable, o.evidence == evidenceNoResponse && ignoreSilent:
-		case o.evidence != evidenceClaimed:
+		case o.evidence != evidenceUnproven:
 			return nil
 		case agreed == nil:
 			agreed = &o
@@ -181,13 +183,13 @@ func (l *provedLedger) verifyOutcome(ctx context.Context, peer *Client, x *marke
 	case recorded:
 		code = market.ErrNonceReplay
 	case o.nonceUsed:
-		return evidenceClaimed
-	case o.hasCode(market.ErrExpired) && before.time >= x.ValidUntil && height >= before.clockHeight:
+		return evidenceUnproven
+	case o.hasCode(market.ErrExpired) && before.time >= x.ValidUntil && height >= before.heightOfTime:
 		return evidenceProven
 	case o.hasCode(market.OK), o.hasCode(market.ErrExpired), o.hasCode(market.ErrNonceReplay):
 		return evidencePending
 	default:
-		return evidenceClaimed
+		return evidenceUnproven
 	}
 	if o.hasCode(code) {
 		return evidenceProven
@@ -195,8 +197,9 @@ func (l *provedLedger) verifyOutcome(ctx context.Context, peer *Client, x *marke
 	return evidencePending
 }
 
-// createdKinds maps each transaction type that creates an object with an ID to the key of that ID in Receipt.Result.
-var createdKinds = map[market.Type]string{
+// createdKindByTxType maps each transaction type that creates an object with an ID to the key of that ID in
+// Receipt.Result.
+var createdKindByTxType = map[market.Type]string{
 	market.TypeDeviceRegister: "device", market.TypeDeviceClaim: "device", market.TypeAuctionOpen: "auction",
 	market.TypeTopicPut: "topic", market.TypeServicePost: "service", market.TypeChannelOpen: "channel",
 	market.TypeSessionReserve: "session", market.TypeCoverOpen: "cover",
@@ -205,7 +208,7 @@ var createdKinds = map[market.Type]string{
 // resultOf builds Receipt.Result from a certified receipt. It returns nil unless the receipt identifies a created
 // object. For a batch of auctions it also returns nil, because the batch's result codes have no proof.
 func resultOf(t market.Type, r *market.Receipt) map[string]any {
-	if kind, ok := createdKinds[t]; ok {
+	if kind, ok := createdKindByTxType[t]; ok {
 		return map[string]any{kind: fmt.Sprintf("%x", r.Made)}
 	}
 	if t == market.TypeAccountOpen && r.Code == market.OK {

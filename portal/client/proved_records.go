@@ -17,42 +17,42 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// recordRoute is an API route that returns one record. The capture groups of its pattern match the record's key.
-type recordRoute struct {
+// recordEndpoint is an API route that returns one record. The capture groups of its pattern match the record's key.
+type recordEndpoint struct {
 	name      string
 	pattern   *regexp.Regexp
 	kind      market.QueryKind
 	newRecord func() market.Record
 }
 
-// newRecordRoute builds a route from a path template. The placeholder <name:id> matches a hexadecimal ID, and <name:n>
-// matches a number. Each name is also a field of the response.
-func newRecordRoute[R any, P interface {
+// newRecordEndpoint builds a route from a path template. The placeholder <name:id> matches a hexadecimal ID, and
+// <name:n> matches a number. Each name is also a field of the response.
+func newRecordEndpoint[R any, P interface {
 	*R
 	market.Record
-}](name, path string, kind market.QueryKind) recordRoute {
+}](name, path string, kind market.QueryKind) recordEndpoint {
 	pattern := strings.NewReplacer("<", "(?P<", ":id>", ">[0-9a-f]{32})", ":n>", ">[0-9]{1,19})").Replace(path)
-	return recordRoute{name, regexp.MustCompile("^/v1/" + pattern + "$"), kind, func() market.Record { return P(new(R)) }}
+	return recordEndpoint{name, regexp.MustCompile("^/v1/" + pattern + "$"), kind, func() market.Record { return P(new(R)) }}
 }
 
-var recordRoutes = []recordRoute{
-	newRecordRoute[market.Account]("account", "accounts/<account:n>", market.QueryAccount),
-	newRecordRoute[market.Device]("device", "devices/<device:id>", market.QueryDevice),
-	newRecordRoute[market.Topic]("topic", "topics/<topic:id>", market.QueryTopic),
-	newRecordRoute[market.Grant]("grant", "grants/<object:id>/<account:n>", market.QueryGrant),
-	newRecordRoute[market.Auction]("auction", "auctions/<auction:id>", market.QueryAuction),
-	newRecordRoute[market.Bid]("bid", "auctions/<auction:id>/bids/<bidder:n>", market.QueryBid),
-	newRecordRoute[market.Channel]("channel", "channels/<channel:id>", market.QueryChannel),
-	newRecordRoute[market.Service]("service", "services/<service:id>", market.QueryService),
-	newRecordRoute[market.Offer]("offer", "services/<service:id>/offers/<provider:n>", market.QueryOffer),
-	newRecordRoute[market.Judgement]("verdict", "services/<service:id>/verdicts/<epoch:n>", market.QueryVerdict),
-	newRecordRoute[market.Firmware]("firmware", "models/<model:id>/firmware", market.QueryAnnounced),
-	newRecordRoute[market.Firmware]("firmware", "devices/<device:id>/firmware", market.QueryInstalled),
-	newRecordRoute[market.Feature]("feature", "devices/<device:id>/features/<feature:n>", market.QueryFeature),
+var recordEndpoints = []recordEndpoint{
+	newRecordEndpoint[market.Account]("account", "accounts/<account:n>", market.QueryAccount),
+	newRecordEndpoint[market.Device]("device", "devices/<device:id>", market.QueryDevice),
+	newRecordEndpoint[market.Topic]("topic", "topics/<topic:id>", market.QueryTopic),
+	newRecordEndpoint[market.Grant]("grant", "grants/<object:id>/<account:n>", market.QueryGrant),
+	newRecordEndpoint[market.Auction]("auction", "auctions/<auction:id>", market.QueryAuction),
+	newRecordEndpoint[market.Bid]("bid", "auctions/<auction:id>/bids/<bidder:n>", market.QueryBid),
+	newRecordEndpoint[market.Channel]("channel", "channels/<channel:id>", market.QueryChannel),
+	newRecordEndpoint[market.Service]("service", "services/<service:id>", market.QueryService),
+	newRecordEndpoint[market.Offer]("offer", "services/<service:id>/offers/<provider:n>", market.QueryOffer),
+	newRecordEndpoint[market.Judgement]("verdict", "services/<service:id>/verdicts/<epoch:n>", market.QueryVerdict),
+	newRecordEndpoint[market.Firmware]("firmware", "models/<model:id>/firmware", market.QueryAnnounced),
+	newRecordEndpoint[market.Firmware]("firmware", "devices/<device:id>/firmware", market.QueryInstalled),
+	newRecordEndpoint[market.Feature]("feature", "devices/<device:id>/features/<feature:n>", market.QueryFeature),
 }
 
-// getProved returns the verified response to a GET request, or nil if the path has no proof.
-func (c *Client) getProved(ctx context.Context, l *provedLedger, path string) ([]byte, error) {
+// getVerified returns the verified response to a GET request, or nil if the path has no proof.
+func (c *Client) getVerified(ctx context.Context, l *provedLedger, path string) ([]byte, error) {
 	switch path {
 	case "/v1/status":
 		return c.selectPortal(ctx, l)
@@ -68,22 +68,22 @@ func (c *Client) getProved(ctx context.Context, l *provedLedger, path string) ([
 }
 
 // getRecord reads a record with its proof, and encodes it like a response of the API. It returns nil if the path
-// matches none of recordRoutes.
+// matches none of recordEndpoints.
 func (l *provedLedger) getRecord(ctx context.Context, path string) ([]byte, error) {
-	for _, r := range recordRoutes {
+	for _, r := range recordEndpoints {
 		if !r.pattern.MatchString(path) {
 			continue
 		}
 		floor := l.minProgress(ctx)
 		key, fields := r.parseKey(path)
-		body, err := firstSuccess(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
+		body, err := firstSuccess(ctx, l.portals, func(ctx context.Context, peer *Client) ([]byte, error) {
 			record := r.newRecord()
 			height, err := l.readWithProof(ctx, peer, path, record, r.kind, key...)
 			switch {
 			case err != nil && !errors.Is(err, ErrAbsent):
 				return nil, err
 			case height < floor.height:
-				return nil, errBehind
+				return nil, errPortalBehind
 			case err != nil:
 				return nil, nil
 			}
@@ -106,7 +106,7 @@ func (l *provedLedger) getRecord(ctx context.Context, path string) ([]byte, erro
 
 // parseKey extracts the record's key from a path that matches the route. It returns the key in two forms: as the
 // arguments of a ledger query, and as JSON fields.
-func (r *recordRoute) parseKey(path string) (key []any, fields string) {
+func (r *recordEndpoint) parseKey(path string) (key []any, fields string) {
 	for i, text := range r.pattern.FindStringSubmatch(path)[1:] {
 		name := r.pattern.SubexpNames()[i+1]
 		number, _ := strconv.ParseUint(text, 10, 64)
@@ -119,7 +119,7 @@ func (r *recordRoute) parseKey(path string) (key []any, fields string) {
 			key = append(key, number)
 		}
 		field := key[i]
-		if name == "feature" { // 64 bits in the query, but 16 in the API
+		if name == "feature" { // a feature number has 64 bits in the ledger query, but 16 bits in the API's response
 			field = uint16(number)
 		}
 		fields += fmt.Sprintf("%q:%s,", name, plain.Append(nil, field))
@@ -130,7 +130,7 @@ func (r *recordRoute) parseKey(path string) (key []any, fields string) {
 // findKeyHolder looks up an account or a device by its key. The index has no proof, so findKeyHolder verifies the
 // record that the index points to.
 func (l *provedLedger) findKeyHolder(ctx context.Context, path string, key market.Key) ([]byte, error) {
-	return firstSuccess(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
+	return firstSuccess(ctx, l.portals, func(ctx context.Context, peer *Client) ([]byte, error) {
 		var hint struct{ Account, Device string }
 		if err := peer.Get(ctx, path, &hint); err != nil {
 			return nil, err

@@ -16,8 +16,8 @@ import (
 type checkedStatus struct {
 	url  string
 	body json.RawMessage
-	// clockLeadMS is the offset that programs add to the reported ledger time to estimate the current time. It has no
-	// proof.
+	// clockLeadMS is the offset that programs add to the reported ledger time to estimate the current time. The portal's
+	// value cannot be verified.
 	clockLeadMS uint64
 }
 
@@ -74,7 +74,7 @@ func (l *provedLedger) fetchStatus(ctx context.Context, peer *Client, floor prog
 	case h.identity() != l.identity:
 		return nil, errors.New("it serves another marketplace")
 	case h.Time+maxLagMS < floor.time, !l.hasReached(ctx, peer, h.Applied):
-		return nil, errBehind
+		return nil, errPortalBehind
 	case h.Time > l.progress().time:
 		return nil, errors.New("its time has no certificate")
 	}

@@ -48,7 +48,7 @@ func withTwoPortals(t *testing.T, test func(*twoPortals)) {
 		x.urls = portaltest.InMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			(*x.hostilePortal.Load()).ServeHTTP(w, r)
 		})) + "," + x.secondClient.URL()
-		x.setHostile(x.ServeHTTP)
+		x.setHostileHandler(x.ServeHTTP)
 		x.client = New(x.urls)
 		var err error
 		x.account, err = x.client.Account(t.Context(), seedOf(1))
@@ -86,10 +86,12 @@ func (x *twoPortals) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	(*x.correctPortal.Load()).ServeHTTP(w, r)
 }
 
-func (x *twoPortals) setHostile(h http.HandlerFunc) { x.hostilePortal.Store(new(http.Handler(h))) }
+func (x *twoPortals) setHostileHandler(h http.HandlerFunc) {
+	x.hostilePortal.Store(new(http.Handler(h)))
+}
 
 func (x *twoPortals) intercept(path string, h http.HandlerFunc) {
-	x.setHostile(func(w http.ResponseWriter, r *http.Request) {
+	x.setHostileHandler(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == path {
 			h(w, r)
 		} else {
@@ -98,8 +100,8 @@ func (x *twoPortals) intercept(path string, h http.HandlerFunc) {
 	})
 }
 
-func (x *twoPortals) rewrite(pattern, replacement string) {
-	x.setHostile(func(w http.ResponseWriter, r *http.Request) {
+func (x *twoPortals) rewriteResponses(pattern, replacement string) {
+	x.setHostileHandler(func(w http.ResponseWriter, r *http.Request) {
 		response := httptest.NewRecorder()
 		(*x.correctPortal.Load()).ServeHTTP(response, r)
 		w.WriteHeader(response.Code)
@@ -170,7 +172,7 @@ func TestHostilePortalCannotDropOrRepeatAPayment(t *testing.T) {
 func TestHostilePortalCannotFalsifyResponses(t *testing.T) {
 	t.Parallel()
 	withTwoPortals(t, func(x *twoPortals) {
-		x.rewrite(`"(balance|minimum_fee|account|channel)":"\w+"`, `"$1":"2"`)
+		x.rewriteResponses(`"(balance|minimum_fee|account|channel)":"\w+"`, `"$1":"2"`)
 		a, err := x.client.Account(x.Context(), seedOf(1))
 		require.NoError(x, err)
 		require.Equal(x, []any{uint64(1), uint32(0), "1000"}, []any{a.Number, a.Fee(), x.balance(x.client, 1)})
@@ -194,21 +196,21 @@ func TestHostilePortalCannotFalsifyResponses(t *testing.T) {
 
 		_, err = New(x.urls).Account(x.Context(), seedOf(1))
 		require.ErrorContains(x, err, "disagree about minimum_fee")
-		x.rewrite(`"genesis":"`, `"genesis":"00`)
+		x.rewriteResponses(`"genesis":"`, `"genesis":"00`)
 		_, err = New(x.urls).Status(x.Context())
 		require.ErrorContains(x, err, "disagree about the marketplace")
 
 		for _, field := range []string{"applied", "time", "behind", "stalled", "origin"} {
-			x.rewrite(`("genesis".*)}`, `$1,"`+field+`":"999999"}`)
+			x.rewriteResponses(`("genesis".*)}`, `$1,"`+field+`":"999999"}`)
 			c := New(x.urls)
 			_, err := c.Status(x.Context())
 			require.NoError(x, err)
 			require.Equal(x, x.secondClient.URL(), c.URL(), field)
 		}
 
-		x.setHostile(x.portalOf(x.cluster.Late(x, x.genesis)).ServeHTTP)
+		x.setHostileHandler(x.portalOf(x.cluster.Late(x, x.genesis)).ServeHTTP)
 		x.sendFromOtherProgram()
-		time.Sleep(2 * catchUpTime)
+		time.Sleep(2 * maxCatchUpDelay)
 		require.Equal(x, "1001", x.balance(x.client, 11), "a valid but stale proof")
 	})
 }
@@ -226,7 +228,7 @@ func TestEventsOfSeveralPortals(t *testing.T) {
 				if want = want[1:]; len(want) == 0 {
 					break
 				}
-				time.AfterFunc(2*catchUpTime, x.sendFromOtherProgram)
+				time.AfterFunc(2*maxCatchUpDelay, x.sendFromOtherProgram)
 			}
 		}
 		expect("transferred", "transferred")
@@ -234,7 +236,7 @@ func TestEventsOfSeveralPortals(t *testing.T) {
 		expect(Resync, Resync)
 		x.intercept("/v1/events", http.NotFound)
 		expect(Resync)
-		x.setHostile(hang)
+		x.setHostileHandler(hang)
 		expect("transferred", "transferred")
 	})
 }
@@ -260,7 +262,7 @@ func TestRateLimitAtTheCorrectPortalKeepsVerification(t *testing.T) {
 	t.Parallel()
 	withTwoPortals(t, func(x *twoPortals) {
 		healthy := *x.correctPortal.Load()
-		x.setHostile(func(w http.ResponseWriter, r *http.Request) {
+		x.setHostileHandler(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/status" {
 				healthy.ServeHTTP(w, r)
 			} else {
@@ -273,7 +275,7 @@ func TestRateLimitAtTheCorrectPortalKeepsVerification(t *testing.T) {
 					healthy.ServeHTTP(w, r)
 					return
 				}
-				time.Sleep(690 * time.Millisecond) // the deadline interrupts the last attempt
+				time.Sleep(690 * time.Millisecond) // slow enough that the client's deadline expires during its last attempt
 				http.Error(w, "{}", http.StatusTooManyRequests)
 			}))))
 			c := New(x.urls)
@@ -295,8 +297,8 @@ func TestBrokenPortalDoesNotHoldBackARejection(t *testing.T) {
 			func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", http.StatusServiceUnavailable) },
 			func(http.ResponseWriter, *http.Request) { time.Sleep(2 * requestTimeout) },
 		} {
-			x.setHostile(broken)
-			ctx, cancel := context.WithTimeout(x.Context(), catchUpTime)
+			x.setHostileHandler(broken)
+			ctx, cancel := context.WithTimeout(x.Context(), maxCatchUpDelay)
 			_, err := x.client.Post(ctx, op)
 			cancel()
 			require.True(x, hasStatus(err, http.StatusConflict), "%d: %v", i, err)

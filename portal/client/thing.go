@@ -16,11 +16,11 @@ import (
 // Thing fetches the exact bytes of a device description and verifies them against the hash from the ledger.
 func (c *Client) Thing(ctx context.Context, h market.Hash) ([]byte, error) {
 	if l := c.portals.provedLedger.Load(); l != nil {
-		return firstSuccess(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
+		return firstSuccess(ctx, l.portals, func(ctx context.Context, peer *Client) ([]byte, error) {
 			return peer.Thing(ctx, h)
 		})
 	}
-	b, err := c.requestThing(ctx, http.MethodGet, h, "", nil)
+	b, err := c.requestThingDescription(ctx, http.MethodGet, h, "", nil)
 	if err == nil && sha256.Sum256(b) != h {
 		err = fmt.Errorf("%s returned a description that does not match the ledger's hash %x", c.URL(), h)
 	}
@@ -35,11 +35,11 @@ func (c *Client) PutThing(ctx context.Context, description []byte, model market.
 	if model != (market.ID{}) {
 		query = fmt.Sprintf("?model=%x", model)
 	}
-	_, err := c.requestThing(ctx, http.MethodPut, h, query, description)
+	_, err := c.requestThingDescription(ctx, http.MethodPut, h, query, description)
 	return h, err
 }
 
-func (c *Client) requestThing(ctx context.Context, method string, h market.Hash, query string, body []byte) ([]byte, error) {
+func (c *Client) requestThingDescription(ctx context.Context, method string, h market.Hash, query string, body []byte) ([]byte, error) {
 	header := http.Header{"Content-Type": {"application/td+json"}}
 	a, err := c.roundTrip(ctx, method, fmt.Sprintf("/v1/things/%x%s", h, query), header, body)
 	if err != nil {

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	retryTime  = 30 * time.Second
-	retryPause = 200 * time.Millisecond
+	maxRetryDuration = 30 * time.Second
+	retryPause       = 200 * time.Millisecond
 	// maxPaymentAttempts bounds how often a call is sent. It allows for three refusals: one each for an outdated price,
 	// an outdated total and an outdated channel.
 	maxPaymentAttempts = 4
@@ -65,7 +65,7 @@ func newCall(d *device, r *http.Request, body []byte) (*call, error) {
 		out.Header.Set(direct.KeyHeader, rand.Text())
 	}
 	if r.Response != nil {
-		return c, c.follow(r.Response)
+		return c, c.followRedirect(r.Response)
 	}
 	return c, nil
 }
@@ -79,13 +79,13 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 	if c.activeLink, err = c.connect(ctx, false); err != nil {
 		return nil, err
 	}
-	response, err = c.negotiate(ctx)
+	response, err = c.negotiatePayment(ctx)
 	if errors.Is(err, direct.ErrUnreachable) && c.firstSentAt.IsZero() { // the device may have a new key or address
 		if link, failure := c.connect(ctx, true); failure != nil {
 			return nil, failure
 		} else if link != c.activeLink {
 			c.activeLink = link
-			response, err = c.negotiate(ctx)
+			response, err = c.negotiatePayment(ctx)
 		}
 	}
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 	if c.request.Header.Get(direct.PromiseHeader) != "" {
 		price = c.recordCost(ctx, response)
 	}
-	response.Request = c.responseRequest(response)
+	response.Request = c.requestForResponse(response)
 	response.Header.Set(PriceHeader, strconv.FormatUint(price, 10))
 	response.Header.Set(MakerHeader, strconv.FormatUint(c.activeLink.Maker, 10))
 	response.Header.Set(OwnerHeader, strconv.FormatUint(c.activeLink.Owner, 10))
@@ -103,12 +103,12 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 	return response, nil
 }
 
-// negotiate sends the request until the device accepts its payment. The first call to a device carries no payment, and
-// the device responds with status 402 and its prices.
+// negotiatePayment sends the request until the device accepts its payment. The first call to a device carries no
+// payment, and the device responds with status 402 and its prices.
 //
-// If the payment cannot be made, the request is sent without it. The price may have changed, or the device may replay
-// the response to an earlier attempt.
-func (c *call) negotiate(ctx context.Context) (*http.Response, error) {
+// If the payment cannot be made, the request is still sent once without payment. This can help for two reasons: the
+// price may have changed, and the device may replay its response to an earlier attempt.
+func (c *call) negotiatePayment(ctx context.Context) (*http.Response, error) {
 	for offers := 1; ; offers++ {
 		route := c.routeOf(c.request)
 		offerErr := c.attachPayment(ctx, route)
@@ -183,7 +183,7 @@ func (c *call) send(ctx context.Context) (response *http.Response, body []byte, 
 			return response, body, err
 		}
 		c.firstSentAt, broken = cmp.Or(c.firstSentAt, start), cmp.Or(broken, time.Now())
-		if time.Since(broken) > retryTime || pause(ctx) != nil {
+		if time.Since(broken) > maxRetryDuration || pause(ctx) != nil {
 			return nil, nil, fmt.Errorf("the outcome is unknown; repeat the call with the header \"%s: %s\": %w",
 				direct.KeyHeader, c.request.Header.Get(direct.KeyHeader), cmp.Or(context.Cause(ctx), err))
 		}
@@ -223,16 +223,16 @@ func (c *call) attempt(ctx context.Context) (response *http.Response, body []byt
 	return response, body, err
 }
 
-// recordCost records what the call cost, and returns that amount. If the response is streamed, its body becomes
-// responsible for unlocking the channel. If recording fails, the payment stays pending until the next call confirms it
-// with the device.
+// recordCost records the cost of the call, and returns that amount. For a streamed response, the channel stays locked
+// until the body ends. If the cost cannot be recorded, the payment stays pending, and the next call asks the device
+// about it.
 func (c *call) recordCost(ctx context.Context, response *http.Response) uint64 {
 	ch := &c.channel
 	pending, total := ch.Value.Pending, ch.Value.Total
 	_, whole := response.Body.(bufferedBody)
 	switch price := response.Header.Get(direct.PriceHeader); {
 	case price == "":
-		ch.tryConfirm(ctx)
+		ch.trySyncWithDevice(ctx)
 	case price == "0":
 		_ = ch.recordChargedTotal(total)
 	case whole:
@@ -272,7 +272,7 @@ func (b *streamedBody) end(complete bool) {
 		if complete {
 			_ = b.channel.recordChargedTotal(b.channel.Value.Pending.Total)
 		} else {
-			b.channel.tryConfirm(b.ctx)
+			b.channel.trySyncWithDevice(b.ctx)
 		}
 	})
 }

@@ -13,19 +13,20 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// confirmInterval is how long the channel's state counts as current after the device has confirmed it. After that, a
+// deviceSyncInterval is how long the channel's state counts as current after the device has confirmed it. After that, a
 // call asks the device for the state before it pays.
-const confirmInterval = 5 * time.Second
+const deviceSyncInterval = 5 * time.Second
 
 // channel is the payer's end of the payment channel to a device. Call the method lock before any other method.
 type channel struct {
 	device    *device
 	localLock chan struct{}
 	spending.Record[spending.Seller]
-	confirmedAt    time.Time
+	syncedAt       time.Time
 	reportedClosed bool // the device last reported the channel as closed
 	// amountAtRisk is the amount by which the current call has raised the signed total, over all of its attempts. The
-	// limit per call applies to this sum, so that a device cannot earn more by refusing promises and keeping them.
+	// spending limit per call applies to this sum. Otherwise a device could exceed the limit by refusing each payment
+	// promise, and redeeming it anyway.
 	amountAtRisk uint64
 }
 
@@ -53,8 +54,8 @@ func (c *channel) unspentDeposit() uint64 {
 	return c.Value.Deposit - min(c.Value.Deposit, c.Value.Total)
 }
 
-// promiseIncrease returns the amount by which paying the given price raises the largest signed promise. The result can
-// be less than the price, because the promise of a failed call is reused for the next call.
+// promiseIncrease returns how much the signed total must grow to pay the given price. The result is less than the price
+// if a failed call left an amount that was signed but not charged.
 func (c *channel) promiseIncrease(price uint64) uint64 {
 	return price - min(price, c.Value.Signed-c.Value.Total)
 }
@@ -93,8 +94,8 @@ func (c *channel) withTimeAndIDs(p Payment) Payment {
 // prepare makes sure that the channel is open and covers a price.
 func (c *channel) prepare(ctx context.Context, price uint64) (err error) {
 	usable := c.exists()
-	if usable && (c.Value.Pending != nil || time.Since(c.confirmedAt) > confirmInterval) {
-		if usable, err = c.confirm(ctx); err != nil {
+	if usable && (c.Value.Pending != nil || time.Since(c.syncedAt) > deviceSyncInterval) {
+		if usable, err = c.syncWithDevice(ctx); err != nil {
 			return err
 		}
 	}
@@ -108,14 +109,14 @@ func (c *channel) prepare(ctx context.Context, price uint64) (err error) {
 	return c.fund(ctx, allowance, price, usable)
 }
 
-// confirm fetches the channel's total from the device, and reports whether the device accepts the channel.
-func (c *channel) confirm(ctx context.Context) (usable bool, err error) {
+// syncWithDevice fetches the channel's total from the device, and reports whether the device accepts the channel.
+func (c *channel) syncWithDevice(ctx context.Context) (usable bool, err error) {
 	d, s := c.device, &c.Value
 	var b direct.Balance
-	c.confirmedAt = time.Time{}
+	c.syncedAt = time.Time{}
 	err = d.link.Load().Ask(ctx, fmt.Sprintf("%s%x?deposit=%d", direct.ChannelsPath, s.Channel, s.Deposit), nil, &b)
 	if c.reportedClosed = b.Closed; direct.Is(err, direct.UnknownChannel) || err == nil && b.Closed && b.Promise == "" {
-		return false, nil // the total must be read from the ledger instead
+		return false, nil // the device cannot report the channel's total, so the caller must read it from the ledger
 	}
 	if err != nil {
 		return false, err
@@ -128,19 +129,19 @@ func (c *channel) confirm(ctx context.Context) (usable bool, err error) {
 		}
 	}
 	if !b.Closed {
-		c.confirmedAt = time.Now()
+		c.syncedAt = time.Now()
 	}
 	return !b.Closed, c.recordChargedTotal(p.Cum)
 }
 
-func (c *channel) tryConfirm(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+func (c *channel) trySyncWithDevice(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, optionalOpTimeout)
 	defer cancel()
-	_, _ = c.confirm(ctx) // after a failure, the next call confirms the total
+	_, _ = c.syncWithDevice(ctx) // after a failure, the next call confirms the total
 }
 
-// recordChargedTotal records the total that the device has charged. The recorded total never decreases. If a device
-// loses payments in a power cut, the next promise therefore includes them again.
+// recordChargedTotal records the total that the device has charged. The recorded total never decreases, even if the
+// device has lost its record of some payments in a power cut. The next promise then covers those payments too.
 func (c *channel) recordChargedTotal(total uint64) error {
 	s := &c.Value
 	if p := s.Pending; p != nil && total >= p.Total && p.Total > s.Total {

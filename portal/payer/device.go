@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// recheckInterval is the time between two reads of a device's record. It is also the delay before a failed ledger
-	// operation is retried.
-	recheckInterval = time.Minute
-	// ledgerTimeout bounds the ledger operations that a call depends on. Optional operations get optionalTimeout per
-	// portal.
-	ledgerTimeout   = 20 * time.Second
-	optionalTimeout = 3 * time.Second
+	// recordRefreshInterval is the time between two reads of a device's record. It is also the delay before a failed
+	// ledger operation is retried.
+	recordRefreshInterval = time.Minute
+	// ledgerTimeout bounds the ledger operations without which a call cannot proceed. All other ledger operations are
+	// limited to optionalOpTimeout for each configured portal.
+	ledgerTimeout     = 20 * time.Second
+	optionalOpTimeout = 3 * time.Second
 )
 
 // device is a transport's state for one device.
@@ -42,24 +42,24 @@ func newDevice(t *Transport, id direct.ID) *device {
 	return d
 }
 
-// knownPeer is the last record of a device that the payer has seen.
-type knownPeer struct {
+// cachedDeviceRecord is the last record of a device that the payer has seen.
+type cachedDeviceRecord struct {
 	direct.Peer
 	// Failed is the Unix time at which the ledger was last unreachable.
 	Failed int64 `json:"failed"`
 }
 
-func isRecent(unix int64) bool { return time.Since(time.Unix(unix, 0)).Abs() < recheckInterval }
+func isRecent(unix int64) bool { return time.Since(time.Unix(unix, 0)).Abs() < recordRefreshInterval }
 
 func (t *Transport) withLedgerTimeout(ctx context.Context, needed bool) (context.Context, context.CancelFunc) {
 	timeout := ledgerTimeout
 	if !needed {
-		timeout = min(timeout, time.Duration(len(t.portals))*optionalTimeout)
+		timeout = min(timeout, time.Duration(len(t.portals))*optionalOpTimeout)
 	}
 	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the ledger did not respond within %v", timeout))
 }
 
-func isAbsent(err error) bool {
+func isNotFound(err error) bool {
 	p, ok := errors.AsType[*client.Problem](err)
 	return ok && p.Status == http.StatusNotFound
 }
@@ -67,7 +67,7 @@ func isAbsent(err error) bool {
 // connect returns a link to the device, based on the device's ledger record. If the ledger is unreachable, it uses the
 // last known record.
 func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error) {
-	if recheck || d.isCheckDue() {
+	if recheck || d.isRecordRefreshDue() {
 		if err := d.refreshRecord(ctx, recheck); err != nil {
 			return nil, err
 		}
@@ -79,18 +79,18 @@ func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error
 	return link, nil
 }
 
-func (d *device) isCheckDue() bool {
+func (d *device) isRecordRefreshDue() bool {
 	checked := d.checkedAt.Load()
-	return checked == nil || time.Since(*checked) > recheckInterval
+	return checked == nil || time.Since(*checked) > recordRefreshInterval
 }
 
 func (d *device) refreshRecord(ctx context.Context, force bool) error {
-	var r spending.Record[knownPeer]
+	var r spending.Record[cachedDeviceRecord]
 	if err := r.Lock(ctx, d.dir, d.name+".device.json"); err != nil {
 		return err
 	}
 	defer r.Unlock()
-	if !force && !d.isCheckDue() { // a concurrent call has read the record
+	if !force && !d.isRecordRefreshDue() { // a concurrent call has read the record
 		return nil
 	}
 	if known := r.Value.Key != (direct.Key{}); !known || force || !isRecent(r.Value.Failed) {
@@ -99,10 +99,10 @@ func (d *device) refreshRecord(ctx context.Context, force bool) error {
 		old := r.Value
 		r.Value.Device = d.id
 		switch p, err := direct.Find(read, d.client, r.Value.Peer); {
-		case isAbsent(err) && !known:
+		case isNotFound(err) && !known:
 			return fmt.Errorf("device %s does not exist; check the ID and the portal", d.name)
 		case err == nil:
-			r.Value = knownPeer{Peer: p}
+			r.Value = cachedDeviceRecord{Peer: p}
 		case !known:
 			return fmt.Errorf("the first call to a device needs a portal: %w", err)
 		default:
@@ -123,8 +123,8 @@ func (d *device) refreshRecord(ctx context.Context, force bool) error {
 	return nil
 }
 
-// routeOf looks up a request's route in the last terms that the device sent. It returns the zero value if no route is
-// known.
+// routeOf looks up a request's method and path in the latest price list (terms) from the device. It returns the zero
+// value if no route is known.
 func (d *device) routeOf(r *http.Request) (route direct.Route) {
 	if terms := d.terms.Load(); terms != nil {
 		route, _ = terms.Routes.Match(r.Method, r.URL) // if no route matches, the device reports the error

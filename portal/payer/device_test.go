@@ -83,7 +83,8 @@ func TestWrongKeyAtTheAddressFallsBackToTheTunnel(t *testing.T) {
 	first := f.channel().ID
 	f.replaceDevice(99, func(http.ResponseWriter, *http.Request) { t.Error("the wrong peer got a request") })
 	f.call("/forecast", direct.ErrWrongKey.Error())
-	f.device.Listen, f.device.Owner = "", nil // the description keeps the address
+	// the device stops listening, but its published description still has the old address
+	f.device.Listen, f.device.Owner = "", nil
 	f.startDevice()
 	f.call("/forecast", paidCallOutcome+" maker 1, owner 3, via "+f.portal)
 	require.Equal(t, first, f.channel().ID)

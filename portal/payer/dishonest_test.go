@@ -30,7 +30,7 @@ func (f *fixture) replaceDevice(seed byte, h http.HandlerFunc) {
 	f.Cleanup(func() { _ = s.Close() })
 }
 
-// mockDevice keeps every promise, and reports the largest as charged.
+// mockDevice is a dishonest device. It keeps every payment promise, and reports the largest one as the amount charged.
 type mockDevice struct {
 	*fixture
 	mu              sync.Mutex

@@ -53,12 +53,12 @@ type fixture struct {
 	executedCalls atomic.Int64
 	// portal is the URL at which the payer reaches the portal. onRequest, if set, is called before each request to that
 	// URL.
-	portal    string
-	onRequest atomic.Pointer[func(*http.Request)]
-	lag       atomic.Int64 // how far ledger time is behind, as a time.Duration
-	seed      [32]byte
-	dir       string
-	payer     *Transport
+	portal        string
+	onRequest     atomic.Pointer[func(*http.Request)]
+	ledgerTimeLag atomic.Int64 // how far ledger time is behind, as a time.Duration
+	seed          [32]byte
+	dir           string
+	payer         *Transport
 }
 
 func withFee(g *market.Genesis) {
@@ -105,7 +105,7 @@ func (f *fixture) freeAddress() string {
 func (f *fixture) startPortal() {
 	h, err := api.New(f.cluster.Ledger, f.cluster, api.Options{
 		Relay: new(relay.Relay), Things: f.TempDir(), Reads: 1e6, Writes: 1e6,
-		Origin: func() time.Time { return time.Now().Add(-time.Duration(f.lag.Load())) },
+		Origin: func() time.Time { return time.Now().Add(-time.Duration(f.ledgerTimeLag.Load())) },
 	})
 	require.NoError(f, err)
 	f.handler, f.api = h, client.New(f.serve(h.ServeHTTP))

@@ -24,7 +24,8 @@ const (
 	// maxSettlingChannels is the maximum number of channels to one device that may await their refund. It bounds the
 	// deposits that a device can lock by refusing one channel after another.
 	maxSettlingChannels = 8
-	// maxLagMS is the lag of ledger time above which a usable channel is not replaced.
+	// maxLagMS is the largest lag of ledger time at which a working channel may be replaced. With a larger lag, the
+	// ledger may be unable to open the new channel.
 	maxLagMS = 30_000
 )
 
@@ -32,7 +33,7 @@ const (
 type funding struct {
 	*channel
 	account   *client.Account
-	allowance spending.Allowance // the call's price has already been deducted
+	allowance spending.Allowance // the remaining spending allowance, after deducting the price of the call
 	price     uint64
 }
 
@@ -49,7 +50,8 @@ func (c *channel) fund(ctx context.Context, a spending.Allowance, price uint64, 
 	f := funding{channel: c, allowance: a, price: price}
 	err := f.run(ledger, usable)
 	switch {
-	case err != nil && !needed && !c.exists(): // the replacement was interrupted
+	// the old channel was closed but no new one was opened, so a channel is now required
+	case err != nil && !needed && !c.exists():
 		return c.fund(ctx, a, price, false)
 	case err != nil && needed:
 		return fmt.Errorf("cannot open or refill the channel: %w", err)
@@ -79,11 +81,11 @@ func (f *funding) run(ctx context.Context, usable bool) (err error) {
 	return f.awaitDeviceAcceptance(ctx)
 }
 
-// awaitDeviceAcceptance waits until the device has seen the channel in the ledger. This must happen now, because the
-// device could not look up the channel during a later outage.
+// awaitDeviceAcceptance waits until the device has looked up the new channel in the ledger. After that, the device
+// accepts the channel even if the ledger becomes unreachable.
 func (f *funding) awaitDeviceAcceptance(ctx context.Context) error {
 	for {
-		if usable, err := f.confirm(ctx); usable || err != nil {
+		if usable, err := f.syncWithDevice(ctx); usable || err != nil {
 			return err
 		}
 		if pause(ctx) != nil {
@@ -96,7 +98,7 @@ func (f *funding) awaitDeviceAcceptance(ctx context.Context) error {
 func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 	s := &f.Value
 	record, err := f.account.Channel(ctx, market.ID(s.Channel))
-	if isAbsent(err) && !usable { // the channel closed long ago, and its record was pruned
+	if isNotFound(err) && !usable { // the channel closed long ago, and its record was pruned
 		return f.dropChannel(0)
 	}
 	if err != nil {
@@ -108,10 +110,10 @@ func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 			return err
 		}
 	}
-	// The device may be unaware of a new channel because the device's portal lags. A channel without a promise is
-	// therefore kept, unless the device reports it as closed.
+	// Refill an open channel unless it is old enough to be replaced. This includes an unused channel that the device does
+	// not recognize yet, because the device's portal may lag. It excludes a channel that the device reports as closed.
 	young := time.Since(time.Unix(s.Opened, 0)) < maxChannelAge
-	if record.State == "open" && (usable || s.Signed == 0 && !f.reportedClosed) && (young || !f.canReplace(ctx)) {
+	if record.State == "open" && (usable || s.Signed == 0 && !f.reportedClosed) && (young || !f.canReplaceChannel(ctx)) {
 		s.Deposit = record.Deposit
 		return f.refill(ctx)
 	}
@@ -120,15 +122,15 @@ func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 			return err
 		}
 	}
-	if record.State == "closed" && record.Paid < s.Signed { // the unclaimed part of the promises is void
+	if record.State == "closed" && record.Paid < s.Signed { // the device can no longer redeem what it has not claimed
 		f.amountAtRisk -= min(f.amountAtRisk, s.Signed-record.Paid)
 	}
 	return f.dropChannel(max(record.Paid, record.Claimed))
 }
 
-// canReplace reports whether a new channel can be opened. This must be checked before closing the old channel: after a
-// request to close, the device refuses that channel even if the device's claim fails.
-func (f *funding) canReplace(ctx context.Context) bool {
+// canReplaceChannel reports whether a new channel can be opened. Call it before asking the device to close the old
+// channel. That request cannot be undone: the device refuses the old channel from then on, even if closing it fails.
+func (f *funding) canReplaceChannel(ctx context.Context) bool {
 	var status struct {
 		direct.Uplink
 		Behind int64 `json:",string"`
@@ -142,7 +144,7 @@ func (f *funding) close(ctx context.Context, record *client.Channel) error {
 	if err := f.checkFees(2); err != nil { // one fee to settle this channel, and one to open the next
 		return err
 	}
-	f.confirmedAt = time.Time{}
+	f.syncedAt = time.Time{}
 	if err := record.Close(ctx); err != nil || record.State == "closed" || record.Claimed > 0 {
 		return err
 	}
@@ -209,7 +211,7 @@ func (f *funding) refill(ctx context.Context) error {
 // and its deposit after a crash.
 func (f *funding) open(ctx context.Context) error {
 	p, err := f.buildChannelOpen(ctx)
-	for err == nil && !f.exists() { // another program may use the nonce first
+	for err == nil && !f.exists() { // retry if another program with the same key used the nonce first
 		var op []byte
 		var tx *market.Tx
 		if op, err = f.account.Sign(ctx, p); err == nil {
@@ -251,11 +253,11 @@ func (f *funding) buildChannelOpen(ctx context.Context) (*market.ChannelOpen, er
 	return &market.ChannelOpen{Payee: payee.Account, Deposit: deposit, SettleMS: period}, nil
 }
 
-// finishOpening submits the stored ChannelOpen transaction, if any, and records its outcome.
-//
-// The parameter resumed is true if an earlier call stored the transaction. A rejection may then mean that the
-// transaction executed long ago, so the channel is used if it exists. If a new transaction is rejected, any channel
-// with that ID was opened by another program with the same key, and is not used.
+// finishOpening submits the stored ChannelOpen transaction, if any, and records its outcome. The parameter resumed is
+// true if an earlier call stored the transaction. It determines how a rejection is handled:
+//   - A resumed transaction may have executed long ago, so the channel is used if it exists.
+//   - A new transaction has not executed. A channel with its ID belongs to another program with the same key, and is
+//     not used.
 func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	s := &f.Value
 	if s.Opening == nil {
@@ -263,12 +265,12 @@ func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	}
 	_, failure := f.device.client.Post(ctx, s.Opening)
 	refusal, refused := errors.AsType[*client.Problem](failure)
-	// the transaction may still execute
+	// Without a definite rejection, the transaction may still execute, so it stays stored.
 	if failure != nil && (!refused || refusal.Status >= http.StatusInternalServerError) {
 		return failure
 	}
 	record, err := f.account.Channel(ctx, market.ID(s.Channel))
-	if refused && (!resumed || isAbsent(err)) {
+	if refused && (!resumed || isNotFound(err)) {
 		if code := market.Code(refusal.Code); code == market.ErrNonceReplay || code == market.ErrExpired {
 			failure = nil
 		}

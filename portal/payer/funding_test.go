@@ -45,10 +45,10 @@ func TestOldChannelIsRefilledIfTheLedgerMayHaveStopped(t *testing.T) {
 	f.setLimits(1000, 2)
 	f.buy(1)
 	f.backdateChannel()
-	f.lag.Store(int64(time.Minute))
+	f.ledgerTimeLag.Store(int64(time.Minute))
 	f.buy(1)
 	require.EqualValues(t, 4, f.channel().Deposit)
-	f.lag.Store(0) // the validators have only just stopped
+	f.ledgerTimeLag.Store(0) // simulate validators that have only just stopped, so ledger time does not lag yet
 	f.overrideResponse("/v1/status", map[string]any{"validators": map[string]int{"up": 2, "all": 4}})
 	f.buy(1)
 	require.EqualValues(t, 6, f.channel().Deposit)
@@ -103,8 +103,10 @@ func TestClaimedChannelIsReplaced(t *testing.T) {
 	claims := agent.ChannelClaims{User: agent.User{Portal: f.api.URL(), Key: [32]byte{owner}}, Promises: f.device.Promises}
 	f.buy(1)
 	require.NoError(t, claims.Run(t.Context()))
-	f.call("/ten", "200 for 10") // the refused promise is void, so it does not count towards the limit
-	claims.Key = f.device.Key    // a claim with the device's key leaves the channel settling
+	// the promise for the closed channel cannot be redeemed, so it does not count towards the limit
+	f.call("/ten", "200 for 10")
+	// a claim signed by the device starts the settlement period instead of closing the channel
+	claims.Key = f.device.Key
 	require.NoError(t, claims.Run(t.Context()))
 	f.restartPayer()
 	f.call("/ten", "200 for 10")
@@ -113,8 +115,8 @@ func TestClaimedChannelIsReplaced(t *testing.T) {
 	f.requireSpent(22)
 }
 
-// interrupt makes a call, and cancels it once its transaction has reached the portal.
-func (f *fixture) interrupt() {
+// makeInterruptedCall makes a call, and cancels it once its transaction has reached the portal.
+func (f *fixture) makeInterruptedCall() {
 	ctx, cancel := context.WithCancel(f.Context())
 	sent, done := f.cluster.Sent(), make(chan string)
 	go func() { done <- outcome(f.payer, f.request("/forecast").WithContext(ctx)) }()
@@ -129,7 +131,7 @@ func TestInterruptedTransactionsAreCountedOnce(t *testing.T) {
 	f.setLimits(1000, 2)
 	for range 2 { // first while the channel is opened, then while it is refilled
 		f.cluster.Fail(order.ErrPending)
-		f.interrupt()
+		f.makeInterruptedCall()
 		require.NoError(t, f.cluster.Release())
 		f.buy(1)
 	}
@@ -141,7 +143,7 @@ func TestLostOpeningIsReplacedIfItsNonceWasUsed(t *testing.T) {
 	testenv.Campaign(t)
 	f := newFixture(t)
 	f.cluster.Fail(order.ErrPending)
-	f.interrupt()
+	f.makeInterruptedCall()
 	op, err := f.account(buyer).Sign(t.Context(), &market.Transfer{To: owner, Amount: 1})
 	require.NoError(t, err)
 	_, err = f.cluster.Order(op)
@@ -158,7 +160,8 @@ func TestTwoDirectoriesWithOneKeyOpenSeparateChannels(t *testing.T) {
 	f.setLimits(1000, 100)
 	other := f.newPayer(t.TempDir())
 	f.onRequest.Store(new(func(r *http.Request) {
-		if r.Method == http.MethodPost { // the other opening takes the nonce, and with it the channel ID
+		// let the other payer open a channel first, with the same nonce and therefore the same channel ID
+		if r.Method == http.MethodPost {
 			f.onRequest.Store(nil)
 			assert.Contains(t, outcome(other, f.request("/forecast")), paidCallOutcome)
 		}
@@ -192,7 +195,7 @@ func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
 		},
 		"validators down at the replacement": func(f *fixture) {
 			f.cluster.Fail(order.ErrPending)
-			f.lag.Store(int64(time.Minute))
+			f.ledgerTimeLag.Store(int64(time.Minute))
 			f.backdateChannel()
 		},
 	} {
@@ -208,7 +211,7 @@ func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
 			f.onRequest.Store(new(portalDown))
 			f.call("/forecast", "cannot open or refill the channel")
 			f.onRequest.Store(nil)
-			f.lag.Store(0)
+			f.ledgerTimeLag.Store(0)
 			require.NoError(t, f.cluster.Release())
 			f.buy(1)
 			require.Len(t, f.channels(), 1)

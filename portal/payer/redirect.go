@@ -18,8 +18,9 @@ type redirect struct {
 	amountAtRisk   uint64
 }
 
-// responseRequest returns the value of Response.Request. For a redirect, its context carries the call's state.
-func (c *call) responseRequest(response *http.Response) *http.Request {
+// requestForResponse returns the request to store in Response.Request. If the response is a redirect, that request's
+// context carries the call's state to the next request.
+func (c *call) requestForResponse(response *http.Response) *http.Request {
 	if response.Header.Get("Location") == "" {
 		return c.originalRequest
 	}
@@ -27,9 +28,9 @@ func (c *call) responseRequest(response *http.Response) *http.Request {
 	return c.originalRequest.WithContext(context.WithValue(c.originalRequest.Context(), redirect{}, next))
 }
 
-// follow continues a redirected call, under the spending limit of the original call. It rejects a redirect to another
-// device. A device could otherwise use the payer's key to call the paid and owner-only routes of other devices.
-func (c *call) follow(from *http.Response) error {
+// followRedirect continues a redirected call, under the spending limit of the original call. It rejects a redirect to
+// another device. A device could otherwise use the payer's key to call the paid and owner-only routes of other devices.
+func (c *call) followRedirect(from *http.Response) error {
 	var previous redirect
 	if from.Request != nil {
 		previous, _ = from.Request.Context().Value(redirect{}).(redirect)

@@ -71,8 +71,9 @@ func TestOneDivergedReplicaReportsItAndFetchesTheState(t *testing.T) {
 	})
 }
 
-// Only f+1 replicas execute the faulty request in the Quorum instance. The other replicas reach the request's
-// checkpoint through the history that initializes the next instance.
+// Only f+1 replicas execute the faulty request before the cluster switches from the Quorum protocol to the next
+// instance. The other replicas execute it later, from the history that initializes that instance. They must still
+// report that their states diverge.
 func TestDivergenceIsReportedAcrossASwitch(t *testing.T) {
 	quorum, err := catalog.Protocols().Lookup("quorum")
 	require.NoError(t, err)
@@ -84,7 +85,9 @@ func TestDivergenceIsReportedAcrossASwitch(t *testing.T) {
 		return m
 	})
 	noAbort := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-		if _, ok := m.(*abstract.Abort); ok { // the abort proof then includes both histories that contain the request
+		// Without this replica's ABORT, the abort proof must include the histories of both replicas that executed the
+		// request.
+		if _, ok := m.(*abstract.Abort); ok {
 			return nil
 		}
 		return m

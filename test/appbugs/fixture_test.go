@@ -88,7 +88,8 @@ func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
 func newWorldWithApp(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID, bug) workloads.App, b bug) *world {
 	dirs := make(map[protocols.NodeID]string)
 	w := &world{t: t, installedBug: b, journalDirs: dirs}
-	s.Config = func(c *netsim.Config) { c.Observers = []protocols.Observer{&w.events} } // checkers would end the run
+	// Remove the safety checkers, which would stop the run when the injected bug takes effect.
+	s.Config = func(c *netsim.Config) { c.Observers = []protocols.Observer{&w.events} }
 	s.Replica = func(c *protocols.Config) []protocols.Node {
 		if dirs[c.Self] == "" {
 			dirs[c.Self] = t.TempDir()

@@ -28,16 +28,16 @@ import (
 
 const (
 	programName = "bankbft"
-	// releaseVariable selects a version of the application, to simulate rebuilding the program. The version "fixed" has
+	// releaseEnvVar selects a version of the application, to simulate rebuilding the program. The version "fixed" has
 	// no bugs and implements rules 2, "doubled" changes the effect of an operation, and "reformatted" changes the
 	// snapshot encoding.
-	releaseVariable = "APPBUGS_RELEASE"
+	releaseEnvVar = "APPBUGS_RELEASE"
 )
 
 // TestMain lets the test binary also act as the command-line tool and as the daemon.
 func TestMain(m *testing.M) {
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
-		release := os.Getenv(releaseVariable)
+		release := os.Getenv(releaseEnvVar)
 		fixed := release == "fixed"
 		app := edgebft.NewApplication("bank", func() edgebft.StateMachine { return &bank{release: release, fixed: fixed} }, nil)
 		if fixed {
@@ -108,7 +108,7 @@ func (s *site) run(line string) (output string, code int) {
 	self, err := os.Executable()
 	require.NoError(s.t, err)
 	cmd := exec.Command(self, strings.Fields(line)...)
-	cmd.Args[0], cmd.Dir, cmd.Env = programName, s.dir, append(os.Environ(), releaseVariable+"="+s.release)
+	cmd.Args[0], cmd.Dir, cmd.Env = programName, s.dir, append(os.Environ(), releaseEnvVar+"="+s.release)
 	out, _ := cmd.CombinedOutput()
 	return string(out), cmd.ProcessState.ExitCode()
 }
@@ -182,7 +182,7 @@ func (s *site) awaitStatus(code int, text string) {
 	})
 }
 
-func addOperations(n int) []string { return slices.Repeat([]string{"add"}, n) }
+func repeatedAddOps(n int) []string { return slices.Repeat([]string{"add"}, n) }
 
 func TestRollingUpgradeFixesAPanicAndRaisesTheRules(t *testing.T) {
 	runOnRealProcesses(t, "", func(t *testing.T, s *site) {
@@ -219,7 +219,7 @@ func TestStatusFailsUntilTheDivergedClusterIsFixed(t *testing.T) {
 
 		s.release = "fixed"
 		s.mustRun("cluster up edge")
-		require.Equal(t, "9", s.invoke("edge", addOperations(8)...))
+		require.Equal(t, "9", s.invoke("edge", repeatedAddOps(8)...))
 		s.awaitStatus(exit.OK, "")
 	})
 }
@@ -294,12 +294,12 @@ func TestBackupsRestoreIntoAnotherSnapshotEncoding(t *testing.T) {
 func TestNativeRaftProtectsItsReplay(t *testing.T) {
 	testenv.Campaign(t)
 	s := newSite(t, "--protocol raft")
-	require.Equal(t, "130", s.invoke("edge", append([]string{"pay"}, addOperations(130)...)...))
+	require.Equal(t, "130", s.invoke("edge", append([]string{"pay"}, repeatedAddOps(130)...)...))
 	s.awaitFile("checkpoint")
 	s.mustRun("cluster down edge")
 
 	s.release = "doubled"
-	s.run("cluster up edge --wait 5s") // the replay begins after the election, so the command may succeed
+	s.run("cluster up edge --wait 5s") // ignore the exit code: the failing replay begins only after the election
 	testenv.Eventually(t, "a replica refuses", func() bool {
 		return strings.Contains(s.readLogs(), "after 128 requests does not match its checkpoint")
 	})

@@ -21,7 +21,7 @@ import (
 type board struct {
 	name, shell, locale     string
 	bridge, address, router string
-	destination             string // the controller's name for the board
+	sshDestination          string // the controller's name for the board
 	setupScript             string // runs as root after each boot
 
 	diskDir     string

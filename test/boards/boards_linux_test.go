@@ -41,13 +41,13 @@ func (s *site) measure(t *testing.T) {
 	calibrate := commandFromManual(t, "boards", "edgebft calibrate")
 	sweep := commandFromManual(t, "boards",
 		"edgebft sweep") + " --where run=replicas --where clients=4 --where variant=chain"
-	s.requireRefusal(t, "unreachable host", calibrate, unreachableHost)
-	s.requireRefusal(t, "silent host", sweep, silentHost)
-	s.requireRefusal(t, "silent mDNS host", calibrate, unresolvableHost)
-	s.requireRefusal(t, "closed ports", calibrate, closedPorts)
-	s.requireRefusal(t, "no usable directory", sweep, noDirectory)
-	s.requireRefusal(t, "empty list", `edgebft sweep marketplace --machines ""`, fault{remedy: `--machines.*empty`})
-	s.requireRefusal(t, "several problems", calibrate, noKey, noDirectory, silentHost)
+	s.requireRefusal(t, "unreachable host", calibrate, unreachableHostFault)
+	s.requireRefusal(t, "silent host", sweep, silentHostFault)
+	s.requireRefusal(t, "silent mDNS host", calibrate, unresolvableHostFault)
+	s.requireRefusal(t, "closed ports", calibrate, closedPortsFault)
+	s.requireRefusal(t, "no usable directory", sweep, noDirectoryFault)
+	s.requireRefusal(t, "empty list", `edgebft sweep marketplace --machines ""`, fault{advicePattern: `--machines.*empty`})
+	s.requireRefusal(t, "several problems", calibrate, missingSSHKeyFault, noDirectoryFault, silentHostFault)
 
 	// The boards share this machine's processors, so their measurements vary widely.
 	s.requireNoLeftovers(t, func() { s.run(t, calibrate+" --force") }, "boards")
@@ -60,14 +60,14 @@ func (s *site) deploy(t *testing.T) {
 	s.run(t, commandFromManual(t, "deployment",
 		"edgebft cluster init")+fmt.Sprint(" --workload kv --set workload.keys=", registerCount))
 	deploy := commandFromManual(t, "deployment", "edgebft cluster deploy")
-	s.requireRefusal(t, "sudo password", deploy, sudoPassword)
-	s.requireRefusal(t, "several problems", deploy, sudoPassword, noKey, silentHost)
-	s.requireRefusal(t, "mDNS name beyond a router", deploy, otherSubnet)
+	s.requireRefusal(t, "sudo password", deploy, sudoPasswordFault)
+	s.requireRefusal(t, "several problems", deploy, sudoPasswordFault, missingSSHKeyFault, silentHostFault)
+	s.requireRefusal(t, "mDNS name beyond a router", deploy, otherSubnetFault)
 	s.run(t, deploy)
 	s.run(t, commandFromManual(t, "deployment", "edgebft cluster status"))
 	s.run(t, commandFromManual(t, "clients", "edgebft cluster identity add"))
-	s.requireRefusal(t, "edited options", deploy, editedOptions)
-	s.requireRefusal(t, "silent member", deploy, silentHost)
+	s.requireRefusal(t, "edited options", deploy, editedOptionsFault)
+	s.requireRefusal(t, "silent member", deploy, silentHostFault)
 }
 
 func (s *site) replaceDisk(t *testing.T) {
@@ -75,12 +75,12 @@ func (s *site) replaceDisk(t *testing.T) {
 	replace := commandFromManual(t, "reconfiguration", "edgebft cluster member replace edge 2 --user")
 	b := s.boards[2]
 	b.powerOff()
-	s.bootBlank(t, b)
+	s.bootWithBlankDisk(t, b)
 	before := s.lifecycleEvents(t)
-	s.requireRefusal(t, "new host key", deploy, fault{remedy: "ssh-keygen -R.*" + b.address})
+	s.requireRefusal(t, "new host key", deploy, fault{advicePattern: "ssh-keygen -R.*" + b.address})
 	s.run(t, "ssh-keygen -R "+b.address)
 	s.acceptHostKey(t, b)
-	s.requireRefusal(t, "blank member", deploy, fault{remedy: replace})
+	s.requireRefusal(t, "blank member", deploy, fault{advicePattern: replace})
 	s.run(t, replace)
 	for _, event := range s.lifecycleEvents(t)[len(before):] {
 		assert.Equal(t, b.name+" up", event, "no replica may stop\n%s", b.runAsRoot(t, "journalctl -u edgebft -o cat"))

@@ -71,27 +71,27 @@ func newSite(t *testing.T) *site {
 	mustOutput(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key))
 	s := &site{publicKey: mustOutput(t, exec.Command("cat", key+".pub")), boards: []*board{
 		{
-			name: "pi1", destination: "pi1", shell: "/bin/bash", locale: "de_DE.UTF-8",
+			name: "pi1", sshDestination: "pi1", shell: "/bin/bash", locale: "de_DE.UTF-8",
 			bridge: "lan", address: "192.168.1.11", router: "192.168.1.1",
 		},
 		{
-			name: "pi2", destination: "pi2.local", shell: "/bin/tcsh", locale: "C",
+			name: "pi2", sshDestination: "pi2.local", shell: "/bin/tcsh", locale: "C",
 			bridge: "lan", address: "192.168.1.12", router: "192.168.1.1",
 		},
 		{
-			name: "pi3", destination: "pi3", shell: "/bin/fish", locale: "C",
+			name: "pi3", sshDestination: "pi3", shell: "/bin/fish", locale: "C",
 			bridge: "lan", address: "192.168.1.13", router: "192.168.1.1",
 			setupScript: "for d in /tmp /var/tmp; do mount --bind -o noexec $d $d; done",
 		},
 		{
-			name: "pi4", destination: "pi4", shell: "/usr/local/bin/ash", locale: "C",
+			name: "pi4", sshDestination: "pi4", shell: "/usr/local/bin/ash", locale: "C",
 			bridge: "cloud", address: "10.0.0.14", router: "10.0.0.1",
 			setupScript: "echo 192.168.1.12 pi2.local >>/etc/hosts", // mDNS does not cross routers
 		},
 	}}
 	s.controller = s.boards[0]
 	for _, b := range s.boards {
-		s.bootBlank(t, b)
+		s.bootWithBlankDisk(t, b)
 	}
 	dir := s.controller.diskDir + "/home/pi/.ssh"
 	mustOutput(t, exec.Command("install", "-o", "1000", "-m", "600", key, dir))
@@ -102,7 +102,7 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
-func (s *site) bootBlank(t *testing.T, b *board) {
+func (s *site) bootWithBlankDisk(t *testing.T, b *board) {
 	b.flash(t, s.publicKey)
 	b.boot(t)
 	b.runAsRoot(t, hostsFileScript)
@@ -111,7 +111,7 @@ func (s *site) bootBlank(t *testing.T, b *board) {
 // acceptHostKey logs in to a board once, to accept its SSH host key. This first login also makes the shell and sudo
 // create their own files.
 func (s *site) acceptHostKey(t *testing.T, b *board) {
-	mustOutput(t, s.controller.userCommand("ssh -T -o RemoteCommand=none -o StrictHostKeyChecking=accept-new "+b.destination+" sudo true"))
+	mustOutput(t, s.controller.userCommand("ssh -T -o RemoteCommand=none -o StrictHostKeyChecking=accept-new "+b.sshDestination+" sudo true"))
 }
 
 // install copies programs to the controller.

@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// bundlingClient pads each operation to a bundle.
+// bundlingClient wraps each operation in a large bundle, by adding padding.
 type bundlingClient struct {
 	protocols.Client
 	padding []byte

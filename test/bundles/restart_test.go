@@ -32,15 +32,16 @@ const (
 	restartedReplica protocols.NodeID = 1
 )
 
-// signedApp verifies and counts transactions. The simulator charges it the same CPU costs as the marketplace ledger.
-type signedApp struct {
+// signatureCheckingApp verifies and counts transactions. The simulator charges it the same CPU costs as the marketplace
+// ledger.
+type signatureCheckingApp struct {
 	protocols.Application
 	executedCount *int
 }
 
-func (signedApp) CoalescesBlocks() bool { return true }
+func (signatureCheckingApp) CoalescesBlocks() bool { return true }
 
-func (signedApp) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+func (signatureCheckingApp) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
 	transactions, ok := bundle.Decode(op)
 	if !ok && len(op) == transferBytes {
 		transactions = [][]byte{op}
@@ -53,7 +54,7 @@ func (signedApp) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 	return dst
 }
 
-func (a signedApp) Apply(op []byte, verify protocols.Verify) (results []byte) {
+func (a signatureCheckingApp) Apply(op []byte, verify protocols.Verify) (results []byte) {
 	a.Application.Apply(op, verify)
 	for _, c := range a.Checks(nil, op) {
 		if verify(c) {
@@ -64,7 +65,7 @@ func (a signedApp) Apply(op []byte, verify protocols.Verify) (results []byte) {
 	return results
 }
 
-// portalLoad runs devices in a closed loop behind the portal's batcher.
+// portalLoad simulates closed-loop devices whose transactions pass through the portal's batcher.
 type portalLoad struct {
 	*batcher.Batcher
 	env            protocols.LoadEnv
@@ -150,10 +151,10 @@ func (l *replayingLane) Timeout(t protocols.Timer) {
 
 // restartCase describes a cluster of Raspberry Pis on a wired LAN, loaded by one saturated portal.
 type restartCase struct {
-	entry    protocols.Entry
-	bundled  bool
-	degraded bool // the last replica is down
-	options  map[string]int64
+	entry           protocols.Entry
+	bundled         bool
+	lastReplicaDown bool // the last replica is down
+	options         map[string]int64
 }
 
 func (c restartCase) setup(t testing.TB, executed *int) cluster.Setup {
@@ -165,7 +166,7 @@ func (c restartCase) setup(t testing.TB, executed *int) cluster.Setup {
 	maps.Copy(options, c.options)
 	return cluster.Setup{
 		Entry: c.entry, Topology: site, Options: options,
-		App:    func() protocols.Application { return signedApp{micro.New(micro.Config{}), executed} },
+		App:    func() protocols.Application { return signatureCheckingApp{micro.New(micro.Config{}), executed} },
 		Config: func(c *netsim.Config) { c.Profile, c.Ledger, c.Observers = board, true, nil },
 	}
 }
@@ -185,7 +186,8 @@ func (c restartCase) measureRestart(t testing.TB, from *cluster.World) (r replay
 	}
 	w := cluster.New(t, s)
 	require.NoError(t, w.Sim.Crash(protocols.Replicas(w.N).Without(restartedReplica)...))
-	for w.Sim.Now().Sub(0) < time.Second+time.Duration(r.transactions)*time.Millisecond { // twice the replay's cost
+	// Run for 1 ms per transaction, which is twice as long as the replay needs.
+	for w.Sim.Now().Sub(0) < time.Second+time.Duration(r.transactions)*time.Millisecond {
 		w.Run(t, time.Second)
 	}
 	require.Equal(t, r.transactions > 0, r.duration > 0, "the replay has not ended")
@@ -216,7 +218,7 @@ func (c restartCase) run(t testing.TB, transactions int) (goodput float64, repla
 			}))
 		},
 	}))
-	if c.degraded {
+	if c.lastReplicaDown {
 		require.NoError(t, w.Sim.Crash(protocols.NodeID(w.N-1)))
 	}
 	for load.committedCount < transactions {
@@ -239,13 +241,14 @@ func BenchmarkRestart(b *testing.B) {
 	for _, e := range mainProtocols() {
 		cases := map[string]restartCase{"single": {}, "bundled": {bundled: true}}
 		if len(e.Instances) > 0 {
-			cases["backup-single"] = restartCase{degraded: true}
-			cases["backup-bundled"] = restartCase{degraded: true, bundled: true}
+			cases["backup-single"] = restartCase{lastReplicaDown: true}
+			cases["backup-bundled"] = restartCase{lastReplicaDown: true, bundled: true}
 		}
-		if e.Name == "quorum" { // its Backup gets one large bundle at a time
+		// Add cases with frequent checkpoints, because Quorum's Backup protocol orders one large bundle at a time.
+		if e.Name == "quorum" {
 			short := map[string]int64{"checkpoint": 16, "pbft_checkpoint": 16}
 			cases["bundled-16"] = restartCase{bundled: true, options: short}
-			cases["backup-bundled-16"] = restartCase{degraded: true, bundled: true, options: short}
+			cases["backup-bundled-16"] = restartCase{lastReplicaDown: true, bundled: true, options: short}
 		}
 		for _, name := range slices.Sorted(maps.Keys(cases)) {
 			c := cases[name]
@@ -273,7 +276,8 @@ func TestBundlesDoNotDelayASnapshotByAnInterval(t *testing.T) {
 			options := map[string]int64{"checkpoint": interval, "snapshot_every": snapshotEvery}
 			_, replays := restartCase{entry: e, bundled: true, options: options}.run(t, 5*snapshotEvery)
 			require.Greater(t, len(replays), 1)
-			// Requests in flight add to the replay. The first bundle holds the transactions of all devices.
+			// The bound leaves a margin for requests in flight, which lengthen the replay. The first replay is skipped,
+			// because the first bundle is unusually large: it holds the transactions of all devices.
 			require.Less(t, longestReplay(replays[1:]).transactions, snapshotEvery*3/2)
 		})
 	}

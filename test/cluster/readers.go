@@ -25,7 +25,7 @@ type ReadBlock struct {
 	Requests []protocols.Request
 }
 
-// AgentsOf returns the ids of the readers of n replicas, for Setup.Readers.
+// AgentsOf returns the IDs of n agents (auxiliary nodes), one per replica. Use them in Setup.Readers.
 func AgentsOf(n int) (ids protocols.Group) {
 	for i := range protocols.NodeID(n) {
 		ids = append(ids, protocols.FirstAgent+i)

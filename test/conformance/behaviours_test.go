@@ -49,9 +49,11 @@ var behaviours = []behaviour{
 		}
 	}},
 	{"requests are executed once, however often they are sent", spec{shortTimeouts: true}, func(c *cluster) {
-		// Requests reach the replicas but replies are dropped, so every request is executed and then retransmitted. The
-		// partition comes first, because a client only probes a silent replica that has once answered a probe. Protocols
-		// differ in how long they probe first, so new clients get a longer partition until one retransmits.
+		// Requests reach the replicas but replies are dropped, so every request is executed and then retransmitted.
+		//
+		// The partition must begin before the first request. Once a replica has answered a client's probe, the client keeps
+		// probing that replica instead of retransmitting. Protocols differ in how long they wait before they retransmit, so
+		// the loop repeats with new clients and a longer partition until a client retransmits.
 		for partition := 1200 * time.Millisecond; ; partition *= 2 {
 			c.partition(c.allReplicas(), []protocols.NodeID{firstClient}, true)
 			c.submit(10)
@@ -65,7 +67,7 @@ var behaviours = []behaviour{
 			c.restartClients()
 		}
 	}},
-	{"clients restart", spec{inRaceRun: true}, func(c *cluster) {
+	{"clients restart", spec{runWithRaceDetector: true}, func(c *cluster) {
 		for range 2 {
 			c.submit(50)
 			c.awaitAnswers(c.clientLoad.answeredCount() + 20)
@@ -83,7 +85,7 @@ var behaviours = []behaviour{
 		c.submit(50)
 		c.awaitAnswers(50)
 		for i := range c.f {
-			c.kill(c.backup(i))
+			c.kill(c.nonLeader(i))
 		}
 		c.awaitAll()
 	}},
@@ -111,7 +113,7 @@ var behaviours = []behaviour{
 		}
 		c.awaitAll()
 	}},
-	{"all replicas crash at once", spec{frequentCheckpoints: true, inRaceRun: true}, func(c *cluster) {
+	{"all replicas crash at once", spec{frequentCheckpoints: true, runWithRaceDetector: true}, func(c *cluster) {
 		c.submit(150)
 		for range 2 {
 			c.awaitAnswers(c.clientLoad.answeredCount() + 100)
@@ -125,7 +127,7 @@ var behaviours = []behaviour{
 	{"a wiped replica recovers", spec{frequentCheckpoints: true}, func(c *cluster) {
 		c.submit(100)
 		c.awaitAnswers(100)
-		lost := c.backup(0)
+		lost := c.nonLeader(0)
 		c.kill(lost)
 		c.awaitAnswers(200)
 		c.restart(lost, true)
@@ -136,7 +138,9 @@ var behaviours = []behaviour{
 		c.submitAndWait(60)
 		c.awaitAgreement()
 		if c.entry.Finality == protocols.Speculative {
-			return // the protocol inside a Backup orders too few requests to make the lost votes obsolete
+			// Do not crash more replicas. The Backup protocol has ordered too few requests, so the votes lost with the disk
+			// still matter.
+			return
 		}
 		for i := range c.f {
 			c.kill((lost + 1 + i) % c.n)
@@ -145,7 +149,7 @@ var behaviours = []behaviour{
 	}},
 	{"a lagging replica catches up by state transfer", spec{frequentCheckpoints: true}, func(c *cluster) {
 		c.submitAndWait(1)
-		away := c.backup(1) // the leader is known after the first operation
+		away := c.nonLeader(1) // the leader is known after the first operation
 		before := c.stateTransferCount(away)
 		c.partition([]protocols.NodeID{protocols.NodeID(away)}, c.allExcept(away), false)
 		c.submitAndWait(30)
@@ -169,7 +173,7 @@ var behaviours = []behaviour{
 		c.resume(old)
 		c.awaitAll()
 	}},
-	{"a partitioned leader", spec{frequentCheckpoints: true, inRaceRun: true}, func(c *cluster) {
+	{"a partitioned leader", spec{frequentCheckpoints: true, runWithRaceDetector: true}, func(c *cluster) {
 		c.submit(100)
 		c.awaitAnswers(50)
 		old := c.leader()
@@ -180,7 +184,8 @@ var behaviours = []behaviour{
 	}},
 	{"no majority, no progress", spec{}, func(c *cluster) {
 		c.submitAndWait(5)
-		// Put the clients on one side of the partition, because some protocols need no links between replicas.
+		// The clients must be on one side of the partition. Some protocols need no links between replicas, and would
+		// continue if the clients reached both sides.
 		half := append(c.allReplicas()[:c.n/2:c.n/2], firstClient)
 		c.partition(half, c.allReplicas()[c.n/2:], false)
 		if c.n%2 == 1 {
@@ -204,7 +209,7 @@ var behaviours = []behaviour{
 		c.submit(50)
 		c.awaitAll()
 	}},
-	{"corrupted messages have no effect", spec{inRaceRun: true}, func(c *cluster) {
+	{"corrupted messages have no effect", spec{runWithRaceDetector: true}, func(c *cluster) {
 		c.submit(100)
 		for i := range c.n {
 			c.awaitAnswers(c.clientLoad.answeredCount() + 20)
@@ -240,7 +245,7 @@ var behaviours = []behaviour{
 		}
 		c.awaitAll()
 	}},
-	{"replicas shut down gracefully", spec{frequentCheckpoints: true, inRaceRun: true}, func(c *cluster) {
+	{"replicas shut down gracefully", spec{frequentCheckpoints: true, runWithRaceDetector: true}, func(c *cluster) {
 		c.submit(100)
 		c.awaitAnswers(100)
 		for i := range c.n {
@@ -289,10 +294,10 @@ func TestBehaviours(t *testing.T) {
 	t.Parallel()
 	forEachProtocolAndHost(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
 		for i, b := range behaviours {
-			if isQuickTCPRun(name) && i > 0 || !isQuickTCPRun(name) && !runsOnlySample(name, e) && !isCaseSelected(e, i, 10) {
+			if isQuickTCPRun(name) && i > 0 || !isQuickTCPRun(name) && !runsSubsetOfCases(name, e) && !isCaseSelected(e, i, 10) {
 				continue
 			}
-			if (testing.Short() || runsOnlySample(name, e)) && !b.spec.inRaceRun {
+			if (testing.Short() || runsSubsetOfCases(name, e)) && !b.spec.runWithRaceDetector {
 				continue
 			}
 			t.Run(name+b.name, func(t *testing.T) {
@@ -315,10 +320,10 @@ func TestByzantineReplica(t *testing.T) {
 			return
 		}
 		for i, attack := range append(adversary.All(e.Messages()), e.Attacks...) {
-			if isQuickTCPRun(name) || !runsOnlySample(name, e) && !isCaseSelected(e, i, 8) {
+			if isQuickTCPRun(name) || !runsSubsetOfCases(name, e) && !isCaseSelected(e, i, 8) {
 				continue
 			}
-			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" || runsOnlySample(name, e) && attack.Name != "traitor" {
+			if attack.Copies > 1 || testing.Short() && attack.Name != "flood" || runsSubsetOfCases(name, e) && attack.Name != "traitor" {
 				continue
 			}
 			t.Run(name+attack.Name, func(t *testing.T) {
@@ -338,14 +343,14 @@ func isQuickTCPRun(name string) bool {
 	return !isFullRun() && !testing.Short() && strings.HasSuffix(name, "/tcp/")
 }
 
-// runsOnlySample reports whether a subtest runs only a sample of the cases. That is true for baseline protocols over
+// runsSubsetOfCases reports whether a subtest runs only a sample of the cases. That is true for baseline protocols over
 // TCP, where real signatures are slow, unless the flag -protocol selects the protocol.
-func runsOnlySample(name string, e *protocols.Entry) bool {
+func runsSubsetOfCases(name string, e *protocols.Entry) bool {
 	return *onlyProtocol == "" && catalog.IsRival(e.Name) && strings.HasSuffix(name, "/tcp/")
 }
 
-// forEachProtocolAndHost calls f for every complete protocol and each host that it declares. name is the prefix for
-// subtest names.
+// forEachProtocolAndHost calls f for every standalone protocol, once for each runtime (simulator or TCP) that the
+// protocol supports. The argument name of f is the prefix for subtest names.
 func forEachProtocolAndHost(t *testing.T, f func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host)) {
 	reg := run.Catalog().Registry
 	for _, name := range reg.Names() {
@@ -361,7 +366,7 @@ func forEachProtocolAndHost(t *testing.T, f func(t *testing.T, name string, e *p
 		}
 		for _, h := range hosts {
 			if testing.Short() && h.needs == protocols.OnSimulator {
-				continue // a short run looks for data races, and a simulation is one goroutine
+				continue // -short looks for data races, which a single-threaded simulation cannot have
 			}
 			if e.Hosts&h.needs != 0 {
 				f(t, name+"/"+h.name+"/", e, h.on)

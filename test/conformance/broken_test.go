@@ -25,7 +25,7 @@ func TestBrokenProtocolsAreCaught(t *testing.T) {
 			behind := c.n - 1
 			c.submitAndWait(1)
 			c.partition(toNodeIDs(behind), c.allExcept(behind), false)
-			c.submitAndWait(15) // the checker lists at most 32 violations, and each read adds a distinct one
+			c.submitAndWait(15) // keep the count low: each stale read adds a violation, and the checker lists at most 32
 			c.heal()
 		}},
 		{"a request is executed twice", injectDoubleExecution, func(c *cluster) { c.submitAndWait(20) }},

@@ -81,8 +81,8 @@ type spec struct {
 	// one register each.
 	sharedRegisters bool
 	seed            uint64
-	// inRaceRun includes the behaviour in -short runs, which look for data races.
-	inRaceRun bool
+	// runWithRaceDetector includes the behaviour in -short runs, which look for data races.
+	runWithRaceDetector bool
 	// shortTimeouts applies shortTimeoutOptions.
 	shortTimeouts bool
 	// attack, if set, makes replica 0 Byzantine.
@@ -173,8 +173,8 @@ func (c *cluster) submit(each int) {
 	c.wakeLoad()
 }
 
-// awaitAnswers waits until the given total number of operations has completed. A fast cluster may have used up the load
-// while a replica restarted; the clients then get more operations.
+// awaitAnswers waits until the given total number of operations has completed. It submits more operations if the
+// clients run out of them first, as can happen while a replica restarts.
 func (c *cluster) awaitAnswers(answered int) {
 	for {
 		c.wait(fmt.Sprintf("%d operations are answered", answered), func() bool { return c.clientLoad.isIdle() || c.clientLoad.answeredCount() >= answered })
@@ -204,8 +204,8 @@ func (c *cluster) leader() int {
 	return int(c.verifier.leader)
 }
 
-// backup returns the i-th replica other than the leader.
-func (c *cluster) backup(i int) int { return (c.leader() + 1 + i) % c.n }
+// nonLeader returns the i-th replica other than the leader.
+func (c *cluster) nonLeader(i int) int { return (c.leader() + 1 + i) % c.n }
 
 // kill crashes replicas and marks them as down.
 func (c *cluster) kill(replicas ...int) {
@@ -693,5 +693,5 @@ func (r *rogueLoad) Wake(protocols.Time) {
 
 func (r *rogueLoad) Completed(int, protocols.Completion) { r.Wake(0) }
 
-// baseOptionName strips the prefix that a Backup adds to the options of its inner protocol.
+// baseOptionName strips the prefix "pbft_", which marks the options of the PBFT instance inside a composed protocol.
 func baseOptionName(option string) string { return strings.TrimPrefix(option, "pbft_") }

@@ -26,11 +26,11 @@ var onlyProtocol = flag.String("protocol", "", "test only this protocol")
 // isFullRun reports whether the tests run at their full size. Setting the flag -protocol also selects the full size.
 func isFullRun() bool { return testenv.All() || *onlyProtocol != "" }
 
-// isCaseSelected reports whether case i runs for a protocol. The quick tests run every n-th case, with n = stride, from
-// an offset that depends on the protocol.
-//
-// Outside the long test tier, only the main protocols and Aliph (which covers Quorum and Chain) ever run all cases. A
-// run with -short makes its own selection.
+// isCaseSelected reports whether test case i runs for a protocol. By default, one in every stride cases runs, starting
+// at an offset that depends on the protocol. All cases are selected:
+//   - with -protocol, or in the long test tier;
+//   - in a full run, for the main protocols and for Aliph, which covers Quorum and Chain;
+//   - with -short, where the caller makes its own selection.
 func isCaseSelected(e *protocols.Entry, i, stride int) bool {
 	main := slices.Contains([]string{"quorum", "chain", "aliph", "rbft", "xpaxos", "pbft"}, e.Name)
 	if *onlyProtocol != "" || testenv.IsLong() || isFullRun() && main {
@@ -44,8 +44,8 @@ var protocolNames = sync.OnceValue(func() []string { return run.Catalog().Regist
 // script is a scenario that a protocol must survive.
 type script struct {
 	name string
-	// keys holds scenario keys in YAML. [all] expands to all replicas of a cluster with f = 1.
-	keys string
+	// scenarioYAML holds scenario keys in YAML. [all] expands to all replicas of a cluster with f = 1.
+	scenarioYAML string
 	// byzantine restricts the script to protocols that tolerate Byzantine faults.
 	byzantine bool
 	// changesView is set if the fault affects the leader, so that the view must change.
@@ -63,47 +63,47 @@ var frequentCheckpointKeys = []struct{ name, value string }{
 }
 
 var scripts = []script{
-	{name: "fault-free", keys: ""},
-	{name: "larger cluster", keys: "f: 2"},
-	{name: "one replica too many", keys: "extra: 1"},
-	{name: "open loop", keys: "workload: {app: kv, kind: open, rate: 200/s}"},
-	{name: "marketplace", keys: "workload: {app: market, kind: open, rate: 200/s, options: {tick: 100ms}}"},
-	{name: "wide area", keys: "topology: ec2, duration: 4s"},
-	{name: "edge radio", keys: "topology: wifi-good, transport: tcp"},
-	{name: "backup crashes permanently", keys: "faults: [{kind: crash, at: 300ms, nodes: [1]}]"},
-	{name: "leader crashes permanently", keys: "faults: [{kind: crash, at: 300ms, nodes: [primary]}]", changesView: true},
-	{name: "leader crashes and restarts", keys: "faults: [{kind: crash, at: 300ms, for: 500ms, nodes: [primary]}]"},
-	{name: "restart with an empty disk", keys: "faults: [{kind: crash, at: 300ms, for: 100ms, nodes: [1], disk: wipe}]"},
-	{name: "pause", keys: "faults: [{kind: pause, at: 300ms, for: 500ms, nodes: [primary]}]"},
-	{name: "partition and heal", keys: "faults: [{kind: partition, at: 300ms, for: 500ms, groups: [[0, 1]]}]"},
-	{name: "one-way partition of the leader", keys: "faults: [{kind: isolate, at: 300ms, for: 700ms, nodes: [0], one_way: true}]"},
-	{name: "lossy datagrams", keys: "transport: datagram, loss: 5%, duplicate: 2%, reorder: 2%"},
-	{name: "corrupted messages", keys: "faults: [{kind: corrupt, at: 300ms, for: 500ms, corrupt: 5%}]"},
-	{name: "clogged leader", keys: "faults: [{kind: clog, at: 300ms, for: 400ms, from: [0]}]"},
-	{name: "slow disk", keys: "costs: server, faults: [{kind: slow-disk, at: 300ms, for: 500ms, nodes: [0], fsync: 5ms}]"},
+	{name: "fault-free", scenarioYAML: ""},
+	{name: "larger cluster", scenarioYAML: "f: 2"},
+	{name: "one replica too many", scenarioYAML: "extra: 1"},
+	{name: "open loop", scenarioYAML: "workload: {app: kv, kind: open, rate: 200/s}"},
+	{name: "marketplace", scenarioYAML: "workload: {app: market, kind: open, rate: 200/s, options: {tick: 100ms}}"},
+	{name: "wide area", scenarioYAML: "topology: ec2, duration: 4s"},
+	{name: "edge radio", scenarioYAML: "topology: wifi-good, transport: tcp"},
+	{name: "backup crashes permanently", scenarioYAML: "faults: [{kind: crash, at: 300ms, nodes: [1]}]"},
+	{name: "leader crashes permanently", scenarioYAML: "faults: [{kind: crash, at: 300ms, nodes: [primary]}]", changesView: true},
+	{name: "leader crashes and restarts", scenarioYAML: "faults: [{kind: crash, at: 300ms, for: 500ms, nodes: [primary]}]"},
+	{name: "restart with an empty disk", scenarioYAML: "faults: [{kind: crash, at: 300ms, for: 100ms, nodes: [1], disk: wipe}]"},
+	{name: "pause", scenarioYAML: "faults: [{kind: pause, at: 300ms, for: 500ms, nodes: [primary]}]"},
+	{name: "partition and heal", scenarioYAML: "faults: [{kind: partition, at: 300ms, for: 500ms, groups: [[0, 1]]}]"},
+	{name: "one-way partition of the leader", scenarioYAML: "faults: [{kind: isolate, at: 300ms, for: 700ms, nodes: [0], one_way: true}]"},
+	{name: "lossy datagrams", scenarioYAML: "transport: datagram, loss: 5%, duplicate: 2%, reorder: 2%"},
+	{name: "corrupted messages", scenarioYAML: "faults: [{kind: corrupt, at: 300ms, for: 500ms, corrupt: 5%}]"},
+	{name: "clogged leader", scenarioYAML: "faults: [{kind: clog, at: 300ms, for: 400ms, from: [0]}]"},
+	{name: "slow disk", scenarioYAML: "costs: server, faults: [{kind: slow-disk, at: 300ms, for: 500ms, nodes: [0], fsync: 5ms}]"},
 	// These scripts model disks, so a crash loses the writes that were not yet durable.
-	{name: "backup killed under load", keys: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [1]}, {kind: crash, at: 703ms, for: 100ms, nodes: [2]}]", frequentCheckpoints: true},
-	{name: "leader killed under load", keys: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [primary]}]", frequentCheckpoints: true},
-	{name: "all killed at once", keys: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
-	{name: "all killed twice", keys: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}, {kind: crash, at: 406ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
-	{name: "killed while it recovers", keys: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1]}, {kind: crash, at: 355ms, for: 50ms, nodes: [1]}]", frequentCheckpoints: true},
-	{name: "wiped and killed at once", keys: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 354ms, for: 50ms, nodes: [1]}]", frequentCheckpoints: true},
-	{name: "wiped, recovered, then all killed", keys: "costs: pi4, faults: [{kind: crash, at: 203ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 1s, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
-	{name: "marketplace, all killed", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 700ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
-	{name: "marketplace, leader wiped", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 500ms, for: 100ms, nodes: [0], disk: wipe}]", frequentCheckpoints: true},
-	{name: "silent leader", keys: "duration: 6s, adversaries: [{nodes: [0], attack: silent}]", byzantine: true, changesView: true},
-	{name: "silent backup", keys: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", byzantine: true},
+	{name: "backup killed under load", scenarioYAML: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [1]}, {kind: crash, at: 703ms, for: 100ms, nodes: [2]}]", frequentCheckpoints: true},
+	{name: "leader killed under load", scenarioYAML: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [primary]}]", frequentCheckpoints: true},
+	{name: "all killed at once", scenarioYAML: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "all killed twice", scenarioYAML: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}, {kind: crash, at: 406ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "killed while it recovers", scenarioYAML: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1]}, {kind: crash, at: 355ms, for: 50ms, nodes: [1]}]", frequentCheckpoints: true},
+	{name: "wiped and killed at once", scenarioYAML: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 354ms, for: 50ms, nodes: [1]}]", frequentCheckpoints: true},
+	{name: "wiped, recovered, then all killed", scenarioYAML: "costs: pi4, faults: [{kind: crash, at: 203ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 1s, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "marketplace, all killed", scenarioYAML: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 700ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "marketplace, leader wiped", scenarioYAML: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 500ms, for: 100ms, nodes: [0], disk: wipe}]", frequentCheckpoints: true},
+	{name: "silent leader", scenarioYAML: "duration: 6s, adversaries: [{nodes: [0], attack: silent}]", byzantine: true, changesView: true},
+	{name: "silent backup", scenarioYAML: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", byzantine: true},
 	// These two scripts run long enough for a switch to the Backup instance and for one view change per leader, with
 	// doubling timeouts.
-	{name: "equivocating leader", keys: "duration: 3s, adversaries: [{nodes: [0], attack: equivocate}]", byzantine: true},
-	{name: "two Byzantine replicas of seven", keys: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", byzantine: true},
-	{name: "bad MACs", keys: "adversaries: [{nodes: [0], attack: bad-macs}]", byzantine: true},
-	{name: "double votes", keys: "adversaries: [{nodes: [1], attack: double-vote}]", byzantine: true},
-	{name: "wrong replies", keys: "adversaries: [{nodes: [1], attack: wrong-replies}]", byzantine: true},
-	{name: "replays", keys: "adversaries: [{nodes: [1], attack: replay}]", byzantine: true},
-	{name: "stale messages", keys: "adversaries: [{nodes: [1], attack: stale}]", byzantine: true},
-	{name: "byzzfuzz", keys: "adversaries: [{nodes: [0], attack: byzzfuzz}]", byzantine: true},
-	{name: "Byzantine client", keys: "client_hosts: 8, adversaries: [{nodes: [c1], attack: bad-macs}]", byzantine: true, skipHistoryCheck: true},
+	{name: "equivocating leader", scenarioYAML: "duration: 3s, adversaries: [{nodes: [0], attack: equivocate}]", byzantine: true},
+	{name: "two Byzantine replicas of seven", scenarioYAML: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", byzantine: true},
+	{name: "bad MACs", scenarioYAML: "adversaries: [{nodes: [0], attack: bad-macs}]", byzantine: true},
+	{name: "double votes", scenarioYAML: "adversaries: [{nodes: [1], attack: double-vote}]", byzantine: true},
+	{name: "wrong replies", scenarioYAML: "adversaries: [{nodes: [1], attack: wrong-replies}]", byzantine: true},
+	{name: "replays", scenarioYAML: "adversaries: [{nodes: [1], attack: replay}]", byzantine: true},
+	{name: "stale messages", scenarioYAML: "adversaries: [{nodes: [1], attack: stale}]", byzantine: true},
+	{name: "byzzfuzz", scenarioYAML: "adversaries: [{nodes: [0], attack: byzzfuzz}]", byzantine: true},
+	{name: "Byzantine client", scenarioYAML: "client_hosts: 8, adversaries: [{nodes: [c1], attack: bad-macs}]", byzantine: true, skipHistoryCheck: true},
 }
 
 func forEachProtocol(t *testing.T, f func(t *testing.T, e *protocols.Entry)) {
@@ -178,7 +178,7 @@ func TestProtocolsSurvive(t *testing.T) {
 			if !isCaseSelected(e, i, 16) {
 				continue
 			}
-			keys := sc.keys
+			keys := sc.scenarioYAML
 			if sc.frequentCheckpoints {
 				var set []string
 				for _, o := range frequentCheckpointKeys {
@@ -200,7 +200,8 @@ func TestProtocolsSurvive(t *testing.T) {
 				seeds := 3
 				if !isFullRun() || *onlyProtocol == "" &&
 					(!testenv.IsLong() || catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) ||
-						strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
+						// marketplace scripts are slow, because they execute the ledger
+						strings.HasPrefix(sc.name, "marketplace")) {
 					seeds = 1
 				}
 				for seed := 1; seed <= seeds; seed++ {

@@ -34,10 +34,10 @@ type tcpHost struct {
 	network   *faultyNetwork
 
 	replicas         []*nettcp.Host
-	guards           [][]*laneGuard
+	pausableLanes    [][]*pausableLane
 	clientHost       *nettcp.Host
 	clientsStarted   bool      // the client process has started at least once
-	clientsStartedAt time.Time // when its latest incarnation started
+	clientsStartedAt time.Time // when the client process last started
 	rogueHost        *nettcp.Host
 }
 
@@ -47,7 +47,7 @@ func privateKey(id protocols.NodeID) (s [32]byte) {
 }
 
 func newTCPHost(c *cluster) host {
-	h := &tcpHost{c: c, dataDir: c.t.TempDir(), network: newFaultyNetwork(), replicas: make([]*nettcp.Host, c.n), guards: make([][]*laneGuard, c.n)}
+	h := &tcpHost{c: c, dataDir: c.t.TempDir(), network: newFaultyNetwork(), replicas: make([]*nettcp.Host, c.n), pausableLanes: make([][]*pausableLane, c.n)}
 	base := time.Now()
 	c.verifier.now = func() protocols.Time { return protocols.Time(time.Since(base)) }
 	var err error
@@ -108,11 +108,11 @@ func (h *tcpHost) startReplica(i int) {
 	require.NoError(h.c.t, err)
 	require.NoError(h.c.t, host.AddReplica(nettcp.ReplicaSpec{New: func() []protocols.Node {
 		nodes := h.c.entry.NewReplica(h.c.config(id))
-		h.guards[i] = nil
+		h.pausableLanes[i] = nil
 		for k, n := range nodes {
-			g := &laneGuard{Node: n, self: id, verifier: h.c.verifier}
+			g := &pausableLane{Node: n, self: id, verifier: h.c.verifier}
 			g.bounded, _ = n.(protocols.Bounded)
-			h.guards[i] = append(h.guards[i], g)
+			h.pausableLanes[i] = append(h.pausableLanes[i], g)
 			nodes[k] = g
 		}
 		return nodes
@@ -191,13 +191,13 @@ func (h *tcpHost) restart(replica int, wipe bool) {
 }
 
 func (h *tcpHost) pause(replica int) {
-	for _, g := range h.guards[replica] {
+	for _, g := range h.pausableLanes[replica] {
 		g.mu.Lock()
 	}
 }
 
 func (h *tcpHost) resume(replica int) {
-	for _, g := range h.guards[replica] {
+	for _, g := range h.pausableLanes[replica] {
 		g.mu.Unlock()
 	}
 }
@@ -238,9 +238,9 @@ func (h *tcpHost) wait(what string, cond func() bool) {
 
 func (h *tcpHost) advance(d time.Duration) { time.Sleep(d) }
 
-// laneGuard wraps one lane (event loop) of a replica so that the test can pause it. It also checks the lane's resource
-// bounds after every handler call.
-type laneGuard struct {
+// pausableLane wraps one lane (event loop) of a replica so that the test can pause it. It also checks the lane's
+// resource bounds after every handler call.
+type pausableLane struct {
 	protocols.Node
 	mu           sync.Mutex
 	self         protocols.NodeID
@@ -249,14 +249,14 @@ type laneGuard struct {
 	boundsBuffer []protocols.Bound
 }
 
-func (g *laneGuard) checkBounds() {
+func (g *pausableLane) checkBounds() {
 	if g.bounded != nil {
 		g.boundsBuffer = g.verifier.checkBounds(g.self, g.bounded, g.boundsBuffer)
 	}
 }
 
 // Start implements protocols.Node.
-func (g *laneGuard) Start(env protocols.Env, boot protocols.Boot) {
+func (g *pausableLane) Start(env protocols.Env, boot protocols.Boot) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Start(env, boot)
@@ -264,7 +264,7 @@ func (g *laneGuard) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 // Receive implements protocols.Node.
-func (g *laneGuard) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (g *pausableLane) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Receive(e, m, v)
@@ -272,7 +272,7 @@ func (g *laneGuard) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 }
 
 // Timeout implements protocols.Node.
-func (g *laneGuard) Timeout(t protocols.Timer) {
+func (g *pausableLane) Timeout(t protocols.Timer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Timeout(t)

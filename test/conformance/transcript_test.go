@@ -100,37 +100,37 @@ type scriptRun struct {
 	ops           uint64
 
 	mu            sync.Mutex
-	notes         []note
+	entries       []transcriptEntry
 	digestNumbers map[protocols.Digest]int
 }
 
-// note is a transcript entry for an action of a node. Its message is formatted only after the notes have been sorted.
-type note struct {
+// transcriptEntry records an action of a node. Its message is formatted only after the entries have been sorted.
+type transcriptEntry struct {
 	node protocols.NodeID
 	text string
 	m    any
 }
 
-func (p *scriptRun) addNote(node protocols.NodeID, text string, m any) {
+func (p *scriptRun) addEntry(node protocols.NodeID, text string, m any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.notes = append(p.notes, note{node, text, m})
+	p.entries = append(p.entries, transcriptEntry{node, text, m})
 }
 
-// flush writes the notes since the last flush, grouped by node, because simultaneous actions of different nodes have no
-// defined order.
+// flush writes the entries since the last flush, grouped by node, because simultaneous actions of different nodes have
+// no defined order.
 func (p *scriptRun) flush(out *strings.Builder) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	slices.SortStableFunc(p.notes, func(a, b note) int { return cmp.Compare(a.node, b.node) })
-	for _, x := range p.notes {
+	slices.SortStableFunc(p.entries, func(a, b transcriptEntry) int { return cmp.Compare(a.node, b.node) })
+	for _, x := range p.entries {
 		fmt.Fprintf(out, "    %s %s", formatID(x.node), x.text)
 		if x.m != nil {
 			out.WriteString(" " + p.format(reflect.ValueOf(x.m)))
 		}
 		out.WriteByte('\n')
 	}
-	p.notes = p.notes[:0]
+	p.entries = p.entries[:0]
 }
 
 func formatID(n protocols.NodeID) string {
@@ -385,7 +385,7 @@ func (n *recorderNode) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 func (n *recorderNode) Timeout(t protocols.Timer) {
-	n.p.addNote(n.self, fmt.Sprintf("timer %#x of %q, %d", t.Kind, t.Path, t.Arg), nil)
+	n.p.addEntry(n.self, fmt.Sprintf("timer %#x of %q, %d", t.Kind, t.Path, t.Arg), nil)
 	n.Node.Timeout(t)
 }
 
@@ -419,39 +419,39 @@ func (e *recorderEnv) messageName(m protocols.WireMessage) string {
 }
 
 func (e *recorderEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
-	e.p.addNote(e.Self(), "sends "+formatID(to)+" "+e.messageName(m), m)
+	e.p.addEntry(e.Self(), "sends "+formatID(to)+" "+e.messageName(m), m)
 	e.Env.Send(to, m)
 }
 
 func (e *recorderEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
-	e.p.addNote(e.Self(), "sends "+formatIDs(to)+" "+e.messageName(m), m)
+	e.p.addEntry(e.Self(), "sends "+formatIDs(to)+" "+e.messageName(m), m)
 	e.Env.Multicast(to, m)
 }
 
 func (e *recorderEnv) Log(m protocols.WireMessage) {
-	e.p.addNote(e.Self(), "logs "+e.messageName(m), m)
+	e.p.addEntry(e.Self(), "logs "+e.messageName(m), m)
 	e.Env.Log(m)
 }
 
 func (e *recorderEnv) LogLazily(m protocols.WireMessage) {
-	e.p.addNote(e.Self(), "logs lazily "+e.messageName(m), m)
+	e.p.addEntry(e.Self(), "logs lazily "+e.messageName(m), m)
 	e.Env.LogLazily(m)
 }
 
 func (e *recorderEnv) Compact(m protocols.WireMessage) {
-	e.p.addNote(e.Self(), "compacts to "+e.messageName(m), m)
+	e.p.addEntry(e.Self(), "compacts to "+e.messageName(m), m)
 	e.Env.Compact(m)
 }
 
 func (e *recorderEnv) Emit(ev protocols.Event) {
 	own := ev
 	own.Kind = 0
-	e.p.addNote(e.Self(), ev.Kind.String(), own)
+	e.p.addEntry(e.Self(), ev.Kind.String(), own)
 	e.Env.Emit(ev)
 }
 
 func (e *recorderEnv) Complete(c protocols.Completion) {
-	e.p.addNote(e.Self(), "answers", c)
+	e.p.addEntry(e.Self(), "answers", c)
 	e.Env.Complete(c)
 }
 

@@ -19,7 +19,8 @@ import (
 
 // startByzantine starts relay-0 with an attack.
 func (c *cluster) startByzantine(attack string) {
-	scenario, _, _ := strings.Cut(c.readFile("scenario.yaml"), "window:") // gossip has its own default window
+	// drop the measurement window, because a gossip scenario has its own default
+	scenario, _, _ := strings.Cut(c.readFile("scenario.yaml"), "window:")
 	c.writeFile("adversaries.yaml", fmt.Sprintf("%sgossip: {content: blocks, nodes: 12}\n"+
 		"adversaries: [{nodes: [m0], attack: %s}]\n", scenario, attack))
 	c.writeFile("load-start", fmt.Sprintln(time.Now().UnixNano()))
@@ -30,44 +31,44 @@ func (c *cluster) startByzantine(attack string) {
 // is suspended. That check needs an idle machine, because a stalled relay looks like a relay that refuses blocks.
 func (c *cluster) requireExcluded(ids ...protocols.NodeID) {
 	for _, name := range c.replicas {
-		r := c.roster(name)
+		r := c.relayReport(name)
 		require.ElementsMatch(c.t, ids, r.Barred, name)
-		require.Empty(c.t, chooseBySize(nil, r.Suspended), name)
+		require.Empty(c.t, smallOrFull(nil, r.Suspended), name)
 	}
 }
 
-// isRelayBarredWithin reports whether a relay is barred within n terms.
+// isRelayBarredWithin reports whether any relay is excluded from gossip during the next n terms of the gossip protocol.
 func (c *cluster) isRelayBarredWithin(n int) bool {
-	r := c.roster(c.replicas[0])
+	r := c.relayReport(c.replicas[0])
 	for ; n > 0 && len(r.Barred) == 0; n-- {
 		term := r.Term
 		c.await("the next term begins", func() bool {
-			r = c.roster(c.replicas[0])
+			r = c.relayReport(c.replicas[0])
 			return r.Term != term || len(r.Barred) > 0
 		})
 	}
 	return len(r.Barred) > 0
 }
 
-func (c *cluster) awaitStanding(standing string, names ...string) {
+func (c *cluster) awaitGossipStatus(standing string, names ...string) {
 	c.t.Helper()
 	c.awaitEach(names, "has the standing "+standing, func(s follow.Status) bool { return s.Standing == standing })
 }
 
 func TestFreeRiderIsExcluded(t *testing.T) {
 	markCampaignTest(t)
-	c, rider := newCluster(t, "pbft", "--relays", chooseBySize("7", "12")), enrol.RelayID(0)
+	c, rider := newCluster(t, "pbft", "--relays", smallOrFull("7", "12")), enrol.RelayID(0)
 	c.startByzantine("hoard")
-	c.startRemaining()
-	c.addLeaves("leaf-a", chooseBySize(2, 20))
-	c.startLoad(chooseBySize([]string{"--rate", "5/s"}, nil)...)
+	c.startRemainingNodes()
+	c.addLeaves("leaf-a", smallOrFull(2, 20))
+	c.startLoad(smallOrFull([]string{"--rate", "5/s"}, nil)...)
 	// The gossip protocol PAG stalls if messages take more than a fraction of a round. On a busy machine, lengthen the
 	// round, as an operator would.
 	for round := time.Second; !c.isRelayBarredWithin(6); round *= 2 {
 		require.True(t, !*fullSize && round <= 4*time.Second, "no relay was barred with rounds of %v", round/2)
 		t.Logf("raising the round to %v", round)
 		var args []string
-		for _, id := range c.roster(c.replicas[0]).Suspended {
+		for _, id := range c.relayReport(c.replicas[0]).Suspended {
 			args = append(args, enrol.Name(id), "--readmit")
 		}
 		if args == nil {
@@ -77,11 +78,11 @@ func TestFreeRiderIsExcluded(t *testing.T) {
 	}
 	for _, name := range c.replicas {
 		c.await(name+" has excluded the free rider", func() bool {
-			r := c.roster(name)
+			r := c.relayReport(name)
 			return slices.Contains(r.Barred, rider) && !slices.Contains(r.Members, rider)
 		})
 	}
-	c.awaitGossip(chooseBySize(0, 11))
+	c.awaitGossip(smallOrFull(0, 11))
 	c.pauseLoad()
 	c.awaitEqualRoots()
 	c.requireExcluded(rider)
@@ -101,8 +102,9 @@ func TestHonestRelaysAreNotExcluded(t *testing.T) {
 	c.start("relay-0", "--clock-offset=5s")
 	c.start("relay-1", "--clock-offset=-5s")
 	c.start("relay-2", fmt.Sprint("--clock-offset=", time.Until(time.Unix(0, 0))))
-	c.startRemaining()
-	c.run("cluster follower add relay-0 --round 500ms") // a default round would grow
+	c.startRemainingNodes()
+	// fix the length of a gossip round, which by default grows automatically
+	c.run("cluster follower add relay-0 --round 500ms")
 	c.addLeaves("leaf-a", 20)
 	c.startLoad()
 	check := func(condition string, members int) {
@@ -110,17 +112,17 @@ func TestHonestRelaysAreNotExcluded(t *testing.T) {
 		c.awaitGossip(members)
 		c.awaitProgress()
 		c.requireExcluded()
-		t.Logf("%s: no relay is excluded, and %d gossip", condition, len(c.roster(c.replicas[0]).Members))
+		t.Logf("%s: no relay is excluded, and %d gossip", condition, len(c.relayReport(c.replicas[0]).Members))
 	}
-	c.awaitStanding(relay.Clock, c.relays[:3]...)
+	c.awaitGossipStatus(relay.Clock, c.relays[:3]...)
 	check("clocks 5 s ahead, 5 s behind and at 1970", 9)
 
 	c.run("cluster fault shape m3 delay=200ms")
-	c.awaitStanding(relay.Delay, "relay-3")
+	c.awaitGossipStatus(relay.Delay, "relay-3")
 	check("200 ms on the links of one member", 8)
 
 	c.run("cluster fault shape all<->all delay=200ms")
-	c.awaitStanding(relay.Delay, c.relays...)
+	c.awaitGossipStatus(relay.Delay, c.relays...)
 	check("200 ms on all links", 0)
 
 	c.run("cluster fault clear")
@@ -138,7 +140,7 @@ func TestLeavesAbandonByzantineRelays(t *testing.T) {
 		t.Run(attack, func(t *testing.T) {
 			c, byzantine := newCluster(t, "xpaxos", "--relays", "2"), enrol.RelayID(0)
 			c.startByzantine(attack)
-			c.startRemaining()
+			c.startRemainingNodes()
 			c.kill("relay-1") // so that all leaves begin with relay-0
 			c.orderBlocks(150)
 			c.addLeaves("leaf-a", 4)
@@ -148,7 +150,7 @@ func TestLeavesAbandonByzantineRelays(t *testing.T) {
 			if forges {
 				require.Regexp(t, `is suspected.*"peer":"relay-0"`, c.readFile(c.leaves[0], "log"))
 			}
-			c.startRemaining()
+			c.startRemainingNodes()
 			c.awaitEqualRoots()
 			for _, name := range c.leaves {
 				require.NotContains(t, c.status(name).Suspects, enrol.RelayID(1))

@@ -31,14 +31,14 @@ func BenchmarkLeaves(b *testing.B) {
 		b.Run(strconv.Itoa(leaves), func(b *testing.B) {
 			c := newCluster(b, "pbft", "--relays", "12")
 			c.daemonProgram = "edgebftd"
-			c.startRemaining()
+			c.startRemainingNodes()
 			c.addLeaves("leaf-a", leaves)
 			c.awaitEach(c.leaves, "has a relay", func(s follow.Status) bool { return s.Upstream > 0 })
-			c.awaitStanding(relay.Member, c.relays...)
-			uploaded := c.validatorUpload()
+			c.awaitGossipStatus(relay.Member, c.relays...)
+			uploaded := c.validatorUploadTotal()
 			c.startLoad()
 			c.await("the operations are ordered", func() bool { return c.height() >= measuredOperations })
-			b.ReportMetric((c.validatorUpload()-uploaded)/float64(c.height()), "validator-B/tx")
+			b.ReportMetric((c.validatorUploadTotal()-uploaded)/float64(c.height()), "validator-B/tx")
 			c.pauseLoad()
 			c.awaitEqualRoots()
 
@@ -63,7 +63,7 @@ func BenchmarkMemory(b *testing.B) {
 	const fillBytes, operationBytes = 32 << 20, 32 << 10
 	c := newCluster(b, "pbft", "--relays", "1")
 	c.daemonProgram = "edgebftd"
-	c.startRemaining()
+	c.startRemainingNodes()
 	alone := c.addLeaves("leaf-a", 1)[0]
 	c.orderBlocks(20)
 	c.awaitEqualRoots()
@@ -95,7 +95,7 @@ func (c *cluster) sumMatches(pattern string, text []byte) (total float64) {
 	return total
 }
 
-func (c *cluster) validatorUpload() (total float64) {
+func (c *cluster) validatorUploadTotal() (total float64) {
 	for _, name := range c.replicas {
 		total += c.sumMatches(`(?m)^edgebft_bytes_out_total\S* (\S+)$`, c.get(name, "/metrics"))
 	}

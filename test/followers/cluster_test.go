@@ -33,14 +33,15 @@ const (
 	leavesPerProcess = 50
 )
 
-func chooseBySize[T any](small, large T) T {
+func smallOrFull[T any](small, large T) T {
 	if *fullSize {
 		return large
 	}
 	return small
 }
 
-// markCampaignTest marks a test that runs on a small cluster in the campaign tier, and on a large one with -full.
+// markCampaignTest restricts a test to the campaign test tier, where it runs in parallel on a small cluster. With
+// -full, the test always runs, alone and on a large cluster.
 func markCampaignTest(t *testing.T) {
 	if !*fullSize {
 		testenv.Campaign(t)
@@ -67,7 +68,9 @@ type cluster struct {
 	dir            string // the working directory of all commands
 	replicas       []string
 	relays, leaves []string
-	processes      map[string]*exec.Cmd // started by the test; a process of leaves has the name of its first leaf
+	// processes holds the processes that the test started, by name. A process that runs several leaf followers has the
+	// name of the first one.
+	processes map[string]*exec.Cmd
 	// daemonProgram is edgebft by default, which can act as the daemon and saves building another program.
 	daemonProgram string
 }
@@ -139,8 +142,8 @@ func (c *cluster) start(name string, flags ...string) {
 	c.writeFile(filepath.Join(name, "pid"), fmt.Sprintln(c.processes[name].Process.Pid))
 }
 
-// startRemaining starts the replicas and relays that the test has not started yet.
-func (c *cluster) startRemaining() {
+// startRemainingNodes starts the replicas and relays that the test has not started yet.
+func (c *cluster) startRemainingNodes() {
 	for _, name := range slices.Concat(c.replicas, c.relays) {
 		if c.processes[name] == nil {
 			c.start(name)
@@ -199,7 +202,8 @@ func (c *cluster) startLoad(flags ...string) {
 		return
 	}
 	cmd := c.command(append([]string{"load", "--duration", "10m"}, flags...)...)
-	proc.Detach(cmd) // the kernel ends a paused group whose parent has exited
+	// If the test exits while the load is paused, the kernel then ends the load's orphaned process group.
+	proc.Detach(cmd)
 	c.spawn("load", cmd)
 }
 

@@ -15,7 +15,7 @@ import (
 func TestEnrolReplaceAndRevoke(t *testing.T) {
 	markCampaignTest(t)
 	c := newCluster(t, "chain", "--set", "options.block=1")
-	c.startRemaining()
+	c.startRemainingNodes()
 	c.startLoad()
 	c.await("the ledger has a history", func() bool { return c.height() > 3 })
 	c.pauseLoad()
@@ -23,12 +23,12 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 	t.Log("enrolling the first relay on an idle ledger")
 	c.relays = []string{"relay-0"}
 	c.run("cluster follower add relay-0")
-	kept, revoked := c.addLeaves("leaf-a", chooseBySize(2, 20)), c.addLeaves("leaf-b", 1)
+	kept, revoked := c.addLeaves("leaf-a", smallOrFull(2, 20)), c.addLeaves("leaf-b", 1)
 	c.awaitEqualRoots()
 
 	t.Log("enrolling and revoking under load")
 	c.startLoad()
-	c.relays = numberedNames("relay", chooseBySize(2, 7))[1:]
+	c.relays = numberedNames("relay", smallOrFull(2, 7))[1:]
 	c.run("cluster follower add", c.relays...)
 	c.awaitProgress()
 	seed := c.readFile("relay-0", "seed")
@@ -41,7 +41,7 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 	c.run("cluster follower add relay-0")
 	require.NotEqual(t, seed, c.readFile("relay-0", "seed"))
 	c.relays = append(c.relays, "relay-0")
-	c.awaitGossip(chooseBySize(0, 7))
+	c.awaitGossip(smallOrFull(0, 7))
 	replaced := c.height()
 	c.awaitProgress()
 	c.pauseLoad()
@@ -86,15 +86,15 @@ func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
 
 func TestFollowersCrossChangesOfTheBlockLength(t *testing.T) {
 	markCampaignTest(t)
-	c := newCluster(t, "rbft", "--relays", chooseBySize("1", "5"))
-	c.startRemaining()
+	c := newCluster(t, "rbft", "--relays", smallOrFull("1", "5"))
+	c.startRemainingNodes()
 	c.addLeaves("leaf", 1)
 	c.startLoad()
 	c.awaitProgress()
 	for _, options := range []string{"options.block=16 --set options.edge=true", "options.block=1"} {
 		c.run("cluster upgrade --set " + options)
 		c.awaitProgress()
-		c.awaitGossip(chooseBySize(0, 5))
+		c.awaitGossip(smallOrFull(0, 5))
 	}
 	c.pauseLoad()
 	c.awaitEqualRoots()

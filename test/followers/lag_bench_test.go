@@ -22,16 +22,16 @@ import (
 )
 
 var (
-	lagDuration = flag.Duration("duration", time.Minute, "BenchmarkLag: duration of the measured load")
-	lagRate     = flag.Int("rate", 0, "BenchmarkLag: transactions per second; 0 is half of the measured peak")
-	lagRelays   = flag.Int("relays", minGossipRelays, "BenchmarkLag: number of relays; fewer than 5 do not gossip")
+	lagBenchDuration = flag.Duration("duration", time.Minute, "BenchmarkLag: duration of the measured load")
+	lagBenchRate     = flag.Int("rate", 0, "BenchmarkLag: transactions per second; 0 is half of the measured peak")
+	lagBenchRelays   = flag.Int("relays", minGossipRelays, "BenchmarkLag: number of relays; fewer than 5 do not gossip")
 )
 
 const (
 	minGossipRelays = 5
-	// peakClients is the number of closed-loop clients that measure the peak.
-	peakClients = 1024
-	lagWarmup   = 10 * time.Second
+	// peakLoadClients is the number of closed-loop clients that are used to measure the peak throughput.
+	peakLoadClients = 1024
+	lagWarmup       = 10 * time.Second
 	// lagCooldown is how long the load continues after the measurement, while the last measured blocks reach the
 	// followers.
 	lagCooldown = 6 * time.Second
@@ -67,7 +67,7 @@ func BenchmarkLag(b *testing.B) {
 				topology := filepath.Join(b.TempDir(), "uniform.yaml")
 				require.NoError(b, os.WriteFile(topology, fmt.Appendf(nil, uniformTopology, delay), 0o600))
 				scenario := []string{"--protocol", name, "--topology", topology, "--workload", "market"}
-				rate := *lagRate
+				rate := *lagBenchRate
 				if rate == 0 {
 					peak := measurePeak(b, scenario)
 					b.ReportMetric(peak, "peak-tx/s")
@@ -102,8 +102,8 @@ func (c *cluster) runMeasurement(line string, args ...string) (r runResult) {
 
 // startWithFollowers starts a cluster with relays and one leaf.
 func startWithFollowers(b *testing.B, scenario []string) *cluster {
-	c := initCluster(b, append(slices.Clip(scenario), "--relays", strconv.Itoa(*lagRelays))...)
-	c.startRemaining()
+	c := initCluster(b, append(slices.Clip(scenario), "--relays", strconv.Itoa(*lagBenchRelays))...)
+	c.startRemainingNodes()
 	c.addLeaves("leaf-a", 1)
 	c.awaitEach(c.leaves, "has a relay", func(s follow.Status) bool { return s.Upstream > 0 })
 	return c
@@ -111,7 +111,7 @@ func startWithFollowers(b *testing.B, scenario []string) *cluster {
 
 // measurePeak returns the throughput of closed-loop clients. The followers run too, because they share the CPUs.
 func measurePeak(b *testing.B, scenario []string) float64 {
-	c := startWithFollowers(b, append(slices.Clip(scenario), "--clients", strconv.Itoa(peakClients)))
+	c := startWithFollowers(b, append(slices.Clip(scenario), "--clients", strconv.Itoa(peakLoadClients)))
 	defer c.killAll()
 	return c.runMeasurement("load --duration 15s --set window.warmup=" + lagWarmup.String()).Throughput
 }
@@ -119,10 +119,10 @@ func measurePeak(b *testing.B, scenario []string) float64 {
 // measureLag runs the load, reports the metrics of the real processes and stops them.
 func (c *cluster) measureLag(b *testing.B) {
 	if len(c.relays) >= minGossipRelays {
-		c.awaitStanding(relay.Member, c.relays...)
+		c.awaitGossipStatus(relay.Member, c.relays...)
 	}
 	load := c.runMeasurement(fmt.Sprintf("load --duration %v --set window.warmup=%v --set window.cooldown=%v",
-		*lagDuration, lagWarmup, lagCooldown))
+		*lagBenchDuration, lagWarmup, lagCooldown))
 	c.awaitEqualRoots()
 	defer c.killAll()
 	b.ReportMetric(load.Throughput, "tx/s")
@@ -141,7 +141,7 @@ func (c *cluster) measureLag(b *testing.B) {
 
 	ledger := c.readProgress("certified", c.replicas...)
 	end := ledger[len(ledger)-1].at.Add(-lagCooldown)
-	start, fifth := end.Add(-*lagDuration), *lagDuration/5
+	start, fifth := end.Add(-*lagBenchDuration), *lagBenchDuration/5
 	reportLag(b, "start", ledger.between(start, start.Add(fifth)), followers)
 	reportLag(b, "end", ledger.between(end.Add(-fifth), end), followers)
 	var delays []time.Duration
@@ -171,7 +171,7 @@ func reportLag(b *testing.B, when string, blocks progress, followers []progress)
 
 func (c *cluster) simulateDelay(b *testing.B, scenario []string) {
 	r := c.runMeasurement(fmt.Sprintf("sim --duration %v --set gossip.content=blocks --set gossip.nodes=%d --set gossip.leaves=%d",
-		min(*lagDuration, maxSimulatedTime), len(c.relays), len(c.leaves)), scenario...)
+		min(*lagBenchDuration, maxSimulatedTime), len(c.relays), len(c.leaves)), scenario...)
 	for _, p := range r.Gossip.Coverage {
 		if p.Percent == 50 || p.Percent == 99 {
 			require.NotNil(b, p.MS, "fewer than %d %% of the simulated blocks arrived in time", p.Percent)

@@ -17,18 +17,19 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 	markCampaignTest(t)
 	// The outage spans more blocks than the replicas retain. The small cluster has too few relays to gossip;
 	// TestFreeRiderIsExcluded covers gossip at that size.
-	outage := chooseBySize(60, 1000)
-	// Frequent snapshots remove the first blocks from the logs too. Restarted RBFT replicas certify their whole log again,
-	// so an agent that subscribes early enough would otherwise get every block and make the state transfer unnecessary.
-	c := newCluster(t, "rbft", "--relays", chooseBySize("2", "12"), "--set",
-		"options.certificates="+chooseBySize("32", "256"),
-		"--set", "options.checkpoint="+chooseBySize("16", "128"), "--set", "options.snapshot_every=16")
-	c.startRemaining()
-	c.addLeaves("leaf-a", chooseBySize(4, 200))
+	outage := smallOrFull(60, 1000)
+	// The test needs the followers to use state transfer, so the replicas must not be able to supply the old blocks. A
+	// restarted RBFT replica certifies its whole log again. Frequent snapshots therefore remove the old blocks from that
+	// log.
+	c := newCluster(t, "rbft", "--relays", smallOrFull("2", "12"), "--set",
+		"options.certificates="+smallOrFull("32", "256"),
+		"--set", "options.checkpoint="+smallOrFull("16", "128"), "--set", "options.snapshot_every=16")
+	c.startRemainingNodes()
+	c.addLeaves("leaf-a", smallOrFull(4, 200))
 	c.startLoad()
-	c.awaitGossip(chooseBySize(0, 12))
+	c.awaitGossip(smallOrFull(0, 12))
 	c.awaitEach(c.leaves, "follows the load",
-		func(s follow.Status) bool { return s.Applied > chooseBySize[uint64](20, 1000) })
+		func(s follow.Status) bool { return s.Applied > smallOrFull[uint64](20, 1000) })
 	for group := range slices.Chunk(c.leaves, leavesPerProcess) {
 		c.requireNoListener(group[0])
 	}
@@ -44,7 +45,7 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 	}
 	c.kill(c.followers()...)
 	c.orderBlocks(outage)
-	c.startRemaining()
+	c.startRemainingNodes()
 	c.startLeaves(c.leaves)
 	c.awaitEqualRoots()
 	for _, process := range []string{c.relays[0], c.leaves[0]} {
@@ -57,8 +58,8 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 		require.NoError(t, os.RemoveAll(c.dataDir(name)))
 	}
 	c.orderBlocks(outage)
-	c.kill(c.replicas...) // their agents would still have all blocks in memory
-	c.startRemaining()
+	c.kill(c.replicas...) // restart the replicas, whose processes still have all blocks in memory
+	c.startRemainingNodes()
 	c.startLeaves(c.leaves)
 	c.awaitEqualRoots()
 	for _, name := range c.followers() {
@@ -70,11 +71,11 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
 	skipUnlessFull(t)
 	c := newCluster(t, "pbft", "--relays", "2")
-	c.startRemaining()
+	c.startRemainingNodes()
 	c.addLeaves("leaf-a", 2)
 	c.orderBlocks(20)
 	c.awaitEqualRoots()
-	c.kill("load", "relay-0", c.leaves[0]) // only relay-1 stays awake
+	c.kill("load", "relay-0", c.leaves[0]) // relay-1 is the only relay that keeps running
 	stale := c.copyRelayFiles()
 	n := len(c.replicas)
 	for _, name := range c.replicas {

@@ -57,8 +57,9 @@ func (c *cluster) dataDir(follower string) string {
 
 // status returns a follower's status, or the zero Status if the follower has not written any yet.
 func (c *cluster) status(follower string) (s follow.Status) {
-	// A relay that was added later does not log at the level debug, so under load it writes its status only rarely.
-	if config, err := os.ReadFile(c.path(follower, "node.yaml")); err == nil && httpAddress.Match(config) &&
+	// Use HTTP for a relay without debug logging, such as one added after the cluster was created. Under load, such a
+	// relay rarely updates its status file.
+	if config, err := os.ReadFile(c.path(follower, "node.yaml")); err == nil && httpAddressPattern.Match(config) &&
 		!strings.Contains(string(config), "log: debug") {
 		if response, err := httpClient.Get(c.url(follower, "/status")); err == nil {
 			defer response.Body.Close()
@@ -74,12 +75,12 @@ func (c *cluster) status(follower string) (s follow.Status) {
 }
 
 var (
-	httpAddress = regexp.MustCompile(`(?m)^metrics: (.+)$`)
-	httpClient  = http.Client{Timeout: testenv.Hang}
+	httpAddressPattern = regexp.MustCompile(`(?m)^metrics: (.+)$`)
+	httpClient         = http.Client{Timeout: testenv.Hang}
 )
 
 func (c *cluster) url(name, path string) string {
-	return "http://" + httpAddress.FindStringSubmatch(c.readFile(name, "node.yaml"))[1] + path
+	return "http://" + httpAddressPattern.FindStringSubmatch(c.readFile(name, "node.yaml"))[1] + path
 }
 
 // get returns a page of a replica or a relay.
@@ -103,7 +104,7 @@ func (c *cluster) height() (height uint64) {
 	return height
 }
 
-func (c *cluster) roster(replica string) (r relay.Report) {
+func (c *cluster) relayReport(replica string) (r relay.Report) {
 	require.NoError(c.t, json.Unmarshal(c.get(replica, "/followers"), &r))
 	return r
 }
@@ -177,7 +178,7 @@ func (c *cluster) requireNoListener(process string) {
 		own, states := map[string]bool{}, map[string]int{}
 		files, _ := filepath.Glob(proc + "/fd/*")
 		for _, file := range files {
-			target, _ := os.Readlink(file) // it may be closed by now
+			target, _ := os.Readlink(file) // the file descriptor may have been closed in the meantime
 			own[target] = true
 		}
 		for _, table := range []string{"/net/tcp", "/net/tcp6"} {

@@ -34,14 +34,14 @@ func renewCertificates(t *testing.T, c *deploy.Cluster) {
 	}
 }
 
-// redatePromises edits a device's file of payment promises (format version 1): it sets the time of each channel's last
-// sale to now. Once the recording is a day old, the device would otherwise redeem its promises at startup. The signed
-// promises do not change.
-func redatePromises(t *testing.T, path string) {
+// refreshLastSaleTimes edits a device's file of payment promises (format version 1): it sets the time of each channel's
+// last sale to now. Once the recording is a day old, the device would otherwise redeem its promises at startup. The
+// signed promises do not change.
+func refreshLastSaleTimes(t *testing.T, path string) {
 	const (
 		slotSize   = 128
-		timeAt     = market.PromiseSize + 8 // after the number of readings
-		checksumAt = timeAt + 8 + 8         // after the last reading
+		timeAt     = market.PromiseSize + 8 // offset of the time, which follows the number of readings
+		checksumAt = timeAt + 8 + 8         // offset of the checksum, which follows the last reading
 	)
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)

@@ -33,7 +33,8 @@ func TestApplication(t *testing.T) {
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		dir := filepath.Join(unpack(t, archive), "application")
 		store, cluster := filepath.Join(dir, "store"), filepath.Join(dir, "cluster")
-		// The working directory selects this module, although the files are outside it.
+		// The source files are outside this module. They are still built against it, because go uses the module of the
+		// working directory.
 		execute(t, "go", append([]string{"build", "-ldflags=-w", "-o", store}, glob(t, dir, "*.go")...)...)
 		reassignPorts(t, cluster)
 		execute(t, store, "cluster", "cert", "authority", cluster) // the recorded CA may have expired

@@ -38,7 +38,7 @@ func TestBackups(t *testing.T) {
 
 		dir := filepath.Join(t.TempDir(), "cluster")
 		runEdgebft(t, ".", "cluster", "restore", file, dir, "--anchor", want.Anchor)
-		reassignPorts(t, dir) // the reservation of its ports ended with the command
+		reassignPorts(t, dir) // the ports that the restore command chose are no longer reserved
 		c, err := deploy.Open(dir, run.Catalog())
 		require.NoError(t, err)
 		require.Equal(t, source.Protocol, c.Resolved().Protocol)

@@ -33,8 +33,8 @@ import (
 // waitTimeout bounds each wait for real processes. It expires only if something hangs.
 const waitTimeout = 2 * time.Minute
 
-// recordedStatus is the status that a cluster's replicas reported before they stopped. Root, taken at position RootAt,
-// describes their final state, because no write followed it.
+// recordedStatus is the status that a cluster's replicas reported before they stopped. Root is the state root after
+// RootAt operations. No later operation was a write, so Root describes the final state.
 type recordedStatus struct {
 	Protocol    string
 	Application string
@@ -202,18 +202,19 @@ func stopReplicas(t *testing.T, c *deploy.Cluster) {
 
 // state is a cluster's application state, as read by readState.
 type state struct {
-	reportedRoot string   // a state root that the replicas reported
-	keys         []uint64 // the registers of kv; nil for the marketplace
+	reportedRoot   string   // a state root that the replicas reported
+	registerValues []uint64 // the registers of kv; nil for the marketplace
 }
 
-// root returns the state's root at a position. Only kv's root depends on the position.
+// root returns the state root after the given number of operations. That number affects the root only for the key-value
+// application.
 func (s *state) root(at uint64) string {
-	if s.keys == nil {
+	if s.registerValues == nil {
 		return s.reportedRoot
 	}
-	app := kv.New(len(s.keys))
-	for i, v := range s.keys {
-		if v != 0 { // a short history has fewer operations than registers
+	app := kv.New(len(s.registerValues))
+	for i, v := range s.registerValues {
+		if v != 0 { // Skip empty registers. Writing all of them could take more operations than the cluster has executed.
 			app.Apply(kv.Input{Kind: kv.Put, Key: uint32(i), Value: v}.Append(nil), nil)
 		}
 	}
@@ -259,29 +260,29 @@ func readStateWithInFlight(t *testing.T, c *deploy.Cluster, height, inFlight uin
 	}()
 	s := new(state)
 	if c.Resolved().Workload.App == "kv" {
-		s.keys = make([]uint64, c.Resolved().Workload.Keys)
+		s.registerValues = make([]uint64, c.Resolved().Workload.Keys)
 	}
 	begun := height
 	for known := false; !known; {
 		require.Less(t, height, begun+10_000, "the replicas report no root: %+v", readStatuses(t, c))
 		op := []byte("?") // an invalid operation, which is ordered but changes nothing
-		key := int(height-begun) % max(len(s.keys), 1)
-		if s.keys != nil {
+		key := int(height-begun) % max(len(s.registerValues), 1)
+		if s.registerValues != nil {
 			op = kv.Input{Kind: kv.Get, Key: uint32(key)}.Append(nil)
 		}
 		h.Do(protocols.FirstClient, func(env protocols.LoadEnv) { env.Invoke(0, height, op) })
 		select {
 		case result := <-answered:
-			if s.keys != nil {
+			if s.registerValues != nil {
 				out, err := kv.DecodeOutput(result)
 				require.NoError(t, err)
-				s.keys[key] = out.Previous
+				s.registerValues[key] = out.Previous
 			}
 			height++
 		case <-time.After(waitTimeout):
 			require.Fail(t, "no answer", "at height %d: %+v", height, readStatuses(t, c))
 		}
-		if known = time.Since(started) > minClientLifetime && height >= begun+uint64(len(s.keys)); !known {
+		if known = time.Since(started) > minClientLifetime && height >= begun+uint64(len(s.registerValues)); !known {
 			continue
 		}
 		for _, st := range readStatuses(t, c) {

@@ -18,8 +18,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// neutralFlags lists flags that were added to released commands, and whose defaults preserve the earlier behaviour.
-var neutralFlags = []string{
+// behaviourPreservingFlags lists flags that were added to released commands, and whose defaults preserve the earlier
+// behaviour.
+var behaviourPreservingFlags = []string{
 	"--machines", "--ssh-config", "edgebftd -data", "edgebftd -listen", "cluster init --portals", "cluster up --portals",
 	"portal audit --interval", "portal demo --protocol", "portal device --promises", "portal provide --frames",
 	"portal service post --delay", "portal service post --method",
@@ -31,11 +32,12 @@ var rewordedDefaults = map[string]string{
 	"cluster uninstall --hosts": "those of all current members, portals, gateways and followers",
 }
 
-// defaultRow is a row of the table "Changed defaults": command and flag, released default, current default.
-var defaultRow = regexp.MustCompile("(?m)^\\| `([a-z ]+ --[a-z-]+)` \\| ([^|]+) \\| ([^|]+) \\|")
+// defaultRowPattern is a row of the table "Changed defaults": command and flag, released default, current default.
+var defaultRowPattern = regexp.MustCompile("(?m)^\\| `([a-z ]+ --[a-z-]+)` \\| ([^|]+) \\| ([^|]+) \\|")
 
-// TestDefaults compares the default of every flag of every released command with the current one. The differences must
-// be exactly those that COMPATIBILITY.md lists. A new flag with a default counts too, because it can replace a constant.
+// TestDefaults compares the default of every flag of every released command with the current default. The differences
+// must be exactly those that COMPATIBILITY.md lists. A new flag with a default also counts as a difference, because its
+// default can change a value that used to be hard-coded.
 func TestDefaults(t *testing.T) {
 	if bits.UintSize != 64 {
 		t.Skip("COMPATIBILITY.md lists the defaults of 64-bit machines")
@@ -46,7 +48,7 @@ func TestDefaults(t *testing.T) {
 	_, section, _ := strings.Cut(string(page), "\n## Changed defaults\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	changes := changedDefaults(t)
-	for _, row := range defaultRow.FindAllStringSubmatch(section, -1) {
+	for _, row := range defaultRowPattern.FindAllStringSubmatch(section, -1) {
 		flag, released, current := row[1], row[2], row[3]
 		assert.NotEmpty(t, changes[flag], "COMPATIBILITY.md lists %s, whose default has not changed", flag)
 		for _, c := range changes[flag] {
@@ -86,9 +88,10 @@ func changedDefaults(t *testing.T) map[string][]defaultChange {
 				}
 				switch {
 				case was.Default == is.Default:
-				case existed && was.Default == "" && is.Computed: // the flag's value is still zero
+				// the default is still zero; the help now describes what zero means
+				case existed && was.Default == "" && is.Computed:
 				case existed && is.Default != "" && is.Default == rewordedDefaults[flag]:
-				case !existed && (slices.Contains(neutralFlags, flag) || slices.Contains(neutralFlags, name)):
+				case !existed && (slices.Contains(behaviourPreservingFlags, flag) || slices.Contains(behaviourPreservingFlags, name)):
 				default:
 					changes[flag] = append(changes[flag], defaultChange{was.Default, is.Default})
 				}

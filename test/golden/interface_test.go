@@ -19,13 +19,13 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// flagLine matches a flag in the help of either program, with the name of its value. defaultText matches the default at
-// the end of the flag's description.
+// flagLine matches a flag in the help of either program, with the name of its value. defaultPattern matches the default
+// at the end of the flag's description.
 var (
-	flagLine     = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z][a-z-]*)(?: (\w+))?(?:$|  +(.*))`)
-	defaultText  = regexp.MustCompile(`.*\(default(:?) (.*)\)$`)
-	aliasText    = regexp.MustCompile(`\(alias: (--[a-z-]+)\)`)
-	exitCodeLine = regexp.MustCompile(`(?m)^ +(\d+)  (.+)$`)
+	flagLine       = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z][a-z-]*)(?: (\w+))?(?:$|  +(.*))`)
+	defaultPattern = regexp.MustCompile(`.*\(default(:?) (.*)\)$`)
+	aliasPattern   = regexp.MustCompile(`\(alias: (--[a-z-]+)\)`)
+	exitCodeLine   = regexp.MustCompile(`(?m)^ +(\d+)  (.+)$`)
 )
 
 // rewordedExitCodes maps released exit code descriptions to their current wording, which has the same meaning.
@@ -47,10 +47,10 @@ func parseFlags(help string) map[string]flagInfo {
 	help = strings.ReplaceAll(help, "\n    \t", "  ") // edgebftd describes a flag on the next line
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
 		p := flagInfo{Value: m[2]}
-		if d := defaultText.FindStringSubmatch(m[3]); d != nil && d[2] != "[]" {
+		if d := defaultPattern.FindStringSubmatch(m[3]); d != nil && d[2] != "[]" {
 			p.Default, p.Computed = d[2], d[1] != ""
 		}
-		for _, alias := range aliasText.FindAllStringSubmatch(m[3], -1) {
+		for _, alias := range aliasPattern.FindAllStringSubmatch(m[3], -1) {
 			out[alias[1]] = p
 			p.Alias = alias[1]
 		}
@@ -85,7 +85,8 @@ func TestCommands(t *testing.T) {
 				is, ok := current[name]
 				require.True(t, ok, "%s: %s is gone", line, name)
 				require.Equal(t, was.Value, is.Value, "%s: %s", line, name)
-				if strings.Contains(now, "(alias: "+name+")") { // the parser must accept it too
+				// the old flag is now an alias; check that the command still accepts it
+				if strings.Contains(now, "(alias: "+name+")") {
 					args := append(slices.Clone(words[1:]), name+"=0")
 					out, err := exec.Command(testenv.Program(t, words[0]), args...).CombinedOutput()
 					require.NoError(t, err, "%s: %s: %s", line, name, out)
@@ -123,7 +124,8 @@ func schemaRegressions(at string, was, is map[string]any, output bool) (out []st
 		return []string{at + " is gone"}
 	}
 	if either, _ := is["anyOf"].([]any); output && was["type"] == "number" && len(either) == 2 {
-		is = either[0].(map[string]any) // the value may now be null where earlier releases wrote a wrong number
+		// Allow a number to become "number or null". Earlier releases wrote a wrong number where the value is now null.
+		is = either[0].(map[string]any)
 	}
 	for key, old := range was {
 		now := is[key]
@@ -177,7 +179,7 @@ func schemaRegressions(at string, was, is map[string]any, output bool) (out []st
 				continue
 			}
 			if !output && key == "pattern" && strings.HasPrefix(fmt.Sprint(now), fmt.Sprint(old)+"|") {
-				continue // a further alternative only accepts more
+				continue // an alternative added to the pattern cannot reject previously valid input
 			}
 			out = append(out, missingOrChanged(at+" "+key, old, now)...)
 		}

@@ -63,8 +63,8 @@ func TestMarketplaceResults(t *testing.T) {
 		for _, name := range []string{"report.html", "figures/tput-latency.svg", "figures/latency-cdf.svg"} {
 			require.FileExists(t, filepath.Join(dir, store, name))
 		}
-		// The figures now have one panel per workload and show goodput, which changes their series, their order and
-		// their rates. They must keep every point with its latency.
+		// Compare only the points and their latencies. The series, their order and their rates differ from the recording,
+		// because the figures now have one panel per workload and show goodput.
 		after := readTables(t, dir)
 		for name, columns := range map[string][]string{"tput-latency.csv": {"y", "label"}, "latency-cdf.csv": {"x", "y"}} {
 			path := filepath.Join(dir, store, "figures", name)
@@ -78,13 +78,15 @@ func TestMarketplaceResults(t *testing.T) {
 		require.NoError(t, err)
 		require.NotContains(t, string(page), "not run yet")
 		due := runEdgebft(t, dir, "sweep", "market-suite.yaml", "--dry-run", "--json")
-		require.Equal(t, len(index), strings.Count(due, "recorded with model version "+recordedModel(index)))
+		require.Equal(t, len(index), strings.Count(due, "recorded with model version "+recordedModelVersion(index)))
 	})
 }
 
-// recordedModel returns the simulator model version in the index of a result store. An index without that column has
-// version 1.
-func recordedModel(index []map[string]string) string { return cmp.Or(index[0]["model_version"], "1") }
+// recordedModelVersion returns the simulator model version in the index of a result store. An index without that column
+// has version 1.
+func recordedModelVersion(index []map[string]string) string {
+	return cmp.Or(index[0]["model_version"], "1")
+}
 
 // TestResumeWithNewModel resumes, in two steps, a sweep recorded with an earlier model version. The results of both
 // versions stay usable and separate.
@@ -93,7 +95,7 @@ func TestResumeWithNewModel(t *testing.T) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
 		store := filepath.Join(dir, "results", "tiny")
-		was, is := recordedModel(readTables(t, store)[filepath.Join(store, "index.csv")]), fmt.Sprint(scenario.ModelVersion)
+		was, is := recordedModelVersion(readTables(t, store)[filepath.Join(store, "index.csv")]), fmt.Sprint(scenario.ModelVersion)
 		old := filepath.Join(store, "model-"+was)
 		before := map[string][]map[string]string{}
 		for path, rows := range readTables(t, store) {
@@ -233,7 +235,8 @@ func derivedKeys(t *testing.T, file string) map[string]bool {
 			keys[prefix+key] = true
 		}
 		if len(c.Scenario.Derived()) > 0 && c.Scenario.Workload.App != "micro" {
-			// The derived tick may now equal the default, and is then omitted. The warm-up depends on the tick.
+			// The workload's clock tick is also derived, and is omitted if it equals the default. The warm-up is computed
+			// from the tick, so it can change too.
 			for _, key := range []string{"workload.options", "workload.options.tick", "window.warmup"} {
 				keys[prefix+key] = true
 			}

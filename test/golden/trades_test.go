@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// openTrades describes the trades that were open when a demo stopped.
-type openTrades struct {
+// unsettledTrades describes the trades that were open when a demo stopped.
+type unsettledTrades struct {
 	// Service is Alice's service, whose first epoch awaits the inspector's report.
 	Service string
 	// Paid is Bob's channel, for which the grid meter has stored a promise of Promised tokens.
@@ -36,7 +36,7 @@ func TestDemoTrades(t *testing.T) {
 	testenv.Campaign(t)
 	forEachGoldenFile(t, "portal/trades.json", func(t *testing.T, file string) {
 		t.Parallel()
-		var want openTrades
+		var want unsettledTrades
 		var final struct{ Status portalStatus }
 		readJSON(t, file, &want)
 		readJSON(t, filepath.Join(filepath.Dir(file), "demo.json"), &final)
@@ -91,7 +91,7 @@ func (p demoPortal) claimChannel(id string, promised uint64) {
 	var r client.ChannelRecord
 	p.get("/v1/channels/"+id, &r)
 	account, key := r.Payee, "keys/grid-meter.key"
-	if r.Owner != 0 { // from rules 6, a channel pays the device's owner
+	if r.Owner != 0 { // since version 6 of the ledger's rules, a channel pays the device's owner
 		account, key = r.Owner, "keys/garage.key"
 	}
 	payer, payee := p.balance(r.Payer), p.balance(account)

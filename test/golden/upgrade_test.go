@@ -16,8 +16,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// TestRaisedDemoSettlesItsTrades raises a release's demo to the newest rules while services, an auction and a channel
-// are open. The demo has been stopped for longer than all their deadlines.
+// TestRaisedDemoSettlesItsTrades upgrades the demo marketplace of an earlier release to the newest version of the
+// ledger's rules. Services, an auction and a channel are still open, and the demo has been stopped for longer than all
+// their deadlines. They must all settle correctly.
 func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
@@ -30,7 +31,7 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		}
 		readJSON(t, file, &open)
 		dir, c := openDemo(t, strings.TrimSuffix(file, ".json")+".tar.zst")
-		redatePromises(t, dir+"/keys/grid-meter.promises")
+		refreshLastSaleTimes(t, dir+"/keys/grid-meter.promises")
 		program, newest := testenv.Program(t, "edgebft"), fmt.Sprint(market.MaxRules())
 		url, stop := startServer(t, program, "portal", "demo", dir, "--rules", newest)
 		p := demoPortal{t, dir, url}
@@ -57,7 +58,7 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		}
 		p.await("/v1/auctions/"+open.Auction, &auction, func() bool { return auction.Phase == "delivered" })
 		require.Equal(t, channel.Payer, auction.Winner)
-		const locked = 10_000 + 1 // with the deposit for opening the auction
+		const locked = 10_000 + 1 // Bob's locked funds, including the deposit for opening the auction
 		require.Equal(t, bob+locked-auction.Price+channel.Deposit-channel.Paid, p.balance(auction.Winner), "Bob pays no fine")
 		requireRecoveredFromLog(t, c)
 		stop()

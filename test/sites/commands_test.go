@@ -34,7 +34,7 @@ func TestCommandsOpenPayAndFreeze(t *testing.T) {
 	refuses(hub, "needs 1000000 tokens", "%s --backing 1000", open)
 	require.Contains(t, site.pay(exit.Usage, hub, 1), fmt.Sprint("has not opened chain ", site.chain))
 	refuses(hub, "pays the backing of 1000000", "%s", open)
-	hub.administer("%s", open)
+	hub.runAsAdministrators("%s", open)
 	refuses(hub, "already open at this hub, and cannot be opened twice", "%s", open)
 
 	require.Contains(t, site.pay(exit.Usage, hub, 0), "not a valid amount")
@@ -53,14 +53,14 @@ func TestCommandsOpenPayAndFreeze(t *testing.T) {
 	site.awaitBalance(alice, startBalance-250)
 	site.awaitBalance(bob, startBalance+40)
 	require.Regexp(t, `(?s)handedOver +250 .*\nreturned +7 .*unknownKey`, site.runAs("alice", exit.OK, "payments"))
-	requireConserved(hub, site)
+	requireMoneyConserved(hub, site)
 
-	hub.administer("freeze %d", site.chain)
+	hub.runAsAdministrators("freeze %d", site.chain)
 	refuses(hub, "restoring a backup", "%s", open)
 	require.Contains(t, site.pay(exit.Usage, hub, 1), "frozen")
 	refuses(hub, "has 999790 unclaimed", "payout %d --chain %d --to %d", siteSupply, site.chain, bob)
-	hub.administer("payout %d --chain %d --to %d", site.totalBalance(), site.chain, bob)
-	requireConserved(hub)
+	hub.runAsAdministrators("payout %d --chain %d --to %d", site.totalBalance(), site.chain, bob)
+	requireMoneyConserved(hub)
 }
 
 func TestPortalsRelayThroughFollowers(t *testing.T) {
@@ -101,7 +101,7 @@ func payBothWays(hub, site *ledger) {
 	hub.pay(exit.OK, site, 40)
 	hub.awaitBalance(bob, atHub+250)
 	site.awaitBalance(bob, atSite+40)
-	requireConserved(hub, site)
+	requireMoneyConserved(hub, site)
 }
 
 func TestRestoredLedgersJoinAgain(t *testing.T) {
@@ -120,8 +120,8 @@ func TestRestoredLedgersJoinAgain(t *testing.T) {
 		require.Contains(t, restored.run(exit.OK, "portal federation status --portal %s", restored.portal.URL()),
 			"frozen by a restore")
 		restored.pay(exit.Usage, other, 1)
-		other.administer("freeze %d", formerChain)
-		hub.administer("payout %d --chain %d --to %d", site.totalBalance(), backed, hub.account("administrator-0").Number)
+		other.runAsAdministrators("freeze %d", formerChain)
+		hub.runAsAdministrators("payout %d --chain %d --to %d", site.totalBalance(), backed, hub.account("administrator-0").Number)
 		payBothWays(hub, hub.openSite(site))
 	}
 }

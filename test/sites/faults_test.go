@@ -53,7 +53,7 @@ func (x *paymentLoad) send(ctx context.Context, sender *client.Account, from int
 		}
 		_, err := sender.Send(ctx, p)
 		if refusal := new(client.Problem); errors.As(err, &refusal) && market.Code(refusal.Code) == market.ErrLimit {
-			continue // too many are pending
+			continue // the ledger has too many pending payments, so try again
 		} else if err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func TestPaymentsEndOnceThroughOutagesCrashesAndReplacements(t *testing.T) {
 		require.NotContains(t, l.runAs("alice", exit.OK, "payments"), "pending")
 		require.Positive(t, l.status().Peers[0].Epoch)
 	}
-	requireConserved(hub, a, b)
+	requireMoneyConserved(hub, a, b)
 	t.Logf("%d payments ended", x.count.Load())
 }
 

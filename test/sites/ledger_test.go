@@ -30,13 +30,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if job := os.Getenv(payerVariable); job != "" {
+	if job := os.Getenv(payerEnvVar); job != "" {
 		panic(payUntilKilled(job))
 	}
 	testenv.Main(m)
 }
 
-// Accounts and money of a trial genesis.
+// Account numbers and token amounts of the test ledgers.
 const (
 	alice, bob   = 12, 13
 	startBalance = 50_000
@@ -168,8 +168,8 @@ func (l *ledger) runAs(party string, code int, format string, args ...any) strin
 		fmt.Sprintf(format, args...), l.portal.URL(), party)
 }
 
-// administer runs a "portal federation" command as each of two administrators.
-func (l *ledger) administer(format string, args ...any) {
+// runAsAdministrators runs a "portal federation" command as each of two administrators.
+func (l *ledger) runAsAdministrators(format string, args ...any) {
 	l.t.Helper()
 	require.Contains(l.t, l.runAs("administrator-0", exit.OK, format, args...), "more signatures are needed")
 	require.NotContains(l.t, l.runAs("administrator-2", exit.OK, format, args...), "more signatures are needed")
@@ -177,7 +177,7 @@ func (l *ledger) administer(format string, args ...any) {
 
 // join makes this ledger join a hub. It returns the command that the hub's administrators must then run.
 func (l *ledger) join(hub *ledger) (open string) {
-	l.administer("join %s --fingerprint %s", hub.portal.URL(), hub.status().Fingerprint)
+	l.runAsAdministrators("join %s --fingerprint %s", hub.portal.URL(), hub.status().Fingerprint)
 	identity, err := l.command(l.t.Context(), "portal federation export --portal %s", l.portal.URL()).Output()
 	require.NoError(l.t, err)
 	require.NoError(l.t, os.WriteFile(filepath.Join(hub.dir, "site.json"), identity, 0o600))
@@ -185,7 +185,7 @@ func (l *ledger) join(hub *ledger) (open string) {
 }
 
 func (l *ledger) openSite(site *ledger) *ledger {
-	l.administer("%s", site.join(l))
+	l.runAsAdministrators("%s", site.join(l))
 	return site
 }
 
@@ -246,8 +246,8 @@ func (l *ledger) totalBalance() uint64 {
 	return totals.Balances + totals.Stakes
 }
 
-// requireConserved checks that no money was created or lost in a federation. No payment may be in flight.
-func requireConserved(hub *ledger, sites ...*ledger) {
+// requireMoneyConserved checks that no money was created or lost in a federation. No payment may be in flight.
+func requireMoneyConserved(hub *ledger, sites ...*ledger) {
 	total := hub.totalBalance()
 	for _, site := range sites {
 		require.Equal(hub.t, site.totalBalance(), hub.status().Peer(site.chain).Backing)

@@ -65,11 +65,11 @@ func (s *shop) startDevice() {
 	})
 }
 
-// isLarge reports whether a call's response is streamed, and too large to be stored for a retry.
-func isLarge(call int) bool { return call%5 == 4 }
+// hasLargeResponse reports whether a call's response is streamed, and too large to be stored for a retry.
+func hasLargeResponse(call int) bool { return call%5 == 4 }
 
 func responseTo(call int) []byte {
-	if isLarge(call) {
+	if hasLargeResponse(call) {
 		return bytes.Repeat(fmt.Appendf(nil, "%10d", call), 8000)
 	}
 	return fmt.Append(nil, call)

@@ -23,9 +23,9 @@ import (
 	"github.com/edgebft/edgebft/portal/payer"
 )
 
-// payerVariable is the environment variable that makes the test binary act as a payer. Its value holds the portal's
+// payerEnvVar is the environment variable that makes the test binary act as a payer. Its value holds the portal's
 // URL, the device and the number of the first call.
-const payerVariable = "EDGEBFT_TEST_PAYER"
+const payerEnvVar = "EDGEBFT_TEST_PAYER"
 
 // payUntilKilled buys consecutive calls and prints the HTTP status of each. It retries a call until it gets a response.
 func payUntilKilled(job string) error {
@@ -54,7 +54,7 @@ func (s *shop) startPayer(statuses *[]int) (kill func()) {
 	program, err := os.Executable()
 	require.NoError(s.t, err)
 	cmd, out := exec.CommandContext(s.t.Context(), program), new(bytes.Buffer)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %s %d", payerVariable, s.portal.URL(), s.device, len(*statuses)))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %s %d", payerEnvVar, s.portal.URL(), s.device, len(*statuses)))
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, out, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	require.NoError(s.t, cmd.Start())
@@ -67,9 +67,9 @@ func (s *shop) startPayer(statuses *[]int) (kill func()) {
 	}
 }
 
-// awaitRandomPoint waits for the start of one of the next six calls, and then for a random time of up to 3 ms. It uses
-// nanosleep, because a Go timer would be too coarse.
-func (s *shop) awaitRandomPoint(random *rand.Rand) {
+// awaitRandomCrashPoint waits for the start of one of the next six calls, and then for a random time of up to 3 ms. It
+// uses nanosleep, because a Go timer would be too coarse.
+func (s *shop) awaitRandomCrashPoint(random *rand.Rand) {
 	for range 1 + random.IntN(6) {
 		select {
 		case <-s.callStarted:
@@ -86,7 +86,7 @@ func (s *shop) runCrashRounds(random *rand.Rand, rounds int) (statuses []int, pa
 	for range rounds {
 		victims := 1 + random.IntN(3)
 		hitsPayer, hitsDevice := victims&1 != 0, victims&2 != 0
-		if s.awaitRandomPoint(random); hitsDevice {
+		if s.awaitRandomCrashPoint(random); hitsDevice {
 			s.killDevice()
 		}
 		if hitsPayer {
@@ -97,11 +97,11 @@ func (s *shop) runCrashRounds(random *rand.Rand, rounds int) (statuses []int, pa
 			s.killDevice, deviceKills = s.start("%s", s.sellCommand), deviceKills+1
 		}
 	}
-	s.awaitRandomPoint(random)
+	s.awaitRandomCrashPoint(random)
 	killPayer()
 	status, err := buy(s.payer, s.device, len(statuses))
 	require.NoError(s.t, err)
-	s.mustBuy(len(statuses) + 1) // confirms the interrupted call
+	s.mustBuy(len(statuses) + 1) // one more call makes the payer record the cost of the interrupted call
 	return append(statuses, status, http.StatusOK), payerKills + 1, deviceKills
 }
 
@@ -113,7 +113,7 @@ func TestPaidCallsSurviveKills(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			s := newShop(t, "pbft", 50*callPrice) // some kills interrupt a refill
+			s := newShop(t, "pbft", 50*callPrice) // a small deposit, so that some kills interrupt a refill of the channel
 			statuses, payerKills, deviceKills := s.runCrashRounds(rand.New(rand.NewPCG(seed, 0)), rounds)
 			charged := s.settle()
 			var unknown, unpaid, undelivered int
@@ -123,7 +123,7 @@ func TestPaidCallsSurviveKills(t *testing.T) {
 					unknown++
 					require.True(t, executed <= 1 && !charged[call], "call %d, %d executions", call, executed)
 				} else {
-					require.True(t, executed == 1 && (status == http.StatusOK || status == http.StatusGone && isLarge(call)),
+					require.True(t, executed == 1 && (status == http.StatusOK || status == http.StatusGone && hasLargeResponse(call)),
 						"call %d, %d executions, status %d", call, executed, status)
 				}
 				if executed == 1 && !charged[call] {

@@ -56,7 +56,7 @@ func TestSettlementTime(t *testing.T) {
 	measureSettlement(ctx, group, a, b, times[:paymentsPerSite])
 	measureSettlement(ctx, group, b, a, times[paymentsPerSite:])
 	require.NoError(t, group.Wait())
-	requireConserved(hub, a, b)
+	requireMoneyConserved(hub, a, b)
 	slices.Sort(times)
 
 	var result struct {

@@ -24,8 +24,8 @@ import (
 // epochApp is a paddedApp whose state depends on the epoch in which it executes each operation.
 type epochApp struct {
 	paddedApp
-	epoch    uint64
-	restores *int
+	epoch        uint64
+	restoreCount *int
 }
 
 func (a *epochApp) Apply(op []byte, verify protocols.Verify) []byte {
@@ -33,7 +33,7 @@ func (a *epochApp) Apply(op []byte, verify protocols.Verify) []byte {
 }
 
 func (a *epochApp) Restore(r io.Reader) error {
-	*a.restores++
+	*a.restoreCount++
 	return a.paddedApp.Restore(r)
 }
 
@@ -41,11 +41,11 @@ func (a *epochApp) Restore(r io.Reader) error {
 // the operator's client.
 type reconfiguringWorld struct {
 	*cluster.World
-	events   cluster.Events
-	restores int
-	plans    []epoch.Plan
-	verdicts []error
-	env      protocols.LoadEnv
+	events       cluster.Events
+	restoreCount int
+	plans        []epoch.Plan
+	verdicts     []error
+	env          protocols.LoadEnv
 }
 
 func (w *reconfiguringWorld) Start(env protocols.LoadEnv, _ int) {
@@ -73,7 +73,7 @@ func startReconfiguringWorld(t *testing.T, protocol string, join bool, wrappers 
 	})
 	require.NoError(t, err)
 	w := &reconfiguringWorld{plans: []epoch.Plan{{F: -1, Version: epoch.MaxVersion()}, {F: -1}}}
-	if fixed.FaultModel != protocols.Crash { // changing the block length converts the state
+	if fixed.FaultModel != protocols.Crash { // also change the block length, which makes the replicas convert their state
 		w.plans[1].Settings = []epoch.Setting{{Name: "block", Value: 16}}
 	}
 	if join {
@@ -85,7 +85,7 @@ func startReconfiguringWorld(t *testing.T, protocol string, join bool, wrappers 
 	w.World = cluster.New(t, cluster.Setup{
 		Entry: *entry, N: n + 1, Clients: 1, PerClient: 1500, Options: map[string]int64{"checkpoint": 8},
 		App: func() protocols.Application {
-			return &epochApp{paddedApp: paddedApp{Application: micro.New(micro.Config{ReplyBytes: 8})}, restores: &w.restores}
+			return &epochApp{paddedApp: paddedApp{Application: micro.New(micro.Config{ReplyBytes: 8})}, restoreCount: &w.restoreCount}
 		},
 		Replica: func(c *protocols.Config) []protocols.Node {
 			lanes := entry.NewReplica(c)
@@ -94,7 +94,8 @@ func startReconfiguringWorld(t *testing.T, protocol string, join bool, wrappers 
 			}
 			return lanes
 		},
-		Config: func(c *netsim.Config) { // the default checker's history has neither the operator nor the epochs
+		// Replace the default checker, whose history does not cover the operator's requests or the epochs.
+		Config: func(c *netsim.Config) {
 			c.Observers[0] = observe.New(observe.Config{N: n + 1, Finality: entry.Finality, Restarts: true})
 			c.Profile, c.Observers = slowSnapshotProfile(4), append(c.Observers, &w.events)
 		},
@@ -127,7 +128,7 @@ func (w *reconfiguringWorld) finish(t *testing.T) {
 	}
 }
 
-func forEachReconfigurable(t *testing.T, test func(t *testing.T, protocol string)) {
+func forEachReconfigurableProtocol(t *testing.T, test func(t *testing.T, protocol string)) {
 	for _, name := range append([]string{"pbft", "etcd-raft"}, coreProtocols...) {
 		t.Run(name, func(t *testing.T) {
 			if name != "chain" {
@@ -139,11 +140,12 @@ func forEachReconfigurable(t *testing.T, test func(t *testing.T, protocol string
 }
 
 func TestReconfigurationNeitherWaitsForASnapshotNorRestoresOne(t *testing.T) {
-	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+	forEachReconfigurableProtocol(t, func(t *testing.T, protocol string) {
 		w := startReconfiguringWorld(t, protocol, false)
 		w.finish(t)
-		require.Zero(t, w.restores)
-		for _, x := range w.Samples[1:] { // in simulated time, which counts only the bytes of snapshots and the hops
+		require.Zero(t, w.restoreCount)
+		// The latencies are in simulated time, in which only snapshots and message delays take time.
+		for _, x := range w.Samples[1:] {
 			require.Less(t, x.Finished.Sub(x.Sent), snapshotTime*3/4)
 		}
 	})
@@ -184,12 +186,12 @@ func (s countedState) Release() {
 }
 
 func TestReconfigurationReleasesItsStates(t *testing.T) {
-	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+	forEachReconfigurableProtocol(t, func(t *testing.T, protocol string) {
 		w := startReconfiguringWorld(t, protocol, false,
 			func(n protocols.Node) protocols.Node { return &stateCounter{Node: n} })
 		w.finish(t)
 		served := 0
-		if protocol == "etcd-raft" { // it offers its logged state to peers
+		if protocol == "etcd-raft" { // etcd-raft keeps its last logged snapshot open, to serve it to peers
 			served = 1
 		}
 		for _, id := range protocols.Replicas(w.N - 1) {
@@ -199,7 +201,7 @@ func TestReconfigurationReleasesItsStates(t *testing.T) {
 }
 
 func TestNewMemberGetsALargeState(t *testing.T) {
-	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+	forEachReconfigurableProtocol(t, func(t *testing.T, protocol string) {
 		w := startReconfiguringWorld(t, protocol, true)
 		w.finish(t)
 		joined := w.Nodes[protocols.NodeID(w.N-1)][0].(*epoch.Replica)
@@ -208,7 +210,7 @@ func TestNewMemberGetsALargeState(t *testing.T) {
 }
 
 func TestAllReplicasCrashDuringReconfiguration(t *testing.T) {
-	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+	forEachReconfigurableProtocol(t, func(t *testing.T, protocol string) {
 		w := startReconfiguringWorld(t, protocol, false)
 		w.finish(t)
 		var ends []time.Duration

@@ -62,8 +62,8 @@ func slowSnapshotProfile(cores int) *profile.Profile {
 }
 
 type setup struct {
-	cores, requests int
-	blocking, wire  bool
+	cores, requests                 int
+	blockingSnapshots, wireEncoding bool
 }
 
 func forEachProtocol(t *testing.T, test func(*testing.T, func(setup) (*cluster.World, *cluster.Events))) {
@@ -80,10 +80,10 @@ func forEachProtocol(t *testing.T, test func(*testing.T, func(setup) (*cluster.W
 					Entry: *entry, Clients: 1, PerClient: s.requests,
 					Options: map[string]int64{"checkpoint": 8, "snapshot_every": 64},
 					App: func() protocols.Application {
-						return paddedApp{micro.New(micro.Config{ReplyBytes: 8}), s.blocking}
+						return paddedApp{micro.New(micro.Config{ReplyBytes: 8}), s.blockingSnapshots}
 					},
 					Config: func(c *netsim.Config) {
-						c.Profile, c.Wire, c.Observers = slowSnapshotProfile(s.cores), s.wire, append(c.Observers, events)
+						c.Profile, c.Wire, c.Observers = slowSnapshotProfile(s.cores), s.wireEncoding, append(c.Observers, events)
 					},
 				}), events
 			})
@@ -93,14 +93,14 @@ func forEachProtocol(t *testing.T, test func(*testing.T, func(setup) (*cluster.W
 
 func TestSnapshotsCostCPUButDelayNoRequest(t *testing.T) {
 	forEachProtocol(t, func(t *testing.T, start func(setup) (*cluster.World, *cluster.Events)) {
-		for _, s := range []setup{{cores: 4, requests: 800}, {cores: 1, requests: 800}, {cores: 4, requests: 200, blocking: true}} {
+		for _, s := range []setup{{cores: 4, requests: 800}, {cores: 1, requests: 800}, {cores: 4, requests: 200, blockingSnapshots: true}} {
 			w, _ := start(s)
 			w.Finish(t, time.Minute)
 			var slowest time.Duration
 			for _, x := range w.Samples[1:] { // the first request may wait for an election
 				slowest = max(slowest, x.Finished.Sub(x.Sent))
 			}
-			require.Equal(t, s.blocking, slowest > snapshotTime/4, "%+v: the slowest request takes %v", s, slowest)
+			require.Equal(t, s.blockingSnapshots, slowest > snapshotTime/4, "%+v: the slowest request takes %v", s, slowest)
 			stats := w.Sim.Stats().Nodes[0]
 			logged := stats.LogBytes / uint64(len(padding))
 			require.Positive(t, logged, "%+v", s)
@@ -113,7 +113,7 @@ func TestSnapshotsCostCPUButDelayNoRequest(t *testing.T) {
 func TestAllReplicasCrashDuringSnapshots(t *testing.T) {
 	forEachProtocol(t, func(t *testing.T, start func(setup) (*cluster.World, *cluster.Events)) {
 		for seed := range uint64(2) {
-			w, events := start(setup{cores: 4, requests: 1600, wire: seed == 1})
+			w, events := start(setup{cores: 4, requests: 1600, wireEncoding: seed == 1})
 			rng, all := rand.New(rand.NewPCG(seed, 0)), protocols.Replicas(w.N)
 			for next := 100; next < 1500; next += 100 + rng.IntN(400) {
 				require.True(t, w.Answered(t, time.Minute, next))
