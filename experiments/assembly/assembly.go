@@ -209,7 +209,9 @@ func (a *Assembly) Equip(app func() protocols.Application, agents []workloads.Ag
 // buildAdversaries creates the scenario's adversaries and twins.
 func (a *Assembly) buildAdversaries() error {
 	roles, err := a.parts.attacks.Roles(a.Scenario, func(replica protocols.NodeID) (ids []protocols.NodeID) {
-		if a.opt.Apart && a.Scenario.Gossip.Tiered() { // a source agent signs with its replica's key
+		// Even on a separate machine, the agent that passes blocks to the relays is Byzantine if its replica is, because
+		// both sign with the same key.
+		if a.opt.Apart && a.Scenario.Gossip.Tiered() {
 			return byzantine.Colocated(a.Scenario, replica)
 		}
 		if a.opt.Apart {
@@ -271,7 +273,7 @@ func (a *Assembly) Anarchy() (*observe.Anarchy, error) {
 	})
 }
 
-// Crew holds the parts that the caller adds to the system.
+// Crew holds the parts of a simulation that the caller supplies, such as the loads and the observers.
 type Crew struct {
 	// Checker audits the applications of the replicas.
 	Checker *observe.Checker
@@ -411,8 +413,8 @@ func (a *Assembly) addReplicas(checker *observe.Checker) error {
 			c.NewApplication = followers.KeepCoalescing(c.NewApplication)
 		}
 		for _, g := range a.agents {
-			// A simulated ledger keeps its initial set of clock agents. An agent must therefore outlive a replica that will
-			// be removed, and is not attached to such a replica.
+			// Do not attach an agent to a replica that a reconfiguration will remove. A simulated ledger keeps its initial
+			// set of clock agents, so the agent must keep running after its replica has left.
 			if g.Beside == c.Self && !a.removesReplica(c.Self) {
 				g.Attach(&c)
 			}

@@ -100,7 +100,9 @@ const (
 // airtime returns the time that a channel needs for a number of transmissions with a total size.
 func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 	micros := transmissions*(channelAccessTime+time.Duration(c.Preamble)).Microseconds() + bytes*8000/(c.Rate/1000)
-	if c.Plain { // callers count a hop for each end, but a packet crosses a plain channel once
+	// Halve the time. Callers count one transmission for the sender and one for the receiver, but a packet crosses a
+	// channel marked Plain only once.
+	if c.Plain {
 		micros = bytes * 4000 / (c.Rate / 1000)
 	}
 	return time.Duration(min(micros, time.Hour.Microseconds())*1_000_000/(1_000_000-c.NeighboursPPM)) * time.Microsecond
@@ -122,7 +124,9 @@ func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (repl
 		transmissions, batches := min(requests, requestHops)+batchHops, batchHops*max(size, batchBytes)
 		backlog := min(requests, math.MaxInt64>>16/(size+packetOverhead)) * (size + packetOverhead)
 		client = max(client, airtime(c, transmissions, backlog+batches))
-		if replicas > 0 { // replicas wait only for the requests that fit into the access point, over two hops
+		// A replica's message waits only behind the requests that fit into the access point's queue. Those requests cross
+		// the channel twice.
+		if replicas > 0 {
 			replica = max(replica, airtime(c, transmissions, min(backlog, 2*c.Queue)+batches))
 		}
 	}
@@ -152,7 +156,8 @@ func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, inter
 	for i := range t.Channels {
 		replicas := int64(countStations(t, i, t.Replicas, s.N))
 		radios := int64(countStations(t, i, clientPlaces(s, t), s.ClientHosts))
-		hops := int64(s.N) * (2*replicas + radios) // one vote between all replicas, and their replies
+		// Count the channel crossings for one all-to-all round of votes and for the replies to the clients.
+		hops := int64(s.N) * (2*replicas + radios)
 		latency = max(latency, airtime(&t.Channels[i], hops, hops*packetOverhead))
 		interval = max(interval, airtime(&t.Channels[i], 0, 2*replicas*signedTransactionBytes+radios*signedTransactionBytes/int64(s.ClientHosts)))
 	}

@@ -28,9 +28,11 @@ func estimatePerformance(
 	if s.Gateways != nil {
 		clients = t.Gateways
 	}
-	const slowPPM = 900_000 // a phase waits for the slower of its messages
+	// Use the 90th percentile of the delay, because a protocol phase has to wait for its slower messages.
+	const slowPPM = 900_000
 	_, between := delayRange(t, replicas, replicas, slowPPM)
-	// Chain passes messages from each replica to the next; its backup protocol still needs three phases
+	// In Chain, each phase is one hop to the next replica, so use the mean hop delay. The total must still cover the
+	// three phases of Chain's backup protocol.
 	if phases > 3 && s.SiteKey() != "" {
 		between = max(meanHopDelay(t, s.N, slowPPM), 3*between/time.Duration(phases))
 	}

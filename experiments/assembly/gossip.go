@@ -116,7 +116,8 @@ func (a *Assembly) setUpRelaysAndLeaves(app func() protocols.Application) {
 		c.Founding, c.Links = t.foundingRecord, func() []epoch.Link { return t.epochChain }
 	}
 	a.Gossip.Followers, a.Gossip.Sources = followers.New(c), nil
-	if a.reconfig == nil { // otherwise each epoch has its own readers
+	// Set the nodes that may read blocks only if the membership is fixed. With reconfigurations, they are set per epoch.
+	if a.reconfig == nil {
 		a.Config.Readers = a.Gossip.Followers.Readers(nil)
 	}
 }

@@ -46,8 +46,8 @@ func NewParts(c *scenario.Catalog) *Parts {
 	}
 }
 
-// loadCached returns m[name], and calls load on first use. Files are never cached, because a name identifies only
-// embedded content.
+// loadCached returns m[name], and calls load to fill that entry on first use. If a file is given, the cache is
+// bypassed, because only embedded content is uniquely identified by its name.
 func loadCached[T any](m map[string]*T, name string, file *scenario.File, load func(string, *scenario.File) (*T, error)) (*T, error) {
 	if x := m[name]; x != nil && file == nil {
 		return x, nil
@@ -75,7 +75,7 @@ func (p *Parts) cachedProtocolParts(s *scenario.Scenario) (*protocolParts, error
 	if t := p.protocols[key]; t != nil {
 		return t, nil
 	}
-	e := s.Entry() // the catalog does not know compositions
+	e := s.Entry() // composed protocols are not in the catalog
 	if !key.isComposed {
 		var err error
 		if e, err = p.catalog.Registry.Lookup(s.Protocol); err != nil {

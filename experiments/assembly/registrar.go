@@ -32,22 +32,22 @@ func newChurnRegistrar(r *pag.Registrar, s *scenario.Scenario) protocols.Node {
 	return o
 }
 
-// timerLeave is the timer kind that starts a leave fault. Its argument is an index into churnRegistrar.leaveFaults. The
-// wrapped registrar's timers have kind 0.
-const timerLeave = 1
+// leaveTimerKind is the timer kind that starts a leave fault. Its argument is an index into churnRegistrar.leaveFaults.
+// The wrapped registrar's timers have kind 0.
+const leaveTimerKind = 1
 
 // Start implements protocols.Node.
 func (o *churnRegistrar) Start(env protocols.Env, boot protocols.Boot) {
 	o.env = env
 	o.Registrar.Start(env, boot)
 	for i, f := range o.leaveFaults {
-		env.SetTimer(f.At.Std(), timerLeave, uint64(i))
+		env.SetTimer(f.At.Std(), leaveTimerKind, uint64(i))
 	}
 }
 
 // Timeout implements protocols.Node.
 func (o *churnRegistrar) Timeout(t protocols.Timer) {
-	if t.Kind != timerLeave {
+	if t.Kind != leaveTimerKind {
 		o.Registrar.Timeout(t)
 		return
 	}
@@ -58,14 +58,14 @@ func (o *churnRegistrar) Timeout(t protocols.Timer) {
 
 // Receive implements protocols.Node.
 func (o *churnRegistrar) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if _, ok := m.(*pag.Join); ok && o.isAway(e.From) {
+	if _, ok := m.(*pag.Join); ok && o.hasActiveLeaveFault(e.From) {
 		return
 	}
 	o.Registrar.Receive(e, m, v)
 }
 
-// isAway reports whether a leave fault is currently active for a member.
-func (o *churnRegistrar) isAway(id protocols.NodeID) bool {
+// hasActiveLeaveFault reports whether a leave fault is currently active for a member.
+func (o *churnRegistrar) hasActiveLeaveFault(id protocols.NodeID) bool {
 	now := o.env.Now()
 	return slices.ContainsFunc(o.leaveFaults, func(f *scenario.Fault) bool {
 		at := protocols.Time(f.At)

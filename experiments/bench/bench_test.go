@@ -130,7 +130,7 @@ func TestRunWithViolationIsRecorded(t *testing.T) {
 		return valueOf(&result.Outcome{Result: r}, "committed")
 	}
 	b := testBench(t, 1)
-	r, err := b.Run(context.Background(), []Contest{{Name: "forks", A: Side{"PBFT", smallRequests + "protocol=pbft", forked}}})
+	r, err := b.Run(context.Background(), []Contest{{Name: "forks", A: Side{"PBFT", smallRequestSettings + "protocol=pbft", forked}}})
 	require.NoError(t, err)
 	require.Equal(t, exit.Safety, exit.Code(r.Failure()))
 	cells, err := filepath.Glob(filepath.Join(b.Results, Name, "cells", "*"))
@@ -150,7 +150,7 @@ func TestProfile(t *testing.T) {
 	}
 	b := testBench(t, 1)
 	b.Profile = true
-	r, err := b.Run(context.Background(), []Contest{{Name: "simulator", A: Side{"PBFT", smallRequests + "protocol=pbft clients=64 window.measure=200ms", measureSim("throughput")}}})
+	r, err := b.Run(context.Background(), []Contest{{Name: "simulator", A: Side{"PBFT", smallRequestSettings + "protocol=pbft clients=64 window.measure=200ms", measureSim("throughput")}}})
 	require.NoError(t, err)
 	require.NoError(t, r.Failure())
 	require.Len(t, r.Contests[0].A.Values, 1)
@@ -167,7 +167,7 @@ func TestBenchmarkOnRealProcesses(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	b := testBench(t, 1)
-	few := smallRequests + "mode=local fsync=off clients=4 "
+	few := smallRequestSettings + "mode=local fsync=off clients=4 "
 	r, err := b.Run(context.Background(), []Contest{{
 		Name: "short", Unit: unitOpsPerSecond,
 		A: Side{"PBFT", few + "protocol=pbft", measureReal("throughput")},

@@ -41,7 +41,7 @@ type Side struct {
 // scenario.
 type Measure func(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error)
 
-// Value is a measurement.
+// Value is the result of measuring one configuration of a benchmark once.
 type Value struct {
 	Value float64 // NaN if the run lacks the metric
 	// CPU is the CPU time per operation in ms, excluding the clients, or NaN if unknown.

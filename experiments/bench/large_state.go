@@ -15,8 +15,8 @@ import (
 const (
 	// maxSlowestOverMedian is the target for the latency of the slowest request, as a multiple of the median.
 	maxSlowestOverMedian = 5
-	// firstSnapshotRequests is the number of requests after which a replica takes its first snapshot.
-	firstSnapshotRequests = 16_384
+	// requestsUntilFirstSnapshot is the number of requests after which a replica takes its first snapshot.
+	requestsUntilFirstSnapshot = 16_384
 )
 
 // syncedProtocols lists the protocols that the large-state and release benchmarks measure, with logs synced to disk.
@@ -25,10 +25,10 @@ var syncedProtocols = []string{"chain", "rbft", "xpaxos"}
 // largeStateBenchmarks compare an initial state of a million keys or devices with one of 10,000.
 func largeStateBenchmarks() (list []Contest) {
 	// The warm-up must end before the first snapshot.
-	const common = syncedLog + "mode=local clients=512 checks.linearizability=false window.warmup=300ms protocol="
+	const common = syncedLogSettings + "mode=local clients=512 checks.linearizability=false window.warmup=300ms protocol="
 	for _, w := range []struct {
 		name, unit, set string
-		baseSize        int // state entries in addition to the number that is appended to the field set
+		baseSize        int // entries that the state has in addition to the configured keys or idle devices
 	}{
 		{"keys", unitOpsPerSecond, " workload.app=store-puts workload.keys=", 0},
 		{"devices", "tx/s", " workload.app=registrations workload.keys=1000 workload.options.idle_devices=", 1000},
@@ -59,17 +59,17 @@ type Pauses struct {
 	Verdict Verdict `json:"verdict"`
 }
 
-// addPauses reports the pauses in the runs of one side.
-func (r *Row) addPauses(h *Half, runs []*result.Result) {
+// addPauseStats reports the pauses in the runs of one side.
+func (r *Row) addPauseStats(h *Half, runs []*result.Result) {
 	h.Pauses = new(Pauses)
 	var ratios []float64
 	for _, run := range runs {
 		ratios = append(ratios, float64(run.LatencyMS.Max)/float64(max(run.LatencyMS.P50, 1)))
 		h.Pauses.ViewChanges += run.ViewChanges
 		h.Pauses.Aborts += run.InstanceChanges
-		if run.Committed < 2*firstSnapshotRequests {
+		if run.Committed < 2*requestsUntilFirstSnapshot {
 			r.Invalid = fmt.Sprintf("%s: %d requests were measured, but %d are needed to include a snapshot; raise --duration",
-				h.Name, run.Committed, 2*firstSnapshotRequests)
+				h.Name, run.Committed, 2*requestsUntilFirstSnapshot)
 		}
 	}
 	slowest, summary := medianWithInterval(ratios)

@@ -18,9 +18,9 @@ func TestPausesAreComparedWithTheirTarget(t *testing.T) {
 		`large +6\b.* 0 +0 +missed`:  func(r *result.Result) { r.LatencyMS.Max = 60 },
 		`large +4\b.* 6 +0 +missed`:  func(r *result.Result) { r.ViewChanges = 1 },
 		`large +4\b.* 0 +6 +missed`:  func(r *result.Result) { r.InstanceChanges = 1 },
-		`include a snapshot`:         func(r *result.Result) { r.Committed = firstSnapshotRequests },
+		`include a snapshot`:         func(r *result.Result) { r.Committed = requestsUntilFirstSnapshot },
 	} {
-		r := &result.Result{Committed: 2 * firstSnapshotRequests, LatencyMS: result.Latency{P50: 10, Max: 40}}
+		r := &result.Result{Committed: 2 * requestsUntilFirstSnapshot, LatencyMS: result.Latency{P50: 10, Max: 40}}
 		change(r)
 		var m measurements
 		for range stats.MinRuns {

@@ -29,7 +29,7 @@ const (
 	portalAccounts = 256
 	// A site has siteDevices accounts, and each concentrator posts for devicesPerConcentrator of them.
 	siteDevices, devicesPerConcentrator = 1024, 16
-	firstSender                         = 10_000 // above the accounts of "portal genesis new"
+	firstSenderAccount                  = 10_000 // above the accounts of "portal genesis new"
 	senderBalance                       = 1_000_000_000
 )
 
@@ -41,14 +41,14 @@ var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
 func portalBenchmarks() (list []Contest) {
 	for _, protocol := range portalProtocols {
 		add := func(name string, devices int, target float64, baseline, set string) {
-			common := fmt.Sprintf(syncedLog+"mode=local workload.app=market checks.linearizability=false "+
+			common := fmt.Sprintf(syncedLogSettings+"mode=local workload.app=market checks.linearizability=false "+
 				"protocol=%s clients=%d ", protocol, devices)
 			portal := fmt.Sprint("gateways.mode=portal client_hosts=", devices/devicesPerConcentrator)
 			if set != "" {
 				set = portal + " " + set
 			}
 			list = append(list, Contest{
-				Name: name + protocol, Unit: "tx/s", Aim: Aim{Least: target}, Window: releaseWindow,
+				Name: name + protocol, Unit: "tx/s", Aim: Aim{Least: target}, Window: releaseBenchmarkWindow,
 				Doc: fmt.Sprintf("marketplace goodput of %s with %d devices, through a portal versus %s; runs only if named",
 					protocol, devices, baseline),
 				A: Side{"portal", common + portal, measureReal("goodput")},
@@ -114,7 +114,7 @@ func addSenders(path string, accounts int) ([]*market.Wallet, error) {
 		return nil, err
 	}
 	var wallets []*market.Wallet
-	for id := int64(firstSender); id < firstSender+int64(accounts); id++ {
+	for id := int64(firstSenderAccount); id < firstSenderAccount+int64(accounts); id++ {
 		seed, err := founders.NewSeed()
 		if err != nil {
 			return nil, err

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// releaseWindow is long enough to include snapshots.
-	releaseWindow = 10 * time.Second
+	// releaseBenchmarkWindow is long enough to include snapshots.
+	releaseBenchmarkWindow = 10 * time.Second
 	// stopTimeout is the time that an interrupted command has to stop its replicas and remove their files.
 	stopTimeout = 30 * time.Second
 )
@@ -56,14 +56,14 @@ func newBaselineBenchmark(name, doc string, target float64, measure programMeasu
 			if err != nil {
 				return nil, err
 			}
-			return measure(ctx, program{path, b.Dir}, max(b.Duration, releaseWindow))
+			return measure(ctx, program{path, b.Dir}, max(b.Duration, releaseBenchmarkWindow))
 		}}
 	}
 	return Contest{
 		Name: name, Doc: doc + " versus the release in --baseline; runs only if named", Unit: "tx/s",
 		A:   side("current", func(*Bench) (string, error) { return os.Executable() }),
 		B:   side("baseline", (*Bench).baselinePath),
-		Aim: Aim{Least: target}, Window: releaseWindow, needsBaseline: true,
+		Aim: Aim{Least: target}, Window: releaseBenchmarkWindow, needsBaseline: true,
 	}
 }
 

@@ -62,10 +62,10 @@ type Row struct {
 	// Error is set if the benchmark failed.
 	Error string `json:"error,omitempty"`
 
-	exitCode int // exit code that belongs to Error
+	exitCode int // the command's exit code if Error is set
 }
 
-// Half is the result of one side.
+// Half is the result of one of the two configurations that a benchmark compares.
 type Half struct {
 	Name string `json:"name"`
 	Middle
@@ -116,7 +116,7 @@ func newRow(c *Contest, m []measurements) *Row {
 			row.Invalid = side.Name + ": " + m[i].invalidReason
 		}
 		if c.reportPauses {
-			row.addPauses(h, m[i].results)
+			row.addPauseStats(h, m[i].results)
 		}
 		if i == 0 {
 			row.A = h
@@ -192,15 +192,16 @@ func (r *Report) Write(w io.Writer) error {
 		note("other processes used up to %d %% of the machine: measure again when it is idle", others/10)
 	}
 	note("%d pairs of %s; medians, with 95 %% intervals from %d pairs on; %s, %d cores, %s, revision %s, %s",
-		r.Pairs, r.formatWindows(), stats.MinRuns, r.Host.CPU, r.Host.Cores, r.Build.Go, r.Revision, r.Date)
+		r.Pairs, r.formatWindowDurations(), stats.MinRuns, r.Host.CPU, r.Host.Cores, r.Build.Go, r.Revision, r.Date)
 	if _, err := fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n")); err != nil {
 		return err
 	}
 	return r.writeProfiles(w)
 }
 
-// formatWindows formats the duration of one measurement. It returns a range if the benchmarks used different durations.
-func (r *Report) formatWindows() string {
+// formatWindowDurations formats the duration of one measurement. It returns a range if the benchmarks used different
+// durations.
+func (r *Report) formatWindowDurations() string {
 	var seconds []float64
 	for i := range r.Contests {
 		if s := r.Contests[i].WindowS; s > 0 {

@@ -80,7 +80,8 @@ func simulatorCPU(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, 
 	if err != nil {
 		return nil, err
 	}
-	v.Value, v.CPU = time.Duration(to-from).Seconds()/v.Value, math.NaN() // the value is CPU time itself
+	// v.CPU is set to unknown, because the measured value is already the CPU time.
+	v.Value, v.CPU = time.Duration(to-from).Seconds()/v.Value, math.NaN()
 	return v, nil
 }
 
@@ -145,7 +146,7 @@ func measureSignatures(signs int, checks float64) Measure {
 func measureEcho(servers int) Measure {
 	const (
 		size             = 128
-		typicalRoundTrip = 400 * time.Microsecond // used to estimate how many rounds fit into the window
+		typicalRoundTrip = 400 * time.Microsecond // used to estimate how many round trips fit into the window
 	)
 	return func(_ context.Context, b *Bench, _ *scenario.Scenario) (v *Value, err error) {
 		list, stop, err := floor.StartOwn(slices.Repeat([]int{floor.Anywhere}, servers)...)

@@ -17,11 +17,11 @@ import (
 
 // Check is a requirement with the measured value of a protocol.
 type Check struct {
-	// What describes the requirement. Unit is the unit of Asked and Got.
+	// The field What describes the requirement. Unit is the unit of the fields Asked and Got.
 	What, Unit string
 	// Asked is the required limit, and Got is the measured value. Got is NaN if no request was answered.
 	Asked, Got float64
-	// Least is set if Asked is a lower bound.
+	// Least is set if the field Asked is a lower bound rather than an upper bound.
 	Least bool
 }
 
@@ -48,7 +48,7 @@ type Measured struct {
 	Pause     float64 // ms, the longest outage of the run in which the leader crashes
 	Cost      float64 // US dollars for a million transactions
 	Energy    float64 // J per transaction
-	CPU       float64 // ms per transaction, of all replicas
+	CPU       float64 // total CPU time of all replicas per transaction, in ms
 	// Stuck is set if the load was no longer served after the leader crashed.
 	Stuck  bool
 	Checks []Check
@@ -110,7 +110,7 @@ type Advice struct {
 	// Best is the recommended protocol, or nil if no protocol fits. Why explains the recommendation.
 	Best *Measured
 	Why  string
-	// All are the measured protocols, the best first.
+	// All lists the measured protocols, starting with the best.
 	All []*Measured
 	// Change is set if no protocol fits. It describes the smallest relaxation of the requirements that lets a protocol
 	// fit.
@@ -192,7 +192,9 @@ func (m *Measured) suggestRelaxation() string {
 	for i := range m.Checks {
 		c := &m.Checks[i]
 		switch {
-		case c.Margin() >= 0, c.Least && c.Got == 0: // if no load meets the latency limit, the latency check reports it
+		// Skip requirements that are met. Also skip a peak load of 0: no load met the latency limit, and the latency
+		// requirement reports that.
+		case c.Margin() >= 0, c.Least && c.Got == 0:
 		case math.IsNaN(c.Got) || math.IsInf(c.Got, 0):
 			return ""
 		case c.Least:
@@ -229,8 +231,8 @@ func evaluateCandidate(n *Need, c Candidate, groups []*stats.Group) (*Measured, 
 		}
 	}
 	if n.Devices > 0 {
-		m.checkSite(n, groups)
-	} else if err := m.checkRate(n, groups); err != nil {
+		m.checkSiteRequirements(n, groups)
+	} else if err := m.checkRateRequirements(n, groups); err != nil {
 		return nil, err
 	}
 	switch {
@@ -246,9 +248,9 @@ func evaluateCandidate(n *Need, c Candidate, groups []*stats.Group) (*Measured, 
 	return m, nil
 }
 
-// checkRate fills in m.Checks with the requirements on latency, on the highest sustained load, and on recovery from a
-// crash.
-func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
+// checkRateRequirements fills in m.Checks with the requirements on latency, on the highest sustained load, and on
+// recovery from a crash.
+func (m *Measured) checkRateRequirements(n *Need, groups []*stats.Group) error {
 	crashed := groupsOf(groups, "crash", m.Name)
 	m.Stuck = len(crashed) == 0 || slices.ContainsFunc(crashed, func(g *stats.Group) bool {
 		return slices.ContainsFunc(g.Records, func(r *store.Record) bool { return r.Result.Safety.Liveness == result.Fail })
@@ -263,7 +265,7 @@ func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
 	}
 	// In a short window the number of arrivals varies around the requested rate.
 	rate := float64(n.Rate) / 1e6
-	m.Unbounded = m.Peak > 0.95*maxLoadFactor*rate
+	m.Unbounded = m.Peak > 0.95*maxPeakLoadFactor*rate
 	m.Checks = []Check{
 		{What: "99th percentile", Unit: " ms", Asked: n.Latency.Std().Seconds() * 1000, Got: m.P99},
 		{What: "highest load", Unit: " ops/s", Asked: rate * (1 - 3/math.Sqrt(rate*n.windowLength(maxWindow).Seconds())), Got: m.Peak, Least: true},

@@ -18,9 +18,9 @@ import (
 // too slow.
 const maxLoadCycle = time.Minute
 
-// CoveringSuite is like [Suite], but its measurement windows cover the periodic variation of the workload and the
-// topology. If the arrival rate varies too slowly to be covered, Poisson arrivals are used instead, and the returned
-// note tells the user so.
+// CoveringSuite is like [Suite], but makes the measurement windows long enough to cover the periodic variation of the
+// workload and the topology. If the arrival rate varies too slowly for that, Poisson arrivals are used instead, and the
+// returned note says so.
 func CoveringSuite(c *scenario.Catalog, n *Need, candidates []Candidate) (text []byte, note string, err error) {
 	type m = map[string]any
 	file := suiteFile(n, candidates)

@@ -20,10 +20,11 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// growthFactor multiplies the number of devices in a second trial. Passing that trial gives ampleMargin.
-const growthFactor = 1 + ampleMargin
+// deviceGrowthFactor multiplies the number of devices in a second simulation. A protocol that still meets the
+// requirements in that simulation has a margin of ampleMargin.
+const deviceGrowthFactor = 1 + ampleMargin
 
-// resolveDevices checks the keys of a site, and fills in their defaults.
+// resolveDevices validates the keys that describe devices, radios and portals, and fills in their defaults.
 func (n *Need) resolveDevices(doc *strict.Document) error {
 	if n.Devices == 0 {
 		for _, key := range []string{"radios", "portals", "interval"} {
@@ -115,12 +116,13 @@ func siteSuite(n *Need, candidates []Candidate) map[string]any {
 	return m{
 		"suite": n.Name, "base": base, "matrix": matrix,
 		"doc":  fmt.Sprintf("which protocol serves %d devices on %s, so that %s", n.Devices, n.Topology, t.Describe()),
-		"runs": []m{trial("crash", n.Devices), trial("growth", growthFactor*n.Devices)}, "figures": commonFigures(),
+		"runs": []m{trial("crash", n.Devices), trial("growth", deviceGrowthFactor*n.Devices)}, "figures": commonFigures(),
 	}
 }
 
-// checkSite fills in m.Checks for a site with devices. A run passes or fails by the same rule as in "edgebft capacity".
-func (m *Measured) checkSite(n *Need, groups []*stats.Group) {
+// checkSiteRequirements fills in m.Checks for a site with devices. A run passes or fails by the same rule as in
+// "edgebft capacity".
+func (m *Measured) checkSiteRequirements(n *Need, groups []*stats.Group) {
 	t := n.capacityTrial()
 	failure := func(run string) string {
 		if r := resultOf(groups, run, m.Name); r != nil {
@@ -134,14 +136,14 @@ func (m *Measured) checkSite(n *Need, groups []*stats.Group) {
 	}
 	if m.Failure = failure("crash"); m.Failure == "" {
 		if m.Devices, m.Unbounded = n.Devices, failure("growth") == ""; m.Unbounded {
-			m.Devices *= growthFactor
+			m.Devices *= deviceGrowthFactor
 		}
 	}
 	m.Peak = t.Rate(m.Devices)
 	m.Checks = []Check{latency, {What: "devices", Asked: float64(n.Devices), Got: float64(m.Devices), Least: true}}
 }
 
-// SiteAdvice states the conditions of the advice for a description with devices.
+// SiteAdvice holds the conditions under which the advice applies, if the load was specified as a number of devices.
 type SiteAdvice struct {
 	Shape *result.Shape `json:"shape"`
 	Rule  string        `json:"rule"`

@@ -30,7 +30,8 @@ type Need struct {
 	Clients  int         `key:"clients" min:"1" max:"100000" doc:"number of clients; defaults to as many as the load needs"`
 	Rate     strict.Rate `key:"rate" min:"1" max:"1000000000000" doc:"expected total request rate"`
 
-	// Devices replace Clients and Rate. [Load] fills in the defaults of the other three keys, and the resulting Rate.
+	// Devices specifies the load as an alternative to Clients and Rate. If it is set, [Load] fills in the defaults of
+	// Radios, Portals and Interval, and derives Rate.
 	Devices  int             `key:"devices" json:",omitempty" min:"1" max:"500000" doc:"number of devices, which use the marketplace through portals; replaces clients and rate"`
 	Radios   int             `key:"radios" json:",omitempty" min:"1" max:"2048" doc:"number of radios that the devices share; by default one per device, up to 2000"`
 	Portals  int             `key:"portals" json:",omitempty" min:"1" max:"64" doc:"number of portals, on the boards of the replicas; by default one more than survive"`
@@ -55,7 +56,7 @@ func (n *Need) SetDefaults() {
 //go:embed examples/*.yaml
 var examples embed.FS
 
-// Examples lists the descriptions that come with the program.
+// Examples lists the built-in example descriptions of a cluster and its requirements.
 func Examples() []string {
 	entries, err := examples.ReadDir("examples")
 	if err != nil { // reading an embedded directory cannot fail
@@ -70,8 +71,8 @@ func Examples() []string {
 
 var conflictingLoadKeys = map[string][]string{"devices": {"rate", "clients"}, "rate": {"devices", "radios", "portals", "interval"}}
 
-// Load reads a description: the name of an example, a file, or "" for the defaults, with
-// overrides key=value.
+// Load reads the description of a cluster and its requirements. The parameter file is the name of an example, a path,
+// or "" for the defaults. The parameter set holds overrides of the form key=value.
 func Load(file string, set ...string) (*Need, error) {
 	doc, err := strict.Parse("command line", []byte("{}"))
 	switch {
@@ -88,7 +89,9 @@ func Load(file string, set ...string) (*Need, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range set { // a load on the command line replaces the other kind of load in the file
+	// The load is given either as devices, or as a rate and clients. An override of one form removes the other form from
+	// the file.
+	for _, s := range set {
 		key, _, _ := strings.Cut(s, "=")
 		for _, other := range conflictingLoadKeys[key] {
 			doc.Delete(other)
@@ -113,7 +116,7 @@ func Load(file string, set ...string) (*Need, error) {
 	return n, nil
 }
 
-// faultModel is the required fault model; the models are in ascending order of strength.
+// faultModel returns the required fault model. Fault models are ordered from weakest to strongest.
 func (n *Need) faultModel() protocols.FaultModel {
 	for _, m := range []protocols.FaultModel{protocols.Crash, protocols.CrossFault} {
 		if m.String() == n.Faults {

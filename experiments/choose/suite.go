@@ -114,8 +114,8 @@ const (
 	maxRecoveryTime = 40 * time.Second
 )
 
-// Maximum lengths of the measurement windows. The search for the peak load runs only one seed, so it may use a longer
-// window. Otherwise a single episode of high delay could end the search.
+// Maximum lengths of the measurement windows. The search for the peak load needs a longer window, so that a single
+// episode of high delay does not end the search. The longer window is affordable because the search runs only one seed.
 const maxWindow, maxPeakWindow = 20 * time.Second, time.Minute
 
 // windowLength returns a measurement window with enough requests at the expected load for a 99th percentile. It is at
@@ -126,13 +126,13 @@ func (n *Need) windowLength(limit time.Duration) time.Duration {
 	return min(max(enough.Round(time.Second), 5*time.Second), limit)
 }
 
-// maxLoadFactor bounds the search for the peak load, as a multiple of the expected load. A cluster with that much
+// maxPeakLoadFactor bounds the search for the peak load, as a multiple of the expected load. A cluster with that much
 // headroom needs no exact figure, and finding it would dominate the run time.
-const maxLoadFactor = 4
+const maxPeakLoadFactor = 4
 
-// timeoutFactor is the request timeout in the search for the peak load, as a multiple of the latency limit. Later
-// replies are useless, and overload is slow to simulate. Unanswered requests do not fail these runs.
-const timeoutFactor = 4
+// requestTimeoutFactor is the request timeout in the search for the peak load, as a multiple of the latency limit.
+// Later replies are useless, and overload is slow to simulate. Unanswered requests do not fail these runs.
+const requestTimeoutFactor = 4
 
 // clientsNeeded returns the number of clients needed to sustain the given rate, clamped to between 64 and 8192. The
 // parameter late is the assumed latency of each request. With too few clients, the clients would be the bottleneck.
@@ -169,7 +169,8 @@ func variantsOf(candidates []Candidate) map[string]any {
 	for _, c := range candidates {
 		v, options := map[string]any{"protocol": c.Entry.Name}, map[string]string{}
 		if triesEdge && scenario.HasEdge(c.Entry) {
-			options[edge.Name] = "false" // otherwise tuning could turn it on for a published protocol
+			// Disable the option explicitly, so that tuning cannot enable it for the protocol's published variant.
+			options[edge.Name] = "false"
 		}
 		if maps.Copy(options, c.Options); len(options) > 0 {
 			v["options"] = options
@@ -189,7 +190,7 @@ func commonFigures() []map[string]any {
 
 func rateSuite(n *Need, candidates []Candidate) map[string]any {
 	type m = map[string]any
-	latency, top := n.Latency.Std(), min(maxLoadFactor*n.Rate, 1_000_000_000_000)
+	latency, top := n.Latency.Std(), min(maxPeakLoadFactor*n.Rate, 1_000_000_000_000)
 	// variants returns the candidates' variants, with enough clients for the given rate and reply delay.
 	variants := func(rate strict.Rate, late time.Duration) m {
 		all := variantsOf(candidates)
@@ -219,9 +220,9 @@ func rateSuite(n *Need, candidates []Candidate) map[string]any {
 	return m{
 		"suite": n.Name,
 		"doc":   fmt.Sprintf("which protocol fits %d nodes on %s that must survive %d (%s) and answer %s within %s", n.Nodes, n.Topology, n.Survive, n.Faults, n.Rate, n.Latency),
-		"base":  base, "matrix": m{"variant": variants(n.Rate, timeoutFactor*latency), "seed": m{"count": 3}},
+		"base":  base, "matrix": m{"variant": variants(n.Rate, requestTimeoutFactor*latency), "seed": m{"count": 3}},
 		"runs": []m{
-			{"name": "peak", "set": m{"window": peakWindow, "workload.timeout": strict.Duration(timeoutFactor * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, timeoutFactor*latency), "workload.rate": []string{"auto"}}},
+			{"name": "peak", "set": m{"window": peakWindow, "workload.timeout": strict.Duration(requestTimeoutFactor * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, requestTimeoutFactor*latency), "workload.rate": []string{"auto"}}},
 			{"name": "crash", "set": m{"faults": []m{{"kind": "crash", "nodes": crashed, "at": strict.Duration(crashAt).String()}}, "window": m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(crashAt - warmup + maxRecoveryTime).String(), "cooldown": "1s"}}, "matrix": m{"variant": variants(n.Rate, 30*time.Second)}},
 		},
 		"auto": m{"cap": n.Latency.String(), "metric": "latency_p99", "from": n.Rate.String(), "to": top.String(), "precision": capacity.Precision.String()},

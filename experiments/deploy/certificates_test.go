@@ -31,7 +31,7 @@ func TestRenewalDue(t *testing.T) {
 	origin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tc := range []struct {
 		name       string
-		issued     time.Duration // after the cluster began
+		issued     time.Duration // time of issue, relative to the cluster's creation
 		validity   time.Duration // validity period of this certificate
 		lifetime   time.Duration // lifetime of new certificates
 		after, due time.Duration // since the issue

@@ -65,19 +65,19 @@ func (c *Cluster) requireUp(t testing.TB, program string) {
 // counterLoad is a load in which each client increments its own register by compare-and-swap. If an acknowledged
 // operation is lost or executed twice, the next operation finds an unexpected value.
 type counterLoad struct {
-	env          protocols.LoadEnv
-	values       []uint64
-	initialValue uint64 // initial value of the registers
-	limit        uint64
-	stop         atomic.Bool // each client stops after its current operation
-	open         int
-	finished     chan struct{}
-	wrongResults []string
-	acked        atomic.Int64
+	env              protocols.LoadEnv
+	values           []uint64
+	initialValue     uint64 // initial value of the registers
+	limit            uint64
+	stop             atomic.Bool // each client stops after its current operation
+	outstandingCount int
+	finished         chan struct{}
+	wrongResults     []string
+	acked            atomic.Int64
 }
 
 func (l *counterLoad) Start(env protocols.LoadEnv, clients int) {
-	l.env, l.values, l.open = env, make([]uint64, clients), clients
+	l.env, l.values, l.outstandingCount = env, make([]uint64, clients), clients
 	for i := range clients {
 		l.values[i] = l.initialValue
 		l.invokeNext(i)
@@ -103,7 +103,7 @@ func (l *counterLoad) Completed(i int, c protocols.Completion) {
 		l.invokeNext(i)
 		return
 	}
-	if l.open--; l.open == 0 {
+	if l.outstandingCount--; l.outstandingCount == 0 {
 		close(l.finished)
 	}
 }

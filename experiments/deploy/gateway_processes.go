@@ -49,7 +49,9 @@ func (c *Cluster) startGateways(ctx context.Context, daemon string) error {
 		if err := c.awaitAlive(ctx, GatewayName(i)); err != nil {
 			return err
 		}
-		if c.launch == nil { // do not wait, because a persistent cluster may start during a partition
+		// In a persistent cluster, do not wait for the gateway's connections, because the cluster may start during a
+		// partition.
+		if c.launch == nil {
 			continue
 		}
 		if err := c.awaitGateway(ctx, GatewayName(i)); err != nil {

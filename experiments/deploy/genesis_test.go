@@ -202,7 +202,7 @@ func TestPortalsReadBlocks(t *testing.T) {
 			x.requireUp(t, buildDaemon(t))
 			d := x.startPortalClient(t, 0, false)
 			alice := x.wallet(t, "alice")
-			const transfers = 40 // more than replicas keep by default
+			const transfers = 40 // more blocks than replicas retain by default
 			for i := range uint64(transfers) {
 				op, err := alice.Tx(&market.Transfer{To: x.wallet(t, "bob").Account, Amount: 1})
 				require.NoError(t, err)

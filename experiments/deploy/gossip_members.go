@@ -19,9 +19,9 @@ import (
 // registrar.
 func MemberName(i int) string { return "member-" + strconv.Itoa(i) }
 
-// joinTimeout is the time allowed per gossip process to connect to all others, when one machine starts them all at
-// once.
-const joinTimeout = 2 * time.Second
+// gossipConnectTimeout is the time allowed per gossip process to connect to all others, when one machine starts them
+// all at once.
+const gossipConnectTimeout = 2 * time.Second
 
 // startMembers starts the gossip processes and waits until all are connected to each other. It then schedules the first
 // round.
@@ -29,7 +29,7 @@ func (c *Cluster) startMembers(ctx context.Context, daemon string) error {
 	if len(c.Members) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout+joinTimeout*time.Duration(len(c.Members)))
+	ctx, cancel := context.WithTimeout(ctx, startTimeout+gossipConnectTimeout*time.Duration(len(c.Members)))
 	defer cancel()
 	for i := range c.Members {
 		if _, err := c.start(MemberName(i), daemon); err != nil {

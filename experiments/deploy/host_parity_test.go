@@ -22,18 +22,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// parityScenario keeps one request in flight, so that batches and blocks do not depend on the machine's speed. It
+// tcpVersusSimScenario keeps one request in flight, so that batches and blocks do not depend on the machine's speed. It
 // deliberately has too few relays to run the gossip protocol PAG, because relays drop out of PAG on an overloaded
 // machine.
-var parityScenario = []string{
+var tcpVersusSimScenario = []string{
 	"workload={app: micro, kind: open, arrivals: constant, rate: 100/s, timeout: 1m}", "clients=256", "client_hosts=1",
 	"gateways={count: 1, batch: 1, patience: 1m}", "gossip={content: blocks, nodes: 2, leaves: 1, round: 100ms}",
 	"window={warmup: 100ms, measure: 1s, cooldown: 1400ms}",
 }
 
-// coalescedTypes lists the message types whose count depends on timing: a slow process covers more blocks with each
-// message.
-var coalescedTypes = []string{"PULL", "BLOCKS", "CONFIRM"}
+// timingDependentMessageTypes lists the message types whose count depends on timing: a slow process covers more blocks
+// with each message.
+var timingDependentMessageTypes = []string{"PULL", "BLOCKS", "CONFIRM"}
 
 // messageCounts holds the number of sent copies by message type.
 type messageCounts map[string]int
@@ -48,7 +48,7 @@ func TestHostsSendTheSameMessages(t *testing.T) {
 		"xpaxos": "{resend: 2s, client_timeout: 8s, delta: 2s}",
 	} {
 		t.Run(protocol, func(t *testing.T) {
-			set := slices.Concat(parityScenario, []string{"protocol=" + protocol, "options=" + options})
+			set := slices.Concat(tcpVersusSimScenario, []string{"protocol=" + protocol, "options=" + options})
 			var differences []string
 			for range 3 { // retry, because a stall can cause extra messages in one run; a real difference shows in every run
 				if differences = compareTCPWithSimulator(t, set); len(differences) == 0 {
@@ -75,7 +75,7 @@ func compareTCPWithSimulator(t *testing.T, set []string) (differences []string) 
 	for _, name := range slices.Sorted(maps.Keys(types)) {
 		low := int((1-tolerance)*float64(total[name]-idle[name])) - slack
 		high := int((1+tolerance)*float64(total[name])) + slack
-		if total[name] > slack && (low < 1 || slices.Contains(coalescedTypes, name)) {
+		if total[name] > slack && (low < 1 || slices.Contains(timingDependentMessageTypes, name)) {
 			low = 1
 		}
 		line := fmt.Sprintf("%s: %d on TCP, %d simulated; expected %d to %d", name, tcp[name], total[name], max(low, 0), high)
@@ -86,7 +86,8 @@ func compareTCPWithSimulator(t *testing.T, set []string) (differences []string) 
 	return differences
 }
 
-// countOnTCP runs a scenario on real processes, and returns their messages and an upper bound on their lifetime.
+// countOnTCP runs a scenario on real processes. It returns the number of sent messages by type, and an upper bound on
+// how long the processes ran.
 func countOnTCP(t *testing.T, set []string) (sent messageCounts, lifetime time.Duration) {
 	load, err := os.Create(filepath.Join(t.TempDir(), logFile))
 	require.NoError(t, err)

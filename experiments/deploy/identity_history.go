@@ -29,9 +29,9 @@ func lastTimestamps(x *smr.Executor, g node.Grant) map[protocols.NodeID]uint64 {
 	return last
 }
 
-// continueTimestamps makes the identity stored in dir use timestamps above those of all its requests that x has
+// advanceClientTimestamps makes the identity stored in dir use timestamps above those of all its requests that x has
 // executed.
-func continueTimestamps(dir string, g node.Grant, x *smr.Executor) error {
+func advanceClientTimestamps(dir string, g node.Grant, x *smr.Executor) error {
 	var incarnation uint32
 	for _, timestamp := range lastTimestamps(x, g) {
 		incarnation = max(incarnation, node.LifeOf(timestamp))
@@ -42,13 +42,13 @@ func continueTimestamps(dir string, g node.Grant, x *smr.Executor) error {
 	return nettcp.LiveAfter(dir, incarnation)
 }
 
-func (c *Cluster) continueAllTimestamps(x *smr.Executor) error {
+func (c *Cluster) advanceAllClientTimestamps(x *smr.Executor) error {
 	all := c.Identities()
 	for i, g := range c.Operators {
 		all = append(all, node.ClientIdentity{Name: OperatorName(i), Grant: g})
 	}
 	for _, id := range all {
-		if err := continueTimestamps(c.Path(id.Name), id.Grant, x); err != nil {
+		if err := advanceClientTimestamps(c.Path(id.Name), id.Grant, x); err != nil {
 			return err
 		}
 	}
@@ -75,12 +75,12 @@ func (c *Cluster) ContinueIdentity(ctx context.Context, id *node.ClientIdentity)
 	if err != nil {
 		return err
 	}
-	return continueTimestamps(c.Path(id.Name), id.Grant, x)
+	return advanceClientTimestamps(c.Path(id.Name), id.Grant, x)
 }
 
-// regrantClients recreates, in a restored cluster, the client identities (clients-N) that had been added to the old
-// cluster.
-func regrantClients(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
+// restoreClientIdentities recreates, in a restored cluster, the client identities (clients-N) that had been added to
+// the old cluster.
+func restoreClientIdentities(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
 	for i := len(c.Clients); i < len(o.Restored.clients); i++ {
 		old := o.Restored.clients[i]
 		added, err := grantClientRanges(a, []string{filepath.Join(dir, ClientsName(i))}, protocols.NodeID(old.First),
@@ -93,8 +93,9 @@ func regrantClients(a *nettcp.Authority, dir string, c *node.Cluster, o InitOpti
 	return nil
 }
 
-// writePredecessors records which requests of each identity a backup contains, for the identity's HTTP gateway.
-func writePredecessors(dir string, b *Backup, clients []node.Grant, x *smr.Executor) error {
+// writeBackedUpRequestRecords records which requests of each identity a backup contains, for the identity's HTTP
+// gateway.
+func writeBackedUpRequestRecords(dir string, b *Backup, clients []node.Grant, x *smr.Executor) error {
 	for i, g := range clients {
 		p := cluster.Predecessor{Cluster: b.Cluster, Executed: lastTimestamps(x, g)}
 		if !b.Tentative {

@@ -33,7 +33,8 @@ import (
 type InitOptions struct {
 	// Scenario must be resolved.
 	Scenario *scenario.Scenario
-	// Model, if set, is a resolved scenario whose simulated hardware describes the cluster's. See Cluster.Simulation.
+	// Model, if set, is a resolved scenario that describes the cluster's hardware for the simulator. See
+	// Cluster.Simulation.
 	Model *scenario.Scenario
 	// Host is the host on which all replicas listen. Port is the first replica's port, or 0 to use free ports.
 	Host string
@@ -52,7 +53,7 @@ type InitOptions struct {
 	Log string
 	// Now is the wall clock.
 	Now time.Time
-	// Good holds the certificate lifetimes. Zero fields have their defaults.
+	// Good holds the validity periods of the certificates. A zero field selects the default.
 	Good Lifetimes
 	// Genesis, if set, is the initial state of a production marketplace, whose validators run the replicas. Such a
 	// cluster has no load generator; instead, Portals portals are each granted a range of client ids.
@@ -78,8 +79,8 @@ type InitOptions struct {
 	temporary bool
 }
 
-// separateClientHosts reports whether each client host gets its own identity.
-func (o *InitOptions) separateClientHosts() bool { return o.temporary && setup.Apart(o.Scenario) }
+// usesSeparateClientHosts reports whether each client host gets its own identity.
+func (o *InitOptions) usesSeparateClientHosts() bool { return o.temporary && setup.Apart(o.Scenario) }
 
 // gatewayCount returns the number of gateways.
 func (o *InitOptions) gatewayCount() int {
@@ -94,7 +95,7 @@ func Init(dir string, o InitOptions) error {
 	if err := o.checkGenesis(); err != nil {
 		return err
 	}
-	if err := checkPersistent(o.Scenario); err != nil && !o.temporary {
+	if err := checkPersistentClusterSupport(o.Scenario); err != nil && !o.temporary {
 		return err
 	}
 	if s := o.Scenario; o.gatewayCount() > 0 && len(o.Hosts) > 0 && (!s.Gateways.Beside() || o.gatewayCount() > s.N) {
@@ -105,7 +106,7 @@ func Init(dir string, o InitOptions) error {
 	if err != nil {
 		return err
 	}
-	top, err := shapingTopology(o.Scenario, o.separateClientHosts())
+	top, err := shapingTopology(o.Scenario, o.usesSeparateClientHosts())
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,8 @@ func Init(dir string, o InitOptions) error {
 	}
 	if app, err := o.Scenario.Application(); err == nil && app.Ledger && o.Genesis == nil {
 		c.WorkloadSignatures, c.WorkloadRules = string(auth.Batch), cluster.InitialWorkloadRules(version)
-		if o.Restored != nil { // keep the old rules, because the backup matches only the genesis that it started from
+		// Keep the old cluster's workload rules, because the backup is valid only with the old cluster's genesis state.
+		if o.Restored != nil {
 			c.WorkloadRules = o.Restored.workloadRules
 		}
 	}
@@ -195,8 +197,8 @@ func Init(dir string, o InitOptions) error {
 		}
 		c.Members = append(c.Members, node.Replica{Address: address, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
 	}
-	if o.separateClientHosts() {
-		err = grantClientHosts(authority, dir, c, o)
+	if o.usesSeparateClientHosts() {
+		err = createClientHostIdentities(authority, dir, c, o)
 	} else if o.Genesis == nil {
 		// Reserve one extra id for the client that advances ledger time.
 		c.Clients, err = grantClientRanges(authority, []string{filepath.Join(dir, ClientsName(0))},
@@ -215,7 +217,7 @@ func Init(dir string, o InitOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := grantGateways(authority, dir, c, places[gateways:], o); err != nil {
+	if err := createGatewayIdentities(authority, dir, c, places[gateways:], o); err != nil {
 		return err
 	}
 	if node.Changing(o.Scenario.Entry()) {
@@ -229,14 +231,14 @@ func Init(dir string, o InitOptions) error {
 	}
 	if o.Restored != nil {
 		c.Restored, c.Origin = o.Restored.Restored, o.Restored.Origin
-		if err := regrantClients(authority, dir, c, o); err != nil {
+		if err := restoreClientIdentities(authority, dir, c, o); err != nil {
 			return err
 		}
 	}
 	s := *o.Scenario
 	// Store the actual number of client hosts, because a ledger's initial state depends on it. That number includes a
 	// separate host for each Byzantine client.
-	if o.separateClientHosts() {
+	if o.usesSeparateClientHosts() {
 		s.ClientHosts = len(s.Spread())
 	}
 	var more []string
@@ -273,7 +275,7 @@ func Init(dir string, o InitOptions) error {
 		}
 	}
 	if o.Model != nil {
-		if err := writeModel(dir, o.Model); err != nil {
+		if err := writeHardwareModel(dir, o.Model); err != nil {
 			return err
 		}
 	}
@@ -304,8 +306,9 @@ func shapingTopology(s *scenario.Scenario, apart bool) ([]byte, error) {
 	if err := node.CheckTopology(t); err != nil {
 		return nil, err
 	}
-	// With portals, clients at several locations are accepted, which preserves the number of wireless client hosts.
-	// Unless these hosts are separate, they are all placed at the first location.
+	// With portals, accept a topology that has clients at several locations, so that the scenario can keep its number of
+	// wireless client hosts. If the client hosts do not have separate identities, they are all placed at the first
+	// location.
 	if s.Gateways.Options().Portals {
 		return data, nil
 	}

@@ -95,7 +95,7 @@ func initRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []endpo
 	if g := o.Scenario.Gossip; g.Tiered() {
 		c.RelayRound = g.Round
 	} else if len(relays) > 0 {
-		c.RelayRound = strict.Duration(defaultRound(relays, c.TopologyFile != ""))
+		c.RelayRound = strict.Duration(defaultGossipRound(relays, c.TopologyFile != ""))
 	}
 	return nil
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/mix"
 )
 
-// grantClientHosts creates the directories of the client hosts. The client that advances ledger time gets the last host
-// to itself.
-func grantClientHosts(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
+// createClientHostIdentities creates the directories of the client hosts. The client that advances ledger time gets the
+// last host to itself.
+func createClientHostIdentities(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
 	first := protocols.FirstClient
 	for i, count := range append(o.Scenario.Spread(), 1) {
 		g, err := grantClientRanges(a, []string{filepath.Join(dir, ClientsName(i))}, first, count, o)
@@ -29,8 +29,8 @@ func grantClientHosts(a *nettcp.Authority, dir string, c *node.Cluster, o InitOp
 	return nil
 }
 
-// grantGateways creates the directories of the gateways or portals that listen at places.
-func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []endpoint, o InitOptions) error {
+// createGatewayIdentities creates the keys and the directory of one gateway or portal for each of the given endpoints.
+func createGatewayIdentities(a *nettcp.Authority, dir string, c *node.Cluster, places []endpoint, o InitOptions) error {
 	for i, at := range places {
 		ids := o.Scenario.GatewayIDs(i)
 		n := &node.Node{Node: int64(ids[0]), Fsync: "off", Log: o.Log, Metrics: at.metrics}
@@ -47,20 +47,21 @@ func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []en
 	return nil
 }
 
-// installerFile holds the private key that enrols real devices in a test cluster with portals.
-const installerFile = "installer.key"
+// installerKeyFile holds the private key that enrols real devices in a test cluster with portals.
+const installerKeyFile = "installer.key"
 
-// writeInstallerKey creates installerFile if the workload has that account.
+// writeInstallerKey creates installerKeyFile if the workload has that account.
 func writeInstallerKey(dir string, s *scenario.Scenario) error {
 	if s.Spec().Own != nil || s.Workload.Options.Values["persistent"] == 0 {
 		return nil
 	}
-	return os.WriteFile(filepath.Join(dir, installerFile), fmt.Appendf(nil, "%x\n", mix.InstallerSeed()), 0o600)
+	return os.WriteFile(filepath.Join(dir, installerKeyFile), fmt.Appendf(nil, "%x\n", mix.InstallerSeed()), 0o600)
 }
 
-// checkPersistent rejects a scenario whose system a persistent cluster would not reproduce. The adversaries of a
-// simulated scenario are conditions of the experiment, like its faults and load.
-func checkPersistent(s *scenario.Scenario) error {
+// checkPersistentClusterSupport rejects a scenario with features that a persistent cluster does not support. It accepts
+// adversaries in a simulator scenario, because they belong to the experiment, like the faults and the load, and not to
+// the system.
+func checkPersistentClusterSupport(s *scenario.Scenario) error {
 	switch gateways := s.Gateways != nil && !s.Gateways.Options().Portals; {
 	case s.Mode != scenario.Sim && (gateways || len(s.Adversaries) > 0):
 		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, write gateways.mode: portal, or run the scenario on a temporary cluster: edgebft sim --mode local")

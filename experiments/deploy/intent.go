@@ -15,11 +15,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// intentFile records unfinished commands. A command may span several epochs. If it is rerun after its first epoch, it
-// must resume instead of adding another set of members.
-const intentFile = "unfinished.yaml"
+// unfinishedCommandsFile records unfinished commands. A command may span several epochs. If it is rerun after its first
+// epoch, it must resume instead of adding another set of members.
+const unfinishedCommandsFile = "unfinished.yaml"
 
-// unfinishedCommands is the content of intentFile: the last membership change and the last key rotation.
+// unfinishedCommands is the content of unfinishedCommandsFile: the last membership change and the last key rotation.
 type unfinishedCommands struct {
 	Schema int      `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Hosts  []string `key:"hosts" doc:"hosts of the new members; an empty name means this machine"`
@@ -28,44 +28,44 @@ type unfinishedCommands struct {
 	Rotate []int    `key:"rotate" doc:"members that get new keys, in order"`
 }
 
-func (c *Cluster) readIntent() (*unfinishedCommands, error) {
+func (c *Cluster) readUnfinishedCommands() (*unfinishedCommands, error) {
 	x := &unfinishedCommands{Schema: 1}
-	if _, err := os.Stat(c.Path(intentFile)); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(c.Path(unfinishedCommandsFile)); errors.Is(err, fs.ErrNotExist) {
 		return x, nil
 	}
-	doc, err := strict.Read(c.Path(intentFile))
+	doc, err := strict.Read(c.Path(unfinishedCommandsFile))
 	if err != nil {
 		return nil, err
 	}
 	return x, doc.Decode(x)
 }
 
-// updateIntent applies change to intentFile, and removes the file if no command is unfinished.
-func (c *Cluster) updateIntent(change func(x *unfinishedCommands)) error {
-	x, err := c.readIntent()
+// updateUnfinishedCommands applies change to unfinishedCommandsFile, and removes the file if no command is unfinished.
+func (c *Cluster) updateUnfinishedCommands(change func(x *unfinishedCommands)) error {
+	x, err := c.readUnfinishedCommands()
 	if err != nil {
 		return err
 	}
 	if change(x); len(x.Hosts)+len(x.Remove)+len(x.Rotate) == 0 {
-		return os.RemoveAll(c.Path(intentFile))
+		return os.RemoveAll(c.Path(unfinishedCommandsFile))
 	}
 	text, err := yaml.Marshal(strict.Text(*x, nil))
 	if err != nil {
 		return err
 	}
-	return wal.ReplaceFile(c.Path(intentFile), string(text))
+	return wal.ReplaceFile(c.Path(unfinishedCommandsFile), string(text))
 }
 
 // IntendTurnover records a reconfiguration in progress: the hosts of the new members, the members to remove and the
 // replicas created to join. Empty arguments mark it as finished.
 func (c *Cluster) IntendTurnover(hosts []string, remove, join []int) error {
-	return c.updateIntent(func(x *unfinishedCommands) { x.Hosts, x.Remove, x.Join = hosts, remove, join })
+	return c.updateUnfinishedCommands(func(x *unfinishedCommands) { x.Hosts, x.Remove, x.Join = hosts, remove, join })
 }
 
 // ResumeTurnover reports whether an unfinished reconfiguration had the same hosts and removals. If so, it returns the
 // replicas that have yet to join.
 func (c *Cluster) ResumeTurnover(hosts []string, remove []int) (join []int, ok bool, err error) {
-	last, err := c.readIntent()
+	last, err := c.readUnfinishedCommands()
 	if err != nil {
 		return nil, false, err
 	}
@@ -87,7 +87,7 @@ func (c *Cluster) IntendRotation(ids []int) (done int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	err = c.updateIntent(func(x *unfinishedCommands) {
+	err = c.updateUnfinishedCommands(func(x *unfinishedCommands) {
 		if waiting != nil && slices.Equal(x.Rotate, ids) {
 			done = max(slices.IndexFunc(ids, waiting.rotatesKeyOf), 0)
 		}

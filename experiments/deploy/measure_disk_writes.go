@@ -42,7 +42,7 @@ func (c *testbed) diskBytesWritten(i int) int64 {
 func (d *loadRun) diskBytesPerRequest(p *observations, requests int64) *result.Fixed {
 	sum := int64(0)
 	for i, f := range d.monitor.replicas {
-		from, to := p.from.diskBytesWritten[i], p.to.diskBytesWritten[i]
+		from, to := p.atWindowStart.diskBytesWritten[i], p.atWindowEnd.diskBytesWritten[i]
 		if from < 0 || to < 0 || f.restarts > 0 {
 			return nil
 		}

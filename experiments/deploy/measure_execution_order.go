@@ -53,9 +53,9 @@ func (l *orderChecker) addFinding(invariant string, replica int, format string, 
 	}
 }
 
-// add compares a replica's report with the other replicas' reports. base is the block that the replica was filling when
-// the load began. The later part of that block is also compared separately, because a restarted replica's blocks may
-// start at a different position.
+// add compares a replica's reported execution order with the other replicas' reports. The parameter base is the
+// replica's incomplete block at the start of the load. The executions that were later added to that block are also
+// compared on their own, because a restarted replica's blocks may start at a different position.
 func (l *orderChecker) add(replica int, o *node.Order, base node.Block) {
 	if o.Breaches > 0 && !slices.ContainsFunc(l.findings, func(f finding) bool { return f.node == replica && f.invariant == "integrity" }) {
 		l.addFinding("integrity", replica, "%s, and %d times more", o.Breach, o.Breaches-1)
@@ -136,10 +136,10 @@ type executionSummary struct {
 	// height is the last position of the range.
 	height uint64
 	// These fields count the positions since the first request of this load's clients:
-	//   - executed: all such positions;
-	//   - compared: positions that at least two replicas reported identically;
-	//   - unseen: positions that no replica reported.
-	executed, compared, unseen uint64
+	//   - executedPositions: all such positions;
+	//   - comparedPositions: positions that at least two replicas reported identically;
+	//   - unreportedPositions: positions that no replica reported.
+	executedPositions, comparedPositions, unreportedPositions uint64
 	// requestHashSum is the sum of the request hashes of this load's clients.
 	requestHashSum uint64
 	// hasForeignRequests is set if requests of other clients or earlier incarnations were executed after this load's first
@@ -156,27 +156,28 @@ func (l *orderChecker) summarizeExecutions(since, height uint64, incarnation uin
 		to = min((at/node.BlockLength+1)*node.BlockLength, height)
 		b := l.bestCoveringBlock(at, to)
 		if b == nil {
-			x.unseen += to - at
+			x.unreportedPositions += to - at
 			continue
 		}
 		from := max(b.From, at)
-		x.unseen += from - at
+		x.unreportedPositions += from - at
 		x.hasForeignRequests = x.hasForeignRequests || incarnation > 0 &&
 			(b.Life > incarnation || begun && b.Life < incarnation || b.Life == incarnation && b.Late > 0)
 		if b.Life == incarnation {
 			x.requestHashSum += b.Sum
 		}
-		// Skip the blocks before the load. A higher incarnation also marks the start of the load: a block reports only its
-		// highest incarnation, so a restarted gateway hides the clients' requests.
+		// Skip blocks until the first request of this load's clients. A block with a higher client incarnation also ends
+		// the skipping. Each block reports only its highest incarnation, so a restarted gateway's requests can hide the
+		// clients' requests.
 		if begun = begun || b.Life >= incarnation; !begun {
 			continue
 		}
-		x.executed += to - from
+		x.executedPositions += to - from
 		if len(b.reporters) > 1 {
-			x.compared += to - from
+			x.comparedPositions += to - from
 		}
 	}
-	x.executed += x.unseen
+	x.executedPositions += x.unreportedPositions
 	return x
 }
 

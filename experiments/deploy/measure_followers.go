@@ -115,17 +115,17 @@ func (d *loadRun) measureFollowers(ctx context.Context, r *result.Result, p *obs
 	for i := range g.Leaves {
 		m.memberIndexByName[leafName(i)], processes = g.Nodes+i, append(processes, leafProcessName(i))
 	}
-	if err := m.readValidators(); err != nil {
+	if err := m.readValidatorLogs(); err != nil {
 		return nil, err
 	}
 	window := (w.Measure.Std() + time.Second - 1).Truncate(time.Second) // followers log their counters once a second
 	for _, name := range slices.Compact(processes) {
-		if err := m.readFollowers(name, window); err != nil {
+		if err := m.readFollowerLogs(name, window); err != nil {
 			return nil, err
 		}
 	}
-	for i := range p.to.replicas {
-		sent := p.to.replicas[i].SentBytes - p.from.replicaCounters(i).SentBytes
+	for i := range p.atWindowEnd.replicas {
+		sent := p.atWindowEnd.replicas[i].SentBytes - p.atWindowStart.replicaCounters(i).SentBytes
 		local.CountValidator(int64(float64(sent) * float64(window) / float64(w.Measure)))
 	}
 	local.Report(r, window, len(m.convictedRelays))
@@ -141,9 +141,9 @@ func (m *followerRun) correctReplicas() []int {
 	return slices.DeleteFunc(slices.Clone(m.c.Present()), byzantine)
 }
 
-// readValidators reads the validators' logs. It records when each block first reached a validator's source agent, and
-// which relays were convicted.
-func (m *followerRun) readValidators() error {
+// readValidatorLogs reads the validators' logs. It records when each block first reached a validator's source agent,
+// and which relays were convicted.
+func (m *followerRun) readValidatorLogs() error {
 	var lines []*logLine
 	for _, id := range m.correctReplicas() {
 		if err := m.c.readLog(ReplicaName(id), func(l *logLine) { lines = append(lines, l) }); err != nil {
@@ -166,8 +166,8 @@ func (m *followerRun) readValidators() error {
 	return nil
 }
 
-// readFollowers records the blocks and the traffic of the followers in one process.
-func (m *followerRun) readFollowers(process string, window time.Duration) error {
+// readFollowerLogs records the blocks and the traffic of the followers in one process.
+func (m *followerRun) readFollowerLogs(process string, window time.Duration) error {
 	first, last := make(map[int]*logLine), make(map[int]*logLine) // counters at both ends of the window
 	err := m.c.readLog(process, func(l *logLine) {
 		member, known := m.memberIndexByName[l.Follower]

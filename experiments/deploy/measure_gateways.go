@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// gatewayPoller holds the polled state of one gateway process.
+// gatewayPoller polls one gateway process, and holds its latest reports.
 type gatewayPoller struct {
 	nodePoller
 	wasKilled    atomic.Bool   // a fault has killed the process at least once
 	report       node.Gateway  // last report of the current incarnation
 	earlierStats gateway.Stats // last polled values of earlier incarnations
-	// earlierServed holds the last per-instance counts of each earlier incarnation.
-	earlierServed []*shares.Gateway
+	// earlierServedCounts holds the last per-instance counts of each earlier incarnation.
+	earlierServedCounts []*shares.Gateway
 }
 
 // gatewayPollers holds the polled state of all gateways, in order.
@@ -52,7 +52,7 @@ func (all gatewayPollers) pollCounters(ctx context.Context) (each []node.Counter
 			}
 			if r.updateCounters(&now.Counters) {
 				r.earlierStats.Add(r.report.Stats)
-				r.earlierServed = append(r.earlierServed, r.report.Served)
+				r.earlierServedCounts = append(r.earlierServedCounts, r.report.Served)
 			}
 			r.report = now
 		})
@@ -75,7 +75,7 @@ func (all gatewayPollers) resetCounts(ctx context.Context) {
 			negated := shares.NewGateway(len(served.Requests))
 			negated.Requests.Merge(served.Requests, -1)
 			negated.Transactions.Merge(served.Transactions, -1)
-			r.earlierServed = append(r.earlierServed, negated)
+			r.earlierServedCounts = append(r.earlierServedCounts, negated)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (all gatewayPollers) sumServedCounts(positions int) *shares.Gateway {
 			continue
 		}
 		sum.Merge(r.report.Served)
-		for _, earlier := range r.earlierServed {
+		for _, earlier := range r.earlierServedCounts {
 			sum.Merge(earlier)
 		}
 	}
@@ -110,7 +110,8 @@ func (all gatewayPollers) sumRequests() (t requestTotals, whole bool) {
 		if !r.isUp || r.wasKilled.Load() {
 			return t, false
 		}
-		t.invoked, t.accepted, t.sum = t.invoked+r.report.Invoked, t.accepted+r.report.Accepted, t.sum+r.report.Sum
+		t.invoked, t.accepted, t.acceptedHashSum = t.invoked+r.report.Invoked, t.accepted+r.report.Accepted,
+			t.acceptedHashSum+r.report.Sum
 	}
 	return t, true
 }

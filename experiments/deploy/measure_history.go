@@ -56,9 +56,9 @@ func (r *clientHistory) recordCompletion(at protocols.Time, client protocols.Nod
 // unknownValue is the value of a register before any result has shown it.
 type unknownValue struct{}
 
-// registerModel returns the porcupine model of key-value registers with unknown initial values, since earlier clients
+// kvRegisterModel returns the porcupine model of key-value registers with unknown initial values, since earlier clients
 // may have written to them.
-func registerModel() observe.Model {
+func kvRegisterModel() observe.Model {
 	m := setup.KVModel()
 	known := m.Step
 	m.Init = func(string) any { return unknownValue{} }
@@ -84,7 +84,7 @@ func registerModel() observe.Model {
 // only the time before the earliest truncation.
 func checkHistories(records []*clientHistory, timeout time.Duration) observe.Report {
 	var all []historyEvent
-	h := observe.NewHistories(observe.NewWindows(registerModel(), timeout, 6*timeout))
+	h := observe.NewHistories(observe.NewWindows(kvRegisterModel(), timeout, 6*timeout))
 	until := protocols.Time(math.MaxInt64)
 	for _, r := range records {
 		if r.truncated {
@@ -93,8 +93,8 @@ func checkHistories(records []*clientHistory, timeout time.Duration) observe.Rep
 		all = append(all, r.events...)
 	}
 	all = slices.DeleteFunc(all, func(m historyEvent) bool { return m.at >= until })
-	// The lists are sorted by time, apart from the last few entries, whose times were taken at the beginning
-	// of a step or after it.
+	// Merge the clients' histories by time. Each history is only nearly sorted, because the times of its last few entries
+	// may have been taken either at the start of an event-loop step or after that step.
 	slices.SortStableFunc(all, func(a, b historyEvent) int {
 		switch {
 		case a.at < b.at:
@@ -123,7 +123,7 @@ func checkHistories(records []*clientHistory, timeout time.Duration) observe.Rep
 }
 
 // requestTotals counts the invoked and the accepted requests of some clients, and sums the hashes of the accepted requests.
-type requestTotals struct{ invoked, accepted, sum uint64 }
+type requestTotals struct{ invoked, accepted, acceptedHashSum uint64 }
 
 // requestTracker counts and hashes the requests whose results the clients accepted, so that they can be compared with
 // the requests that the replicas executed.
@@ -135,8 +135,8 @@ type requestTracker struct {
 
 	gatewayTotals requestTotals // from the gateways' last reports
 
-	mu        sync.Mutex
-	openTicks map[uint64]uint64 // outstanding requests of the client that advances ledger time; it always has some
+	mu                sync.Mutex
+	pendingClockTicks map[uint64]uint64 // outstanding requests of the client that advances ledger time; it always has some
 }
 
 // observe is the observer of the host that runs the clients.
@@ -150,13 +150,13 @@ func (r *requestTracker) observe(_ protocols.Time, id protocols.NodeID, ev *prot
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if ev.Kind == protocols.EventInvoked {
-			if r.openTicks == nil {
-				r.openTicks = make(map[uint64]uint64)
+			if r.pendingClockTicks == nil {
+				r.pendingClockTicks = make(map[uint64]uint64)
 			}
-			r.openTicks[ev.Timestamp] = h
+			r.pendingClockTicks[ev.Timestamp] = h
 			return
 		}
-		delete(r.openTicks, ev.Timestamp)
+		delete(r.pendingClockTicks, ev.Timestamp)
 	} else if ev.Kind == protocols.EventInvoked {
 		r.invoked.Add(1)
 		return
@@ -167,14 +167,14 @@ func (r *requestTracker) observe(_ protocols.Time, id protocols.NodeID, ev *prot
 	r.acceptedHashSum.Add(h)
 }
 
-// maxOpenTicks bounds the outstanding requests of the client that advances ledger time, because matchesExecuted tries
-// every subset of these requests.
-const maxOpenTicks = 12
+// maxPendingClockTicks bounds the outstanding requests of the client that advances ledger time, because
+// matchesExecutedHashSum tries every subset of these requests.
+const maxPendingClockTicks = 12
 
-// allAnswered reports whether all requests were answered, so that the executed ones are known.
+// allAnswered reports whether all requests were answered. Only then is the set of executed requests known.
 func (r *requestTracker) allAnswered() bool {
 	invoked := r.invoked.Load() + r.gatewayTotals.invoked
-	return invoked > 0 && invoked == r.acceptedCount() && len(r.openTicks) <= maxOpenTicks
+	return invoked > 0 && invoked == r.acceptedCount() && len(r.pendingClockTicks) <= maxPendingClockTicks
 }
 
 // acceptedCount counts the requests whose results were accepted.
@@ -182,15 +182,16 @@ func (r *requestTracker) acceptedCount() uint64 {
 	return r.accepted.Load() + r.gatewayTotals.accepted
 }
 
-// matchesExecuted reports whether the given hash sum of the executed requests matches the accepted requests. An
-// outstanding clock tick may or may not have been executed, so the sum may also include any subset of openTicks.
-func (r *requestTracker) matchesExecuted(executed uint64) bool {
+// matchesExecutedHashSum reports whether the given hash sum of the executed requests matches the accepted requests. An
+// outstanding clock tick may or may not have been executed, so the sum may also include any subset of
+// pendingClockTicks.
+func (r *requestTracker) matchesExecutedHashSum(executed uint64) bool {
 	var open []uint64
-	for _, h := range r.openTicks { //lint:allow determinism a set
+	for _, h := range r.pendingClockTicks { //lint:allow determinism a set
 		open = append(open, h)
 	}
 	for pick := range 1 << len(open) {
-		sum := r.acceptedHashSum.Load() + r.gatewayTotals.sum
+		sum := r.acceptedHashSum.Load() + r.gatewayTotals.acceptedHashSum
 		for i, h := range open {
 			if pick>>i&1 == 1 {
 				sum += h

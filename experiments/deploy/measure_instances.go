@@ -45,8 +45,8 @@ func (d *loadRun) reportInstances(r *result.Result, p *observations) {
 		return
 	}
 	x.committed.Merge(d.gateways.sumServedCounts(len(kinds)).Requests, 1)
-	x.answered.Merge(p.to.servedByInstance, 1)
-	x.answered.Merge(p.from.servedByInstance, -1)
+	x.answered.Merge(p.atWindowEnd.servedByInstance, 1)
+	x.answered.Merge(p.atWindowStart.servedByInstance, -1)
 	ended := make(shares.Counts, len(kinds))
 	for i, last := x.initialInstance, d.currentInstance(); i < last; i++ {
 		ended.Add(i, 1)
@@ -55,7 +55,9 @@ func (d *loadRun) reportInstances(r *result.Result, p *observations) {
 	r.Switches = d.monitor.switches.switchesSince(d.loadStart, kinds)
 	if listed := int64(len(r.Switches)); listed < r.InstanceChanges {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d switches of instances; %d are listed", r.InstanceChanges, listed))
-	} else { // prefer the list, because instance numbers omit a switch in progress and switches in other epochs
+	} else {
+		// Count the listed switches. A count derived from instance numbers would miss a switch in progress and the switches
+		// in other epochs.
 		clear(ended)
 		for _, s := range r.Switches {
 			ended.Add(uint64(s.Instance), 1)

@@ -22,17 +22,17 @@ import (
 // history.
 type randomKVLoad struct {
 	clientHistory
-	env      protocols.LoadEnv
-	random   *rand.Rand
-	ids      uint64
-	open     int
-	stop     atomic.Bool
-	acked    atomic.Int64
-	finished chan struct{}
+	env              protocols.LoadEnv
+	random           *rand.Rand
+	lastOperationID  uint64
+	outstandingCount int
+	stop             atomic.Bool
+	acked            atomic.Int64
+	finished         chan struct{}
 }
 
 func (l *randomKVLoad) Start(env protocols.LoadEnv, clients int) {
-	l.env, l.open = env, clients
+	l.env, l.outstandingCount = env, clients
 	for i := range clients {
 		l.invokeNext(i)
 	}
@@ -41,14 +41,14 @@ func (l *randomKVLoad) Start(env protocols.LoadEnv, clients int) {
 func (l *randomKVLoad) Wake(protocols.Time) {}
 
 func (l *randomKVLoad) invokeNext(i int) {
-	l.ids++
-	in := kv.Input{Kind: kv.Kind(1 + l.random.IntN(3)), Key: uint32(l.random.IntN(3)), Value: l.ids}
+	l.lastOperationID++
+	in := kv.Input{Kind: kv.Kind(1 + l.random.IntN(3)), Key: uint32(l.random.IntN(3)), Value: l.lastOperationID}
 	if in.Kind == kv.CAS {
-		in.Expected = l.ids - min(l.ids, uint64(l.random.IntN(8)))
+		in.Expected = l.lastOperationID - min(l.lastOperationID, uint64(l.random.IntN(8)))
 	}
 	op := in.Append(nil)
-	l.recordInvocation(l.env.Now(), protocols.FirstClient+protocols.NodeID(i), l.ids, op)
-	l.env.Invoke(i, l.ids, op)
+	l.recordInvocation(l.env.Now(), protocols.FirstClient+protocols.NodeID(i), l.lastOperationID, op)
+	l.env.Invoke(i, l.lastOperationID, op)
 }
 
 func (l *randomKVLoad) Completed(i int, c protocols.Completion) {
@@ -56,7 +56,7 @@ func (l *randomKVLoad) Completed(i int, c protocols.Completion) {
 	l.acked.Add(1)
 	if !l.stop.Load() {
 		l.invokeNext(i)
-	} else if l.open--; l.open == 0 {
+	} else if l.outstandingCount--; l.outstandingCount == 0 {
 		close(l.finished)
 	}
 }

@@ -71,7 +71,7 @@ func checkFixedSettings(a, b *scenario.Scenario) error {
 	return nil
 }
 
-// connectTimeout is how long a load waits for a quorum of replicas at the beginning.
+// connectTimeout is how long the load generator waits to connect to a quorum of replicas before it starts.
 const connectTimeout = 10 * time.Second
 
 // Load runs the cluster's clients for the window of its scenario, with overrides, and returns the measurements.
@@ -101,7 +101,7 @@ func (c *testbed) load(
 	if err != nil {
 		return nil, nil, exit.Wrap(exit.Usage, err)
 	}
-	if err := checkPersistent(s); err != nil {
+	if err := checkPersistentClusterSupport(s); err != nil {
 		return nil, nil, err
 	}
 	if err := checkFixedSettings(shaped, s); err != nil {
@@ -116,7 +116,7 @@ func (c *testbed) load(
 			return nil, nil, err
 		}
 	}
-	other, err := c.modelMismatch(ctx)
+	other, err := c.findModelVersionMismatch(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -144,7 +144,8 @@ func (c *testbed) checkInitialState(x *node.System) error {
 	return nil
 }
 
-// runLoad runs a load whose scenario agrees with the cluster on everything that concerns the replicas.
+// runLoad runs the clients of scenario s against the cluster. The replica settings in s must equal the cluster's
+// settings.
 func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
 	x, err := node.NewSystem(c.clusterConfig(), s)
 	if err != nil {
@@ -193,22 +194,24 @@ type loadRun struct {
 	gateways    gatewayPollers
 	adversaries *node.Liars
 
-	evidence loadcheck.Evidence // until the hosts stop, each load's part is accessed only on that load's event loop
+	// validityEvidence has one part per load generator. Until the hosts stop, only that generator's event loop may access
+	// the part.
+	validityEvidence loadcheck.Evidence
 
 	portalError atomic.Pointer[error] // the first unexpected response
 
 	instances instanceCounts // guarded by mu
 
-	mu            sync.Mutex
-	recorder      *result.Recorder
-	meter         *contention.Meter // measures request contention; times are relative to the start of the load
-	loadStart     time.Time         // taken just before the load starts
-	answeredCount atomic.Int64
-	openCount     atomic.Int64
-	requests      requestTracker
-	loads         []*processLoad   // one per client process
-	gossip        *gossipMeter     // nil without members
-	histories     []*clientHistory // one per client process; nil if linearizability is not checked
+	mu               sync.Mutex
+	recorder         *result.Recorder
+	meter            *contention.Meter // measures request contention; times are relative to the start of the load
+	loadStart        time.Time         // taken just before the load starts
+	answeredCount    atomic.Int64
+	outstandingCount atomic.Int64
+	requests         requestTracker
+	loads            []*processLoad   // one per client process
+	gossip           *gossipMeter     // nil without members
+	histories        []*clientHistory // one per client process; nil if linearizability is not checked
 }
 
 // processLoad is the load of one client process. Before the load begins, its clients may query the ledger.
@@ -219,11 +222,11 @@ type processLoad struct {
 	// byzantine marks a process whose only client is Byzantine. It is neither awaited nor measured.
 	byzantine bool
 	// deviceConfig is the configuration shared by clients that submit through gateways, and nil without gateways.
-	deviceConfig *gateway.Config
-	portals      []*portalload.Client
-	duration     time.Duration
-	endsAt       protocols.Time // end of the load
-	openCount    int            // operations without an answer
+	deviceConfig     *gateway.Config
+	portals          []*portalload.Client
+	duration         time.Duration
+	endsAt           protocols.Time // end of the load
+	outstandingCount int            // operations without an answer
 	// inquiry holds the ledger queries that the clients send before the load begins.
 	inquiry *ledgerInquiry
 }
@@ -239,13 +242,13 @@ func (d *loadRun) newProcessLoad(inner protocols.Load, first protocols.NodeID, r
 		return l
 	}
 	tap := loadcheck.NewTap(d.s)
-	d.evidence.Taps = append(d.evidence.Taps, tap)
+	d.validityEvidence.Taps = append(d.validityEvidence.Taps, tap)
 	l.Load = clienttap.Load(inner, first, clienttap.Listener{
 		Started: func(at protocols.Time, clients int) { tap.Started(at-h.loadStart, clients) },
 		Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
 			tap.Invoked(at-h.loadStart, id)
-			l.openCount++
-			d.openCount.Add(1)
+			l.outstandingCount++
+			d.outstandingCount.Add(1)
 			d.mu.Lock()
 			d.meter.Invoked(at-h.loadStart, client, id, op)
 			d.mu.Unlock()
@@ -255,8 +258,8 @@ func (d *loadRun) newProcessLoad(inner protocols.Load, first protocols.NodeID, r
 		},
 		Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 			tap.Completed(at-h.loadStart, c.ID)
-			l.openCount--
-			d.openCount.Add(-1)
+			l.outstandingCount--
+			d.outstandingCount.Add(-1)
 			d.mu.Lock()
 			d.meter.Completed(at-h.loadStart, client, c.ID)
 			d.countAnswer(at-h.loadStart, &c)
@@ -290,7 +293,7 @@ func (l *processLoad) Completed(client int, c protocols.Completion) {
 // isFinished reports whether the load has ended and no operation is outstanding. It uses the event loop's clock, because
 // the load starts there slightly later than its caller observes.
 func (l *processLoad) isFinished(now protocols.Time) bool {
-	return now >= l.endsAt && l.openCount == 0
+	return now >= l.endsAt && l.outstandingCount == 0
 }
 
 func (d *loadRun) recordSample(l *processLoad, x protocols.Sample) {
@@ -382,8 +385,8 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	since := d.pollBeforeLoad(ctx)
 	positions := len(x.Entry.Instances)
 	d.instances = instanceCounts{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
-	// Position 0 alone does not prove that the ledger is new, because restarted Raft replicas report it until they have a
-	// leader.
+	// Determine whether the ledger is unused. Position 0 alone does not prove that, because restarted Raft replicas
+	// report position 0 until they have a leader.
 	fresh := since == 0 && (d.c.separateHosts || !nettcp.Lived(d.c.Path(ClientsName(0))))
 	quorum := d.quorum()
 	if err := d.checkForeignReplicas(quorum); err != nil {
@@ -396,7 +399,9 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	}()
 	dialled := d.gateways
 	if d.usesPortals() {
-		dialled, fresh = nil, d.c.temporary // the portals have already advanced ledger time
+		// Portals advance ledger time before the load, so the replicas' position does not show whether the ledger is
+		// unused.
+		dialled, fresh = nil, d.c.temporary
 	}
 	if err := d.hosts.start(dialled); err != nil {
 		return nil, err
@@ -407,7 +412,7 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	if err := d.resumeFromLedger(ctx, fresh); err != nil {
 		return nil, err
 	}
-	p, err := d.runWindow(ctx)
+	p, err := d.runMeasurementWindow(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// modelMismatch describes a replica that shapes its links with a different model version from this program's, or
-// returns "".
-func (c *testbed) modelMismatch(ctx context.Context) (string, error) {
+// findModelVersionMismatch describes a replica that shapes its links with a different model version from this
+// program's, or returns "".
+func (c *testbed) findModelVersionMismatch(ctx context.Context) (string, error) {
 	if c.Topology() == nil {
 		return "", nil
 	}

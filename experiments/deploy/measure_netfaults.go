@@ -53,7 +53,8 @@ func (x *netFaults) apply(ctx context.Context, s faultEvent) error {
 // begin computes the partition or the path changes of a fault that starts now.
 func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
 	out := netFault{fault: f}
-	// list names each process once, by one of its nodes. "primary" resolves to the current leader.
+	// The helper "list" below maps nodes to their processes, and returns one node per process. It resolves the name
+	// "primary" to the current leader.
 	leader := scenario.Node("")
 	if setup.NamesPrimary(f) {
 		leader = scenario.Node(strconv.Itoa(x.primary()))

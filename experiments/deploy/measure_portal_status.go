@@ -14,7 +14,7 @@ type PortalStatus struct {
 	URL string
 	// State is up, paused or down. A remote portal is down if it does not respond.
 	State string
-	// Began identifies the incarnation of a portal that responds.
+	// Began changes whenever the portal restarts. It is set only if the portal responds.
 	Began int64
 }
 
@@ -25,7 +25,7 @@ func PollPortals(ctx context.Context, c *Cluster) ([]PortalStatus, error) {
 		return nil, err
 	}
 	for _, p := range portals {
-		p.isUp = true // selects the longer timeout
+		p.isUp = true // a remote process that is marked as up gets a longer poll timeout
 	}
 	portals.pollCounters(ctx)
 	list := make([]PortalStatus, len(portals))

@@ -45,15 +45,15 @@ func (d *loadRun) portalDeviceFactory(l *processLoad) func(protocols.NodeID) pro
 	return func(protocols.NodeID) protocols.Client { return portalsim.NewRealDevice(l.deviceConfig, transport) }
 }
 
-// parallelHandshakes bounds the handshakes in progress before a load.
-const parallelHandshakes = 32
+// maxParallelHandshakes limits the concurrent connection handshakes while the clients connect before a load.
+const maxParallelHandshakes = 32
 
 // connectPortal connects the devices to the first portal that accepts all their connections. If transactions are
 // batched, each client process opens one connection. Otherwise each device opens its own.
 func (d *loadRun) connectPortal() (err error) {
 	for portal := range d.gateways {
 		handshakes, failed := errgroup.WithContext(context.Background())
-		handshakes.SetLimit(parallelHandshakes)
+		handshakes.SetLimit(maxParallelHandshakes)
 		for i, count := range d.s.Spread() {
 			if d.s.Gateways.Batch > 1 {
 				count = 1
@@ -94,7 +94,7 @@ func (d *loadRun) queryPortalLedger(ctx context.Context, questions []market.Ques
 	portal := d.newestPortal(ctx)
 	answers := make([][]byte, len(questions))
 	reads, reading := errgroup.WithContext(ctx)
-	reads.SetLimit(parallelReads)
+	reads.SetLimit(maxParallelPortalReads)
 	for i := range questions {
 		reads.Go(func() (err error) {
 			answers[i], err = portal.read(reading, questions[i].Op)

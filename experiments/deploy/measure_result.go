@@ -87,8 +87,8 @@ func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Ou
 			r.Labels = append(r.Labels, "a gateway and its replica each have the whole rate of their link")
 		}
 	}
-	loadcheck.Apply(r, l, d.system.Load, p.from.generators, p.to.generators)
-	loadcheck.SelfCheck(r, l, s, d.evidence)
+	loadcheck.Apply(r, l, d.system.Load, p.atWindowStart.generators, p.atWindowEnd.generators)
+	loadcheck.SelfCheck(r, l, s, d.validityEvidence)
 	files, err := d.gossip.finish(ctx, r, s.Window.Measure.Std())
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Ou
 // sawOutage reports whether a replica was down, restarted or unresponsive. Such a fault explains expired timeouts even
 // if the scenario does not list it.
 func (d *loadRun) sawOutage(p *observations) bool {
-	return len(p.from.unresponsiveMembers)+len(p.to.unresponsiveMembers) > 0 ||
+	return len(p.atWindowStart.unresponsiveMembers)+len(p.atWindowEnd.unresponsiveMembers) > 0 ||
 		slices.ContainsFunc(d.monitor.replicas, func(f *nodePoller) bool { return !f.isUp || f.restarts > 0 })
 }
 
@@ -132,21 +132,22 @@ func bytesTransferred(a, b *node.Counters) uint64 {
 
 // reportCost fills in the cost of a request in the measured window.
 func (d *loadRun) reportCost(r *result.Result, p *observations) {
-	before, after := sumCounters(p.from.clients, p.from.gateways), sumCounters(p.to.clients, p.to.gateways)
+	before, after := sumCounters(p.atWindowStart.clients, p.atWindowStart.gateways),
+		sumCounters(p.atWindowEnd.clients, p.atWindowEnd.gateways)
 	w := usage.Window{
 		Messages: after.Sent - before.Sent, Bytes: after.SentBytes - before.SentBytes, CPU: new(after.CPU - before.CPU),
-		OperationBytes: p.to.submittedBytes - p.from.submittedBytes,
+		OperationBytes: p.atWindowEnd.submittedBytes - p.atWindowStart.submittedBytes,
 	}
 	var dropped uint64
 	if d.c.separateHosts { // on a shared host, the clients' traffic cannot be separated from the clock ticks
 		access := uint64(0)
 		for i := range d.loads {
-			access += bytesTransferred(&p.from.clients[i], &p.to.clients[i])
+			access += bytesTransferred(&p.atWindowStart.clients[i], &p.atWindowEnd.clients[i])
 		}
 		w.ClientBytes = &access
 	}
-	for i := range p.to.replicas {
-		a, b := p.from.replicaCounters(i), &p.to.replicas[i]
+	for i := range p.atWindowEnd.replicas {
+		a, b := p.atWindowStart.replicaCounters(i), &p.atWindowEnd.replicas[i]
 		w.Messages += b.Sent - a.Sent
 		w.Bytes += b.SentBytes - a.SentBytes
 		w.MaxReplicaMACs = max(w.MaxReplicaMACs, b.MACs-a.MACs)
@@ -166,7 +167,7 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 	for _, f := range d.monitor.replicas {
 		restarts += f.restarts
 	}
-	if restarts > 0 || len(p.from.unresponsiveMembers)+len(p.to.unresponsiveMembers) > 0 {
+	if restarts > 0 || len(p.atWindowStart.unresponsiveMembers)+len(p.atWindowEnd.unresponsiveMembers) > 0 {
 		r.Labels = append(r.Labels, "counters of replicas that were killed or paused lack up to a second before that")
 	}
 	if slices.ContainsFunc(d.gateways, func(g *gatewayPoller) bool { return g.wasKilled.Load() }) {
@@ -192,11 +193,11 @@ func (d *loadRun) addHosts(use *usage.Window, p *observations) {
 		use.Hosts = append(use.Hosts, cost.Used{Host: assembly.HostPrice(s, host, host.Cores), CPU: time.Duration(b.CPU - a.CPU)})
 		link(first, a, b)
 	}
-	for i := range p.to.replicas {
-		machine(protocols.NodeID(d.monitor.replicas[i].id), p.from.replicaCounters(i), &p.to.replicas[i])
+	for i := range p.atWindowEnd.replicas {
+		machine(protocols.NodeID(d.monitor.replicas[i].id), p.atWindowStart.replicaCounters(i), &p.atWindowEnd.replicas[i])
 	}
 	for i := range d.gateways {
-		id, a, b := s.GatewayIDs(i)[0], &p.from.gateways[i], &p.to.gateways[i]
+		id, a, b := s.GatewayIDs(i)[0], &p.atWindowStart.gateways[i], &p.atWindowEnd.gateways[i]
 		if !s.Gateways.Beside() {
 			machine(id, a, b)
 			continue
@@ -205,7 +206,7 @@ func (d *loadRun) addHosts(use *usage.Window, p *observations) {
 		link(id, a, b)
 	}
 	for i, h := range d.hosts {
-		link(h.firstClient, &p.from.clients[i], &p.to.clients[i])
+		link(h.firstClient, &p.atWindowStart.clients[i], &p.atWindowEnd.clients[i])
 	}
 }
 
@@ -226,15 +227,15 @@ func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
 			x.Fsync = "mixed"
 		}
 	}
-	for i := range p.to.replicas {
-		x.Threads = max(x.Threads, p.to.replicas[i].Threads)
+	for i := range p.atWindowEnd.replicas {
+		x.Threads = max(x.Threads, p.atWindowEnd.replicas[i].Threads)
 	}
 	if d.c.machines != nil {
 		what, logs := d.c.machines.About()
 		x.LogFS = disk.FileSystemName(logs)
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}
-	reportCPUUsage(r, x, &p.from.machine, &p.to.machine)
+	reportCPUUsage(r, x, &p.atWindowStart.machine, &p.atWindowEnd.machine)
 	if d.c.machines != nil { // this machine's load says nothing about the replicas
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "", -1
 	}

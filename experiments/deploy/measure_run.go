@@ -86,7 +86,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	effective, err := withEnoughEpochs(catalog, s)
+	effective, err := withEnoughVotingEpochs(catalog, s)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 			out = nil
 		}
 	}()
-	wait, cancel := context.WithTimeout(ctx, startTimeout+genesisTimeout(s)+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
+	wait, cancel := context.WithTimeout(ctx, startTimeout+genesisTimeout(s)+gossipConnectTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
 	defer cancel()
 	if remote {
 		err = c.startRemotely(ctx)
@@ -144,7 +144,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err != nil {
 		return nil, err
 	}
-	other, err := c.modelMismatch(ctx)
+	other, err := c.findModelVersionMismatch(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -172,9 +172,9 @@ func genesisTimeout(s *scenario.Scenario) time.Duration {
 	return time.Duration(keys*int64(s.N)) * perKey
 }
 
-// withEnoughEpochs returns the scenario with enough voting epochs for the marketplace's services to outlast both the
-// cluster's startup and the load.
-func withEnoughEpochs(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenario, error) {
+// withEnoughVotingEpochs returns the scenario with enough voting epochs for the marketplace's services to outlast both
+// the cluster's startup and the load.
+func withEnoughVotingEpochs(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenario, error) {
 	app := slices.IndexFunc(catalog.Apps, func(a scenario.App) bool { return a.Name == s.Workload.App })
 	if app < 0 || !slices.ContainsFunc(catalog.Apps[app].Options, func(o protocols.Option) bool { return o.Name == "epochs" }) || s.Workload.Options.Values["epochs"] != 0 {
 		return s, nil

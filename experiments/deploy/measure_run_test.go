@@ -200,7 +200,7 @@ func TestRunRefusesOtherModes(t *testing.T) {
 	require.Equal(t, exit.Usage, exit.Code(err))
 }
 
-// A load needs access to the replicas' counters.
+// The load generator fails if it cannot read the replicas' counters.
 func TestLoadNeedsCounters(t *testing.T) {
 	c := newCluster(t, "never")
 	path := filepath.Join(c.Path(ReplicaName(2)), "node.yaml")

@@ -15,13 +15,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// settleTimeout bounds the wait in awaitConvergence.
-const settleTimeout = 10 * time.Second
+// convergenceTimeout bounds the wait for all replicas to reach the same position after a load.
+const convergenceTimeout = 10 * time.Second
 
 // awaitConvergence waits until the replicas have reached a common position and executed every request whose result a client has
-// accepted. It reports whether they did so within settleTimeout.
+// accepted. It reports whether they did so within convergenceTimeout.
 func (d *loadRun) awaitConvergence(ctx context.Context, p *observations) bool {
-	wait, cancel := context.WithTimeout(ctx, settleTimeout)
+	wait, cancel := context.WithTimeout(ctx, convergenceTimeout)
 	defer cancel()
 	// A gateway may still have a request outstanding although another gateway has already answered its devices.
 	idle := func() bool {
@@ -32,7 +32,7 @@ func (d *loadRun) awaitConvergence(ctx context.Context, p *observations) bool {
 	}
 	idle() // poll the gateways even if the replicas never converge
 	return d.monitor.awaitConvergence(wait, p.positionBeforeLoad, func() bool {
-		return idle() && (!d.allAnswered(p) || d.requests.matchesExecuted(d.summarizeExecutions(p).requestHashSum))
+		return idle() && (!d.allAnswered(p) || d.requests.matchesExecutedHashSum(d.summarizeExecutions(p).requestHashSum))
 	})
 }
 
@@ -81,17 +81,19 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 	} else if s.Liveness = result.Of(p.unansweredCount == 0); p.unansweredCount > 0 {
 		violate("liveness", -1, fmt.Sprintf("%d operations were never answered", p.unansweredCount))
 	}
-	r.Real.Positions, r.Real.Compared = int64(x.executed), int64(x.compared)
+	r.Real.Positions, r.Real.Compared = int64(x.executedPositions), int64(x.comparedPositions)
 	if behind := w.describeLaggingReplicas(); len(behind) > 0 {
-		note("%v after the load, %s", settleTimeout, strings.Join(behind, ", "))
+		note("%v after the load, %s", convergenceTimeout, strings.Join(behind, ", "))
 	}
-	if x.unseen > 0 {
-		note("no replica knows any more which requests were executed at %d of %d positions", x.unseen, x.executed)
+	if x.unreportedPositions > 0 {
+		note("no replica knows any more which requests were executed at %d of %d positions", x.unreportedPositions,
+			x.executedPositions)
 	}
-	if single := x.executed - x.unseen - x.compared; single > 0 {
-		note("the requests executed at %d of %d positions are known from one replica only", single, x.executed)
+	if single := x.executedPositions - x.unreportedPositions - x.comparedPositions; single > 0 {
+		note("the requests executed at %d of %d positions are known from one replica only", single, x.executedPositions)
 	}
-	decide(&s.Agreement, "agreement", x.compared > 0 || x.executed > 0 && w.countCorrectAndUp() > 1, x.compared > 0)
+	decide(&s.Agreement, "agreement",
+		x.comparedPositions > 0 || x.executedPositions > 0 && w.countCorrectAndUp() > 1, x.comparedPositions > 0)
 	decide(&s.Root, "root", w.checker.hasComparedRoots(p.positionBeforeLoad), true)
 
 	// Integrity and validity: every request of our clients was executed once, and nothing else was executed
@@ -104,20 +106,20 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 		if d.gateways.hasLostRequests() {
 			note("integrity and validity were not checked: a gateway that was killed does not know its requests any more")
 		}
-	case d.requests.matchesExecuted(x.requestHashSum):
+	case d.requests.matchesExecutedHashSum(x.requestHashSum):
 		sure = true
-	case x.unseen > 0 || w.hasIncomparableBlocks(x.height) || w.countCorrectAndUp() < d.quorum() ||
+	case x.unreportedPositions > 0 || w.hasIncomparableBlocks(x.height) || w.countCorrectAndUp() < d.quorum() ||
 		len(d.c.Clients) > 1 && !d.c.separateHosts:
 		looked = false
 		note("integrity and validity were not checked: not all executions for these clients are known")
 	case converged || len(w.describeLaggingReplicas()) == 0:
 		broken["validity"] = true
-		violate("validity", -1, fmt.Sprintf("the %d executions are not those of the %d requests that clients had results of", x.executed, d.requests.acceptedCount()))
+		violate("validity", -1, fmt.Sprintf("the %d executions are not those of the %d requests that clients had results of", x.executedPositions, d.requests.acceptedCount()))
 	}
 	decide(&s.Integrity, "integrity", looked, sure)
 	decide(&s.Validity, "validity", looked, sure)
-	// With separate hosts, requests of other incarnations come only from adversaries and restarted gateways, so they are
-	// no reason to skip the check.
+	// Requests of unknown clients normally disable the linearizability check. With separate client hosts, such requests
+	// come only from adversaries and restarted gateways, so the check still runs.
 	d.checkLinearizability(r, x.hasForeignRequests && !d.c.separateHosts)
 	if d.system.Entry.FaultModel == protocols.CrossFault && len(d.s.Byzantine()) > 0 {
 		note("anarchy is not detected on real processes, and excuses nothing")

@@ -163,7 +163,8 @@ func (c *testbed) applyToGateways(x faultEvent, replicas []int, all gatewayPolle
 		if err != nil {
 			return err
 		}
-		if r.paused.Store(x.processAction() == Pause); p.pid == 0 && x.processAction() != Start { // another fault has killed it
+		// Skip a gateway that another fault has already killed.
+		if r.paused.Store(x.processAction() == Pause); p.pid == 0 && x.processAction() != Start {
 			continue
 		}
 		if x.processAction() == Kill {

@@ -13,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// switchLog merges the instance switches that correct replicas report. It is safe for concurrent use.
-type switchLog struct {
+// instanceSwitchLog merges the instance switches that correct replicas report. It is safe for concurrent use.
+type instanceSwitchLog struct {
 	mu sync.Mutex
 	// stops holds the earliest report of each switch, ordered by epoch and instance. It includes switches from before the
 	// load, so that a lagging replica's report of such a switch is not mistaken for a new switch.
 	stops []instanceStop
-	// answers has the first result that a client received from each instance.
+	// answers records, for each protocol instance, when a client first received a result from that instance.
 	answers []instanceAnswer
 }
 
@@ -34,7 +34,7 @@ type instanceAnswer struct {
 }
 
 // add records a replica's report, which was received at now.
-func (l *switchLog) add(now time.Time, report []node.Switch) {
+func (l *instanceSwitchLog) add(now time.Time, report []node.Switch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range report {
@@ -51,8 +51,8 @@ func (l *switchLog) add(now time.Time, report []node.Switch) {
 	}
 }
 
-// recordAnswer records that a client received a result from an instance.
-func (l *switchLog) recordAnswer(at time.Time, instance uint64) {
+// recordAnswer records when a client received a result from the given protocol instance.
+func (l *instanceSwitchLog) recordAnswer(at time.Time, instance uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := len(l.answers); n == 0 || n <= shares.MaxSwitches && instance > l.answers[n-1].instance {
@@ -60,8 +60,9 @@ func (l *switchLog) recordAnswer(at time.Time, instance uint64) {
 	}
 }
 
-// switchesSince returns the switches after origin, for a composition of the given kinds.
-func (l *switchLog) switchesSince(origin time.Time, kinds []string) (list []result.Switch) {
+// switchesSince returns the switches between protocol instances that happened after the time origin. The parameter
+// kinds lists the kinds of instance in the composed protocol.
+func (l *instanceSwitchLog) switchesSince(origin time.Time, kinds []string) (list []result.Switch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.stops {
@@ -79,7 +80,7 @@ func (l *switchLog) switchesSince(origin time.Time, kinds []string) (list []resu
 // switchDuration returns the time from the stop of an instance to the first result of a later instance, or nil if that
 // time is unknown. The result may appear to precede the stop, because the stop is recorded late by the transit time of
 // its report. A result that is earlier by more than pollTimeout belongs to an earlier epoch, and is not used.
-func (l *switchLog) switchDuration(s instanceStop) *result.Millis {
+func (l *instanceSwitchLog) switchDuration(s instanceStop) *result.Millis {
 	i := slices.IndexFunc(l.answers, func(a instanceAnswer) bool { return a.instance > s.Instance })
 	if i < 0 || s.at.Sub(l.answers[i].at) > pollTimeout {
 		return nil

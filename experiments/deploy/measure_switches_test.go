@@ -17,7 +17,7 @@ import (
 
 func TestSwitchLogKeepsTheEarliestReportOfEachSwitch(t *testing.T) {
 	const s = time.Second
-	var l switchLog
+	var l instanceSwitchLog
 	origin := time.Unix(1000, 0)
 	l.add(origin.Add(5*s), []node.Switch{{Instance: 1, Age: 4 * s}, {Instance: 2, Age: 2 * s}, {Instance: 3, Age: s}})
 	l.add(origin.Add(6*s), []node.Switch{{Instance: 1, Age: 7 * s}, {Instance: 2, Age: 4 * s, Reason: "quota", History: 9}})

@@ -74,9 +74,9 @@ func (c *testbed) wipeReplica(replica int) error {
 	return c.wipe(replica)
 }
 
-// commonIncarnation is the incarnation number of all correct clients and gateways on separate hosts. Replicas sum the
-// request hashes of only the highest incarnation (node.Block). Byzantine clients derive their incarnation from the
-// clock, which never reaches this value. The sums therefore cover exactly the correct clients.
+// commonIncarnation is the incarnation number that all correct clients and gateways use if they have separate hosts. It
+// keeps Byzantine clients out of the replicas' sums of request hashes, which cover only the highest incarnation
+// (node.Block). Byzantine clients derive their incarnation from the clock, which never reaches this value.
 const commonIncarnation = math.MaxUint32 - 1<<20
 
 // prepare sets up a temporary cluster for the load of a scenario. Call it before any process starts.
@@ -161,28 +161,28 @@ func (c *testbed) tearDown() error {
 	return c.Down(ctx, true)
 }
 
-// maxLogTail is the number of bytes kept from the end of a replica's log.
-const maxLogTail = 64 << 10
+// maxLogTailBytes is the number of bytes kept from the end of a replica's log.
+const maxLogTailBytes = 64 << 10
 
-// routineLines matches debug and info log lines. Processes write these lines only as input for measurements.
-var routineLines = regexp.MustCompile(`(?m)^\{"time":"[^"]*","level":"(DEBUG|INFO)".*\n`)
+// debugAndInfoLinePattern matches debug and info log lines. Processes write these lines only as input for measurements.
+var debugAndInfoLinePattern = regexp.MustCompile(`(?m)^\{"time":"[^"]*","level":"(DEBUG|INFO)".*\n`)
 
 // logTails returns the last warnings and errors from the logs of all processes, or "" if there are none.
 func (c *testbed) logTails() string {
 	var b strings.Builder
 	var remote [][]byte
 	if c.machines != nil {
-		remote, _ = c.machines.Logs(maxLogTail) // logs of unreachable machines are lost
+		remote, _ = c.machines.Logs(maxLogTailBytes) // logs of unreachable machines are lost
 	}
 	for i, name := range c.processNames() {
 		data, err := os.ReadFile(filepath.Join(c.Path(name), logFile))
 		if i < len(remote) {
 			data, err = remote[i], nil
 		}
-		if data = routineLines.ReplaceAll(data, nil); err != nil || len(data) == 0 {
+		if data = debugAndInfoLinePattern.ReplaceAll(data, nil); err != nil || len(data) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, "\n%s:\n%s", name, data[max(len(data)-maxLogTail, 0):])
+		fmt.Fprintf(&b, "\n%s:\n%s", name, data[max(len(data)-maxLogTailBytes, 0):])
 	}
 	return b.String()
 }

@@ -111,7 +111,7 @@ func TestByzantineReportsAreIgnored(t *testing.T) {
 			t.Cleanup(site.Close)
 			w.replicas = append(w.replicas, &nodePoller{id: i, byzantine: byzantine && i == 2, node: &node.Node{Metrics: site.Listener.Addr().String()}})
 		}
-		for slices.ContainsFunc(w.replicas, func(f *nodePoller) bool { return !f.isUp || !f.byzantine && f.serialIncarnationStart == 0 }) {
+		for slices.ContainsFunc(w.replicas, func(f *nodePoller) bool { return !f.isUp || !f.byzantine && f.blockSerialIncarnationStart == 0 }) {
 			w.pollCounters(t.Context())
 			w.pollOrders(t.Context())
 		}

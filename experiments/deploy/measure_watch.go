@@ -25,11 +25,11 @@ type monitor struct {
 	mu       sync.Mutex    // guards replicas while members are added
 	replicas []*nodePoller // including former members
 	checker  *orderChecker
-	switches switchLog
+	switches instanceSwitchLog
 	leader   atomic.Int64 // leader of the highest view that a replica takes part in
 }
 
-// nodePoller holds the polled state of one replica.
+// nodePoller polls one replica, and holds its latest reports.
 type nodePoller struct {
 	id      int
 	hasLeft bool // no longer a member
@@ -39,20 +39,20 @@ type nodePoller struct {
 	fsyncPolicy string
 	dataDir     string
 	// remote marks a replica on another machine.
-	remote                 bool
-	incarnationStart       int64         // start of the current incarnation; 0 before the first response
-	earlierCounters        node.Counters // currentCounters polled values of earlier incarnations
-	currentCounters        node.Counters // of the current incarnation
-	nextBlockSerial        uint64        // serial number of the next block to fetch
-	serialIncarnationStart int64         // start of the incarnation that nextBlockSerial refers to
-	restarts               int
-	paused                 atomic.Bool  // a paused process is not polled
-	isUp                   bool         // the replica answered the last poll
-	wrongNode              bool         // a different node answered at its address
-	openBlock              node.Block   // the incomplete last block, as last reported
-	speculativeTail        node.Block   // executions after openBlock that may be rolled back
-	openAndTailBlocks      []node.Block // openBlock and speculativeTail together, split at block boundaries
-	blockAtLoadStart       node.Block   // value of openBlock when the load began; empty after a restart
+	remote                      bool
+	incarnationStart            int64         // start of the current incarnation; 0 before the first response
+	earlierCounters             node.Counters // sum of the last polled counters of earlier incarnations
+	currentCounters             node.Counters // latest counters of the current incarnation
+	nextBlockSerial             uint64        // serial number of the next block to fetch
+	blockSerialIncarnationStart int64         // start of the incarnation that nextBlockSerial refers to
+	restarts                    int
+	paused                      atomic.Bool  // a paused process is not polled
+	isUp                        bool         // the replica answered the last poll
+	wrongNodeAnswered           bool         // a different node answered at its address
+	openBlock                   node.Block   // the incomplete last block, as last reported
+	speculativeTail             node.Block   // executions after openBlock that may be rolled back
+	openAndTailBlocks           []node.Block // openBlock and speculativeTail together, split at block boundaries
+	blockAtLoadStart            node.Block   // value of openBlock when the load began; empty after a restart
 }
 
 // totalCounters returns the sum of the counters of all incarnations.
@@ -113,7 +113,7 @@ func (w *monitor) updateMembers(c *testbed) error {
 			return exit.Errorf(exit.Usage, "%s: replica %d has no metrics address, so its counters cannot be read; set metrics: 127.0.0.1:PORT in that file and restart the replica", path, i)
 		}
 		f := &nodePoller{
-			id: i, node: n, nextBlockSerial: latestSerial, fsyncPolicy: n.Fsync, remote: c.isRemote(i),
+			id: i, node: n, nextBlockSerial: skipAllBlocksSerial, fsyncPolicy: n.Fsync, remote: c.isRemote(i),
 			byzantine: c.adversaries.Lies(protocols.NodeID(i)),
 		}
 		if st := n.Storage(); st != nil {
@@ -126,9 +126,9 @@ func (w *monitor) updateMembers(c *testbed) error {
 	return nil
 }
 
-// latestSerial is the block serial number with which a poll skips all completed blocks. A replica may have many of
-// them.
-const latestSerial = math.MaxUint64
+// skipAllBlocksSerial is a block serial number beyond all real blocks. Polling from this number skips a replica's
+// completed blocks, which may be numerous.
+const skipAllBlocksSerial = math.MaxUint64
 
 // remotePollTimeout replaces pollTimeout for a process on another machine that answered the previous poll.
 const remotePollTimeout = 3 * time.Second
@@ -146,7 +146,7 @@ func (f *nodePoller) getJSON(ctx context.Context, path string, v any) bool {
 	defer cancel()
 	data, err := fetch(ctx, f.node, path, 64<<20)
 	if err == nil || ctx.Err() == nil { // a poll that timed out does not show which node is at the address
-		f.wrongNode = errors.Is(err, errWrongNode)
+		f.wrongNodeAnswered = errors.Is(err, errWrongNode)
 	}
 	return err == nil && json.Unmarshal(data, v) == nil
 }
@@ -193,16 +193,16 @@ func (w *monitor) pollOrders(ctx context.Context) {
 			if f.byzantine || f.paused.Load() || !f.getJSON(ctx, fmt.Sprintf("/order?from=%d", f.nextBlockSerial), &o) {
 				return
 			}
-			if f.serialIncarnationStart != 0 && o.Began != f.serialIncarnationStart {
+			if f.blockSerialIncarnationStart != 0 && o.Began != f.blockSerialIncarnationStart {
 				// Serial numbers restart with each incarnation.
 				if o = (node.Order{}); !f.getJSON(ctx, "/order", &o) {
 					return
 				}
 			}
-			if f.serialIncarnationStart != o.Began {
+			if f.blockSerialIncarnationStart != o.Began {
 				f.blockAtLoadStart = node.Block{}
 			}
-			f.serialIncarnationStart, f.nextBlockSerial, f.openBlock, f.speculativeTail, f.openAndTailBlocks = o.Began,
+			f.blockSerialIncarnationStart, f.nextBlockSerial, f.openBlock, f.speculativeTail, f.openAndTailBlocks = o.Began,
 				o.Next, o.Open, o.Tail, o.Ahead
 			if len(f.openAndTailBlocks) == 0 {
 				f.openAndTailBlocks = []node.Block{o.Open}
@@ -252,8 +252,9 @@ func (w *monitor) knownHeight() uint64 {
 	return final
 }
 
-// openBlockStarts returns the distinct start positions of the responding replicas' open blocks, in ascending order. The
-// open block of a new or restarted replica starts in the middle of the other replicas' block.
+// openBlockStarts returns the distinct positions at which the responding replicas' incomplete last blocks start, in
+// ascending order. The positions can differ, because a new or restarted replica starts recording in the middle of a
+// block.
 func (w *monitor) openBlockStarts() (list []uint64) {
 	for _, f := range w.replicas {
 		if f.isCorrectAndUp() {
@@ -347,7 +348,7 @@ func (w *monitor) describeLaggingReplicas() []string {
 func (w *monitor) countOwnReplicas() int {
 	n := 0
 	for _, f := range w.replicas {
-		if !f.wrongNode {
+		if !f.wrongNodeAnswered {
 			n++
 		}
 	}

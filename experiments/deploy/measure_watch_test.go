@@ -53,7 +53,7 @@ func TestReplicasAreCompared(t *testing.T) {
 			l.add(1, &tc.second, node.Block{})
 			l.add(1, &tc.second, node.Block{}) // a repeated report counts once
 			require.Equal(t, executionSummary{
-				height: k + 9, executed: k + 9, compared: tc.compared,
+				height: k + 9, executedPositions: k + 9, comparedPositions: tc.compared,
 				requestHashSum: k + 9,
 			}, l.summarizeExecutions(0, k+9, 1))
 			require.Equal(t, tc.roots, l.hasComparedRoots(0))
@@ -87,7 +87,7 @@ func TestExecutionsAfterRestartAreCompared(t *testing.T) {
 		}
 		x := l.summarizeExecutions(since, end, 9)
 		require.Equal(t, executionSummary{
-			height: end, executed: end - since, compared: end - since,
+			height: end, executedPositions: end - since, comparedPositions: end - since,
 			requestHashSum: end - since,
 		}, x)
 		require.Equal(t, fork > 0, len(l.findings) > 0, fork)
@@ -105,7 +105,7 @@ func TestUnreportedAndForeignExecutions(t *testing.T) {
 		l.add(i, &node.Order{Blocks: []node.Block{executedBlock(0, k, 1, 0), executedBlock(3*k+50, 4*k, 2, 0)}, Open: executedBlock(4*k, 4*k+6, 2, 0)}, node.Block{})
 	}
 	require.Equal(t, executionSummary{
-		height: 4*k + 6, executed: 3*k + 6, compared: k - 44, unseen: 2*k + 50,
+		height: 4*k + 6, executedPositions: 3*k + 6, comparedPositions: k - 44, unreportedPositions: 2*k + 50,
 		requestHashSum: k - 44,
 	}, l.summarizeExecutions(0, 4*k+6, 2))
 	require.True(t, l.summarizeExecutions(0, 4*k+6, 1).hasForeignRequests, "a later incarnation has run")
@@ -125,18 +125,18 @@ func TestExecutionsMatchAcceptedRequests(t *testing.T) {
 	c := protocols.FirstClient
 	r.collector = c + 9
 	a := event(protocols.EventInvoked, c, 1)
-	require.True(t, r.matchesExecuted(0))
-	require.False(t, r.matchesExecuted(a), "not accepted")
+	require.True(t, r.matchesExecutedHashSum(0))
+	require.False(t, r.matchesExecutedHashSum(a), "not accepted")
 	event(protocols.EventAccepted, c, 1)
-	require.True(t, r.matchesExecuted(a))
-	require.False(t, r.matchesExecuted(2*a), "twice")
+	require.True(t, r.matchesExecutedHashSum(a))
+	require.False(t, r.matchesExecutedHashSum(2*a), "twice")
 	b := event(protocols.EventInvoked, c+9, 4)
-	require.True(t, r.matchesExecuted(a))
-	require.True(t, r.matchesExecuted(a+b))
-	require.False(t, r.matchesExecuted(a+2*b))
+	require.True(t, r.matchesExecutedHashSum(a))
+	require.True(t, r.matchesExecutedHashSum(a+b))
+	require.False(t, r.matchesExecutedHashSum(a+2*b))
 	event(protocols.EventAccepted, c+9, 4)
-	require.False(t, r.matchesExecuted(a))
-	require.True(t, r.matchesExecuted(a+b))
+	require.False(t, r.matchesExecutedHashSum(a))
+	require.True(t, r.matchesExecutedHashSum(a+b))
 	require.EqualValues(t, 1, r.invoked.Load())
 	require.EqualValues(t, 1, r.accepted.Load())
 }
@@ -180,7 +180,7 @@ func TestHistoriesAreCheckedForLinearizability(t *testing.T) {
 
 // A register's value is unknown until the first result. An operation without a reply does not reveal it.
 func TestUnknownRegisters(t *testing.T) {
-	m := registerModel()
+	m := kvRegisterModel()
 	result := func(status kv.Status, previous uint64) []byte {
 		return binary.BigEndian.AppendUint64([]byte{byte(status)}, previous)
 	}
@@ -239,7 +239,7 @@ func TestSpeculativeTailNeedsAMajority(t *testing.T) {
 			for range 2 {
 				require.Equal(t, tc.height, w.knownHeight())
 			}
-			require.Equal(t, tc.compared, w.checker.summarizeExecutions(0, tc.height, 1).compared)
+			require.Equal(t, tc.compared, w.checker.summarizeExecutions(0, tc.height, 1).comparedPositions)
 			require.False(t, w.hasIncomparableBlocks(tc.height))
 		})
 	}
@@ -257,7 +257,7 @@ func TestOutagesOutsideTheScenarioAreDetected(t *testing.T) {
 		"paused":    {&nodePoller{isUp: true}, []int{0}, true},
 	} {
 		d, p := &loadRun{monitor: &monitor{replicas: []*nodePoller{c.replica}}}, new(observations)
-		p.to.unresponsiveMembers = c.silent
+		p.atWindowEnd.unresponsiveMembers = c.silent
 		require.Equal(t, c.want, d.sawOutage(p), name)
 	}
 }

@@ -26,7 +26,7 @@ func (d *loadRun) pollBeforeLoad(ctx context.Context) uint64 {
 	d.monitor.awaitConvergence(wait, math.MaxUint64, nil)
 	since := uint64(0)
 	for _, f := range d.monitor.replicas {
-		if f.serialIncarnationStart == 0 { // the replica is down, so fetch all its blocks once it is back
+		if f.blockSerialIncarnationStart == 0 { // the replica is down, so fetch all its blocks once it is back
 			f.nextBlockSerial = 0
 		}
 		since = max(since, f.openBlock.To)
@@ -38,15 +38,15 @@ func (d *loadRun) pollBeforeLoad(ctx context.Context) uint64 {
 	return since
 }
 
-// observations holds the observations made while a load ran.
+// observations holds the data that was polled from the replicas while a load ran.
 type observations struct {
-	positionBeforeLoad uint64          // last final position before the load
-	network            node.Going      // network state when the load began
-	from, to           counterSnapshot // both ends of the window
-	timeline           []result.ReplicaRow
-	unansweredCount    int64 // operations that were never answered
-	duration           time.Duration
-	profile            []byte // the leader's CPU profile, if requested
+	positionBeforeLoad         uint64          // last final position before the load
+	network                    node.Going      // state of the network emulation when the load began
+	atWindowStart, atWindowEnd counterSnapshot // counters at the start and at the end of the measurement window
+	timeline                   []result.ReplicaRow
+	unansweredCount            int64 // operations that were never answered
+	duration                   time.Duration
+	profile                    []byte // the leader's CPU profile, if requested
 }
 
 // counterSnapshot is a snapshot of all cumulative counters.
@@ -59,7 +59,7 @@ type counterSnapshot struct {
 	submittedBytes      uint64 // bytes of submitted operations
 	unresponsiveMembers []int  // members that did not respond
 	diskBytesWritten    []int64
-	servedByInstance    shares.Counts // transactions of devices, by instance
+	servedByInstance    shares.Counts // number of device transactions that each protocol instance served
 }
 
 // replicaCounters returns the counters of a replica, or zeros if it joined after the snapshot.
@@ -110,9 +110,9 @@ func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 	return m
 }
 
-// runWindow runs the load until all its operations have completed or timed out. Meanwhile it injects the scenario's
-// faults and polls the replicas.
-func (d *loadRun) runWindow(ctx context.Context) (*observations, error) {
+// runMeasurementWindow runs the load until all its operations have completed or timed out. Meanwhile it injects the
+// scenario's faults and polls the replicas.
+func (d *loadRun) runMeasurementWindow(ctx context.Context) (*observations, error) {
 	s := d.s
 	p := &observations{network: d.hosts[0].control.Going()}
 	total := s.Window.Total()
@@ -166,7 +166,7 @@ func (d *loadRun) runWindow(ctx context.Context) (*observations, error) {
 		return nil, err
 	}
 	p.duration = time.Since(begun)
-	p.unansweredCount = d.openCount.Load()
+	p.unansweredCount = d.outstandingCount.Load()
 	for i, l := range d.loads {
 		l.runOnEventLoop(func(env protocols.LoadEnv) { d.system.Load.Loads[i].Close(env.Now()) })
 	}
@@ -207,7 +207,7 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 				next = end
 			}
 		}
-		if at == 0 && w.Start() == 0 && p.from.replicas == nil {
+		if at == 0 && w.Start() == 0 && p.atWindowStart.replicas == nil {
 			next = 0
 		}
 		at = next
@@ -228,11 +228,11 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 		}
 		m := d.takeCounterSnapshot(ctx)
 		if at == w.Start() {
-			p.from = m
+			p.atWindowStart = m
 			d.gossip.recordTraffic(ctx, false)
 		}
 		if at == w.End() {
-			p.to = m
+			p.atWindowEnd = m
 			d.gossip.recordTraffic(ctx, true)
 		}
 		if at != time.Duration(second+1)*time.Second && at != w.Total() {

@@ -21,10 +21,10 @@ import (
 // The model of a cluster is the part of its original scenario that describes simulated hardware. Nodes do not read it.
 const modelDir, modelFile = "model", "hardware.yaml"
 
-var modelKeys = []string{"topology", "costs", "transport", "loss", "cores", "nic"}
+var hardwareModelKeys = []string{"topology", "costs", "transport", "loss", "cores", "nic"}
 
-// writeModel stores the model of a resolved scenario, with copies of its files.
-func writeModel(clusterDir string, s *scenario.Scenario) error {
+// writeHardwareModel stores the model of a resolved scenario, with copies of its files.
+func writeHardwareModel(clusterDir string, s *scenario.Scenario) error {
 	dir := filepath.Join(clusterDir, modelDir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -37,7 +37,7 @@ func writeModel(clusterDir string, s *scenario.Scenario) error {
 			file = s.EffectiveTopology()
 		case e.Key == "costs" && given:
 			file = s.CostsFile
-		case !given || !slices.Contains(modelKeys, e.Key):
+		case !given || !slices.Contains(hardwareModelKeys, e.Key):
 			continue
 		}
 		if file != nil {
@@ -82,7 +82,7 @@ func mergeModel(doc *strict.Document, path string) error {
 	if err != nil {
 		return err
 	}
-	for _, key := range modelKeys {
+	for _, key := range hardwareModelKeys {
 		if v := model.At(key); v != nil {
 			err = errors.Join(err, doc.SetNode(key, v.Node, path))
 		}

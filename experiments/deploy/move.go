@@ -83,11 +83,11 @@ func (m *Move) Save() error {
 			return err
 		}
 		if old.Metrics != m.nodes[i].Metrics {
-			text = metricsLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "metrics: %q", m.nodes[i].Metrics))
+			text = metricsLinePattern.ReplaceAllLiteral(text, fmt.Appendf(nil, "metrics: %q", m.nodes[i].Metrics))
 		}
 		// Appending a comment changes the file, so the next deployment restarts the replica. The GuessedNodeFile line is
 		// removed because it would prevent the file from being deployed.
-		text = movedLine.ReplaceAllLiteral(bytes.TrimPrefix(text, []byte(GuessedNodeFile)), nil)
+		text = movedLinePattern.ReplaceAllLiteral(bytes.TrimPrefix(text, []byte(GuessedNodeFile)), nil)
 		text = fmt.Appendf(bytes.TrimRight(text, "\n"), "\n# Moved to %s\n", m.Cluster.Replicas[id].Address)
 		if err := disk.ReplacePublic(path, text); err != nil {
 			return err
@@ -97,6 +97,6 @@ func (m *Move) Save() error {
 }
 
 var (
-	movedLine   = regexp.MustCompile(`(?m)^# Moved to .*\n`)
-	metricsLine = regexp.MustCompile(`(?m)^metrics: *[^\s#]+`)
+	movedLinePattern   = regexp.MustCompile(`(?m)^# Moved to .*\n`)
+	metricsLinePattern = regexp.MustCompile(`(?m)^metrics: *[^\s#]+`)
 )

@@ -254,8 +254,8 @@ func TestScenarioNetworkFaults(t *testing.T) {
 	require.Equal(t, nettcp.Path{Delay: 7 * time.Millisecond, Uniform: time.Millisecond}, shape.Paths[1], "faults on one path add up")
 }
 
-// TestRunWithPartition temporarily isolates the primary in a local run with a topology. It then partitions the clients
-// with a single replica, so that their requests wait until the partition heals.
+// TestRunWithPartition temporarily isolates the primary in a local run with a topology. A second partition then leaves
+// the clients connected to only one replica, so their requests must wait until that partition heals.
 func TestRunWithPartition(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()

@@ -34,7 +34,7 @@ type processIdentity struct {
 	seed *[32]byte
 }
 
-// newProcessIdentity returns a party with a new private key.
+// newProcessIdentity returns an identity with a newly generated private key.
 func newProcessIdentity(first int64, count int) (processIdentity, error) {
 	seed := new([32]byte)
 	if _, err := rand.Read(seed[:]); err != nil {

@@ -219,8 +219,8 @@ func isRemoteAddress(address string) bool {
 	return err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback())
 }
 
-// Up starts all replicas that are down, and waits until all are alive and a quorum is ready. A replica that lost its
-// disk or is partitioned may need much longer to become ready.
+// Up starts all replicas that are down, and waits until all are alive and a quorum is ready. It does not wait for more
+// than a quorum, because a replica that lost its disk or is partitioned may need much longer to become ready.
 func (c *Cluster) Up(ctx context.Context, daemon string) error {
 	for _, i := range c.activeReplicas() {
 		if c.hasRemoteAddress(i) {
@@ -404,15 +404,16 @@ func (c *Cluster) awaitOrKill(ctx context.Context, running []process) error {
 
 // purge removes the files that Init and the processes made, and the directory if it is empty then.
 func (c *Cluster) purge() error {
-	names := []string{node.JoinedFile, node.EpochsFile, node.AddressesFile, targetsFile, backupMetricsFile, AdministratorFile, ProposalFile, intentFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
+	names := []string{node.JoinedFile, node.EpochsFile, node.AddressesFile, prometheusTargetsFile, backupMetricsFile, AdministratorFile, ProposalFile, unfinishedCommandsFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
 	names = append(append(names, c.followerDirs()...), followerdir.Dir, relayTargetsFile, cluster.DeviceProposalFile)
 	if len(c.Gateways) > 0 {
-		names = append(names, installerFile)
+		names = append(names, installerKeyFile)
 	}
 	if _, err := os.Stat(filepath.Join(c.Path(modelDir), modelFile)); err == nil {
 		names = append(names, modelDir)
 	}
-	if c.GenesisFile == founding.Name { // Init did not create a genesis file with any other name
+	// Remove the genesis file only if it has the standard name. A file with another name was not created by Init.
+	if c.GenesisFile == founding.Name {
 		names = append(names, founding.Name)
 	}
 	for _, x := range append(c.Identities(), c.NextIdentities()...) {

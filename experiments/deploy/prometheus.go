@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// targetsFile lists the members for Prometheus's file-based service discovery.
-	targetsFile = "targets.json"
+	// prometheusTargetsFile lists the members for Prometheus's file-based service discovery.
+	prometheusTargetsFile = "targets.json"
 	// relayTargetsFile lists the relays, which must not count towards the alerts on the quorum.
 	relayTargetsFile = "relay-targets.json"
 	// backupMetricsFile has the time of the last backup, for the textfile collector of the node exporter.
@@ -35,7 +35,7 @@ func (c *Cluster) WriteTargets() error {
 			return err
 		}
 	}
-	return c.writeTargets(targetsFile, replicas)
+	return c.writeTargets(prometheusTargetsFile, replicas)
 }
 
 func (c *Cluster) writeTargets(file string, names []string) error {

@@ -211,7 +211,7 @@ func (p *Proposal) Changes() (lines []string) {
 			continue
 		case before.Verify != m.Verify:
 			how = "gets new keys"
-		case before.Address == "": // the first record has neither addresses nor TLS keys
+		case before.Address == "": // the first epoch's record has neither addresses nor TLS keys
 			how = "is recorded in full; compare it with " + node.ClusterFile
 		}
 		addLine("replica %d %s: address %q", m.ID, how, m.Address)

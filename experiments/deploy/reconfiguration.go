@@ -47,7 +47,8 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	r := c.Record()
 	n, old := len(r.Members), int(r.F)
 	at := min(len(leave), n-r.Stay(old))
-	if at == 0 && len(join) == 0 && len(leave) > 0 { // a cluster of 2f+1 members must lower f first
+	// A cluster of 2f+1 members must lower f before any member can leave.
+	if at == 0 && len(join) == 0 && len(leave) > 0 {
 		if most := c.Most(n - len(leave)); f < 0 || f > most {
 			f = most
 		}
@@ -63,7 +64,8 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 		plan.Remove = append(plan.Remove, protocols.NodeID(id))
 	}
 	for _, m := range r.Members {
-		if m.Address == "" && !slices.Contains(plan.Remove, m.ID) { // the first record has no addresses
+		// The first epoch's record has no addresses, so add each remaining member again, with its address.
+		if m.Address == "" && !slices.Contains(plan.Remove, m.ID) {
 			plan.Add = append(plan.Add, c.Member(int(m.ID)))
 		}
 	}
@@ -84,7 +86,8 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	if most == 0 && old > 0 {
 		return nil, nil, exit.Errorf(exit.Usage, "%d members would tolerate no fault; %d are needed: add members first", size, c.minMembers(1))
 	}
-	for most > old && n-at < r.Stay(most) { // a later step raises f further
+	// Raise f only as far as the number of staying members allows. A later reconfiguration raises it further.
+	for most > old && n-at < r.Stay(most) {
 		most--
 	}
 	plan.F = most
@@ -138,15 +141,15 @@ func (c *Cluster) Turns() int {
 // Member returns a replica's entry for an epoch record.
 func (c *Cluster) Member(id int) epoch.Member {
 	r := c.Replicas[id]
-	// the record keeps a moved member's old address
+	// Prefer the address in the current epoch record. Moving a member does not change its recorded address.
 	if m := c.Record().Member(protocols.NodeID(id)); m != nil && m.Address != "" {
 		r.Address = m.Address
 	}
 	return epoch.Member{ID: protocols.NodeID(id), Address: r.Address, TLS: protocols.Digest(r.TLS), Verify: protocols.Digest(r.Verify), Agree: protocols.Digest(r.Agree)}
 }
 
-// changeTimeout bounds a reconfiguration, excluding the startup of replicas.
-const changeTimeout = time.Minute
+// reconfigurationTimeout bounds a reconfiguration, excluding the startup of replicas.
+const reconfigurationTimeout = time.Minute
 
 // Change submits a reconfiguration and waits until it is complete. If approvals are missing, it writes ProposalFile and
 // returns an error. onProgress is called with the number of ready members and the total.
@@ -179,7 +182,7 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	if err != nil {
 		return err
 	}
-	once, at := &changeRequest{done: make(chan []byte, 1)}, c.Record().Epoch
+	once, at := &reconfigurationLoad{done: make(chan []byte, 1)}, c.Record().Epoch
 	if err := h.AddClients(nettcp.ClientsSpec{
 		First: identity.First, Count: 1, Load: once, Outstanding: 1,
 		New: func(id protocols.NodeID) protocols.Client {
@@ -200,7 +203,7 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	if err := h.Start(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reconfigurationTimeout)
 	defer cancel()
 	var answer []byte
 	select {
@@ -228,17 +231,17 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	return os.RemoveAll(c.Path(ProposalFile))
 }
 
-// changeRequest is the operator client's load, which submits one reconfiguration.
-type changeRequest struct{ done chan []byte }
+// reconfigurationLoad is the operator client's load, which submits one reconfiguration.
+type reconfigurationLoad struct{ done chan []byte }
 
 // Start implements protocols.Load.
-func (w *changeRequest) Start(env protocols.LoadEnv, _ int) { env.Invoke(0, 0, nil) }
+func (w *reconfigurationLoad) Start(env protocols.LoadEnv, _ int) { env.Invoke(0, 0, nil) }
 
 // Wake implements protocols.Load.
-func (*changeRequest) Wake(protocols.Time) {}
+func (*reconfigurationLoad) Wake(protocols.Time) {}
 
 // Completed implements protocols.Load.
-func (w *changeRequest) Completed(_ int, c protocols.Completion) { w.done <- c.Result }
+func (w *reconfigurationLoad) Completed(_ int, c protocols.Completion) { w.done <- c.Result }
 
 // Gone reports whether a replica is a former member.
 func (c *Cluster) Gone(id int) bool {

@@ -79,7 +79,7 @@ func TestReconfigurationUnderLoad(t *testing.T) {
 func reconfigureUnderLoad(t *testing.T, protocol string) {
 	program := buildDaemon(t)
 	c := newCluster(t, "always", "clients=4", "protocol="+protocol)
-	c.InitialVersion = 0 // the test raises the version
+	c.InitialVersion = 0 // start at the oldest cluster version, so that the test can raise it
 	require.NoError(t, node.Write(c.Path(node.ClusterFile), c.Cluster))
 	c.requireUp(t, program)
 	l := c.startCounterLoad(t, 1<<40)
@@ -279,7 +279,8 @@ func TestAppointAnAdministrator(t *testing.T) {
 	require.ErrorContains(t, c.Appoint(time.Now()), "already")
 	again, err := Open(c.Dir, run.Catalog())
 	require.NoError(t, err)
-	*c = *again // the cleanup function holds this pointer
+	// Update c in place, because the test's cleanup function uses the same pointer.
+	*c = *again
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for _, id := range c.Present() {

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 )
 
-// Bounds of one replica's evidence.
+// Limits on the proofs of relay misbehaviour that are downloaded from one replica.
 const (
 	maxEvidenceBytes = 256 << 20
 	maxEvidenceFiles = 8 * enrol.MaxRelays

@@ -70,14 +70,14 @@ func (c *Cluster) RelayStatus(ctx context.Context) []RelayStatus {
 		} else if barred+suspended > f {
 			list[i].Standing = "suspended"
 		}
-		if warning := standingWarnings[list[i].Standing]; warning != "" {
+		if warning := warningsByGossipStatus[list[i].Standing]; warning != "" {
 			list[i].Warnings = append(list[i].Warnings, warning)
 		}
 	}
 	return list
 }
 
-var standingWarnings = map[string]string{
+var warningsByGossipStatus = map[string]string{
 	"too-few":   "PAG needs 5 relays",
 	"clock":     "its clock is too far off for PAG; enable NTP",
 	"delay":     "its links are too slow for PAG; raise --round",

@@ -41,8 +41,9 @@ type RelayOptions struct {
 	AdaptiveRound bool
 	// Readmit enrols existing relays again with their current keys, which clears their convictions for misbehaviour.
 	Readmit bool
-	// Block is the number of operations per certified block; 0 means 1. It applies if the cluster has no blocks yet or,
-	// from cluster version 6, still uses its protocol's default block length.
+	// Block is the number of operations per certified block; 0 means 1. It takes effect if the cluster does not certify
+	// blocks yet. From cluster version 6, it also takes effect if the cluster still uses its protocol's default block
+	// length.
 	Block int
 }
 
@@ -53,7 +54,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	if err := cmp.Or(checkCertifiesBlocks(c.Resolved()), c.MayChange(), o.check(len(names))); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	if err := c.checkBlock(o.Block); err != nil {
+	if err := c.checkBlockLength(o.Block); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	record := c.Record()
@@ -85,7 +86,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	}
 	change := enrol.Change{Enrol: relays}
 	if len(current.Relays) == 0 {
-		change.Round = cmp.Or(o.Round, defaultRound(relays, c.Topology() != nil))
+		change.Round = cmp.Or(o.Round, defaultGossipRound(relays, c.Topology() != nil))
 		change.Adaptive = o.AdaptiveRound || o.Round == 0
 	} else if o.changesRound(current) {
 		change.Round, change.Adaptive = cmp.Or(o.Round, current.Round), o.AdaptiveRound
@@ -138,7 +139,9 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 			at, err = c.localRelayEndpoint(slot)
 		}
 		if old != nil && at.node != "" && at.node != old.Address && !o.Readmit && followerdir.Pending(c.Cluster, name) {
-			old = nil // a corrected address; the new key replaces the old one
+			// The operator has corrected the address of a relay that is still pending. Treat the relay as new, with a new
+			// key.
+			old = nil
 			maps.DeleteFunc(taken, func(_, owner string) bool { return owner == name })
 		}
 		switch {
@@ -234,9 +237,9 @@ func (c *Cluster) writeRelay(r *enrol.Relay, metrics string, now time.Time) erro
 	return err
 }
 
-// defaultRound returns the default duration of a gossip round. The round is shorter if the links are not shaped and all
-// relays have local or private addresses, which suggests a LAN.
-func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
+// defaultGossipRound returns the default duration of a gossip round. The round is shorter if the links are not shaped
+// and all relays have local or private addresses, which suggests a LAN.
+func defaultGossipRound(relays []enrol.Relay, shaped bool) time.Duration {
 	for _, r := range relays {
 		host, _, _ := net.SplitHostPort(r.Address)
 		ip, _ := netip.ParseAddr(host)
@@ -247,8 +250,8 @@ func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
 	return enrol.LANRound
 }
 
-// checkBlock rejects a block length that the cluster cannot adopt.
-func (c *Cluster) checkBlock(length int) error {
+// checkBlockLength rejects a block length that the cluster cannot adopt.
+func (c *Cluster) checkBlockLength(length int) error {
 	switch current := cluster.BlockLength(c.Cluster); {
 	case length == 0 || length == current:
 	case length < 0 || length > padding.MaxBlock:

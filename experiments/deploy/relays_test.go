@@ -34,8 +34,8 @@ func clusterWithRelay(t *testing.T) *Cluster {
 	return c
 }
 
-// revokeOffline records a revocation in the directory as if the members had ordered it.
-func revokeOffline(t *testing.T, c *Cluster, names ...string) {
+// recordRevocationLocally records a revocation in the directory as if the members had ordered it.
+func recordRevocationLocally(t *testing.T, c *Cluster, names ...string) {
 	change, err := followerdir.Revocation(c.Cluster, names)
 	require.NoError(t, err)
 	plan := &epoch.Plan{F: -1}
@@ -68,7 +68,7 @@ func TestRelayProposalKeepsItsApprovals(t *testing.T) {
 
 func TestRevokedRelayGetsANewKey(t *testing.T) {
 	c := clusterWithRelay(t)
-	revokeOffline(t, c, "relay-0")
+	recordRevocationLocally(t, c, "relay-0")
 	plan, err := c.PlanRelays([]string{"relay-0"}, RelayOptions{}, false, time.Now())
 	require.NoError(t, err)
 	enrolled := c.Followers(&epoch.Record{Settings: plan.Settings}).Relay(0)
@@ -127,7 +127,7 @@ func TestCARotationRenewsLeavesAndFreesRevocations(t *testing.T) {
 	for id := enrol.FirstLeaf; len(revoked) < enrol.MaxRevokedLeaves-1; id++ {
 		revoked = append(revoked, fmt.Sprint("leaf-", id))
 	}
-	revokeOffline(t, c, revoked...)
+	recordRevocationLocally(t, c, revoked...)
 	require.NoError(t, c.AddLeaves(names, time.Now()))
 	require.NotEqual(t, stolen.ID, read("leaf-stolen").ID)
 	require.NotEqual(t, stolen.Seed, read("leaf-stolen").Seed)
@@ -146,12 +146,12 @@ func TestCARotationRenewsLeavesAndFreesRevocations(t *testing.T) {
 	_, err = certificates().Retire()
 	require.ErrorContains(t, err, "leaf-moved depends on an old CA")
 
-	revokeOffline(t, c, "leaf-moved")
+	recordRevocationLocally(t, c, "leaf-moved")
 	_, err = followerdir.Revocation(c.Cluster, []string{"leaf-kept"})
 	require.ErrorContains(t, err, "the limit is 1024")
 	_, err = certificates().Retire()
 	require.NoError(t, err)
-	revokeOffline(t, c, "leaf-kept")
+	recordRevocationLocally(t, c, "leaf-kept")
 	require.NotContains(t, c.Followers(c.Record()).RevokedLeaves, stolen.ID)
 	for _, x := range certificates().Nodes {
 		require.NotEqual(t, stolen.ID, x.firstNodeID, "a pruned leaf must not be renewed")

@@ -46,7 +46,9 @@ func upgradeUnderLoad(t *testing.T, released, protocol string, f int, edge bool)
 	t.Cleanup(func() { command(current, "down") })
 	command(released, "up", "--protocol", protocol, fmt.Sprint("--f=", f), "--workload=kv", "--clients=8",
 		"--set=workload.keys=64", "--set=client_hosts=1", "--set=options.checkpoint=8", fmt.Sprint("--set=options.edge=", edge))
-	if edge { // the other clusters stay at their initial version until the end
+	// Only with the edge option does the old release raise the cluster version. The other test cases keep the initial
+	// version until the end.
+	if edge {
 		command(released, "upgrade")
 	}
 	c, err := Open(dir, run.Catalog())

@@ -141,9 +141,9 @@ func TestPortsOfAnotherCluster(t *testing.T) {
 }
 
 func TestExpiredPollKeepsTheIdentityOfAReplica(t *testing.T) {
-	f := nodePoller{node: &node.Node{Metrics: "127.0.0.1:0"}, wrongNode: true}
+	f := nodePoller{node: &node.Node{Metrics: "127.0.0.1:0"}, wrongNodeAnswered: true}
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.False(t, f.getJSON(expired, "/counters", nil))
-	require.True(t, f.wrongNode)
+	require.True(t, f.wrongNodeAnswered)
 }

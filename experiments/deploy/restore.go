@@ -158,7 +158,7 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 		if err := c.initSuccessor(dir, catalog, last, x, o); err != nil {
 			return err
 		}
-		return writePredecessors(dir, b, cluster.GrantsAt(c.Cluster, last), x)
+		return writeBackedUpRequestRecords(dir, b, cluster.GrantsAt(c.Cluster, last), x)
 	})
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, errors.Join(err, os.Remove(state))
@@ -195,7 +195,7 @@ func (c *Cluster) initSuccessor(dir string, catalog *scenario.Catalog, last *epo
 	}
 	r := &Restored{Restored: node.Restored{File: node.StateFile, Cluster: c.ID, Applied: int64(x.Executed()), State: node.Key(digest), Chains: chains}, Origin: c.Origin}
 	r.clients = cluster.GrantsAt(c.Cluster, last)
-	if err := r.inherit(c, last); err != nil {
+	if err := r.inheritAdminsAndAccounts(c, last); err != nil {
 		return err
 	}
 	if err := Init(dir, InitOptions{
@@ -208,7 +208,7 @@ func (c *Cluster) initSuccessor(dir string, catalog *scenario.Catalog, last *epo
 	if err != nil {
 		return err
 	}
-	return errors.Join(next.continueAllTimestamps(x), c.unpackPortals(next), next.WriteTargets())
+	return errors.Join(next.advanceAllClientTimestamps(x), c.unpackPortals(next), next.WriteTargets())
 }
 
 // chainIDsAfterRestore returns the chain ids of all earlier restores, followed by a new, unused id.

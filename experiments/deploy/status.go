@@ -131,7 +131,7 @@ var errUnknownPath = errors.New("404 Not Found")
 
 // directClient ignores proxies in the environment, as the connections of clients to replicas do.
 var directClient = &http.Client{
-	Transport: &http.Transport{IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: parallelReads},
+	Transport: &http.Transport{IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: maxParallelPortalReads},
 }
 
 // fetch gets path from a node's metrics address, and reads at most maxBytes.
@@ -166,5 +166,6 @@ func fetchAt(ctx context.Context, n *node.Node, address, path string, maxBytes i
 // pollTimeout bounds one HTTP request to a process, because a paused process never responds.
 const pollTimeout = 500 * time.Millisecond
 
-// parallelReads is the maximum number of concurrent queries to a portal. There may be thousands of accounts to query.
-const parallelReads = 16
+// maxParallelPortalReads is the maximum number of concurrent queries to a portal. There may be thousands of accounts to
+// query.
+const maxParallelPortalReads = 16

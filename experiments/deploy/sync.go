@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// maxChainBytes bounds a replica's /epochs response. Each epoch takes about 1 kB.
-const maxChainBytes = 16 << 20
+// maxEpochChainBytes bounds a replica's /epochs response. Each epoch takes about 1 kB.
+const maxEpochChainBytes = 16 << 20
 
 // Sync asks the running replicas for later epochs, verifies them and updates the directory. It returns an error if the
 // directory is stale and cannot be updated. It changes nothing if no replica answers, or while another command has
@@ -65,7 +65,7 @@ func (c *Cluster) fetchLaterEpochs(ctx context.Context) ([]epoch.Link, error) {
 				return
 			}
 			anyKey := &node.Node{Metrics: n.Metrics}
-			if data, err := fetch(ctx, anyKey, fmt.Sprint("/epochs?after=", known.Epoch), maxChainBytes); err == nil {
+			if data, err := fetch(ctx, anyKey, fmt.Sprint("/epochs?after=", known.Epoch), maxEpochChainBytes); err == nil {
 				chains[i], _ = epoch.Saved(data) // a malformed answer counts as none
 			}
 		})

@@ -102,12 +102,15 @@ func (c *Cluster) Fingerprint() [sha256.Size]byte {
 	return sha256.Sum256(b)
 }
 
-// inherit copies the administrators from the old cluster's last epoch. It also copies the fee accounts of the ledger's
-// validators, if the validators have changed. Initial members that never left keep their replica numbers. The remaining
-// numbers get the accounts of members that joined later.
-func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
+// inheritAdminsAndAccounts copies the administrators from the old cluster's last epoch. If the ledger's validators have
+// changed, it also assigns their fee accounts to the restored cluster's replicas. The account of an initial member that
+// never left goes to the replica with the same number. The other replicas get the accounts of members that joined
+// later.
+func (r *Restored) inheritAdminsAndAccounts(old *Cluster, last *epoch.Record) error {
 	r.workloadRules = old.WorkloadRules
-	if last.Epoch > 0 { // the members signed this record, whereas epoch 0 comes only from the backup's files
+	// Trust the administrators only after epoch 0. The members sign later records, whereas the record of epoch 0 comes
+	// only from the backup's files.
+	if last.Epoch > 0 {
 		for _, key := range last.Administrators {
 			r.administrators = append(r.administrators, node.Key(key))
 		}
@@ -126,7 +129,9 @@ func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 	}
 	r.Accounts, r.Rules = make([]int64, old.Founders()), int64(committee.Rules)
 	others := slices.DeleteFunc(slices.Clone(committee.Seats), func(s market.Seat) bool { return int(s.Replica) < len(r.Accounts) || s.Account == 0 })
-	for i := range r.Accounts { // a later member that uses a departed founder's account takes that founder's number
+	// If a later member uses the fee account of a departed initial member, the account keeps that initial member's
+	// replica number.
+	for i := range r.Accounts {
 		id := protocols.NodeID(i)
 		account := x.Account(last, id)
 		if last.Member(id) != nil {

@@ -63,16 +63,16 @@ func (v *verifier) verifyAndLoad(links []epoch.Link, cert *smr.Certificate, stat
 // sequentialState is a protocols.State that is read once, from its beginning to its end.
 type sequentialState struct {
 	io.Reader
-	size, at int64
+	size, offset int64
 }
 
 // ReadAt implements io.ReaderAt for sequential reads only.
 func (s *sequentialState) ReadAt(b []byte, at int64) (int, error) {
-	if at != s.at {
-		return 0, fmt.Errorf("non-sequential read of the state: offset %d, expected %d", at, s.at)
+	if at != s.offset {
+		return 0, fmt.Errorf("non-sequential read of the state: offset %d, expected %d", at, s.offset)
 	}
 	n, err := io.ReadFull(s.Reader, b)
-	s.at += int64(n)
+	s.offset += int64(n)
 	return n, err
 }
 

@@ -85,13 +85,13 @@ func Calibrate(w IO, o CalibrateOptions) error {
 		if err := os.MkdirAll(filepath.Dir(o.Out), 0o755); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		if f, err = createNew(o.Out); err != nil {
+		if f, err = createNewFile(o.Out); err != nil {
 			return err
 		}
 	}
 	var doubts []string
 	if disk.InMemory(opt.Dir) {
-		doubts = append(doubts, ramDiskDoubt)
+		doubts = append(doubts, ramDiskCaveat)
 	}
 	var p *profile.Profile
 	if o.Real {
@@ -111,7 +111,7 @@ func Calibrate(w IO, o CalibrateOptions) error {
 		text = p.Encode()
 	}
 	if f != nil {
-		err = finishFile(f, text, err)
+		err = writeAndCloseFile(f, text, err)
 	}
 	switch {
 	case err != nil:

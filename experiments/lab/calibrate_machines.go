@@ -33,7 +33,7 @@ const (
 	defaultCalibrationRounds = 7
 )
 
-// calibration is the summary of a calibration of machines.
+// calibration summarizes the measurements of remote machines and their network.
 type calibration struct {
 	Profile  string              `json:"profile"`
 	Topology string              `json:"topology"`
@@ -150,7 +150,8 @@ func (o *CalibrateOptions) measureBench(ctx context.Context, w IO, b *remote.Ben
 	})
 	if err == nil {
 		for _, warning := range b.Warnings() {
-			if c.Warnings = append(c.Warnings, warning); w.Quiet { // otherwise the machine check has printed it
+			// Print the warning only in quiet mode. In other modes, the check of the machines has already printed it.
+			if c.Warnings = append(c.Warnings, warning); w.Quiet {
 				fmt.Fprintln(w.Err, "warning:", warning)
 			}
 		}
@@ -230,7 +231,7 @@ func (o *CalibrateOptions) measureMachines(ctx context.Context, w IO, machines [
 	}
 	doubts := survey.Doubts(boards, compared)
 	if len(diskWarnings) > 0 {
-		doubts = append(doubts, ramDiskDoubt)
+		doubts = append(doubts, ramDiskCaveat)
 	}
 	if err := disk.ReplacePublic(c.Profile, doubt.Mark(costs.Encode(), doubts...)); err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-const ramDiskDoubt = "syncs were measured on a RAM disk"
+const ramDiskCaveat = "syncs were measured on a RAM disk"
 
 // observeCalibration calls measure, which writes a calibration into dir. It marks the calibration as doubtful if a
 // machine was throttled during the measurement.

@@ -59,7 +59,8 @@ type capacityOutput struct {
 	DevicesSimulated bool     `json:"devices_simulated"`
 	Notes            []string `json:"notes,omitempty"`
 
-	// The remaining fields describe a site. Fits is nil unless the scenario has a number of devices.
+	// The remaining fields are set only for a site, that is, a scenario with devices behind portals. Fits is nil unless
+	// the scenario specifies the number of devices.
 	Fits    *bool  `json:"fits,omitempty"`
 	Radios  int    `json:"radios,omitempty"`
 	Portals int    `json:"portals,omitempty"`
@@ -93,7 +94,7 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 	if !o.IntervalGiven {
 		o.Interval = cmp.Or(s.Interval.Std(), o.Interval)
 	}
-	if !o.asksForDevices() && !describesSite(c, s) {
+	if !o.asksForDevices() && !isSiteScenario(c, s) {
 		return o.reportRateCapacity(ctx, w, c, s, "no devices were simulated; to size a marketplace site, add --devices")
 	}
 	site, err := capacity.NewSite(c, s, capacity.NewRule(o.Percentile, o.Limit), o.Interval)
@@ -167,7 +168,8 @@ func announceRateSearch(ctx context.Context, w IO, c *scenario.Catalog, s *scena
 	if w.Quiet {
 		return
 	}
-	const runs = 30 // per search, including the repeated attempts of adaptive windows
+	// Assumed number of runs per search, including runs that are repeated with another measurement window.
+	const runs = 30
 	expected := time.Duration(searches*runs) * s.Window.Total()
 	if s.Mode == scenario.Sim {
 		cpu := forecast.Fill(ctx, c, []forecast.Cell{{Cell: &suite.Cell{Scenario: s, Auto: new(suite.Auto)}}})

@@ -15,7 +15,7 @@ import (
 
 func TestCapacityIsJustBelowLinkLimit(t *testing.T) {
 	testenv.Campaign(t)
-	topology := thinUplinks(t)
+	topology := slowUplinkTopology(t)
 	w, out := newCapturingIO()
 	w.JSON = true
 	require.NoError(t, Capacity(t.Context(), w, CapacityOptions{

@@ -77,7 +77,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 			return exit.Errorf(exit.Usage, "--workload: %v", err)
 		}
 	} else if one == nil {
-		w.noteOwnApplication()
+		w.printOwnApplicationHint()
 	}
 	if o.NoPoints {
 		sp.WithoutPoints()

@@ -160,7 +160,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	// Never overwrite a file that the user named. The default file may be replaced, because it is derived from the
 	// results.
 	if c.Cluster = o.Out; c.Cluster != "" {
-		err = writeNew(c.Cluster, text)
+		err = writeNewFile(c.Cluster, text)
 	} else {
 		c.Cluster = filepath.Join(c.Results, "cluster.yaml")
 		err = store.Replace(c.Cluster, text)

@@ -95,7 +95,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		if s, err = loadScenario(c, o.File, set); err != nil {
 			return err
 		}
-	} else if s.SiteKey() != "" && !s.Document().HasKey("client_hosts") { // a cluster's clients are one process at one site
+	} else if s.SiteKey() != "" && !s.Document().HasKey("client_hosts") {
+		// Default to one client host, because a real cluster's clients run in one process at one site.
 		set = append(slices.Clone(set), "client_hosts=1")
 		if s, err = loadScenario(c, o.File, set); err != nil {
 			return err
@@ -110,10 +111,10 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		}
 	}
 	if s.Spec().Own == nil {
-		w.noteOwnApplication()
+		w.printOwnApplicationHint()
 	}
-	// The genesis state contains the services' voting panels for all future epochs. The number of epochs therefore cannot
-	// be derived from the duration of a single load.
+	// Use a fixed default for the number of epochs in which the marketplace votes on services. The genesis state contains
+	// the voting panels of all these epochs, so the number must cover the cluster's lifetime and not just one load.
 	if app, e := s.Application(); e == nil && slices.ContainsFunc(app.Options, func(d protocols.Option) bool { return d.Name == "epochs" }) && s.Workload.Options.Values["epochs"] == 0 {
 		if s, err = loadScenario(c, o.File, append(set, "workload.options.epochs="+defaultServiceEpochs)); err != nil {
 			return err
@@ -130,7 +131,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 			fmt.Fprintf(w.Err, "using the real network links; add --topology %s to emulate the scenario's topology on top of them\n", s.Topology)
 		}
 		keep := []string{"topology=lan", "sites=[]", "replica_sites=[]"}
-		derived := s.Derived() // keep the values derived from the topology, which still describes the real links
+		// Keep the settings that were derived from the topology, because the topology still describes the real links.
+		derived := s.Derived()
 		for _, key := range slices.Sorted(maps.Keys(derived)) {
 			keep = append(keep, key+"="+derived[key])
 		}
@@ -452,7 +454,7 @@ func Load(ctx context.Context, w IO, o LoadOptions) error {
 	if _, err := st.WriteIndex(); err != nil {
 		return err
 	}
-	noteOtherModels(w, st)
+	warnOfOtherModelVersions(w, st)
 	if err := printResult(w, out.Result); err != nil {
 		return err
 	}

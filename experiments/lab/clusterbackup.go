@@ -142,7 +142,7 @@ type RestoreOptions struct {
 	Hosts      []string
 	Port       int
 	Fsync, Log string
-	// Seen is a height that the old cluster is known to have reached, 0 for none.
+	// Seen is a ledger height that the old cluster is known to have reached, or 0 if none is known.
 	Seen uint64
 	// ClusterVersion is the version of the new cluster, or 0 for the newest.
 	ClusterVersion int

@@ -15,7 +15,7 @@ const maxTickDelay = 10 * time.Second
 
 // describeStoppedClock returns why ledger time stands still. It returns "" if time advances at any replica, or if too
 // few replicas report it, as during an upgrade.
-func describeStoppedClock(list []deploy.Status, h health) string {
+func describeStoppedClock(list []deploy.Status, h clusterHealth) string {
 	var overdue []uint64
 	signed, requested := 0, false
 	for _, st := range list {

@@ -204,8 +204,9 @@ func summarizeNames(names []string) string {
 // longBlocksVersion is the cluster version from which replicas can enable blocks of more than one operation.
 const longBlocksVersion = 5
 
-// versionForBlock returns the version that a cluster must have before it can adopt a block length, or 0 for any.
-func versionForBlock(c *deploy.Cluster, length int) uint32 {
+// minVersionForBlockLength returns the version that a cluster must have before it can adopt a block length, or 0 for
+// any.
+func minVersionForBlockLength(c *deploy.Cluster, length int) uint32 {
 	switch {
 	case length == cluster.BlockLength(c.Cluster):
 		return 0
@@ -227,15 +228,16 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 		return err
 	}
 	block := cmp.Or(o.Block, current)
-	explainBlockCost(w, c, current, block)
-	version := versionForBlock(c, block)
+	explainBlockLengthCost(w, c, current, block)
+	version := minVersionForBlockLength(c, block)
 	if o.DryRun {
 		if plan != nil {
 			plan.Version = max(plan.Version, version, c.Record().Version)
 		}
 		return changeFollowers(ctx, w, c, o, plan, "enrol")
 	}
-	// Raise the version in a separate epoch first, so that no older release changes the block length.
+	// First raise the cluster version in a separate reconfiguration. This ensures that no replica still runs an older
+	// release when the block length changes.
 	if c.Record().Version < version {
 		if current > 0 {
 			fmt.Fprintf(w.Err, "another block length needs cluster version %d; --block %d keeps the length\n", version, current)
@@ -265,9 +267,9 @@ func isStateMachine(c *deploy.Cluster) bool {
 	return ok
 }
 
-// explainBlockCost prints the drawbacks of the new block length. The parameter before is the previous length, or 0 if
-// blocks were disabled.
-func explainBlockCost(w IO, c *deploy.Cluster, before, block int) {
+// explainBlockLengthCost prints the drawbacks of the new block length. The parameter before is the previous length, or
+// 0 if blocks were disabled.
+func explainBlockLengthCost(w IO, c *deploy.Cluster, before, block int) {
 	if before != block {
 		fmt.Fprintf(w.Err, "relays need certified blocks: every replica will compute and sign a state root for each block "+
 			"of length %d\n", block)
@@ -306,7 +308,8 @@ func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 	named := func(f followerdir.Follower) bool {
 		return slices.Contains(o.Names, f.Name) || slices.Contains(change.RevokeLeaves, f.ID)
 	}
-	// Relays are listed first, so the first follower that stays is a leaf only if no relay stays.
+	// Find the first follower that is not being removed. The list begins with the relays, so finding a leaf means that no
+	// relay would remain.
 	first := slices.IndexFunc(all, func(f followerdir.Follower) bool { return f.Valid() && !named(f) })
 	if len(change.RevokeRelays) > 0 && first >= 0 && all[first].Relay == nil && !o.Force {
 		return exit.Errorf(exit.Usage, "no relay would remain for the leaves; add another relay first, or add --force")

@@ -22,7 +22,7 @@ type toleranceGuard struct {
 	o             *MemberOptions
 	runningIDs    []int // members that are running
 	stoppedIDs    []int // replicas that do not answer
-	healthBefore  health
+	healthBefore  clusterHealth
 	statusUnknown bool // no member answers, so all are assumed to run
 }
 
@@ -35,7 +35,7 @@ func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions)
 }
 
 func guardFromStatus(ctx context.Context, c *deploy.Cluster, o *MemberOptions, list []deploy.Status) (*toleranceGuard, error) {
-	if err := checkOwnProcesses(ctx, c, list); err != nil && !o.Force {
+	if err := checkReplicasRunFromThisDir(ctx, c, list); err != nil && !o.Force {
 		return nil, err
 	}
 	if err := c.CheckEdge(list); err != nil {
@@ -53,16 +53,16 @@ func guardFromStatus(ctx context.Context, c *deploy.Cluster, o *MemberOptions, l
 		g.runningIDs, g.stoppedIDs, g.statusUnknown = c.Present(), nil, true
 	}
 	members, f := c.Size()
-	g.healthBefore = newHealth(c, members, f, len(g.runningIDs))
+	g.healthBefore = newClusterHealth(c, members, f, len(g.runningIDs))
 	if g.healthBefore.spareFaults() < 0 && !o.Force {
 		return nil, exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s, or add --force to try anyway", g.healthBefore, c.Dir)
 	}
 	return g, nil
 }
 
-// checkOwnProcesses returns an error if a local replica runs from another copy of the cluster's directory. That replica
-// would not find the new keys that are written to this copy.
-func checkOwnProcesses(ctx context.Context, c *deploy.Cluster, list []deploy.Status) error {
+// checkReplicasRunFromThisDir returns an error if a local replica runs from another copy of the cluster's directory.
+// That replica would not find the new keys that are written to this copy.
+func checkReplicasRunFromThisDir(ctx context.Context, c *deploy.Cluster, list []deploy.Status) error {
 	for _, st := range list {
 		if st.State != "up" || st.PID != 0 || c.Elsewhere(st.Replica) {
 			continue
@@ -76,18 +76,18 @@ func checkOwnProcesses(ctx context.Context, c *deploy.Cluster, list []deploy.Sta
 
 // healthAfter predicts the health after a change. join is the number of new replicas, and absent is how many of them
 // are not running.
-func (g *toleranceGuard) healthAfter(join, absent int, leave []int) health {
+func (g *toleranceGuard) healthAfter(join, absent int, leave []int) clusterHealth {
 	members := g.healthBefore.members + join - len(leave)
 	f := g.c.Most(members)
 	if g.o.F >= 0 {
 		f = min(f, g.o.F)
 	}
 	stay := slices.DeleteFunc(slices.Clone(g.runningIDs), func(id int) bool { return slices.Contains(leave, id) })
-	return newHealth(g.c, members, f, len(stay)+join-absent)
+	return newClusterHealth(g.c, members, f, len(stay)+join-absent)
 }
 
 // allows reports whether a change preserves the fault tolerance, or the operator has accepted the reduction.
-func (g *toleranceGuard) allows(after health) bool {
+func (g *toleranceGuard) allows(after clusterHealth) bool {
 	required := g.healthBefore.spareFaults()
 	if g.o.F >= 0 {
 		required = min(required, g.o.F)
@@ -109,8 +109,9 @@ func (g *toleranceGuard) checkChange(join int, leave []int) error {
 	}
 }
 
-// checkAbsentJoiners returns an error if new replicas are not running. It accepts them with --force, or if at least as
-// many stopped members leave and the fault tolerance remains acceptable.
+// checkAbsentJoiners returns an error if any joining replica is not running. There are two exceptions:
+//   - --force is set;
+//   - the change removes at least one stopped member for each such replica, and the fault tolerance remains acceptable.
 func (g *toleranceGuard) checkAbsentJoiners(join int, absent []deploy.Status, leave []int) error {
 	dead := slices.DeleteFunc(slices.Clone(leave), func(id int) bool { return slices.Contains(g.runningIDs, id) })
 	if len(absent) == 0 || g.o.Force || len(absent) <= len(dead) && g.allows(g.healthAfter(join, len(absent), leave)) {

@@ -50,7 +50,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	} else if o.DryRun {
 		return w.printDryRun("give the replicas %v new keys, and restart them one at a time", ids)
 	}
-	if err := w.enableRotation(ctx, c); err != nil {
+	if err := w.enableKeyRotation(ctx, c); err != nil {
 		return err
 	}
 	done, err := c.IntendRotation(ids)
@@ -115,11 +115,12 @@ func needsVersionToRotate(c *deploy.Cluster) bool {
 	return c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Version < epoch.Cofactored
 }
 
-// enableRotation submits a reconfiguration if the cluster needs one before a key can be rotated. There are two cases:
+// enableKeyRotation submits a reconfiguration if the cluster needs one before a key can be rotated. There are two
+// cases:
 //   - The members are too few to rotate a key under the current cluster version, so the version is raised.
 //   - A minimal XFT cluster is still in its first epoch, whose record lacks the addresses that distinguish a rotation
 //     from a replacement.
-func (w IO) enableRotation(ctx context.Context, c *deploy.Cluster) error {
+func (w IO) enableKeyRotation(ctx context.Context, c *deploy.Cluster) error {
 	r := c.Record()
 	needsAddresses := c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Epoch == 0
 	if !needsVersionToRotate(c) && !needsAddresses {

@@ -190,14 +190,15 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if o.DryRun {
-		if err := w.previewNewHosts(ctx, c, o.SSH, hosts); err != nil {
+		if err := w.checkNewHostsForDryRun(ctx, c, o.SSH, hosts); err != nil {
 			return err
 		}
 		return guard.printDryRun(w, len(join)+len(hosts), leave)
 	}
 	known := slices.Clone(c.Replicas)
 	if !resumed {
-		// Clear the recorded change first, because enrolment may reassign its replicas to other machines.
+		// First clear the record of the unfinished membership change. Enrolment may assign the replicas in that record to
+		// other machines.
 		if err := c.IntendTurnover(nil, nil, nil); err != nil {
 			return err
 		}
@@ -253,7 +254,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for _, st := range absent {
 		fmt.Fprintf(w.Err, "warning: replica %d counts as a fault until it is installed: edgebft cluster deploy %s\n", st.Replica, o.Dir)
 	}
-	if len(o.SSH.Machines) == 0 { // if set, Machines lists only the new members
+	// Skip the copy if Machines is set, because that list has only the new members' machines.
+	if len(o.SSH.Machines) == 0 {
 		w.shareMembership(ctx, c, o.SSH)
 	}
 	if err := w.reinstallServices(ctx, c, &o); err != nil {
@@ -311,11 +313,11 @@ func (o *MemberOptions) newMembers(c *deploy.Cluster) (list []newMember, err err
 	case len(accounts) != count || slices.Min(accounts) < 0:
 		return nil, exit.Errorf(exit.Usage, "--accounts needs one account number for each of %d new members; 0 sends that member's fees to the treasury", count)
 	}
-	return o.zipMembers(accounts), nil
+	return o.zipNewMemberArgs(accounts), nil
 }
 
-// zipMembers combines the hosts, accounts and replaced members by their position on the command line.
-func (o *MemberOptions) zipMembers(accounts []int64) []newMember {
+// zipNewMemberArgs combines the hosts, accounts and replaced members by their position on the command line.
+func (o *MemberOptions) zipNewMemberArgs(accounts []int64) []newMember {
 	list := make([]newMember, len(accounts))
 	for i := range list {
 		if list[i].account = accounts[i]; i < len(o.Hosts) {
@@ -383,7 +385,8 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.DryRun && len(c.Administrators) == 0 { // if there are administrators, Appoint returns an error
+	// A dry run may call Appoint if the cluster already has administrators, because Appoint then only returns an error.
+	if o.DryRun && len(c.Administrators) == 0 {
 		return w.printDryRun("appoint an administrator, and restart the replicas one at a time")
 	}
 	if err := c.Appoint(time.Now()); err != nil {

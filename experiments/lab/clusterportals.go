@@ -18,7 +18,8 @@ import (
 
 // testSiteDefaults returns the overrides that let a test cluster with portals serve repeated loads and real devices.
 func testSiteDefaults(s *scenario.Scenario) []string {
-	set := []string{fmt.Sprint("client_hosts=", s.ClientHosts)} // its default depends on the topology
+	// Fix client_hosts at its current value, because its default depends on the topology.
+	set := []string{fmt.Sprint("client_hosts=", s.ClientHosts)}
 	app, err := s.Application()
 	if err != nil || !app.Ledger || s.Spec().Own != nil || s.Workload.Process.Kind == arrival.Timetable {
 		return set

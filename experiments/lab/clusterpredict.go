@@ -30,8 +30,9 @@ type PredictOptions struct {
 	Duration time.Duration
 }
 
-// predictOverhead allows for simulating, connecting, and reading the state that earlier loads left.
-const predictOverhead = 20 * time.Second
+// predictionOverhead is the time that a prediction is expected to take in addition to the load itself. It covers the
+// simulation, connecting to the cluster, and reading the state that earlier loads left.
+const predictionOverhead = 20 * time.Second
 
 // ClusterPredict simulates the load of a running test cluster, then applies it, and compares the results.
 func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
@@ -47,7 +48,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	if err = cmp.Or(err, loadcheck.RequireGenerator(c.Resolved().Spec().Own)); err != nil {
 		return err
 	}
-	portals, faults, err := currentFaults(ctx, c, nil)
+	portals, faults, err := listActiveFaults(ctx, c, nil)
 	if err != nil {
 		return err
 	} else if len(faults) > 0 {
@@ -55,7 +56,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	}
 	if !w.Quiet {
 		fmt.Fprintf(w.Err, "about %v: the simulation, then %v of warm-up and %v of measurement on the cluster\n",
-			(s.Window.Total() + predictOverhead).Round(10*time.Second), s.Window.Start(), s.Window.Measure.Std())
+			(s.Window.Total() + predictionOverhead).Round(10*time.Second), s.Window.Start(), s.Window.Measure.Std())
 	}
 	simulated, err := run.Sim(ctx, catalog, s, run.Options{})
 	if err != nil {
@@ -67,7 +68,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 		fmt.Fprintln(w.Err)
 	}
 	if err == nil {
-		_, faults, err = currentFaults(ctx, c, portals)
+		_, faults, err = listActiveFaults(ctx, c, portals)
 	}
 	if err != nil {
 		return err
@@ -110,9 +111,9 @@ func predictionWindow(s *scenario.Scenario) time.Duration {
 	return time.Duration(min(max(seconds, minSeconds), maxSeconds)) * time.Second
 }
 
-// currentFaults lists the processes that are not up, the portals that restarted since an earlier call, and the injected
-// network faults.
-func currentFaults(
+// listActiveFaults lists the processes that are not up, the portals that restarted since an earlier call, and the
+// injected network faults.
+func listActiveFaults(
 	ctx context.Context, c *deploy.Cluster, earlier []deploy.PortalStatus,
 ) (portals []deploy.PortalStatus, faults []string, err error) {
 	replicas, errReplicas := c.Status(ctx)

@@ -108,7 +108,8 @@ func (w IO) reinstallServices(ctx context.Context, c *deploy.Cluster, o *MemberO
 		return nil
 	}
 	ssh := w.sshOptionsFor(c, ids, o)
-	if len(ssh.Machines) != len(ids) { // other members moved to new machines
+	// Drop the list if it does not match ids. That happens if some of the replacements are on new machines.
+	if len(ssh.Machines) != len(ids) {
 		ssh.Machines = nil
 	}
 	if err := remote.ReinstallServices(ctx, c.Cluster, ssh); err != nil {

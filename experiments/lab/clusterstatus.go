@@ -36,7 +36,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		fmt.Fprintln(w.Err, "warning:", err)
 	}
 	_, f := c.Size()
-	markMissedPanics(list, f)
+	markDivergenceByPanics(list, f)
 	h := healthOf(c, list)
 	if problem := describeStoppedClock(list, h); problem != "" {
 		defer fmt.Fprintln(w.Err, "warning:", problem)
@@ -67,11 +67,12 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	return verdict
 }
 
-// markMissedPanics sets DivergedAt for each replica that has successfully executed an operation which panicked on f+1
-// other replicas. That happens if the replica catches up after the cause of the panic was fixed. Only replicas at equal
-// positions are compared, because speculative histories may differ under load. In that case the replicas soon compare a
-// checkpoint themselves.
-func markMissedPanics(list []deploy.Status, f int) {
+// markDivergenceByPanics sets DivergedAt for each replica that has successfully executed an operation that panicked on
+// f+1 other replicas. That happens if the replica catches up after the cause of the panic was fixed.
+//
+// Only replicas at equal positions are compared, because speculative histories may differ under load. A cluster under
+// load does not need this check, since its replicas soon compare their states at a checkpoint.
+func markDivergenceByPanics(list []deploy.Status, f int) {
 	for i := range list {
 		own, witnesses := &list[i].Said, make(map[uint64]int)
 		for k := range list {
@@ -170,17 +171,17 @@ func describeReleases(list []deploy.Status) string {
 	return ", release " + strings.Join(names, " and ")
 }
 
-// health counts the members of an epoch that are available.
-type health struct{ members, f, quorum, available int }
+// clusterHealth counts the members of an epoch that are available.
+type clusterHealth struct{ members, f, quorum, available int }
 
-func newHealth(c *deploy.Cluster, members, f, available int) health {
-	return health{members, f, node.Quorum(c.Resolved().Entry(), members, f), available}
+func newClusterHealth(c *deploy.Cluster, members, f, available int) clusterHealth {
+	return clusterHealth{members, f, node.Quorum(c.Resolved().Entry(), members, f), available}
 }
 
 // healthOf counts the members that report that they can serve.
-func healthOf(c *deploy.Cluster, list []deploy.Status) health {
+func healthOf(c *deploy.Cluster, list []deploy.Status) clusterHealth {
 	members, f := c.Size()
-	h := newHealth(c, members, f, 0)
+	h := newClusterHealth(c, members, f, 0)
 	for _, st := range list {
 		if st.State == "up" && !st.Said.Learns && !st.Said.Unready && st.Said.DivergedAt == 0 &&
 			slices.Contains(c.Present(), st.Replica) {
@@ -191,9 +192,9 @@ func healthOf(c *deploy.Cluster, list []deploy.Status) health {
 }
 
 // spareFaults returns the number of further faults that the cluster tolerates. It is negative without a quorum.
-func (h health) spareFaults() int { return min(h.f, h.available-h.quorum) }
+func (h clusterHealth) spareFaults() int { return min(h.f, h.available-h.quorum) }
 
-func (h health) String() string {
+func (h clusterHealth) String() string {
 	ready := fmt.Sprintf("%d of %d members are ready", h.available, h.members)
 	switch spare := h.spareFaults(); {
 	case spare < 0:

@@ -67,7 +67,8 @@ func (s *memberSteps) planNextStep() (*epoch.Plan, error) {
 		return first, nil
 	}
 	split := s.joinersRunning && s.removesRunningMember(plan)
-	if approved := s.c.Approved(first); approved != s.c.Approved(plan) { // follow the plan that is already approved
+	// If the administrators have approved only one of the two plans, use that plan.
+	if approved := s.c.Approved(first); approved != s.c.Approved(plan) {
 		split = approved
 	}
 	if !split {

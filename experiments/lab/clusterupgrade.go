@@ -143,7 +143,8 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 		fmt.Fprintf(w.textWriter(), "%s already runs with %s\n", o.Dir, options)
 		return w.printUpgradeResult(c, false)
 	}
-	// Check the quorum below: the guard's own error would suggest --force, which upgrade does not have.
+	// Force skips the guard's quorum check, because its error suggests --force, a flag that "upgrade" does not have. The
+	// quorum is checked below instead.
 	guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: true})
 	if err != nil {
 		return err
@@ -153,7 +154,7 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 	}
 	for _, s := range settings {
 		if s.Name == scenario.BlockOption && len(followerdir.Relays(c.Cluster)) > 0 {
-			explainBlockCost(w, c, cluster.BlockLength(c.Cluster), int(s.Value))
+			explainBlockLengthCost(w, c, cluster.BlockLength(c.Cluster), int(s.Value))
 		}
 	}
 	if o.DryRun {
@@ -216,7 +217,7 @@ func (w IO) printUpgradeResult(c *deploy.Cluster, changed bool) error {
 // restartLocalReplicas performs a rolling restart of the replicas on this machine.
 func restartLocalReplicas(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
 	status, err := c.Status(ctx)
-	if err = cmp.Or(err, checkOwnProcesses(ctx, c, status)); err != nil {
+	if err = cmp.Or(err, checkReplicasRunFromThisDir(ctx, c, status)); err != nil {
 		return err
 	}
 	if err := c.CheckEdge(status); err != nil {

@@ -37,7 +37,7 @@ func DefaultCompared() []string {
 	return []string{"throughput", "latency_p50", "latency_p99", "msgs_per_req", "bytes_per_req", "cpu_ms_per_req"}
 }
 
-// comparedSide is one of the two sets of results.
+// comparedSide is one of the two sets of results that edgebft compare reads.
 type comparedSide struct {
 	path    string
 	records []*store.Record
@@ -46,8 +46,8 @@ type comparedSide struct {
 	claims  []stats.ClaimVerdict
 }
 
-// readSide reads the results of a suite, or one cell.
-func readSide(w IO, path string) (*comparedSide, error) {
+// readComparedSide reads the results of a suite, or one cell.
+func readComparedSide(w IO, path string) (*comparedSide, error) {
 	s := &comparedSide{path: path}
 	var err error
 	if filepath.Base(path) == store.ManifestFile {
@@ -70,7 +70,7 @@ func readSide(w IO, path string) (*comparedSide, error) {
 		return nil, err
 	} else if suite == nil { // edgebft load records cells without a suite
 		if s.records, err = st.Records(); err == nil {
-			noteOtherModels(w, st)
+			warnOfOtherModelVersions(w, st)
 			s.records, _ = st.SplitByModel(s.records)
 			s.groups, err = stats.Groups(s.records)
 		}
@@ -90,8 +90,8 @@ func readSide(w IO, path string) (*comparedSide, error) {
 	return s, err
 }
 
-// compareSummary describes a side in the output of edgebft compare --json.
-type compareSummary struct {
+// comparedSideSummary describes a side in the output of edgebft compare --json.
+type comparedSideSummary struct {
 	Path      string         `json:"path"`
 	Cells     int            `json:"cells"`
 	States    map[string]int `json:"states"`
@@ -100,8 +100,11 @@ type compareSummary struct {
 	ModelVersion int `json:"model_version,omitempty"`
 }
 
-func (s *comparedSide) summary() compareSummary {
-	out := compareSummary{Path: s.path, Cells: len(s.records), States: map[string]int{}, Revisions: revisions(s.records)}
+func (s *comparedSide) summary() comparedSideSummary {
+	out := comparedSideSummary{
+		Path: s.path, Cells: len(s.records), States: map[string]int{},
+		Revisions: revisions(s.records),
+	}
 	out.ModelVersion = newestModelVersion(s.records)
 	for _, r := range s.records {
 		out.States[r.Manifest.State]++
@@ -109,7 +112,7 @@ func (s *comparedSide) summary() compareSummary {
 	return out
 }
 
-func (s compareSummary) String() string {
+func (s comparedSideSummary) String() string {
 	text := fmt.Sprintf("%s: %d cells", s.Path, s.Cells)
 	var states []string
 	for name := range s.States {
@@ -171,7 +174,7 @@ func runsOf(s stats.Summary) comparedRuns {
 	return r
 }
 
-// Verdicts of a row.
+// Verdicts for one row of the comparison.
 const (
 	better, worse, different = "better", "worse", "different"
 	noDifference, tooFewRuns = "no difference shown", "too few runs"
@@ -179,14 +182,14 @@ const (
 
 // comparison is the output of edgebft compare --json.
 type comparison struct {
-	A         compareSummary  `json:"a"`
-	B         compareSummary  `json:"b"`
-	Differ    []keyDifference `json:"differ"`
-	OnlyA     []string        `json:"only_a"`
-	OnlyB     []string        `json:"only_b"`
-	Rows      []comparedRow   `json:"rows"`
-	Identical int             `json:"identical"`
-	Matched   int             `json:"matched"`
+	A         comparedSideSummary `json:"a"`
+	B         comparedSideSummary `json:"b"`
+	Differ    []keyDifference     `json:"differ"`
+	OnlyA     []string            `json:"only_a"`
+	OnlyB     []string            `json:"only_b"`
+	Rows      []comparedRow       `json:"rows"`
+	Identical int                 `json:"identical"`
+	Matched   int                 `json:"matched"`
 	// LeftOut names the metrics that could not be compared, with the configurations.
 	LeftOut  []string `json:"left_out"`
 	Verdicts []string `json:"verdicts"`
@@ -230,11 +233,11 @@ func Compare(w IO, o CompareOptions) error {
 		}
 		metrics = append(metrics, m)
 	}
-	a, err := readSide(w, o.A)
+	a, err := readComparedSide(w, o.A)
 	if err != nil {
 		return err
 	}
-	b, err := readSide(w, o.B)
+	b, err := readComparedSide(w, o.B)
 	if err != nil {
 		return err
 	}
@@ -277,7 +280,7 @@ func compare(a, b *comparedSide, match stats.Matching, metrics []stats.Metric, t
 		c.Regressions = append(c.Regressions, newFailures(p, p.Label(match.Apart))...)
 	}
 	missing := map[string][]string{} // metric names, keyed by the configurations that lack a value
-	var gaps []string                // the keys of missing, in metric order
+	var gaps []string                // the keys of the map "missing", in metric order
 	for _, m := range metrics {
 		table := comparedTable{metric: m}
 		counts := map[string]int{}
@@ -288,7 +291,7 @@ func compare(a, b *comparedSide, match stats.Matching, metrics []stats.Metric, t
 				without = append(without, p.Label(match.Apart)+describeMissingSide(va, vb))
 				continue
 			}
-			row := compareRow(m, stats.Compare(va, vb), tolerance)
+			row := newComparedRow(m, stats.Compare(va, vb), tolerance)
 			row.Configuration = p.Label(match.Apart)
 			counts[row.Verdict]++
 			if row.exceedsTolerance {
@@ -344,7 +347,7 @@ func groupLabels(groups []*stats.Group) []string {
 	return out
 }
 
-func compareRow(m stats.Metric, s stats.Comparison, tolerance float64) comparedRow {
+func newComparedRow(m stats.Metric, s stats.Comparison, tolerance float64) comparedRow {
 	row := comparedRow{Metric: m.Name, Unit: m.Unit, A: runsOf(s.A), B: runsOf(s.B), Change: s.Delta, P: s.P, Verdict: noDifference}
 	up := s.B.Median > s.A.Median
 	switch {
@@ -514,7 +517,7 @@ func compareManifests(w IO, o CompareOptions) error {
 			}
 			manifests = append(manifests, m)
 		} else {
-			s, err := readSide(w, path)
+			s, err := readComparedSide(w, path)
 			if err != nil {
 				return err
 			}

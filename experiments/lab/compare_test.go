@@ -67,7 +67,7 @@ func TestCompare(t *testing.T) {
 		change     func(*store.Manifest, *result.Result) bool
 		tolerance  string
 		code       int
-		verdict    string // of the latency with 2 clients
+		verdict    string // expected verdict for the latency with 2 clients
 		wantOutput string
 	}{
 		{name: "same", change: func(*store.Manifest, *result.Result) bool { return true }, verdict: noDifference, wantOutput: "2 of 2 configurations ran the same traces"},

@@ -31,8 +31,7 @@ type baselineRow struct {
 	Servers int           `json:"servers"`
 	P50     result.Millis `json:"latency_p50_ms"`
 	P99     result.Millis `json:"latency_p99_ms"`
-	// PerS is how many messages per second one connection carries one way, 0 where that is
-	// not measured.
+	// PerS is the one-way throughput of a single connection, in messages per second. It is 0 if it was not measured.
 	PerS int64 `json:"one_way_per_s,omitempty"`
 }
 
@@ -74,7 +73,8 @@ func baselineRows(ctx context.Context, w IO, o ValidateOptions) (rows []baseline
 				return nil, err
 			}
 			r := baselineRow{What: "echo, " + k.String(), Servers: n, P50: result.Millis(took[len(took)/2]), P99: result.Millis(took[len(took)*99/100])}
-			if n == o.N[0] && k != floor.Woken { // a one-way stream involves no wake-ups
+			// Skip the streaming measurement for floor.Woken, because a one-way stream involves no wake-ups.
+			if n == o.N[0] && k != floor.Woken {
 				d, err := floor.Pipelined(servers[0], k, echoBytes, echoMessages)
 				if err != nil {
 					return nil, err
@@ -96,7 +96,7 @@ func baselineRows(ctx context.Context, w IO, o ValidateOptions) (rows []baseline
 
 // pbftBaselineRow measures PBFT with one client and no log.
 func pbftBaselineRow(ctx context.Context, w IO, o ValidateOptions, n int) (*baselineRow, error) {
-	v, err := newValidator(w, o)
+	v, err := newSimulatorValidator(w, o)
 	if err != nil {
 		return nil, err
 	}

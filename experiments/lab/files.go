@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// createNew creates a file that must not exist yet.
-func createNew(path string) (*os.File, error) {
+// createNewFile creates a file that must not exist yet.
+func createNewFile(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	switch {
 	case errors.Is(err, fs.ErrExist):
@@ -22,9 +22,9 @@ func createNew(path string) (*os.File, error) {
 	return f, nil
 }
 
-// finishFile writes data to a file from createNew and closes it. If err is not nil or writing fails, it removes the
-// file, because an incomplete file would block a retry.
-func finishFile(f *os.File, data []byte, err error) error {
+// writeAndCloseFile writes data to a file from createNewFile and closes it. If err is not nil or writing fails, it
+// removes the file, because an incomplete file would block a retry.
+func writeAndCloseFile(f *os.File, data []byte, err error) error {
 	if err == nil {
 		_, err = f.Write(data)
 	}
@@ -37,11 +37,11 @@ func finishFile(f *os.File, data []byte, err error) error {
 	return nil
 }
 
-// writeNew writes a file that must not exist yet.
-func writeNew(path string, data []byte) error {
-	f, err := createNew(path)
+// writeNewFile writes a file that must not exist yet.
+func writeNewFile(path string, data []byte) error {
+	f, err := createNewFile(path)
 	if err != nil {
 		return err
 	}
-	return finishFile(f, data, nil)
+	return writeAndCloseFile(f, data, nil)
 }

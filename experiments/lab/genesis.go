@@ -74,7 +74,7 @@ func GenesisEntry(w IO, o EntryOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := writeNew(o.Out, text); err != nil {
+	if err := writeNewFile(o.Out, text); err != nil {
 		return err
 	}
 	if w.JSON {
@@ -93,7 +93,7 @@ func GenesisDescribe(w IO, path string) error {
 	if err != nil {
 		return err
 	}
-	if err := writeNew(path, founders.Template(chain)); err != nil {
+	if err := writeNewFile(path, founders.Template(chain)); err != nil {
 		return err
 	}
 	if w.JSON {
@@ -124,7 +124,7 @@ func GenesisCollect(w IO, description string, entries []string, out string) erro
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	if err := writeNew(out, f.Data()); err != nil {
+	if err := writeNewFile(out, f.Data()); err != nil {
 		return err
 	}
 	return printGenesis(w, out, f)
@@ -140,7 +140,7 @@ func GenesisShow(w IO, path string) error {
 }
 
 func printGenesis(w IO, path string, f *founding.File) error {
-	const protectiveRules = 6 // the last version that added protections
+	const protectiveRules = 6 // the latest version of the ledger rules that added protections
 	if f.Rules < protectiveRules && !w.Quiet && w.Err != nil {
 		fmt.Fprintf(w.Err, "warning: %s selects version %d of the ledger rules, which lacks the protections of version %d; "+
 			"see docs/reference/ledger-rules.md\n", path, f.Rules, protectiveRules)
@@ -193,7 +193,7 @@ func GenesisNewWithBacking(w IO, dir string, validators int, rules uint8, backin
 			return exit.Wrap(exit.Usage, err)
 		}
 	}
-	if err := writeNew(path, f.Data()); err != nil { // written last, to mark the directory as complete
+	if err := writeNewFile(path, f.Data()); err != nil { // written last, to mark the directory as complete
 		return err
 	}
 	if err := printGenesis(w, path, f); err != nil || w.JSON {

@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// thinUplinks returns a topology on which XPaxos commits at most 100 requests of 10 kB per second: its primary sends
-// each to its one follower over 8 Mbit/s.
-func thinUplinks(t *testing.T) string {
+// slowUplinkTopology returns a topology on which XPaxos commits at most 100 requests of 10 kB per second: its primary
+// sends each to its one follower over 8 Mbit/s.
+func slowUplinkTopology(t *testing.T) string {
 	path := filepath.Join(t.TempDir(), "thin.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(`{schema: 1, name: thin, doc: thin uplinks,
   links: {access: {up: 8Mbit/s, down: 1Gbit/s, queue: 268435456}},
@@ -28,7 +28,7 @@ func TestSearchOverClientsFindsLinkLimitAndResumes(t *testing.T) {
 	testenv.Campaign(t)
 	o := SweepOptions{Suite: filepath.Join(t.TempDir(), "suite.yaml"), Results: t.TempDir(), Jobs: 1}
 	require.NoError(t, os.WriteFile(o.Suite, []byte(`suite: knee
-base: {protocol: xpaxos, topology: `+thinUplinks(t)+`, workload: {kind: closed, request_bytes: 10kB}, window: {precision: 5%}}
+base: {protocol: xpaxos, topology: `+slowUplinkTopology(t)+`, workload: {kind: closed, request_bytes: 10kB}, window: {precision: 5%}}
 matrix: {clients: [auto], seed: [1, 2]}
 `), 0o600))
 	w, out := newCapturingIO()

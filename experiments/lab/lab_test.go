@@ -208,8 +208,8 @@ func TestReproduceLinesSurviveAShell(t *testing.T) {
 
 func TestWriteNewRefusesExistingFile(t *testing.T) {
 	p := filepath.Join(t.TempDir(), "profile.yaml")
-	require.NoError(t, writeNew(p, []byte("a")))
-	require.ErrorContains(t, writeNew(p, []byte("b")), "exists")
+	require.NoError(t, writeNewFile(p, []byte("a")))
+	require.ErrorContains(t, writeNewFile(p, []byte("b")), "exists")
 	b, err := os.ReadFile(p)
 	require.NoError(t, err)
 	require.Equal(t, "a", string(b))

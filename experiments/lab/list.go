@@ -41,8 +41,8 @@ type listEntry struct {
 	Of     string `json:"of,omitempty"`
 	Breaks string `json:"breaks,omitempty"`
 	// Question is set only for suites.
-	Question string   `json:"question,omitempty"`
-	Options  []option `json:"options,omitempty"`
+	Question string         `json:"question,omitempty"`
+	Options  []listedOption `json:"options,omitempty"`
 	// Keys is set only for faults.
 	Keys []faultKey `json:"keys,omitempty"`
 	// Source is the file content of a topology or profile, which users can edit and pass to other commands.
@@ -56,7 +56,7 @@ type throughputShare struct {
 	Reason    string `json:"reason,omitempty"`
 }
 
-type option struct {
+type listedOption struct {
 	Name    string `json:"name"`
 	Default string `json:"default"`
 	Allowed string `json:"allowed"`
@@ -238,10 +238,10 @@ func listProtocols(reg *protocols.Registry) []listEntry {
 	return all
 }
 
-func describeOptions(decl []protocols.Option) []option {
-	var out []option
+func describeOptions(decl []protocols.Option) []listedOption {
+	var out []listedOption
 	for _, d := range decl {
-		o := option{Name: d.Name, Default: d.Format(d.Default), Doc: d.Doc, Allowed: d.Format(d.Min) + " to " + d.Format(d.Max)}
+		o := listedOption{Name: d.Name, Default: d.Format(d.Default), Doc: d.Doc, Allowed: d.Format(d.Min) + " to " + d.Format(d.Max)}
 		switch d.Kind {
 		case protocols.OptionBool:
 			o.Allowed = "true, false"

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 )
 
-// mainNames has the entries that a brief list shows, in that order. Other categories are always listed completely.
-var mainNames = map[string][]string{
+// briefListNames has the entries that a brief list shows, in that order. Other categories are always listed completely.
+var briefListNames = map[string][]string{
 	"protocols":  {"quorum", "chain", "rbft", "xpaxos", "pbft"},
 	"workloads":  {"market", "registrations", "auctions", "savs", "channels", "kv", "micro"},
 	"topologies": {"site-2.4ghz", "site-5ghz", "site-wired", "lan", "4g", "wan"},
@@ -18,10 +18,10 @@ var mainNames = map[string][]string{
 
 // mainEntries returns the entries that the program adds to a category, followed by the main built-in entries.
 func mainEntries(category string, all []listEntry, own *catalog.Own) []listEntry {
-	if mainNames[category] == nil {
+	if briefListNames[category] == nil {
 		return all
 	}
-	names := slices.Concat(ownNames(own)[category], mainNames[category])
+	names := slices.Concat(ownNames(own)[category], briefListNames[category])
 	rank := func(l listEntry) int { return slices.Index(names, l.Name) }
 	main := slices.DeleteFunc(slices.Clone(all), func(l listEntry) bool { return rank(l) < 0 })
 	slices.SortFunc(main, func(a, b listEntry) int { return rank(a) - rank(b) })

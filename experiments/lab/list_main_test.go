@@ -16,7 +16,7 @@ import (
 
 func TestBriefListsShowEveryMainName(t *testing.T) {
 	firstColumn := regexp.MustCompile(`(?m)^ \S+`)
-	for category, names := range mainNames {
+	for category, names := range briefListNames {
 		var out strings.Builder
 		require.NoError(t, List(IO{Out: &out, Brief: true}, category, ""))
 		shown := strings.Join(firstColumn.FindAllString(out.String(), -1), "")

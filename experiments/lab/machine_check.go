@@ -18,9 +18,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// sshForCells returns the options for connecting to the machines that run the cells. The controller needs a port for
-// each replica and gateway, and another for its metrics.
-func (w IO) sshForCells(o remote.Options, cells []*suite.Cell) remote.Options {
+// sshOptionsForCells returns the options for connecting to the machines that run the cells. The controller needs a port
+// for each replica and gateway, and another for its metrics.
+func (w IO) sshOptionsForCells(o remote.Options, cells []*suite.Cell) remote.Options {
 	o.Ports = 2
 	if slices.ContainsFunc(cells, func(c *suite.Cell) bool { return c.Scenario.Gateways.Options().Count > 0 }) {
 		o.Ports = 4
@@ -28,9 +28,9 @@ func (w IO) sshForCells(o remote.Options, cells []*suite.Cell) remote.Options {
 	return w.sshOptions(o)
 }
 
-// previewCheck runs a check of machines for a dry run that prints a plan. Problems are only a warning, so that scripts
-// can still obtain the plan while the machines are off.
-func (w IO) previewCheck(ctx context.Context, check func(context.Context) error) error {
+// runDryRunCheck runs a check of machines for a dry run that prints a plan. Problems are only a warning, so that
+// scripts can still obtain the plan while the machines are off.
+func (w IO) runDryRunCheck(ctx context.Context, check func(context.Context) error) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := check(ctx); ctx.Err() != nil {
@@ -41,26 +41,26 @@ func (w IO) previewCheck(ctx context.Context, check func(context.Context) error)
 	return nil
 }
 
-// previewMachines checks the machines that the cells would run on, if the options name any.
-func (w IO) previewMachines(ctx context.Context, o *MachineOptions, cells ...*suite.Cell) error {
+// checkMachinesForDryRun checks the machines that the cells would run on, if the options name any.
+func (w IO) checkMachinesForDryRun(ctx context.Context, o *MachineOptions, cells ...*suite.Cell) error {
 	if !o.hasMachines() || machinesNeeded(cells) == 0 {
 		return nil
 	}
-	return w.previewCheck(ctx, func(ctx context.Context) error {
+	return w.runDryRunCheck(ctx, func(ctx context.Context) error {
 		c, err := o.openCluster(ctx, w)
 		if err != nil {
 			return err
 		}
-		return remote.CheckBench(ctx, c, machinesNeeded(cells), w.sshForCells(o.Options, cells))
+		return remote.CheckBench(ctx, c, machinesNeeded(cells), w.sshOptionsForCells(o.Options, cells))
 	})
 }
 
-// previewNewHosts checks the machines of new members, if the command would install them.
-func (w IO) previewNewHosts(ctx context.Context, c *deploy.Cluster, o remote.Options, hosts []string) error {
+// checkNewHostsForDryRun checks the machines of new members, if the command would install them.
+func (w IO) checkNewHostsForDryRun(ctx context.Context, c *deploy.Cluster, o remote.Options, hosts []string) error {
 	if !usesSSH(&o) || len(hosts) == 0 || slices.Contains(hosts, "") {
 		return nil
 	}
-	return w.previewCheck(ctx, func(ctx context.Context) error {
+	return w.runDryRunCheck(ctx, func(ctx context.Context) error {
 		return remote.CheckNewHosts(ctx, c.Cluster, w.sshOptions(o), hosts)
 	})
 }

@@ -33,7 +33,7 @@ func TestDryRunsWarnOfMachinesAndKeepTheirOutput(t *testing.T) {
 	check(Sim(t.Context(), w, SimOptions{Set: []string{"protocol=pbft", "mode=cluster"}, Machines: machines, DryRun: true}))
 	check(Sweep(t.Context(), w, SweepOptions{Suite: "s.yaml", Results: "results", Machines: machines, DryRun: true}))
 
-	require.NoError(t, w.previewNewHosts(t.Context(), c, remote.Options{User: "pi"}, []string{"new:7000"}))
+	require.NoError(t, w.checkNewHostsForDryRun(t.Context(), c, remote.Options{User: "pi"}, []string{"new:7000"}))
 	require.Contains(t, messages.String(), "replica 3, pi@new: ssh")
 }
 

@@ -61,7 +61,9 @@ func (x *openedSuite) selectStore(ctx context.Context, w IO, o SweepOptions) err
 	if err != nil {
 		return err
 	}
-	if x.suite.Calibrates() { // such a suite uses only the machines for its largest cluster that fits
+	// A suite that calibrates its machines skips the clusters that are too large. Keep only as many machines as the
+	// largest remaining cluster needs.
+	if x.suite.Calibrates() {
 		fitting := slices.DeleteFunc(slices.Clone(x.cells), func(c *suite.Cell) bool { return c.Scenario.N > len(machines) })
 		if machines = machines[:machinesNeeded(fitting)]; len(machines) == 0 {
 			return nil
@@ -107,7 +109,8 @@ func recordedMachines(s *store.Store) (list []result.Machine, unknown bool) {
 	cells, _ := os.ReadDir(s.CellDir(""))
 	for _, cell := range cells {
 		m, err := store.ReadManifest(filepath.Join(s.CellDir(cell.Name()), store.ManifestFile))
-		if err != nil || m.Mode != scenario.Cluster || m.Cell != cell.Name() { // an unfinished cell has another name
+		// The last condition skips unfinished cells, whose directories are not yet named after the cell.
+		if err != nil || m.Mode != scenario.Cluster || m.Cell != cell.Name() {
 			continue
 		}
 		if unknown = unknown || len(m.Machines) == 0; len(m.Machines) > len(list) {

@@ -42,7 +42,7 @@ func (w IO) openBench(ctx context.Context, o *MachineOptions, cells, due []*suit
 	if err != nil {
 		return nil, err
 	}
-	return remote.OpenBench(ctx, c, need, w.sshForCells(o.Options, due))
+	return remote.OpenBench(ctx, c, need, w.sshOptionsForCells(o.Options, due))
 }
 
 // machinesNeeded returns the largest number of replicas among the cells of mode cluster.

@@ -20,11 +20,11 @@ type mergePair struct {
 	*store.MergeReport
 }
 
-// SweepMerge copies the cells of the directories from into the directory into. Each directory holds either one suite
-// or, like results/, several suites. Nothing is overwritten. A conflict returns exit.Invalid, because identical runs
-// must have the same outcome.
+// SweepMerge copies recorded cells from the source directories (from) to the target directory (into). Each directory
+// holds either one suite or, like results/, several suites. Nothing is overwritten. Identical runs must have the same
+// outcome, so two different results for one cell cause the error exit.Invalid.
 func SweepMerge(w IO, into string, from []string) error {
-	pairs, err := mergePairs(into, from)
+	pairs, err := planMergePairs(into, from)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func SweepMerge(w IO, into string, from []string) error {
 			if _, err := dst.WriteIndex(); err != nil {
 				return err
 			}
-			noteOtherModels(w, dst)
+			warnOfOtherModelVersions(w, dst)
 		}
 	}
 	if w.JSON {
@@ -65,9 +65,9 @@ func SweepMerge(w IO, into string, from []string) error {
 	return err
 }
 
-// mergePairs pairs the directories to merge with their targets, in the order of the targets. It creates
+// planMergePairs pairs the directories to merge with their targets, in the order of the targets. It creates
 // nothing.
-func mergePairs(into string, from []string) ([]mergePair, error) {
+func planMergePairs(into string, from []string) ([]mergePair, error) {
 	var pairs []mergePair
 	for _, path := range from {
 		if store.IsStore(path) {

@@ -23,9 +23,9 @@ func newestModelVersion(records []*store.Record) (version int) {
 	return version
 }
 
-// noteOtherModels prints how many cells of a results directory are omitted from tables and figures because they were
-// recorded with another version of the network and hardware model.
-func noteOtherModels(w IO, st *store.Store) {
+// warnOfOtherModelVersions prints how many cells of a results directory are omitted from tables and figures because
+// they were recorded with another version of the network and hardware model.
+func warnOfOtherModelVersions(w IO, st *store.Store) {
 	records, _ := st.Records() // the command reports a corrupt cell when it reads the results
 	_, others := st.SplitByModel(records)
 	for _, version := range slices.Sorted(maps.Keys(others)) {

@@ -99,7 +99,7 @@ profiles: {other: {base.window.measure: 40ms}}
 	require.Equal(t, want, table(store.At(copied).ModelDir(1)))
 
 	require.NoError(t, os.Remove(filepath.Join(dir, "suite.resolved.yaml")))
-	side, err := readSide(w, dir)
+	side, err := readComparedSide(w, dir)
 	require.NoError(t, err)
 	require.Len(t, side.records, len(old.Readable()), "a directory without a suite shows the newest version")
 	require.Equal(t, scenario.ModelVersion, newestModelVersion(side.records))

@@ -58,7 +58,7 @@ func plotNines(path string, params []*ninesParam, points []ninesPoint) error {
 	if err != nil {
 		return err
 	}
-	return writeNew(path, r.Files[format])
+	return writeNewFile(path, r.Files[format])
 }
 
 // ninesAxisLabels is the label of the axis for a parameter, by its flag.

@@ -32,7 +32,7 @@ type openedSuite struct {
 	// otherModelVersion is the model version of a recorded suite if it differs from this program's version, and
 	// otherwise 0.
 	otherModelVersion int
-	// otherModelStatuses holds the statuses of the cells under the recorded model version. It is set by the method groups.
+	// otherModelStatuses holds the statuses of the cells under the recorded model version. It is set by readGroups.
 	otherModelStatuses []store.CellStatus
 	// expandErr is set if this program cannot expand a recorded suite. The results can still be plotted.
 	expandErr error
@@ -70,7 +70,7 @@ func openSuite(w IO, o SweepOptions) (*openedSuite, error) {
 		fmt.Fprintf(w.Err, "protocols without the option edge run unchanged; --where %s skips them\n", set)
 	}
 	x.store = store.At(filepath.Join(o.Results, x.suite.Name))
-	if err = x.selectCells(o.Only, o.Where); err != nil && o.selectsSearchedLoad() {
+	if err = x.selectCells(o.Only, o.Where); err != nil && o.hasLegacyClientsFilter() {
 		o.Set = append(slices.Clip(o.Set), loadSearchOverride)
 		if searched, again := openSuite(w, o); again == nil {
 			fmt.Fprintf(w.Err, "no fixed load matches --where, so the loads are searched, as with --set %s\n", loadSearchOverride)
@@ -82,10 +82,10 @@ func openSuite(w IO, o SweepOptions) (*openedSuite, error) {
 
 const loadSearchOverride = "clients=auto"
 
-// selectsSearchedLoad reports whether the options filter the suite "marketplace" with --where clients=, without setting
-// the clients. Such options may come from a script for an earlier release, in which that suite searched for the number
-// of clients. The filter then matched "auto" and every power of two.
-func (o *SweepOptions) selectsSearchedLoad() bool {
+// hasLegacyClientsFilter reports whether the options filter the suite "marketplace" with --where clients=, but do not
+// set the number of clients. Such options may come from a script for an earlier release. In that release, the suite
+// searched for the number of clients, and the filter matched "auto" and every power of two.
+func (o *SweepOptions) hasLegacyClientsFilter() bool {
 	isLoad := func(s string) bool { return strings.HasPrefix(s, "clients=") }
 	return o.Suite == "marketplace" && slices.ContainsFunc(o.Where, isLoad) && !slices.ContainsFunc(o.Set, isLoad)
 }
@@ -97,7 +97,8 @@ func (o *SweepOptions) suiteIsResultsDir() bool {
 }
 
 // openToInspect is like openSuite, but for commands that run nothing. If o.Suite is a results directory, that directory
-// is opened in place. However, if --results names a directory other than its parent, the rerun stored there is opened.
+// is normally opened in place. If --results points to another location, the suite's results at that location are opened
+// instead.
 func openToInspect(w IO, o SweepOptions) (*openedSuite, error) {
 	if o.suiteIsResultsDir() && (o.Results == "results" || samePath(o.Results, filepath.Dir(filepath.Clean(o.Suite)))) {
 		return openResults(w, o)
@@ -168,7 +169,8 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 		s, err = s.With(o.Set)
 	}
 	if err == nil && o.Mode == "" && o.Machines.hasMachines() && len(s.Cells) == 0 {
-		if cells, _ := s.Expand(w.catalog()); machinesNeeded(cells) == 0 { // keep the modes of a suite with cluster cells
+		// Default to mode cluster, unless the suite already selects that mode for some of its cells.
+		if cells, _ := s.Expand(w.catalog()); machinesNeeded(cells) == 0 {
 			o.Mode = scenario.Cluster
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 // draw writes the figures of the reproduced targets into dir. Each target with published numbers gets a comparison
 // figure. Each target also gets the suite's figures that show its cells or its published points.
-func (p *paper) draw(x *paperOutcome, data *figure.Data, dir string) error {
+func (p *paperSuite) draw(x *paperOutcome, data *figure.Data, dir string) error {
 	if err := loadFonts(); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (p *paper) draw(x *paperOutcome, data *figure.Data, dir string) error {
 }
 
 // figuresOf names the figures of the suite that belong to a target.
-func (p *paper) figuresOf(t *suite.Target) []string {
+func (p *paperSuite) figuresOf(t *suite.Target) []string {
 	var names []string
 	for _, x := range t.Published {
 		if x.Figure != "" && !slices.Contains(names, x.Figure) {

@@ -118,8 +118,9 @@ func checkPapers(w IO, ids []string) error {
 	return nil
 }
 
-// check returns the reasons why a target cannot be repeated, and how many numbers and claims it has.
-func (p *paper) check(t *suite.Target) (problems []string, n int) {
+// check returns the reasons why a target cannot be reproduced. It also returns the target's number of published values
+// and claims.
+func (p *paperSuite) check(t *suite.Target) (problems []string, n int) {
 	if t.Source == "" {
 		problems = append(problems, "no source")
 	}
@@ -128,7 +129,8 @@ func (p *paper) check(t *suite.Target) (problems []string, n int) {
 	}
 	parts := t.Parts()
 	for _, part := range parts {
-		shown := len(t.Claims) == 0 // published numbers have a figure of their own
+		// A target without claims needs no figure from the suite, because published numbers get a comparison figure.
+		shown := len(t.Claims) == 0
 		for _, m := range part.Matches {
 			cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *suite.Cell) bool { return !m.Selects(c) })
 			if len(cells) == 0 {

@@ -49,8 +49,8 @@ const (
 // assumedCores is the number of cores that the printed time estimates assume.
 const assumedCores = 2
 
-// paper holds the reproduction targets of one suite in one profile, both simulated and calculated.
-type paper struct {
+// paperSuite holds the published results that one suite reproduces in one profile, by simulation or by calculation.
+type paperSuite struct {
 	name              string
 	suite             *suite.Suite
 	cells             []*suite.Cell
@@ -63,8 +63,8 @@ type paper struct {
 }
 
 // readPapers reads all suites that have something to reproduce.
-func readPapers(profile string) ([]paper, error) {
-	var out []paper
+func readPapers(profile string) ([]paperSuite, error) {
+	var out []paperSuite
 	for _, name := range suite.Names() {
 		p, err := readPaper(name, profile)
 		if err != nil {
@@ -78,13 +78,14 @@ func readPapers(profile string) ([]paper, error) {
 }
 
 // readPaper reads an embedded suite, and applies the profile if the suite has it.
-func readPaper(name, profile string) (*paper, error) {
+func readPaper(name, profile string) (*paperSuite, error) {
 	s, err := suite.Load(name, "")
 	if err != nil {
 		return nil, err
 	}
-	p := &paper{name: name, calculatedTargets: calculatedTargets[name]}
-	for _, apply := range []string{quickProfile, profile} { // the speed is derived from the quick profile
+	p := &paperSuite{name: name, calculatedTargets: calculatedTargets[name]}
+	// Always load the quick profile first, because the simulation speed for time estimates is derived from that profile.
+	for _, apply := range []string{quickProfile, profile} {
 		p.suite = s
 		if slices.Contains(s.ProfileNames(), apply) {
 			if p.suite, err = suite.Load(name, apply); err != nil {
@@ -110,8 +111,8 @@ func readPaper(name, profile string) (*paper, error) {
 	return p, nil
 }
 
-// neededCells returns the cells of some targets.
-func (p *paper) neededCells(targets []suite.Target) []*suite.Cell {
+// neededCells returns the cells that must run to reproduce the given targets.
+func (p *paperSuite) neededCells(targets []suite.Target) []*suite.Cell {
 	var out []*suite.Cell
 	for _, c := range p.cells {
 		if slices.ContainsFunc(targets, func(t suite.Target) bool { return t.Needs(c) }) {
@@ -134,15 +135,15 @@ func estimateWork(cells []*suite.Cell) (sum, longest float64) {
 }
 
 // duration estimates how long it takes to reproduce the given targets. It assumes that each cell runs on one core.
-func (p *paper) duration(targets ...suite.Target) time.Duration {
+func (p *paperSuite) duration(targets ...suite.Target) time.Duration {
 	if len(targets) == 0 {
 		return 0
 	}
 	return p.estimateDuration(p.neededCells(targets))
 }
 
-// estimateDuration estimates how long some cells take, including the tuning of the suite.
-func (p *paper) estimateDuration(cells []*suite.Cell) time.Duration {
+// estimateDuration estimates the time needed to run the given cells, including the tuning of the suite.
+func (p *paperSuite) estimateDuration(cells []*suite.Cell) time.Duration {
 	sum, longest := estimateWork(slices.Concat(cells, p.tuningCells))
 	return time.Duration(math.Max(sum/assumedCores, longest) / p.workPerCoreSecond * float64(time.Second))
 }
@@ -167,7 +168,7 @@ func announceDuration(w IO, total time.Duration, results string) {
 }
 
 // selectPapers reduces papers to the given ids.
-func selectPapers(all []paper, ids []string) ([]paper, error) {
+func selectPapers(all []paperSuite, ids []string) ([]paperSuite, error) {
 	if len(ids) == 0 {
 		return all, nil
 	}
@@ -186,7 +187,7 @@ func selectPapers(all []paper, ids []string) ([]paper, error) {
 			return nil, exit.Errorf(exit.Usage, "unknown suite, figure or table %q%s", id, strict.Suggest(id, known))
 		}
 	}
-	var out []paper
+	var out []paperSuite
 	for _, p := range all {
 		asked := func(id string) bool { return slices.Contains(ids, p.name) || slices.Contains(ids, p.name+":"+id) }
 		p.targets = slices.DeleteFunc(slices.Clone(p.targets), func(t suite.Target) bool { return !asked(t.ID) })
@@ -226,7 +227,10 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 		total += p.duration(p.targets...)
 	}
 	announceDuration(w, total, o.Results)
-	out := reproduceOutput{Profile: profile, Compared: []publishedComparison{}, Claims: []claim{}, Figures: []string{}}
+	out := reproduceOutput{
+		Profile: profile, Compared: []publishedComparison{}, Claims: []claimOutput{},
+		Figures: []string{},
+	}
 	var codes []int
 	noProgress := false
 	for _, p := range chosen {
@@ -261,7 +265,7 @@ type reproduceOutput struct {
 	Profile  string                `json:"profile"`
 	ExitCode int                   `json:"exit_code"`
 	Compared []publishedComparison `json:"published"`
-	Claims   []claim               `json:"claims"`
+	Claims   []claimOutput         `json:"claims"`
 	Figures  []string              `json:"figures"`
 }
 
@@ -332,7 +336,7 @@ func (x *paperOutcome) write(w IO) error {
 }
 
 // reproduce runs the cells that the targets need, and compares the results with the published numbers.
-func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile string, rerun map[store.Status]bool) (*paperOutcome, error) {
+func (p *paperSuite) reproduce(ctx context.Context, w IO, o PapersOptions, profile string, rerun map[store.Status]bool) (*paperOutcome, error) {
 	out := new(paperOutcome)
 	for _, t := range p.calculatedTargets {
 		list, err := t.calculate()
@@ -358,7 +362,7 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 		if err != nil {
 			return nil, err
 		}
-		if n := countStale(records, x.env); n > 0 {
+		if n := countStaleRecords(records, x.env); n > 0 {
 			fmt.Fprintf(w.Err, "%s: %d of %d results depend on code that has changed since; --rerun stale renews them\n", p.name, n, len(records))
 		}
 		if err := out.compare(p, groups); err != nil {
@@ -369,7 +373,7 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 			return !slices.ContainsFunc(p.targets, func(t suite.Target) bool { return t.Needs(c) })
 		}), nil)
 		data = figure.NewData(x.suite, groups)
-		data.Catalog, data.SameCode = x.catalog, countStale(records, x.env) == 0
+		data.Catalog, data.SameCode = x.catalog, countStaleRecords(records, x.env) == 0
 		data.Absent = stats.Absences(x.cells, records, groups)
 	}
 	for _, b := range out.comparisons {
@@ -386,7 +390,7 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 }
 
 // sweep runs the cells that are missing.
-func (p *paper) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[store.Status]bool) (*sweep.Report, *openedSuite, error) {
+func (p *paperSuite) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[store.Status]bool) (*sweep.Report, *openedSuite, error) {
 	x := &openedSuite{catalog: w.catalog(), suite: p.suite, cells: p.cells, env: environment(w.catalog())}
 	x.store = store.At(filepath.Join(o.Results, p.name))
 	x.cellFilter = func(c *suite.Cell) bool {
@@ -405,7 +409,7 @@ func (p *paper) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[stor
 }
 
 // compare evaluates the published numbers and claims of the targets, and stores the results in x.
-func (x *paperOutcome) compare(p *paper, groups []*stats.Group) error {
+func (x *paperOutcome) compare(p *paperSuite, groups []*stats.Group) error {
 	all, err := stats.Compared(p.suite, groups)
 	if err != nil {
 		return err

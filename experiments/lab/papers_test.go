@@ -78,7 +78,7 @@ func TestReproduceTellsKnownDifferencesFromNewOnes(t *testing.T) {
 
 	r := reproduceOutput{
 		Compared: []publishedComparison{{ID: "a:x", Of: "1", Novelty: "known"}, {ID: "a:x", Of: "2", Novelty: "new"}},
-		Claims:   []claim{{ID: "old", Verdict: "fails as known"}, {ID: "fresh", Verdict: "fails"}},
+		Claims:   []claimOutput{{ID: "old", Verdict: "fails as known"}, {ID: "fresh", Verdict: "fails"}},
 	}
 	require.Contains(t, r.describeFailures(), "gone: a:x 2 (new), claim fresh")
 }

@@ -55,9 +55,9 @@ func formatReplicaNumbers(ids []int) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
 }
 
-// notePlacements prints each distinct placement of replicas among the cells once. It writes to w.Err, because programs
+// printPlacements prints each distinct placement of replicas among the cells once. It writes to w.Err, because programs
 // parse the standard output of a dry run.
-func (w IO) notePlacements(cells ...*suite.Cell) {
+func (w IO) printPlacements(cells ...*suite.Cell) {
 	seen := map[string]bool{}
 	for _, cell := range cells {
 		s := cell.Scenario

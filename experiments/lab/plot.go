@@ -40,7 +40,7 @@ type DrawOptions struct {
 func openResultsDir(w IO, path string) (*openedSuite, error) {
 	x, err := openRecorded(w.catalog(), environment(w.catalog()), path)
 	if err == nil {
-		noteOtherModels(w, x.store)
+		warnOfOtherModelVersions(w, x.store)
 	}
 	return x, err
 }
@@ -90,8 +90,9 @@ func (x *openedSuite) readGroups() ([]*store.Record, []*stats.Group, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// A later release may expand the suite to different cells, so use the cells that were actually run. If a search has a
-	// different id now, its probes cannot be identified, and all records are included.
+	// Select the cells that were actually run, because a later release may expand the suite to different cells. If the id
+	// of a cell that searches for a load has changed, the search's trial runs cannot be identified. In that case all
+	// records are included.
 	mine := map[string]bool{}
 	for _, id := range x.recordedIDs {
 		mine[id] = true
@@ -141,7 +142,7 @@ func drawFigures(x *openedSuite, o DrawOptions) ([]*figure.Rendered, []string, e
 		return nil, nil, err
 	}
 	for _, r := range rendered {
-		if err := checkKeepsData(dir, r); err != nil {
+		if err := checkFigureOverwrite(dir, r); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -156,8 +157,8 @@ func drawFigures(x *openedSuite, o DrawOptions) ([]*figure.Rendered, []string, e
 	return rendered, written, nil
 }
 
-// checkKeepsData returns an error if an empty figure would replace a figure with data points.
-func checkKeepsData(dir string, r *figure.Rendered) error {
+// checkFigureOverwrite returns an error if an empty figure would replace a figure with data points.
+func checkFigureOverwrite(dir string, r *figure.Rendered) error {
 	path := filepath.Join(dir, r.Figure.Name+".csv")
 	old, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -183,8 +184,8 @@ func environment(c *scenario.Catalog) *store.Environment {
 	return env
 }
 
-// countStale counts the records that depend on code that has changed.
-func countStale(records []*store.Record, env *store.Environment) int {
+// countStaleRecords counts the records that depend on code that has changed.
+func countStaleRecords(records []*store.Record, env *store.Environment) int {
 	n := 0
 	for _, r := range records {
 		if !env.Current(r.Manifest) {
@@ -194,9 +195,9 @@ func countStale(records []*store.Record, env *store.Environment) int {
 	return n
 }
 
-// countMissing counts the suite's cells that have no record. It ignores searches, and cells that the suite did not have
-// when it was recorded.
-func (x *openedSuite) countMissing(records []*store.Record) int {
+// countMissingCells counts the suite's cells that have no record. It ignores searches, and cells that the suite did not
+// have when it was recorded.
+func (x *openedSuite) countMissingCells(records []*store.Record) int {
 	have := map[string]bool{}
 	for _, r := range records {
 		have[r.Manifest.Cell] = true
@@ -227,7 +228,7 @@ func renderFigures(
 		}
 	}
 	var warnings []string
-	old := countStale(records, x.env)
+	old := countStaleRecords(records, x.env)
 	if old > 0 {
 		warnings = append(warnings, x.staleWarning(records, old))
 	}
@@ -237,7 +238,7 @@ func renderFigures(
 		}
 		warnings = append(warnings, "results of several revisions: "+strings.Join(revs, ", "))
 	}
-	if n := x.countMissing(records); n > 0 {
+	if n := x.countMissingCells(records); n > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d of %d cells are missing: sweep runs them.", n, len(x.cells)))
 	}
 	if names := figure.Names(x.suite); o.Figure != "" && !slices.Contains(names, o.Figure) {
@@ -245,7 +246,7 @@ func renderFigures(
 	}
 	drawn := x.suite
 	if len(o.Set) > 0 {
-		if drawn, o.Figure, err = restyle(x.suite, o); err != nil {
+		if drawn, o.Figure, err = applyFigureOverrides(x.suite, o); err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 	}
@@ -262,9 +263,9 @@ func renderFigures(
 	return []*figure.Rendered{r}, err
 }
 
-// restyle returns the suite with the overrides of the options applied to its figures, and the name of the
+// applyFigureOverrides returns the suite with the overrides of the options applied to its figures, and the name of the
 // figure to draw.
-func restyle(s *suite.Suite, o DrawOptions) (*suite.Suite, string, error) {
+func applyFigureOverrides(s *suite.Suite, o DrawOptions) (*suite.Suite, string, error) {
 	var more []suite.Figure
 	if len(s.Figures) == 0 {
 		more = figure.DefaultFigures()

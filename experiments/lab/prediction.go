@@ -27,7 +27,7 @@ const predictionHolds, predictionMissed, predictionDisturbed = "holds", "missed"
 type prediction struct {
 	Verdict      string            `json:"verdict"`
 	Tolerance    float64           `json:"tolerance"`
-	Figures      []predictedFigure `json:"figures"`
+	Figures      []predictedMetric `json:"figures"`
 	Disturbances []string          `json:"disturbances,omitempty"`
 	Notes        []string          `json:"notes,omitempty"`
 	Next         string            `json:"next,omitempty"`
@@ -35,7 +35,7 @@ type prediction struct {
 	Measured     *result.Result    `json:"measured"`
 }
 
-type predictedFigure struct {
+type predictedMetric struct {
 	Metric    string  `json:"metric"`
 	Predicted float64 `json:"predicted"`
 	Measured  float64 `json:"measured"`
@@ -51,7 +51,7 @@ type predictedFigure struct {
 func comparePrediction(predicted, measured *result.Result, faults []string) *prediction {
 	p := &prediction{Verdict: predictionHolds, Tolerance: predictionTolerance, Predicted: predicted, Measured: measured}
 	add := func(metric, label string, simulated, real float64, decides bool) {
-		f := predictedFigure{Metric: metric, label: label, Predicted: max(simulated, 0), Measured: max(real, 0)}
+		f := predictedMetric{Metric: metric, label: label, Predicted: max(simulated, 0), Measured: max(real, 0)}
 		if simulated > 0 && real > 0 {
 			f.Error = new(simulated/real - 1)
 		}
@@ -76,14 +76,14 @@ func comparePrediction(predicted, measured *result.Result, faults []string) *pre
 		p.Verdict = predictionDisturbed
 	}
 	p.Notes = doubt.Among(predicted.Warnings)
-	p.noteEvents("simulation", predicted)
-	p.noteEvents("measurement", measured)
+	p.addOverloadNotes("simulation", predicted)
+	p.addOverloadNotes("measurement", measured)
 	return p
 }
 
-// noteEvents adds notes on the timeouts, failovers and view changes of a run. They reveal an overload, which the
-// comparison would hide if both the simulated and the real run were overloaded.
-func (p *prediction) noteEvents(side string, r *result.Result) {
+// addOverloadNotes adds notes on the timeouts, failovers and view changes of a run. These events are signs of overload.
+// Comparing the simulated with the real run would not reveal an overload that affects both.
+func (p *prediction) addOverloadNotes(side string, r *result.Result) {
 	for _, e := range []struct {
 		name  string
 		count int64

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// noteLongRecordings warns once, before any run starts, of each recorded load that takes long to replay.
-func (w IO) noteLongRecordings(cells ...*suite.Cell) {
+// warnOfLongRecordedLoads warns once, before any run starts, of each recorded load that takes long to replay.
+func (w IO) warnOfLongRecordedLoads(cells ...*suite.Cell) {
 	seen := map[string]bool{"": true}
 	for _, cell := range cells {
 		if warning := cell.Scenario.TraceTooLong(); !seen[warning] && !w.Quiet {

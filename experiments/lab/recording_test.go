@@ -35,7 +35,8 @@ func TestSparseRecording(t *testing.T) {
 	require.Contains(t, fmt.Sprint(r.Labels), "include idle time")
 }
 
-// The ID of a cell on real processes has no model version, so a new derived value would orphan its stored result.
+// A recorded workload with few requests must not change the ledger's tick interval on real processes. The id of such a
+// run contains no model version, so a newly derived setting would change the id and orphan the stored result.
 func TestSparseRecordingKeepsTheTickOfRealRuns(t *testing.T) {
 	const text = "{mode: local, protocol: pbft, workload: {app: market, kind: open, options: {start: steady}}}"
 	set := []string{"workload.trace=" + writeInputFile(t, "log.csv", "t_s\n0\n30\n")}

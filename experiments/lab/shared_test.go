@@ -68,7 +68,7 @@ func TestSharedCellRunsOnceAndBelongsToEveryRun(t *testing.T) {
 		readCSVColumn(t, filepath.Join(dir, "index.csv"), "shared_with"))
 	require.NoError(t, Compare(w, CompareOptions{A: dir, B: dir, Fail: true}))
 
-	// The list of expanded cells keeps the positions.
+	// The expanded list of cells still has the shared scenario at each of its positions in the suite.
 	out.Reset()
 	require.NoError(t, SweepExpand(w, o))
 	_, listed := tempSuite(t, "listed.json", out.String())

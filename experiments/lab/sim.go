@@ -36,15 +36,15 @@ type IO struct {
 	JSON, Quiet bool
 	// Brief limits the tables of List to the main entries.
 	Brief bool
-	// Own are the protocols, applications and topologies of the program itself.
+	// Own holds the protocols, applications and topologies that a custom program adds to the built-in catalog.
 	Own *catalog.Own
 }
 
 // catalog returns the catalog that scenarios are resolved against.
 func (w IO) catalog() *scenario.Catalog { return run.CatalogOf(w.Own) }
 
-// noteOwnApplication reminds the user that the program's application is not the default.
-func (w IO) noteOwnApplication() {
+// printOwnApplicationHint reminds the user that the program's application is not the default.
+func (w IO) printOwnApplicationHint() {
 	if w.Own != nil && len(w.Own.Applications) > 0 {
 		fmt.Fprintf(w.Err, "note: using a built-in workload; select this program's application with --workload %s\n",
 			w.Own.Applications[0].Name)
@@ -102,16 +102,16 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 	if err != nil {
 		return err
 	}
-	w.noteLongRecordings(&suite.Cell{Scenario: s})
+	w.warnOfLongRecordedLoads(&suite.Cell{Scenario: s})
 	if o.DryRun {
-		w.notePlacements(&suite.Cell{Scenario: s})
-		if err := w.previewMachines(ctx, &o.Machines, &suite.Cell{Scenario: s}); err != nil {
+		w.printPlacements(&suite.Cell{Scenario: s})
+		if err := w.checkMachinesForDryRun(ctx, &o.Machines, &suite.Cell{Scenario: s}); err != nil {
 			return err
 		}
 		return w.printJSON(s)
 	}
 	if !s.Document().HasKey("workload.app") {
-		w.noteOwnApplication()
+		w.printOwnApplicationHint()
 	}
 	defer heap.Floor()()
 	if s.Federation != nil { // a federation's ledgers can occupy gigabytes

@@ -24,7 +24,8 @@ func simCommand(file string, overrides []string) string {
 	for i, o := range overrides {
 		key, value, _ := strings.Cut(o, "=")
 		replaces := func(later string) bool {
-			// workload.kind also removes the keys of the other kind from the file.
+			// Only a later workload.kind replaces an earlier one. The override is otherwise still needed, because it removes
+			// the other workload kind's keys from the file.
 			return strings.HasPrefix(later, key+"=") || key != "workload.kind" && slices.Contains(scenario.Displaced(later), key)
 		}
 		switch {

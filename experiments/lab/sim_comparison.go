@@ -20,7 +20,7 @@ import (
 // openSimulatedTwin opens the simulated counterpart ("twin") of a suite that runs on real processes. It returns nil if
 // the suite has no twin. If the simulator can run none of the cells, it prints the reason and returns nil.
 func (x *openedSuite) openSimulatedTwin(w IO) *openedSuite {
-	twin := &openedSuite{catalog: x.catalog, env: x.env, cellFilter: x.cellFilter, store: store.At(x.siblingDir(x.twinDirName()))}
+	twin := &openedSuite{catalog: x.catalog, env: x.env, cellFilter: x.cellFilter, store: store.At(x.siblingDir(x.simulatedTwinDirName()))}
 	var err error
 	if twin.suite, err = x.suite.Twin(x.catalog); twin.suite != nil {
 		twin.cells, err = twin.suite.Expand(x.catalog)
@@ -34,9 +34,9 @@ func (x *openedSuite) openSimulatedTwin(w IO) *openedSuite {
 	return twin
 }
 
-// twinDirName returns the name of the results directory for the suite's simulated counterpart. Each set of machines has
-// its own directory; see selectStore.
-func (x *openedSuite) twinDirName() string {
+// simulatedTwinDirName returns the name of the results directory for the suite's simulated counterpart. Each set of
+// machines has its own directory; see selectStore.
+func (x *openedSuite) simulatedTwinDirName() string {
 	if name := filepath.Base(x.store.Dir); strings.HasPrefix(name, x.suite.Name+".") {
 		return name + "-" + scenario.Sim
 	}
@@ -46,9 +46,9 @@ func (x *openedSuite) twinDirName() string {
 // siblingDir returns the path of the named results directory next to x's directory.
 func (x *openedSuite) siblingDir(name string) string { return filepath.Join(x.store.Dir, "..", name) }
 
-// runTwin runs the cells of twin, the simulated counterpart of the suite x. If an earlier simulator sweep has a current
-// result for a cell, that result is copied instead.
-func runTwin(ctx context.Context, w IO, x, twin *openedSuite, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (*sweep.Report, error) {
+// runSimulatedTwin runs the cells of twin, the simulated counterpart of the suite x. If an earlier simulator sweep has
+// a current result for a cell, that result is copied instead.
+func runSimulatedTwin(ctx context.Context, w IO, x, twin *openedSuite, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (*sweep.Report, error) {
 	var err error
 	if twin.store, err = store.Open(twin.store.Dir); err != nil {
 		return nil, err
@@ -80,9 +80,9 @@ func mergeTwinReport(rep, twin *sweep.Report) {
 
 // readTwinResults reads the results of the simulated twin of recorded real processes, if there are any.
 func (x *openedSuite) readTwinResults() ([]*store.Record, []*stats.Group, error) {
-	dir := x.siblingDir(x.twinDirName())
+	dir := x.siblingDir(x.simulatedTwinDirName())
 	if parent := filepath.Dir(x.store.Dir); store.At(parent).ModelDir(x.otherModelVersion) == x.store.Dir {
-		dir = filepath.Join(parent, "..", x.twinDirName())
+		dir = filepath.Join(parent, "..", x.simulatedTwinDirName())
 	}
 	if !slices.ContainsFunc(x.cells, func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }) || !store.IsStore(dir) {
 		return nil, nil, nil

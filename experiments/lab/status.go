@@ -163,7 +163,7 @@ func SweepIndex(w IO, path string) error {
 	if err != nil {
 		return err
 	}
-	noteOtherModels(w, st)
+	warnOfOtherModelVersions(w, st)
 	index := filepath.Join(st.Dir, "index.csv")
 	if w.JSON {
 		return w.printJSON(struct {

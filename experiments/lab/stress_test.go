@@ -23,7 +23,8 @@ func TestStressSample(t *testing.T) {
 	} {
 		own := "protocol=" + protocol
 		for claim, where := range map[string][]string{
-			dead:                {own + ",pbft", "variant=none,replica 1"}, // a composition is compared with its Backup
+			// PBFT runs too, because a composed protocol is compared with its backup protocol.
+			dead:                {own + ",pbft", "variant=none,replica 1"},
 			"thin":              {own, "variant=lte-m-17kB"},
 			"overload-views":    {own, "topology=lan", "variant=n4-8192"},
 			"failover-timeouts": {own, "topology=site-2.4ghz", "variant=replica 0"},

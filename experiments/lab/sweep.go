@@ -33,8 +33,8 @@ import (
 
 // SweepOptions are the flags of edgebft sweep.
 type SweepOptions struct {
-	// Suite is the name of an embedded suite, a file, or a directory of results whose suite is run
-	// again elsewhere; Profile is one of its profiles.
+	// Suite is the name of an embedded suite, a suite file, or a results directory. For a results directory, the recorded
+	// suite is run again, and the new results are stored elsewhere. Profile selects one of the suite's profiles.
 	Suite, Profile string
 	// Only names claims, figures and published tables; cells that none of them needs are left out.
 	Only []string
@@ -159,15 +159,15 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		return err
 	}
 	twin := x.openSimulatedTwin(w)
-	w.noteLongRecordings(x.cells...)
+	w.warnOfLongRecordedLoads(x.cells...)
 	if o.DryRun {
-		w.notePlacements(x.cells...)
+		w.printPlacements(x.cells...)
 		if twin != nil {
 			fmt.Fprintf(w.Err, "the same cells are also simulated, into %s, unless they are recorded\n", twin.store.Dir)
 		}
 		if due, _, _, err := x.dueCells(shard, rerun); err != nil {
 			return err
-		} else if err := w.previewMachines(ctx, &o.Machines, due...); err != nil {
+		} else if err := w.checkMachinesForDryRun(ctx, &o.Machines, due...); err != nil {
 			return err
 		}
 		return printDueCells(w, x, shard, rerun)
@@ -177,7 +177,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		return err
 	}
 	if twin != nil && !rep.Interrupted && !rep.Halted {
-		simulated, err := runTwin(ctx, w, x, twin, o, shard, rerun)
+		simulated, err := runSimulatedTwin(ctx, w, x, twin, o, shard, rerun)
 		if err == nil {
 			err = x.store.MarkLatest()
 		}
@@ -200,7 +200,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
-	if n := countStale(rep.Records, x.env); n > 0 {
+	if n := countStaleRecords(rep.Records, x.env); n > 0 {
 		fmt.Fprintf(w.Err, "%d of %d results depend on code that has changed since; --rerun stale renews them\n", n, len(rep.Records))
 	}
 	code := rep.ExitCode()
@@ -245,7 +245,7 @@ type noProgressError string
 
 func (e noProgressError) Error() string { return string(e) }
 
-// AllSuites and PaperSuites are names for all embedded suites together.
+// AllSuites and PaperSuites are two names that each select all embedded suites.
 const (
 	AllSuites   = "all"
 	PaperSuites = "paper"
@@ -262,7 +262,7 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	if o.Machines.hasMachines() && o.Mode == "" {
 		return exit.Errorf(exit.Usage, "most built-in suites need the simulator; for your machines, name marketplace instead of %s", o.Suite)
 	}
-	var all []*paper
+	var all []*paperSuite
 	var total time.Duration
 	for _, name := range suite.Names() {
 		p, err := readPaper(name, o.Profile)
@@ -362,8 +362,9 @@ func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard s
 	})
 	if err == nil {
 		rep.FaultNote = stats.FaultNote(x.catalog, rep.Groups, nil)
-		if x.suite.Document() != nil { // skip this for the stages of a tuning
-			noteOtherModels(w, x.store)
+		// The suites that tuning generates have no document, and get no warning.
+		if x.suite.Document() != nil {
+			warnOfOtherModelVersions(w, x.store)
 		}
 	}
 	return rep, err

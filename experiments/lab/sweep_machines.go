@@ -34,8 +34,8 @@ const (
 // Allowances in the expected duration of a sweep: for copying the daemon and calibrating, and for starting, checking
 // and simulating one cell.
 const (
-	setupTime    = 2 * time.Minute
-	cellOverhead = 5 * time.Second
+	setupTime       = 2 * time.Minute
+	overheadPerCell = 5 * time.Second
 )
 
 // calibratedMachines returns the machines of a store's calibration, or nil if it has none.
@@ -93,7 +93,7 @@ func (x *openedSuite) adaptToMachines(ctx context.Context, w IO, o SweepOptions,
 	if _, err := parallelJobs(x.cells, o.Jobs); err != nil || !o.Machines.hasMachines() {
 		return err
 	}
-	if err := checkMeasuredKeys(o.Set, all[0].Scenario); err != nil {
+	if err := checkOverridesAgainstCalibration(o.Set, all[0].Scenario); err != nil {
 		return err
 	}
 	if why := whyCannotCalibrate(x.cells, shard); pending && why != "" {
@@ -110,7 +110,7 @@ func (x *openedSuite) adaptToMachines(ctx context.Context, w IO, o SweepOptions,
 	if !pending || o.DryRun {
 		return nil
 	}
-	ssh := w.sshForCells(o.Machines.Options, x.cells)
+	ssh := w.sshOptionsForCells(o.Machines.Options, x.cells)
 	if x.bench, err = remote.OpenBench(ctx, cluster, machinesNeeded(x.cells), ssh); err != nil {
 		return err
 	}
@@ -141,9 +141,9 @@ func (x *openedSuite) lockMachines() (err error) {
 	return nil // some file systems have no locks
 }
 
-// checkMeasuredKeys rejects overrides that the calibration would replace, and overrides that name only one of the two
-// files of an earlier calibration.
-func checkMeasuredKeys(overrides []string, s *scenario.Scenario) error {
+// checkOverridesAgainstCalibration rejects overrides of scenario keys that the calibration of the machines would
+// replace. The keys topology and costs may be overridden only together, with the two files of an earlier calibration.
+func checkOverridesAgainstCalibration(overrides []string, s *scenario.Scenario) error {
 	for _, o := range overrides {
 		switch key, _, _ := strings.Cut(o, "="); {
 		case key == "placement":
@@ -187,12 +187,12 @@ func announceMachineTime(w IO, due []*suite.Cell, onlySimulated int, calibrates 
 	if w.Quiet || len(due) == 0 {
 		return
 	}
-	total, bound, first := time.Duration(onlySimulated)*cellOverhead/2, "about", ""
+	total, bound, first := time.Duration(onlySimulated)*overheadPerCell/2, "about", ""
 	if calibrates {
 		total, first = total+setupTime, "calibration, "
 	}
 	for _, c := range due {
-		total += c.Scenario.Window.Total() + cellOverhead
+		total += c.Scenario.Window.Total() + overheadPerCell
 	}
 	if slices.ContainsFunc(due, func(c *suite.Cell) bool { return c.Auto != nil || c.Scenario.Window.Precision > 0 }) {
 		bound = "at least"

@@ -19,23 +19,23 @@ type sweepOutput struct {
 	ExitCode    int                   `json:"exit_code"`
 	Interrupted bool                  `json:"interrupted"`
 	Cells       []sweep.CellReport    `json:"cells"`
-	Claims      []claim               `json:"claims"`
+	Claims      []claimOutput         `json:"claims"`
 	Compared    []publishedComparison `json:"published,omitempty"`
-	Breaches    []breach              `json:"thresholds_broken"`
+	Breaches    []breachOutput        `json:"thresholds_broken"`
 	Tuning      *tune.Report          `json:"tuning,omitempty"`
 	Figures     []string              `json:"figures"`
 	Report      string                `json:"report,omitempty"`
 }
 
-type claim struct {
+type claimOutput struct {
 	ID      string `json:"id"`
 	Verdict string `json:"verdict"`
 	Text    string `json:"text"`
 	Found   string `json:"found"`
 }
 
-// publishedComparison compares a published number with the measured value, Here. Here is nil if the runs gave no value,
-// and Interval is nil if there are too few runs.
+// publishedComparison compares a number from a paper with the measured value. The field Here holds the measured value,
+// or nil if the runs gave none. Interval is nil if there are too few runs.
 type publishedComparison struct {
 	ID        string      `json:"id,omitempty"`
 	Text      string      `json:"text"`
@@ -54,15 +54,15 @@ type publishedComparison struct {
 	Novelty string   `json:"novelty,omitempty"`
 }
 
-type breach struct {
+type breachOutput struct {
 	Cell  string `json:"cell"`
 	Found string `json:"found"`
 }
 
-func claimsForJSON(list []stats.ClaimVerdict) []claim {
-	out := make([]claim, len(list))
+func claimsForJSON(list []stats.ClaimVerdict) []claimOutput {
+	out := make([]claimOutput, len(list))
 	for i, c := range list {
-		out[i] = claim{c.Claim.ID, string(c.Verdict), c.Claim.Text, c.Sentence}
+		out[i] = claimOutput{c.Claim.ID, string(c.Verdict), c.Claim.Text, c.Sentence}
 	}
 	return out
 }
@@ -82,10 +82,10 @@ func publishedComparisons(list []stats.Beside) []publishedComparison {
 	return out
 }
 
-func breachesForJSON(list []stats.Breach) []breach {
-	out := make([]breach, len(list))
+func breachesForJSON(list []stats.Breach) []breachOutput {
+	out := make([]breachOutput, len(list))
 	for i, b := range list {
-		out[i] = breach{b.Cell, b.Sentence}
+		out[i] = breachOutput{b.Cell, b.Sentence}
 	}
 	return out
 }

@@ -260,7 +260,7 @@ func TestMergedResultsAreComplete(t *testing.T) {
 	require.Equal(t, exit.Usage, exit.Code(SweepMerge(w, filepath.Join(dir, "new"), []string{nothing})))
 	require.NoDirExists(t, filepath.Join(dir, "new"))
 
-	// The same cell with another outcome.
+	// Record the same cell with a different outcome in another directory.
 	st := store.At(filepath.Join(dir, "other", "tiny"))
 	records, err := store.At(filepath.Join(both, "tiny")).Records()
 	require.NoError(t, err)

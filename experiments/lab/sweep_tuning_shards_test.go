@@ -35,7 +35,8 @@ func TestShardLeavesLockedTuningRunsToTheirOwner(t *testing.T) {
 		rep, err = x.tune(t.Context(), w, o, nil)
 		return err
 	})
-	require.Eventually(t, func() bool { // the index is written after a part
+	// Wait for the index, which is written when the shard has finished one partition of the cells.
+	require.Eventually(t, func() bool {
 		_, err := os.Stat(filepath.Join(runs.Dir, "index.csv"))
 		return err == nil
 	}, time.Minute, time.Millisecond)

@@ -116,7 +116,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if options.Title = runs[0].title; len(runs) == 2 {
 		return traceTwoRuns(ctx, w, runs, o, options)
 	}
-	if o.drawsDiagram() {
+	if o.wantsSVGDiagram() {
 		return traceDiagram(ctx, w, &runs[0], o, options.Look)
 	}
 	files, err := createTraceFiles(o.Files, options)
@@ -152,7 +152,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 
 // traceTwoRuns writes a page with two runs.
 func traceTwoRuns(ctx context.Context, w IO, runs []tracedRun, o TraceOptions, page export.Options) (err error) {
-	f, err := createNew(o.Files[0])
+	f, err := createNewFile(o.Files[0])
 	if err != nil {
 		return err
 	}
@@ -208,8 +208,8 @@ func (w IO) printTraceFiles(files []string, results ...any) error {
 
 // Number of trace records to keep before and after the event of --around.
 const (
-	recordsBefore = 600
-	recordsAfter  = 300
+	recordsBeforeEvent = 600
+	recordsAfterEvent  = 300
 )
 
 // findWindowAround runs a scenario to find an event, and the window of virtual time around it.
@@ -254,35 +254,36 @@ func findWindowAround(ctx context.Context, t *tracedRun, what string) (from, to 
 	if _, err := t.record(ctx, finder, 0, 0); err != nil {
 		return 0, 0, 0, err
 	}
-	if !finder.found && what != "violation" { // a violation may come after the last record
+	// Finding no record is not an error for a violation, which may be detected after the last trace record.
+	if !finder.found && what != "violation" {
 		return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: no such event in this run", what)
 	}
-	return time.Duration(finder.timesBefore[finder.next]), time.Duration(finder.lastRecordAt) + 1, finder.at, nil
+	return time.Duration(finder.timesBefore[finder.nextRingIndex]), time.Duration(finder.lastRecordAt) + 1, finder.at, nil
 }
 
 // eventFinder notes the times of the records around the first matching event.
 type eventFinder struct {
-	matches      func(*netsim.Record) bool
-	found        bool
-	at           protocols.Time                // time of the event
-	timesBefore  [recordsBefore]protocols.Time // ring buffer; next indexes the oldest entry
-	next         int
-	countAfter   int
-	lastRecordAt protocols.Time
+	matches          func(*netsim.Record) bool
+	found            bool
+	at               protocols.Time                     // time of the event
+	timesBefore      [recordsBeforeEvent]protocols.Time // ring buffer; nextRingIndex indexes the oldest entry
+	nextRingIndex    int
+	recordsSeenAfter int
+	lastRecordAt     protocols.Time
 }
 
 // Record implements netsim.TraceSink.
 func (l *eventFinder) Record(r *netsim.Record) {
 	switch {
-	case l.found && l.countAfter < recordsAfter:
-		l.countAfter++
+	case l.found && l.recordsSeenAfter < recordsAfterEvent:
+		l.recordsSeenAfter++
 		l.lastRecordAt = max(l.lastRecordAt, r.At)
 	case !l.found:
 		if l.found = l.matches(r); l.found {
 			l.at = cmp.Or(l.at, r.At)
 		}
-		l.timesBefore[l.next] = r.At
-		l.next = (l.next + 1) % recordsBefore
+		l.timesBefore[l.nextRingIndex] = r.At
+		l.nextRingIndex = (l.nextRingIndex + 1) % recordsBeforeEvent
 		l.lastRecordAt = max(l.lastRecordAt, r.At)
 	}
 }

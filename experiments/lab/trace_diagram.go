@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// drawsDiagram reports whether an output file is an SVG message diagram.
-func (o *TraceOptions) drawsDiagram() bool {
+// wantsSVGDiagram reports whether an output file is an SVG message diagram.
+func (o *TraceOptions) wantsSVGDiagram() bool {
 	return slices.ContainsFunc(o.Files, func(name string) bool { return strings.HasSuffix(name, ".svg") })
 }
 
@@ -30,9 +30,9 @@ func (o *TraceOptions) checkFiles() error {
 		}
 	}
 	switch {
-	case o.drawsDiagram() && len(o.Files) > 1:
+	case o.wantsSVGDiagram() && len(o.Files) > 1:
 		return exit.Errorf(exit.Usage, "an SVG diagram must be the only file of --out; repeat the command for the others")
-	case !o.drawsDiagram() && len(o.Nodes)+len(o.Messages)+len(o.Events)+len(o.Hide) > 0:
+	case !o.wantsSVGDiagram() && len(o.Nodes)+len(o.Messages)+len(o.Events)+len(o.Hide) > 0:
 		return exit.Errorf(exit.Usage,
 			"--nodes, --messages, --events and --hide require an SVG output file, for example --out run.svg")
 	}

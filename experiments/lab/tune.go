@@ -172,7 +172,7 @@ func overridesPerProtocol(set []string) (lists [][]string) {
 	return lists
 }
 
-// objectiveSuite returns a suite that holds only the objective of the flags.
+// objectiveSuite returns a suite that contains only the tuning objective and constraints from the command line.
 func (o *TuneOptions) objectiveSuite(seed int64) (*suite.Suite, error) {
 	doc, err := strict.Parse("command line", []byte("{suite: scenario, base: {}, tune: {constraints: []}}"))
 	if err == nil {

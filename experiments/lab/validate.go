@@ -24,13 +24,13 @@ import (
 )
 
 // Accuracy targets and load limits of edgebft validate, in thousandths. A row is checked only if total CPU utilisation
-// is at most maxBusyPermille and unrelated processes use at most maxOthersPermille. On a busier machine, the OS
+// is at most maxBusyPermille and unrelated processes use at most maxOtherCPUPermille. On a busier machine, the OS
 // scheduler dominates the result.
 const (
 	maxThroughputErrorPermille = 150
 	maxLatencyErrorPermille    = 100
 	maxBusyPermille            = 800
-	maxOthersPermille          = 100
+	maxOtherCPUPermille        = 100
 )
 
 // ValidateOptions are the flags of edgebft validate.
@@ -96,8 +96,8 @@ func measurementOf(r *result.Result) measurement {
 	return s
 }
 
-// validation is the output of edgebft validate --json.
-type validation struct {
+// validationReport is the output of edgebft validate --json.
+type validationReport struct {
 	Host        profile.Host    `json:"host"`
 	Profile     string          `json:"profile"`
 	Hash        string          `json:"profile_hash"`
@@ -108,8 +108,8 @@ type validation struct {
 	Marketplace marketRows      `json:"marketplace"`
 }
 
-// validator runs the scenarios of edgebft validate.
-type validator struct {
+// simulatorValidator runs the scenarios of edgebft validate.
+type simulatorValidator struct {
 	w       IO
 	o       ValidateOptions
 	c       *scenario.Catalog
@@ -131,7 +131,7 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 	if o.Floor {
 		return Floor(ctx, w, o)
 	}
-	v, err := newValidator(w, o)
+	v, err := newSimulatorValidator(w, o)
 	if err != nil {
 		return err
 	}
@@ -158,21 +158,21 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 	return out.Marketplace.check()
 }
 
-// newValidator returns a validator. It locates the daemon binary now, so that a missing daemon is reported before
-// anything runs.
-func newValidator(w IO, o ValidateOptions) (v *validator, err error) {
-	v = &validator{w: w, o: o, c: w.catalog()}
+// newSimulatorValidator returns a validator. It locates the daemon binary now, so that a missing daemon is reported
+// before anything runs.
+func newSimulatorValidator(w IO, o ValidateOptions) (v *simulatorValidator, err error) {
+	v = &simulatorValidator{w: w, o: o, c: w.catalog()}
 	v.daemon, err = deploy.DaemonOf(v.c)
 	return v, err
 }
 
-func (v *validator) logf(format string, args ...any) {
+func (v *simulatorValidator) logf(format string, args ...any) {
 	if !v.w.Quiet {
 		fmt.Fprintf(v.w.Err, format+"\n", args...)
 	}
 }
 
-func (v *validator) runAll(ctx context.Context) (*validation, error) {
+func (v *simulatorValidator) runAll(ctx context.Context) (*validationReport, error) {
 	var err error
 	if v.o.Costs != "" {
 		v.profile, err = profile.Load(v.o.Costs)
@@ -186,11 +186,12 @@ func (v *validator) runAll(ctx context.Context) (*validation, error) {
 		return nil, err
 	}
 	v.useProfile(v.profile)
-	out := &validation{
+	out := &validationReport{
 		Host: v.profile.Host, Profile: v.profile.Name, Hash: v.profile.Hash, Date: time.Now().UTC().Format(time.DateOnly),
 		Cores: cgroup.Cores(), Rounds: v.o.Rounds,
 	}
-	if out.Marketplace, err = v.measureMarketplace(ctx); err != nil { // first, while the calibration is fresh
+	// Measure the marketplace first, while the machine's calibration is still recent.
+	if out.Marketplace, err = v.measureMarketplace(ctx); err != nil {
 		return nil, err
 	}
 	for _, n := range v.o.N {
@@ -207,7 +208,7 @@ func (v *validator) runAll(ctx context.Context) (*validation, error) {
 const minWindowRequests = 30
 
 // rowsForSize runs all loads with n replicas. It measures the peak first, because the other loads are fractions of it.
-func (v *validator) rowsForSize(ctx context.Context, n int) ([]validationRow, error) {
+func (v *simulatorValidator) rowsForSize(ctx context.Context, n int) ([]validationRow, error) {
 	peak, err := v.measureRow(ctx, n, "closed loop", v.o.Clients, 0)
 	if err != nil {
 		return nil, err
@@ -228,12 +229,12 @@ func (v *validator) rowsForSize(ctx context.Context, n int) ([]validationRow, er
 }
 
 // useProfile selects the cost profile for subsequent simulations.
-func (v *validator) useProfile(p *profile.Profile) {
+func (v *simulatorValidator) useProfile(p *profile.Profile) {
 	v.c.Files = map[string]*scenario.File{ownProfileFile: scenario.NewFile(ownProfileFile, ownProfileFile, p.Encode())}
 }
 
 // measureRow runs one load in the simulator and on real processes. A rate of 0 selects a closed loop.
-func (v *validator) measureRow(
+func (v *simulatorValidator) measureRow(
 	ctx context.Context, n int, name string, clients int, rate int64,
 ) (*validationRow, error) {
 	if v.o.Costs == "" { // recalibrate, because the machine's speed may have changed
@@ -277,7 +278,7 @@ func (v *validator) measureRow(
 }
 
 // settings returns the overrides that the simulated and the real run of a row share.
-func (v *validator) settings(n, clients int, rate int64) []string {
+func (v *simulatorValidator) settings(n, clients int, rate int64) []string {
 	set := []string{
 		"protocol=pbft", "n=" + strconv.Itoa(n), "clients=" + strconv.Itoa(clients), "client_hosts=1",
 		"workload.app=micro", "workload.request_bytes=128B", "options.log=false", "window.measure=" + v.o.Duration.String(), "window.warmup=1s",
@@ -290,7 +291,7 @@ func (v *validator) settings(n, clients int, rate int64) []string {
 }
 
 // scenarios builds two scenarios from the same overrides: one for real processes and one for the simulator.
-func (v *validator) scenarios(set []string) (real, model *scenario.Scenario, err error) {
+func (v *simulatorValidator) scenarios(set []string) (real, model *scenario.Scenario, err error) {
 	if real, err = v.scenario(append(set, "mode=local", "fsync=off")); err != nil {
 		return nil, nil, err
 	}
@@ -298,7 +299,7 @@ func (v *validator) scenarios(set []string) (real, model *scenario.Scenario, err
 	return real, model, err
 }
 
-func (v *validator) scenario(set []string) (*scenario.Scenario, error) {
+func (v *simulatorValidator) scenario(set []string) (*scenario.Scenario, error) {
 	return loadScenario(v.c, "", set)
 }
 
@@ -332,8 +333,8 @@ func (r *validationRow) compare(rounds []measurement, others []int) {
 		r.Why = fmt.Sprintf("the machine was busier than %d %%", maxBusyPermille/10)
 	case r.Real.Busy < 0:
 		r.Why = "the load of the machine is unknown"
-	case r.Others > maxOthersPermille:
-		r.Why = fmt.Sprintf("other processes used more than %d %% of the machine", maxOthersPermille/10)
+	case r.Others > maxOtherCPUPermille:
+		r.Why = fmt.Sprintf("other processes used more than %d %% of the machine", maxOtherCPUPermille/10)
 	}
 	r.Judged = r.Why == ""
 	r.Within = max(r.ThroughputError, -r.ThroughputError) <= maxThroughputErrorPermille && max(r.P50Error, -r.P50Error) <= maxLatencyErrorPermille
@@ -356,7 +357,7 @@ func formatSignedPercent(permille int64) string {
 	return fmt.Sprintf("%s%d.%d %%", sign, permille/10, permille%10)
 }
 
-func (x *validation) print(w IO) error {
+func (x *validationReport) print(w IO) error {
 	var rows [][]string
 	for _, r := range x.Rows {
 		verdict := "within"

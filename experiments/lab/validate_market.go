@@ -45,7 +45,7 @@ type marketRow struct {
 type marketRows []marketRow
 
 // measureMarketplace runs all protocols in each round, so that a change of the machine's speed affects them alike.
-func (v *validator) measureMarketplace(ctx context.Context) (marketRows, error) {
+func (v *simulatorValidator) measureMarketplace(ctx context.Context) (marketRows, error) {
 	for _, set := range v.o.Set {
 		if !strings.HasPrefix(set, "window.") && !strings.HasPrefix(set, "seed=") {
 			v.logf("skipping the marketplace: --set %s may not apply to its protocols", set)
@@ -101,7 +101,7 @@ func sortedValues[T cmp.Ordered](runs []*result.Result, value func(*result.Resul
 
 // rescaleProfile scales the profile to the CPU time that the reference protocol took during the rounds. The speed of a
 // virtual machine can change by more than the tolerance between the calibration and these runs.
-func (v *validator) rescaleProfile(ctx context.Context, reference []*result.Result) error {
+func (v *simulatorValidator) rescaleProfile(ctx context.Context, reference []*result.Result) error {
 	cpu := func(r *result.Result) int64 { return int64(*cmp.Or(r.Cost.CPUMSPerReq, new(result.Fixed))) }
 	real := sortedValues(reference, cpu)[(len(reference)-1)/2]
 	simulated, err := v.simulateMarket(ctx, referenceProtocol, 0)
@@ -115,7 +115,7 @@ func (v *validator) rescaleProfile(ctx context.Context, reference []*result.Resu
 	return nil
 }
 
-func (v *validator) marketScenarios(protocol string, round int) (real, model *scenario.Scenario, err error) {
+func (v *simulatorValidator) marketScenarios(protocol string, round int) (real, model *scenario.Scenario, err error) {
 	set := []string{
 		"protocol=" + protocol, "f=1", "clients=" + strconv.Itoa(marketClientsFactor*v.o.Clients), "client_hosts=1", "workload.app=market",
 		"options.log=false", "window.measure=" + v.o.Duration.String(), "window.warmup=1s", "checks.linearizability=false",
@@ -129,7 +129,7 @@ func (v *validator) marketScenarios(protocol string, round int) (real, model *sc
 	return v.scenarios(append(set, v.o.Set...))
 }
 
-func (v *validator) simulateMarket(ctx context.Context, protocol string, round int) (*result.Result, error) {
+func (v *simulatorValidator) simulateMarket(ctx context.Context, protocol string, round int) (*result.Result, error) {
 	_, s, err := v.marketScenarios(protocol, round)
 	if err != nil {
 		return nil, err
@@ -141,7 +141,9 @@ func (v *validator) simulateMarket(ctx context.Context, protocol string, round i
 	return out.Result, nil
 }
 
-func (v *validator) runMarketOnProcesses(ctx context.Context, protocol string, round int) (*result.Result, error) {
+func (v *simulatorValidator) runMarketOnProcesses(
+	ctx context.Context, protocol string, round int,
+) (*result.Result, error) {
 	s, _, err := v.marketScenarios(protocol, round)
 	if err != nil {
 		return nil, err
@@ -160,7 +162,7 @@ func (v *validator) runMarketOnProcesses(ctx context.Context, protocol string, r
 // not checked.
 func (rows marketRows) describeMissedTarget(r *marketRow) string {
 	switch {
-	case r.Others > maxOthersPermille:
+	case r.Others > maxOtherCPUPermille:
 		return ""
 	case r.Real == 0:
 		return "real processes accepted no transaction"
@@ -168,7 +170,7 @@ func (rows marketRows) describeMissedTarget(r *marketRow) string {
 		return "goodput is off by " + formatSignedPercent(r.Error)
 	}
 	for _, slower := range rows {
-		if slower.Others <= maxOthersPermille && permille(int64(r.Real-slower.Real), int64(slower.Real)) > maxGoodputErrorPermille && r.Sim <= slower.Sim {
+		if slower.Others <= maxOtherCPUPermille && permille(int64(r.Real-slower.Real), int64(slower.Real)) > maxGoodputErrorPermille && r.Sim <= slower.Sim {
 			return "wrongly ranked below " + slower.Protocol
 		}
 	}
@@ -191,7 +193,7 @@ func (rows marketRows) print(w IO) error {
 	var cells [][]string
 	for _, r := range rows {
 		verdict := rows.describeMissedTarget(&r)
-		if r.Others > maxOthersPermille {
+		if r.Others > maxOtherCPUPermille {
 			verdict = "not checked"
 		} else if verdict == "" {
 			verdict = "within"

@@ -33,7 +33,7 @@ func TestValidate(t *testing.T) {
 	if err := Validate(context.Background(), w, shortValidateOptions()); err != nil {
 		require.Equal(t, exit.Liveness, exit.Code(err), "only the targets may be missed: %v", err)
 	}
-	var got validation
+	var got validationReport
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 	require.Len(t, got.Rows, 5)
 	for _, r := range got.Rows {

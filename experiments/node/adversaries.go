@@ -19,8 +19,8 @@ import (
 // cluster on the loopback interface without a genesis file.
 const Adversaries = "--adversaries"
 
-// errEdgeBuild is returned when the daemon for edge nodes is given a role that only experiments use.
-var errEdgeBuild = errors.New("this daemon was built for edge nodes (make edge), without gateways and Byzantine nodes; for this experiment use the edgebftd from make build, or no edgebftd at all, in which case edgebft acts as the daemon")
+// errUnsupportedInEdgeBuild is returned when the daemon for edge nodes is given a role that only experiments use.
+var errUnsupportedInEdgeBuild = errors.New("this daemon was built for edge nodes (make edge), without gateways and Byzantine nodes; for this experiment use the edgebftd from make build, or no edgebftd at all, in which case edgebft acts as the daemon")
 
 // newAdversaries returns the adversaries given by the Adversaries flag, or nil.
 func (n *localNode) newAdversaries(x *System) (*Liars, error) {

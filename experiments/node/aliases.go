@@ -30,7 +30,7 @@ type (
 	Control = cluster.Control
 	// FileState is a file-backed protocols.State for programs that have no log. It is not safe for concurrent use.
 	FileState = cluster.FileState
-	// Going describes the network emulation that a process currently applies.
+	// Going describes the link shaping and network faults that a process currently applies.
 	Going = cluster.Going
 	// Grant is one range of clients in cluster.yaml.
 	Grant = cluster.Grant

@@ -70,7 +70,7 @@ func checkNode(path, question string, sameMachine bool) error {
 	if n.Metrics == "" {
 		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the %s has no metrics address; set metrics: 127.0.0.1:PORT", role))
 	}
-	status, fingerprint, body, err := n.getFromMetrics(checkPaths[question], sameMachine)
+	status, fingerprint, body, err := n.getFromMetrics(healthCheckPaths[question], sameMachine)
 	if err != nil {
 		return err
 	}

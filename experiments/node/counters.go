@@ -74,24 +74,24 @@ func CPUTime() int64 { return int64(proc.CPUTime()) }
 // executionRecorder records a replica's order, roots, views and switches, for comparison with other replicas.
 type executionRecorder struct {
 	startUnixNanos int64
-	order          orderLog
+	order          executionOrderLog
 	mu             sync.Mutex
 	roots          []Root
 	views          []View
 	switches       []Switch
 	stats          func() nettcp.Stats
-	// isReplaying reports whether events repeat those of an earlier incarnation.
+	// isReplaying reports whether the replica is replaying its log, and so repeats the events of an earlier incarnation.
 	isReplaying func() bool
 }
 
 func newExecutionRecorder(f protocols.Finality) *executionRecorder {
 	return &executionRecorder{
 		startUnixNanos: time.Now().UnixNano(),
-		order:          orderLog{speculative: f == protocols.Speculative},
+		order:          executionOrderLog{speculative: f == protocols.Speculative},
 	}
 }
 
-// observe handles an event of the replica.
+// observe records an event of the replica.
 func (w *executionRecorder) observe(ev *protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventExecuted:
@@ -152,7 +152,7 @@ func (m *metrics) serveCounters(rw http.ResponseWriter, _ *http.Request) {
 	w := m.recorder
 	c := Counters{
 		Began: w.startUnixNanos, CPU: CPUTime(), Threads: runtime.GOMAXPROCS(0),
-		Executed: m.events[protocols.EventExecuted].Load(),
+		Executed: m.eventCounts[protocols.EventExecuted].Load(),
 	}
 	view, primary := m.views.lastJoinedView()
 	c.View, c.Primary = view, int64(primary)

@@ -15,16 +15,18 @@ import (
 
 // divergenceAlarm tracks whether the replica's state differs from its peers' states.
 type divergenceAlarm struct {
-	logger          *slog.Logger
-	position        atomic.Uint64 // number of requests after which the difference was found; 0 if there is none
-	selfTestPending atomic.Bool   // the application's self-test is pending
+	logger *slog.Logger
+	// number of executed requests at which the divergence was found; 0 if the state has not diverged
+	position        atomic.Uint64
+	selfTestPending atomic.Bool // the application's self-test is pending
 }
 
 // observeDivergence raises or clears the alarm on an EventProtocol.
 func (m *metrics) observeDivergence(ev *protocols.Event) {
 	a := &m.divergence
 	switch ev.Note {
-	case protocols.NoteWrongBlock: // only log: the next checkpoint shows whether the difference lasts
+	// Log the mismatch without raising the alarm. The next checkpoint shows whether the states still differ.
+	case protocols.NoteWrongBlock:
 		if bits.OnesCount64(m.rootMismatches.Add(1)) == 1 {
 			a.logger.Error("this replica's state differs from a block certificate", "position", ev.Index,
 				"remedy", divergence.Remedy)
@@ -36,7 +38,8 @@ func (m *metrics) observeDivergence(ev *protocols.Event) {
 		a.selfTestPending.Store(true)
 		a.logger.Error("this replica's state has diverged from the other replicas", "position", position,
 			"remedy", divergence.Remedy)
-	case divergence.NoteResolved, protocols.NoteMember: // an epoch begins with a certified state
+	// A new epoch also clears the alarm, because every epoch begins with a certified state.
+	case divergence.NoteResolved, protocols.NoteMember:
 		if a.position.Swap(0) > 0 {
 			a.logger.Info("this replica's state matches the other replicas again")
 		}

@@ -171,7 +171,7 @@ func admitLeaf(set *enrol.Set, id protocols.NodeID) error {
 func (f *follower) newHost(cfg nettcp.Config) (err error) {
 	x := f.system
 	cfg.Directory, cfg.Table, cfg.Epochs = x.Directory, x.Table, x.EpochExchange()
-	cfg.Logger, cfg.Failed, cfg.Observer = f.logger, f.fail, logSuspects(f.logger, f.id)
+	cfg.Logger, cfg.Failed, cfg.Observer = f.logger, f.fail, newSuspicionLogger(f.logger, f.id)
 	if cfg.Identity, err = f.node.Identity(); err != nil {
 		return err
 	}
@@ -190,10 +190,14 @@ func (f *follower) newHost(cfg nettcp.Config) (err error) {
 	return err
 }
 
-// logSuspects returns an observer for the node with the given id. The observer logs peers that send forged messages, at
-// most once a second. It also logs the node's own gossip events, such as the reason for leaving the gossip.
-func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, protocols.NodeID, *protocols.Event) {
-	var next, nextNote protocols.Time // accessed only on that node's lane
+// newSuspicionLogger returns an observer for the node with the given id. The observer logs peers that send forged
+// messages, at most once a second. It also logs the node's own gossip events, such as the reason for leaving the
+// gossip.
+func newSuspicionLogger(
+	logger *slog.Logger, id protocols.NodeID,
+) func(protocols.Time, protocols.NodeID, *protocols.Event) {
+	// Earliest times for the next log lines. Only the observed node's event loop accesses them.
+	var next, nextNote protocols.Time
 	logOversized := cluster.LogOversizedStates(logger)
 	return func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 		logOversized(at, node, ev)
@@ -278,7 +282,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	gossip.Gossip.Metered = f.logger.Enabled(ctx, slog.LevelDebug) // for logCounters
 	// Relays pad incomplete blocks with no-ops, except in experiments, which must measure the configured block length.
 	if !c.Resolved().Gossip.Tiered() {
-		cfg.PadAfter = f.paddingDelay
+		cfg.PadAfter = f.blockPaddingDelay
 	}
 	f.relay = roles.NewRelay(gossip, slot, c.Record(), cfg)
 	f.core, f.firstBlockTrigger.submit = f.relay.Follower(), orderer.Order
@@ -313,7 +317,8 @@ func (f *follower) buildLeaf(context.Context, *closers) error {
 		node.updatePeers(r)
 		cluster.EnterEpoch(f.system, r, links)
 	}
-	if f.node.launch.sharedLedgers != nil { // leaves in one process share a signature cache instead
+	// Disable batch verification, because the leaves in one process share a signature cache instead.
+	if f.node.launch.sharedLedgers != nil {
 		cfg.Checks = nil
 	}
 	f.core = follow.New(cfg)
@@ -363,7 +368,7 @@ func (f *follower) enterEpoch(r *epoch.Record, links []epoch.Link) {
 	}
 	f.enrolment.Store(&set)
 	longest := cluster.LongestChain(x)
-	cluster.OfferEpochs(x, longest) // for a relay's clients
+	cluster.OfferEpochs(x, longest) // lets a relay's clients fetch the epochs
 	clients := cluster.ClientsAt(cluster.Of(x), r)
 	if err := errors.Join(f.host.SetClients(clients), cluster.ShapeEpochPaths(f.control, r)); err != nil {
 		f.logger.Error("cannot apply the relays of this epoch", "error", err)
@@ -425,7 +430,7 @@ func (f *follower) watch(ctx context.Context) {
 		f.keepingUp.Store(p.observe(time.Now(), &s, f.enrolment.Load().MaxAge()))
 		f.files.saveStatus(ctx, time.Now(), s)
 		if f.relay != nil {
-			f.runOnLane(f.requestFirstBlock)
+			f.runOnLane(f.triggerFirstBlockOfEpoch)
 		}
 		if f.logger.Enabled(ctx, slog.LevelDebug) {
 			f.logCounters(&s)

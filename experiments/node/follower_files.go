@@ -43,21 +43,21 @@ type followerFiles struct {
 	scratch         *followhost.Scratch
 	lane            followhost.Lane // for snapshots
 	recoveredHeight uint64          // the height at startup
-	status          statusFile
+	status          statusFileLimiter
 }
 
-// statusFile limits how often followerStatusFile is written.
-type statusFile struct {
-	pacer           followhost.Pacer
-	latest, written []byte
-	writtenSummary  statusSummary // at the last write
+// statusFileLimiter limits how often followerStatusFile is written.
+type statusFileLimiter struct {
+	pacer                         followhost.Pacer
+	latestContent, writtenContent []byte
+	writtenSummary                statusSummary // the summary when the file was last written
 }
 
-// statusSummary is the part of a status that does not change in normal operation.
+// statusSummary holds the fields of a follower's status that stay constant in normal operation.
 type statusSummary struct {
-	standing                   string
-	epoch, transfers, rejected uint64
-	empty, isolated            bool
+	gossipStatus                         string
+	epoch, stateTransfers, rejectedCount uint64
+	empty, isolated                      bool
 }
 
 // openFollowerFiles creates the directory, and advances c to the last epoch that is stored there.
@@ -148,7 +148,7 @@ func (d *followerFiles) reportWriteError(name string, err error) {
 func (d *followerFiles) close() {
 	d.lane = func(call func()) bool { call(); return true }
 	d.reportWriteError(followerStateFile, d.store.Close())
-	if !bytes.Equal(d.status.latest, d.status.written) {
+	if !bytes.Equal(d.status.latestContent, d.status.writtenContent) {
 		d.writeStatus()
 	}
 }
@@ -160,11 +160,11 @@ func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.
 	s.AgeMS, s.ContactAgeMS, s.ProvedAgeMS = nil, nil, nil
 	text, _ := json.Marshal(s) // its types always encode
 	file := &d.status
-	if text = append(text, '\n'); !bytes.Equal(text, file.latest) {
-		file.latest = text
+	if text = append(text, '\n'); !bytes.Equal(text, file.latestContent) {
+		file.latestContent = text
 		file.pacer.Changed(now)
 	}
-	if bytes.Equal(text, file.written) {
+	if bytes.Equal(text, file.writtenContent) {
 		return
 	}
 	current := statusSummary{s.Standing, s.Epoch, s.Transfers, s.Rejected, s.Applied == 0, s.Upstream == protocols.Nobody}
@@ -175,9 +175,9 @@ func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.
 }
 
 func (d *followerFiles) writeStatus() {
-	err := replaceUnsynced(filepath.Join(d.dir, followerStatusFile), d.status.latest)
+	err := replaceUnsynced(filepath.Join(d.dir, followerStatusFile), d.status.latestContent)
 	if d.reportWriteError(followerStatusFile, err); err == nil {
-		d.status.written = d.status.latest
+		d.status.writtenContent = d.status.latestContent
 	}
 }
 

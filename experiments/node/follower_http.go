@@ -32,9 +32,9 @@ func (f *follower) serveHTTP(open *closers) error {
 			Logger: f.logger,
 		}
 		f.api.Register(mux)
-		mux.HandleFunc("GET "+checkPaths[Alive], f.health.handler("ok", f.health.checkAlive))
-		mux.HandleFunc("GET "+checkPaths[CanServe], f.healthHandler("ready", f.checkUpstream))
-		mux.HandleFunc("GET "+checkPaths[CaughtUp], f.healthHandler("caught up", f.checkCaughtUp))
+		mux.HandleFunc("GET "+healthCheckPaths[Alive], f.health.handler("ok", f.health.checkAlive))
+		mux.HandleFunc("GET "+healthCheckPaths[CanServe], f.healthHandler("ready", f.checkUpstream))
+		mux.HandleFunc("GET "+healthCheckPaths[CaughtUp], f.healthHandler("caught up", f.checkCaughtUp))
 		mux.HandleFunc("GET /status", f.withStatus(func(w http.ResponseWriter, s *follow.Status) { writeJSON(w, s) }))
 		mux.HandleFunc("GET /metrics", f.withStatus(f.serveMetrics))
 		mux.HandleFunc("GET /epochs", epochsHandler(f.system))

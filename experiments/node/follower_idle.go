@@ -15,9 +15,9 @@ import (
 // firstBlockWaitSeconds is the number of seconds for which a relay waits for the first block of an epoch.
 const firstBlockWaitSeconds = 3
 
-// paddingDelay returns how long this relay waits before it fills an incomplete block with no-ops
+// blockPaddingDelay returns how long this relay waits before it fills an incomplete block with no-ops
 // (follow.Config.PadAfter). Relays later in the list wait longer, so that usually only the first relay does so.
-func (f *follower) paddingDelay() time.Duration {
+func (f *follower) blockPaddingDelay() time.Duration {
 	rank := cluster.RelayIDs(f.enrolment.Load().Relays).Index(f.id)
 	return time.Duration(2+5*rank) * time.Second
 }
@@ -31,12 +31,12 @@ type firstBlockTrigger struct {
 	submit         func(op []byte, done func([]byte, error))
 	requestedEpoch uint64 // the last epoch in which the relay submitted a no-op
 	lastHeight     uint64 // the relay's height at the last tick
-	ticksAtHeight  int    // ticks spent at that height
+	ticksAtHeight  int    // number of ticks for which the height has stayed at lastHeight
 }
 
-// requestFirstBlock submits no-ops if the relay needs the epoch's first block; see firstBlockTrigger. It is called on
-// the relay's event loop once a second.
-func (f *follower) requestFirstBlock() {
+// triggerFirstBlockOfEpoch submits no-ops if the relay needs the epoch's first block; see firstBlockTrigger. It is
+// called on the relay's event loop once a second.
+func (f *follower) triggerFirstBlockOfEpoch() {
 	b, s, trail := &f.firstBlockTrigger, f.core.Status(), f.core.Trail()
 	confirmed := f.core.Confirmed() == nil && (s.Applied == 0 || !retiresKey(trail.At(s.Applied), trail.Record()))
 	if s.Applied != b.lastHeight || confirmed && s.Applied >= trail.Begun() || s.Head > trail.Begun() ||
@@ -52,7 +52,7 @@ func (f *follower) requestFirstBlock() {
 	f.orderNoOps(min(int(block), padding.MaxBlock))
 }
 
-// orderNoOps orders at most n no-ops in sequence, until the epoch has a block.
+// orderNoOps submits up to n no-ops in sequence. It stops as soon as the current epoch has its first block.
 func (f *follower) orderNoOps(n int) {
 	f.firstBlockTrigger.submit([]byte(padding.NoOp), func(_ []byte, err error) {
 		if err != nil { // the no-op was not sent

@@ -32,7 +32,7 @@ type Gateway struct {
 	Served *shares.Gateway `json:"served,omitempty"`
 }
 
-// gatewayProcess is the process of a gateway.
+// gatewayProcess holds the state of a daemon that runs a gateway or a scenario's portal.
 type gatewayProcess struct {
 	id           protocols.NodeID
 	startedAt    time.Time
@@ -89,7 +89,7 @@ func (r *gatewayProcess) countServed(instance uint64, transactions int) {
 	r.servedCounts.Transactions.Add(instance, int64(transactions))
 }
 
-// routes returns the routes of the metrics address, and watches the host's health until ctx is done.
+// routes returns the HTTP routes of the metrics server. It also starts monitoring the host's health until ctx is done.
 func (r *gatewayProcess) routes(ctx context.Context) *http.ServeMux {
 	state := &healthChecker{host: r.host, startedAt: r.startedAt}
 	state.isUp.Store(true)

@@ -34,10 +34,10 @@ type delayedStartNode struct {
 	hasStarted bool
 }
 
-// A waiting node uses startTimer to check every startInterval whether it may start.
+// A waiting node uses startTimerKind to check every startInterval whether it may start.
 const (
-	startTimer    = 1 << 31
-	startInterval = 50 * time.Millisecond
+	startTimerKind = 1 << 31
+	startInterval  = 50 * time.Millisecond
 )
 
 // Start implements protocols.Node.
@@ -56,7 +56,7 @@ func (l *delayedStartNode) tryStart() {
 		return
 	}
 	if at == 0 {
-		l.env.SetTimer(startInterval, startTimer, 0)
+		l.env.SetTimer(startInterval, startTimerKind, 0)
 		return
 	}
 	l.member.BeginAt(at)

@@ -128,7 +128,7 @@ func (t *gossipRecorder) serve(
 	n *localNode, state *healthChecker, h *nettcp.Host, logger *slog.Logger,
 ) (io.Closer, error) {
 	mux := http.NewServeMux()
-	for _, path := range checkPaths {
+	for _, path := range healthCheckPaths {
 		mux.HandleFunc("GET "+path, state.handler("ok", state.checkAlive))
 	}
 	mux.HandleFunc("GET /gossip", t.serveReport)

@@ -29,8 +29,8 @@ const (
 // Starting is the answer of a running replica before it is up, and while it stops.
 const Starting = "starting or stopping"
 
-// checkPaths maps each health check to its HTTP path.
-var checkPaths = map[string]string{Alive: "/healthz", CanServe: "/readyz", CaughtUp: "/caughtup"}
+// healthCheckPaths maps each health check to its HTTP path.
+var healthCheckPaths = map[string]string{Alive: "/healthz", CanServe: "/readyz", CaughtUp: "/caughtup"}
 
 const (
 	probeInterval = time.Second
@@ -78,8 +78,8 @@ type healthChecker struct {
 // XFT protocols.
 func Quorum(e *protocols.Entry, n, f int) int { return e.QuorumSize(n, f) }
 
-// newHealth returns the health checker of a replica that is not up yet.
-func newHealth(e *protocols.Entry, c *protocols.Config, h probedHost, s *viewTracker, height *atomic.Uint64, at *atomic.Pointer[epochInfo]) *healthChecker {
+// newHealthChecker returns the health checker of a replica that is not up yet.
+func newHealthChecker(e *protocols.Entry, c *protocols.Config, h probedHost, s *viewTracker, height *atomic.Uint64, at *atomic.Pointer[epochInfo]) *healthChecker {
 	x := &healthChecker{
 		host: h, views: s, height: height, self: int(c.Self), epochInfo: at,
 		maxLag: defaultCheckpointInterval, startedAt: time.Now(),
@@ -95,7 +95,8 @@ func newHealth(e *protocols.Entry, c *protocols.Config, h probedHost, s *viewTra
 func (x *healthChecker) peerThresholds() (peers, weak int) {
 	at := x.epochInfo.Load()
 	peers = at.quorum - 1
-	return peers, min(protocols.WeakQuorum(at.f), peers) // f of 2f+1 replicas may be down, which leaves f others
+	// Require no more reports than a quorum has peers. If f of 2f+1 replicas are down, only f peers can report.
+	return peers, min(protocols.WeakQuorum(at.f), peers)
 }
 
 // defaultCheckpointInterval is the interval assumed for protocols that have no checkpoint option. It is measured in
@@ -106,7 +107,7 @@ const defaultCheckpointInterval = 128
 func (x *healthChecker) watch(ctx context.Context) {
 	t := time.NewTicker(probeInterval)
 	defer t.Stop()
-	var lanes, disk atomic.Bool // a probe is under way
+	var lanes, disk atomic.Bool // set while a probe of the event loops or of the disk is unanswered
 	note := func(at *atomic.Int64, open *atomic.Bool) func() {
 		return func() {
 			at.Store(max(int64(time.Since(x.startedAt)), 1))
@@ -190,7 +191,7 @@ func (x *healthChecker) checkCaughtUp() error {
 	if weak > 0 && weak <= len(list) {
 		peerHeight = list[len(list)-weak]
 	}
-	// Peer heights are 0 if nothing has been executed, but also just after startup.
+	// A peer height of 0 is ambiguous: either nothing has been executed, or the peers have not reported since startup.
 	if peerHeight == 0 && weak > 0 && (own > 0 || time.Since(x.startedAt) < probeTimeout) {
 		return fmt.Errorf("%d peers %w", weak, errNoPeerHeights)
 	}
@@ -230,7 +231,7 @@ func (x *healthChecker) checks() []healthCheck {
 // registerHandlers registers the handlers of the health checks.
 func (x *healthChecker) registerHandlers(mux *http.ServeMux) {
 	for _, q := range x.checks() {
-		mux.HandleFunc("GET "+checkPaths[q.name], x.handler(q.okText, q.run))
+		mux.HandleFunc("GET "+healthCheckPaths[q.name], x.handler(q.okText, q.run))
 	}
 }
 

@@ -72,7 +72,7 @@ func startHealth(t *testing.T, model protocols.FaultModel, n, f int, h probedHos
 	at.Store(height)
 	var of atomic.Pointer[epochInfo]
 	of.Store(&epochInfo{n: n, f: f, quorum: Quorum(e, n, f)})
-	x := newHealth(e, &protocols.Config{N: n, F: f}, h, s, at, &of)
+	x := newHealthChecker(e, &protocols.Config{N: n, F: f}, h, s, at, &of)
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	x.isUp.Store(true)

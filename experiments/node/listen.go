@@ -74,7 +74,8 @@ func (n *localNode) chooseListenAddresses(
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	remote := func(id int) bool {
-		peer, _ := v.resolve(ctx, c.Replicas[id].Address) // a name that does not resolve is not on the loopback interface
+		// Ignore the error, so that a name that does not resolve counts as remote.
+		peer, _ := v.resolve(ctx, c.Replicas[id].Address)
 		return !slices.ContainsFunc(peer, netip.Addr.IsLoopback)
 	}
 	reason, level := "", slog.LevelInfo

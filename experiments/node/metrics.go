@@ -29,32 +29,32 @@ import (
 type metrics struct {
 	labels string // common to all metrics, in the syntax of Prometheus
 
-	instances      []string // protocols.Entry.Instances
+	instanceKinds  []string // protocols.Entry.Instances
 	loggedInstance string   // owned by the caller of logInstance
 
-	views            *viewTracker
-	height, final    atomic.Uint64
-	root             atomic.Pointer[stateRoot]
-	events           [16]atomic.Uint64
-	recorder         *executionRecorder
-	network          func() Going
-	lagReason        func() string // why the replica has not caught up
-	health           *healthChecker
-	source           *sourceAgent
-	clock            *clockview.View // may be nil
-	readings         func() nettcp.Readings
-	certificates     func() (own *x509.Certificate, authorities []*x509.Certificate)
-	static           staticInfo
-	epochInfo        atomic.Pointer[epochInfo]
-	stableCheckpoint checkpointTracker
-	divergence       divergenceAlarm
-	replayTarget     atomic.Uint64 // see State.ReplayTarget
-	stateBytes       atomic.Int64  // see protocols.Config.OnStateSize
-	panics           recentPanics
-	startedAt        time.Time
-	lastExecutedAt   atomic.Int64 // in ns since startedAt; 0 before the first request
-	viewChanges      atomic.Uint64
-	rootMismatches   atomic.Uint64
+	views               *viewTracker
+	height, finalHeight atomic.Uint64
+	root                atomic.Pointer[stateRoot]
+	eventCounts         [16]atomic.Uint64
+	recorder            *executionRecorder
+	network             func() Going
+	lagReason           func() string // why the replica has not caught up
+	health              *healthChecker
+	source              *sourceAgent
+	clock               *clockview.View // may be nil
+	readings            func() nettcp.Readings
+	certificates        func() (own *x509.Certificate, authorities []*x509.Certificate)
+	static              staticInfo
+	epochInfo           atomic.Pointer[epochInfo]
+	stableCheckpoint    checkpointTracker
+	divergence          divergenceAlarm
+	replayTarget        atomic.Uint64 // see State.ReplayTarget
+	stateBytes          atomic.Int64  // see protocols.Config.OnStateSize
+	panics              recentPanics
+	startedAt           time.Time
+	lastExecutedAt      atomic.Int64 // in ns since startedAt; 0 before the first request
+	viewChanges         atomic.Uint64
+	rootMismatches      atomic.Uint64
 
 	mu          sync.Mutex
 	corruptions map[string]uint64 // by kind
@@ -87,9 +87,9 @@ func newMetrics(e *protocols.Entry, id protocols.NodeID) *metrics {
 	return &metrics{
 		recorder: newExecutionRecorder(e.Finality), views: newViewTracker(e), corruptions: make(map[string]uint64),
 		stableCheckpoint: checkpointTracker{isComposition: len(e.Instances) > 0}, startedAt: time.Now(),
-		instances:  e.Instances,
-		divergence: divergenceAlarm{logger: slog.New(slog.DiscardHandler)},
-		labels:     fmt.Sprintf("protocol=%q,replica=%q", e.Name, strconv.Itoa(int(id))),
+		instanceKinds: e.Instances,
+		divergence:    divergenceAlarm{logger: slog.New(slog.DiscardHandler)},
+		labels:        fmt.Sprintf("protocol=%q,replica=%q", e.Name, strconv.Itoa(int(id))),
 	}
 }
 
@@ -103,8 +103,8 @@ func (m *metrics) countCorruption(kind string) {
 // observe handles an event from any of the replica's lanes (event loops). The event's time is relative to the creation
 // of the host.
 func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
-	if int(ev.Kind) < len(m.events) {
-		m.events[ev.Kind].Add(1)
+	if int(ev.Kind) < len(m.eventCounts) {
+		m.eventCounts[ev.Kind].Add(1)
 	}
 	m.recorder.observe(ev)
 	m.views.observe(ev)
@@ -123,7 +123,7 @@ func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 	case protocols.EventProtocol:
 		m.observeDivergence(ev)
 	case protocols.EventFinal:
-		m.final.Store(ev.Index)
+		m.finalHeight.Store(ev.Index)
 		if ev.Root {
 			m.root.Store(&stateRoot{ev.Index, ev.Digest})
 		}
@@ -157,7 +157,8 @@ type State struct {
 	Network  int64    `json:"network"`
 	Topology string   `json:"topology,omitempty"`
 	Faults   []string `json:"faults,omitempty"`
-	// Release is the binary's version, and ClusterVersion is the cluster version of Epoch. Older releases omit all three.
+	// Release is the binary's version. ClusterVersion is the cluster version in the epoch given by Epoch. Older releases
+	// omit these three fields.
 	Release        string `json:"release,omitempty"`
 	Epoch          uint64 `json:"epoch"`
 	ClusterVersion uint32 `json:"cluster_version,omitempty"`
@@ -186,7 +187,7 @@ func (m *metrics) serveStatus(w http.ResponseWriter, _ *http.Request) {
 	view, primary, _ := m.views.currentView()
 	st := State{
 		View: view, Primary: int64(primary), Learns: m.views.isRecovering(), Behind: m.lagReason(),
-		Height: m.height.Load(), Final: m.final.Load(),
+		Height: m.height.Load(), Final: m.finalHeight.Load(),
 	}
 	st.Instance = m.instanceKind(view)
 	network, at := m.network(), m.epochInfo.Load()
@@ -223,7 +224,7 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	m.writeLedgerTime(x)
 	x.writeFamily("events_total", "counter", "protocol events at the replica")
 	for k := protocols.EventExecuted; k <= protocols.EventProtocol; k++ {
-		x.writeUint("events_total", m.events[k].Load(), "kind", k.String())
+		x.writeUint("events_total", m.eventCounts[k].Load(), "kind", k.String())
 	}
 	x.writeCapacity("", m.stateBytes.Load())
 	m.writeStorage(x)
@@ -233,7 +234,7 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	}
 	if m.readings != nil {
 		r := m.readings()
-		x.writeReadings(&r)
+		x.writeHostReadings(&r)
 	}
 	m.source.writeMetrics(x)
 	vm.WriteProcessMetrics(w)
@@ -269,7 +270,7 @@ func (m *metrics) writeMembership(x metricsWriter) {
 // writeProgress writes the metrics of execution progress.
 func (m *metrics) writeProgress(x metricsWriter) {
 	x.writeGauge("executed_height", "last executed position in the total order", m.height.Load())
-	x.writeGauge("final_height", "position up to which the order is final", m.final.Load())
+	x.writeGauge("final_height", "position up to which the order is final", m.finalHeight.Load())
 	x.writeFamily("stable_checkpoint_height", "gauge", "position of the replica's latest stable checkpoint; absent before the first")
 	if height, known := m.stableCheckpoint.stableHeight(); known {
 		x.writeUint("stable_checkpoint_height", height)
@@ -280,8 +281,8 @@ func (m *metrics) writeProgress(x metricsWriter) {
 		x.writeTime("last_execution_timestamp_seconds", time.Now().Add(time.Duration(at)-time.Since(m.startedAt)))
 	}
 	x.writeFamily("requests_total", "counter", "ordered requests: executed, or skipped as duplicate")
-	x.writeUint("requests_total", m.events[protocols.EventExecuted].Load(), "result", "executed")
-	x.writeUint("requests_total", m.events[protocols.EventDuplicate].Load(), "result", "duplicate")
+	x.writeUint("requests_total", m.eventCounts[protocols.EventExecuted].Load(), "result", "executed")
+	x.writeUint("requests_total", m.eventCounts[protocols.EventDuplicate].Load(), "result", "duplicate")
 	x.writeCounter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.rootMismatches.Load())
 }
 
@@ -315,8 +316,8 @@ func (m *metrics) writeStorage(x metricsWriter) {
 	}
 }
 
-// writeReadings writes the host's measurements of peers, requests and the log.
-func (x metricsWriter) writeReadings(r *nettcp.Readings) {
+// writeHostReadings writes the host's measurements of peers, requests and the log.
+func (x metricsWriter) writeHostReadings(r *nettcp.Readings) {
 	x.writeFamily("peer_connected", "gauge", "1 if the replica is connected to the peer")
 	for _, p := range r.Peers {
 		x.writeBool("peer_connected", p.Connected, "peer", formatDecimal(uint64(p.Replica)))

@@ -15,14 +15,16 @@ func hasAddress(a netip.Addr) bool {
 }
 
 // metricsScope restricts the local addresses on which the unauthenticated metrics listener accepts connections. It
-// applies when the listener binds to all interfaces although its configuration names one host. If the machine lacks the
-// configured address, the cause may be NAT, but it may also be a private link or VPN that is not up yet.
+// applies when the listener binds to all interfaces although its configuration names one host. Binding to all
+// interfaces is needed behind NAT. However, the configured address may instead belong to a private link or VPN that is
+// not up yet, and the metrics must then not become public.
 type metricsScope struct {
 	advertisedAddresses []netip.Addr
-	// hasAddress reports whether this machine has an address. If the field is set, the scope narrows to the advertised
-	// addresses as soon as the machine has one of them.
+	// hasAddress, if set, reports whether this machine has the given address. As soon as the machine has an advertised
+	// address, the listener accepts connections only on the advertised addresses.
 	hasAddress func(netip.Addr) bool
-	// allowAnyPrivate includes the machine's private addresses even if the advertised ones are private too.
+	// allowAnyPrivate accepts connections on all private addresses of the machine, even if the advertised addresses are
+	// private themselves.
 	allowAnyPrivate bool
 }
 

@@ -52,7 +52,7 @@ func serve(ctx context.Context, path string, flags launchOptions, catalog *scena
 	usesGateways := len(c.Gateways) > 0 && !(cluster.HasScenarioPortals(c) && protocols.NodeID(n.Node).IsReplica())
 	if adversaries := flags.adversariesPath; adversaries != "" || usesGateways {
 		if !cluster.Lab {
-			return classifyError(errEdgeBuild)
+			return classifyError(errUnsupportedInEdgeBuild)
 		}
 		if adversaries != "" {
 			if n.adversaries, err = readAdversaries(c, adversaries, catalog, logger); err != nil {
@@ -136,7 +136,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			cancel(errNewKey)
 		}
 	})
-	observeSource, logOversized := logSuspects(logger, enrol.AgentID(id)), cluster.LogOversizedStates(logger)
+	observeSource, logOversized := newSuspicionLogger(logger, enrol.AgentID(id)), cluster.LogOversizedStates(logger)
 	cfg := nettcp.Config{
 		Directory: x.Directory, Identity: identity, Table: x.Table, Storage: n.Storage(), Logger: logger,
 		Failed: func(err error) { cancel(classifyHostError(err)) }, Begins: m.views.recordBoot, Damaged: m.countCorruption,
@@ -233,7 +233,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	open = append(open, control)
 	m.network = control.Going
 	m.attachHost(h)
-	state := newHealth(x.Entry, x.Config(id, s), h, m.views, &m.height, &m.epochInfo)
+	state := newHealthChecker(x.Entry, x.Config(id, s), h, m.views, &m.height, &m.epochInfo)
 	if err := n.startHTTPServers(x, m, state, h, logger, &open); err != nil {
 		return classifyError(err)
 	}

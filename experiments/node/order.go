@@ -12,8 +12,8 @@ import (
 // BlockLength is the number of positions of the total order that one Block covers.
 const BlockLength = 256
 
-// Bounds on the records that a replica keeps. The oldest are evicted first; a load that compares replicas polls often
-// enough to miss none.
+// Limits on the execution history that a replica keeps. The oldest entries are evicted first. The load generator, which
+// compares the replicas' histories, polls often enough to miss no entry.
 const (
 	maxBlocks              = 1 << 15
 	maxRoots               = 256
@@ -72,7 +72,7 @@ type Root struct {
 // blockHashVersion is the value of Order.Form that this release reports.
 const blockHashVersion = 1
 
-// View is a view that an instance entered.
+// View describes a view that a protocol instance has entered.
 type View struct {
 	Path string `json:"path"`
 	View uint64 `json:"view"`
@@ -85,14 +85,15 @@ type Order struct {
 	// Form is the version of the hashes of blocks; only blocks of equal Form can be compared. It is 0 for
 	// releases that had no such field, whose hashes differ.
 	Form int `json:"form"`
-	// Blocks starts at the requested serial number. Next is the serial number after the last block.
+	// Next is the serial number of the block that will follow the list Blocks. That list starts at the serial number that
+	// the caller requested.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks"`
 	// Open is the block being filled. After a restart or state transfer it may start between block boundaries, because
 	// the replica has no record of the executions up to From.
 	Open Block `json:"open"`
-	// Tail holds the executions after Open that may still be rolled back. If there are any, Ahead holds Open and Tail
-	// together, split into blocks.
+	// Tail holds the executions after the block Open, which may still be rolled back. If Tail is not empty, Ahead holds
+	// the executions of both Open and Tail, split at block boundaries.
 	Tail  Block   `json:"tail"`
 	Ahead []Block `json:"ahead,omitempty"`
 	// Roots holds the latest state roots. Views holds the latest views, excluding the initial view.
@@ -127,30 +128,30 @@ func mixBits(h uint64) uint64 {
 	return h ^ h>>32
 }
 
-// orderLog records the executions of a replica as blocks. Each block's hash is independent of the other blocks, so a
-// replica that missed part of the order can still be compared on the remaining blocks.
-type orderLog struct {
+// executionOrderLog records the executions of a replica as blocks. Each block's hash is independent of the other
+// blocks, so a replica that missed part of the order can still be compared on the remaining blocks.
+type executionOrderLog struct {
 	mu            sync.Mutex
 	speculative   bool
 	lastPosition  uint64 // last executed position
 	finalPosition uint64 // last position that cannot be rolled back
 	// tentative holds the executions after openBlock, which may still be rolled back.
-	tentative        []execution
-	openBlock        Block
-	blocks           []Block
-	firstBlockSerial uint64 // serial number of blocks[0]
-	breachCount      uint64
-	firstBreach      string
-	hasLostBlocks    bool
+	tentative           []execution
+	openBlock           Block
+	blocks              []Block
+	firstBlockSerial    uint64 // serial number of blocks[0]
+	orderViolationCount uint64
+	firstOrderViolation string
+	hasLostBlocks       bool
 }
 
 // recordExecution records an execution.
-func (o *orderLog) recordExecution(ev *protocols.Event) {
+func (o *executionOrderLog) recordExecution(ev *protocols.Event) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if ev.Index != o.lastPosition+1 {
-		if o.breachCount++; o.firstBreach == "" {
-			o.firstBreach = "executes position " + formatDecimal(ev.Index) + " after " + formatDecimal(o.lastPosition)
+		if o.orderViolationCount++; o.firstOrderViolation == "" {
+			o.firstOrderViolation = "executes position " + formatDecimal(ev.Index) + " after " + formatDecimal(o.lastPosition)
 		}
 		o.skipTo(max(ev.Index, 1) - 1)
 	}
@@ -170,7 +171,7 @@ func (o *orderLog) recordExecution(ev *protocols.Event) {
 }
 
 // appendFinal puts the execution at the next position into its block.
-func (o *orderLog) appendFinal(e execution) {
+func (o *executionOrderLog) appendFinal(e execution) {
 	o.openBlock.add(e)
 	if o.openBlock.To%BlockLength != 0 {
 		return
@@ -184,20 +185,20 @@ func (o *orderLog) appendFinal(e execution) {
 }
 
 // beginBlock opens a new block after the given position.
-func (o *orderLog) beginBlock(at uint64) { o.openBlock = Block{From: at, To: at} }
+func (o *executionOrderLog) beginBlock(at uint64) { o.openBlock = Block{From: at, To: at} }
 
-// rollBackTo discards the executions after index. Rolling back a final execution counts as a breach.
-func (o *orderLog) rollBackTo(index uint64) {
+// rollBackTo discards the executions after index. Rolling back a final execution is recorded as an order violation.
+func (o *executionOrderLog) rollBackTo(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case index >= o.lastPosition:
 	case index < o.finalPosition:
-		if o.breachCount++; o.firstBreach == "" {
-			o.firstBreach = "rolls back to position " + formatDecimal(index) + ", though " + formatDecimal(o.finalPosition) + " is final"
+		if o.orderViolationCount++; o.firstOrderViolation == "" {
+			o.firstOrderViolation = "rolls back to position " + formatDecimal(index) + ", though " + formatDecimal(o.finalPosition) + " is final"
 		}
 		o.skipTo(index)
-	case index < o.openBlock.To: // the target precedes the retained executions
+	case index < o.openBlock.To: // the rollback goes further back than the retained executions
 		o.lastPosition, o.tentative = index, o.tentative[:0]
 		o.beginBlock(index)
 	default:
@@ -206,7 +207,7 @@ func (o *orderLog) rollBackTo(index uint64) {
 }
 
 // finalizeUpTo moves executions that have become final into blocks.
-func (o *orderLog) finalizeUpTo(index uint64) {
+func (o *executionOrderLog) finalizeUpTo(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.finalPosition = max(o.finalPosition, min(index, o.lastPosition))
@@ -218,24 +219,24 @@ func (o *orderLog) finalizeUpTo(index uint64) {
 }
 
 // recordTransfer records a state transfer up to index.
-func (o *orderLog) recordTransfer(index uint64) {
+func (o *executionOrderLog) recordTransfer(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.skipTo(index)
 }
 
-func (o *orderLog) skipTo(index uint64) {
+func (o *executionOrderLog) skipTo(index uint64) {
 	o.lastPosition, o.finalPosition, o.tentative = index, index, o.tentative[:0]
 	o.beginBlock(index)
 }
 
 // read returns the recorded order, starting at the block with the given serial number.
-func (o *orderLog) read(from uint64) Order {
+func (o *executionOrderLog) read(from uint64) Order {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	out := Order{
-		Next: o.firstBlockSerial + uint64(len(o.blocks)), Open: o.openBlock, Breaches: o.breachCount,
-		Breach: o.firstBreach, Lost: o.hasLostBlocks, Blocks: []Block{},
+		Next: o.firstBlockSerial + uint64(len(o.blocks)), Open: o.openBlock, Breaches: o.orderViolationCount,
+		Breach: o.firstOrderViolation, Lost: o.hasLostBlocks, Blocks: []Block{},
 	}
 	out.Tail = Block{From: o.openBlock.To, To: o.openBlock.To}
 	ahead := o.openBlock

@@ -12,7 +12,7 @@ import (
 )
 
 // executePosition executes position i of a fixed order that all tests share.
-func (o *orderLog) executePosition(i uint64) {
+func (o *executionOrderLog) executePosition(i uint64) {
 	o.recordExecution(&protocols.Event{
 		Kind: protocols.EventExecuted, Index: i,
 		Client: protocols.FirstClient + protocols.NodeID(i%7), Timestamp: i, Digest: protocols.Digest{byte(i), byte(i >> 8)},
@@ -22,7 +22,7 @@ func (o *orderLog) executePosition(i uint64) {
 // referenceBlock returns the block of a replica that received a state transfer and then executed the positions (from,
 // to].
 func referenceBlock(t require.TestingT, from, to uint64) Block {
-	o := new(orderLog)
+	o := new(executionOrderLog)
 	o.recordTransfer(from)
 	for i := from + 1; i <= to; i++ {
 		o.executePosition(i)
@@ -42,7 +42,7 @@ func referenceBlock(t require.TestingT, from, to uint64) Block {
 func TestBlocksDependOnlyOnTheOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		speculative := rapid.Bool().Draw(t, "speculative")
-		o := &orderLog{speculative: speculative}
+		o := &executionOrderLog{speculative: speculative}
 		at, final := uint64(0), uint64(0)
 		for at < 7*BlockLength {
 			switch kind := rapid.IntRange(0, 4).Draw(t, "kind"); {
@@ -94,16 +94,16 @@ func TestBlocksDependOnlyOnTheOrder(t *testing.T) {
 func TestOutOfOrderExecutions(t *testing.T) {
 	for _, tc := range []struct {
 		name string
-		do   func(o *orderLog)
+		do   func(o *executionOrderLog)
 		want string
 	}{
-		{"twice", func(o *orderLog) { o.executePosition(1); o.executePosition(1) }, "executes position 1 after 1"},
-		{"a gap", func(o *orderLog) { o.executePosition(1); o.executePosition(3) }, "executes position 3 after 1"},
-		{"rollback of a final execution", func(o *orderLog) { o.executePosition(1); o.executePosition(2); o.rollBackTo(1) }, "rolls back to position 1, though 2 is final"},
-		{"in turn after a transfer", func(o *orderLog) { o.executePosition(1); o.recordTransfer(9); o.executePosition(10) }, ""},
+		{"twice", func(o *executionOrderLog) { o.executePosition(1); o.executePosition(1) }, "executes position 1 after 1"},
+		{"a gap", func(o *executionOrderLog) { o.executePosition(1); o.executePosition(3) }, "executes position 3 after 1"},
+		{"rollback of a final execution", func(o *executionOrderLog) { o.executePosition(1); o.executePosition(2); o.rollBackTo(1) }, "rolls back to position 1, though 2 is final"},
+		{"in turn after a transfer", func(o *executionOrderLog) { o.executePosition(1); o.recordTransfer(9); o.executePosition(10) }, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			o := new(orderLog)
+			o := new(executionOrderLog)
 			tc.do(o)
 			require.Equal(t, tc.want, o.read(0).Breach)
 		})
@@ -114,7 +114,7 @@ func TestOutOfOrderExecutions(t *testing.T) {
 func TestBlocksTellOrdersApart(t *testing.T) {
 	want := referenceBlock(t, 0, BlockLength)
 	change := func(f func(i uint64) uint64) Block {
-		o := new(orderLog)
+		o := new(executionOrderLog)
 		for i := uint64(1); i <= BlockLength; i++ {
 			k := f(i)
 			o.recordExecution(&protocols.Event{
@@ -148,7 +148,7 @@ func TestBlocksTellOrdersApart(t *testing.T) {
 
 // The oldest blocks are evicted, and serial numbers keep increasing.
 func TestBlocksAreBounded(t *testing.T) {
-	o := new(orderLog)
+	o := new(executionOrderLog)
 	o.blocks = make([]Block, maxBlocks)
 	for i := uint64(1); i <= 2*BlockLength; i++ {
 		o.executePosition(i)
@@ -162,7 +162,7 @@ func TestBlocksAreBounded(t *testing.T) {
 
 // A block sums the requests of the highest client incarnation, and counts late requests of earlier incarnations.
 func TestBlocksDistinguishIncarnations(t *testing.T) {
-	o := new(orderLog)
+	o := new(executionOrderLog)
 	sum := uint64(0)
 	for i, incarnation := range []uint64{3, 3, 4, 3, 5, 5, 4} {
 		ev := protocols.Event{Index: uint64(i) + 1, Client: protocols.FirstClient, Timestamp: incarnation<<32 | uint64(i)}
@@ -177,7 +177,7 @@ func TestBlocksDistinguishIncarnations(t *testing.T) {
 
 // If executions stay speculative for too long, the replica evicts the oldest, sets Lost and keeps the rest.
 func TestSpeculativeExecutionsAreBounded(t *testing.T) {
-	o := &orderLog{speculative: true}
+	o := &executionOrderLog{speculative: true}
 	const n = maxTentativeExecutions + 3
 	for i := uint64(1); i <= n; i++ {
 		o.executePosition(i)
@@ -199,11 +199,12 @@ func TestSpeculativeExecutionsAreBounded(t *testing.T) {
 	o.rollBackTo(n - 1)
 	require.Equal(t, uint64(1), o.read(0).Breaches)
 
-	o = &orderLog{speculative: true}
+	o = &executionOrderLog{speculative: true}
 	for i := uint64(1); i <= n; i++ {
 		o.executePosition(i)
 	}
-	o.rollBackTo(9) // evicted, but not final
+	// The executions after position 9 may be rolled back: although some were evicted, none is final.
+	o.rollBackTo(9)
 	o.executePosition(10)
 	require.Zero(t, o.read(0).Breaches)
 	require.Equal(t, []Block{referenceBlock(t, 9, 10)}, o.read(0).Ahead)

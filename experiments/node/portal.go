@@ -59,7 +59,7 @@ func servePortal(
 		}
 		r.host, open = host, append(open, ln)
 		mux := r.routes(ctx)
-		mux.HandleFunc("GET /read/{op}", serveRead(query))
+		mux.HandleFunc("GET /read/{op}", ledgerQueryHandler(query))
 		mux.Handle("/", api)
 		site, err := n.openMetrics(mux, logger)
 		if err != nil {
@@ -81,9 +81,9 @@ func servePortal(
 	})
 }
 
-// serveRead returns a handler that answers a market.NewRead query from the portal's state, without consensus. A load
-// generator uses these queries to continue from the state that earlier loads left.
-func serveRead(query func([]byte) []byte) http.HandlerFunc {
+// ledgerQueryHandler returns a handler that answers a market.NewRead query from the portal's state, without consensus.
+// A load generator uses these queries to continue from the state that earlier loads left.
+func ledgerQueryHandler(query func([]byte) []byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		op, err := hex.DecodeString(r.PathValue("op"))
 		q, ok := bytes.CutPrefix(op, market.NewRead(nil))

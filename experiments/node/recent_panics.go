@@ -12,14 +12,15 @@ import (
 
 const maxRecentPanics = 64
 
-// recentPanics tracks the requests that panicked when this replica executed them. "cluster status" compares them
-// between replicas, because an idle cluster may not reach its next checkpoint for a long time.
+// recentPanics tracks the requests that panicked when this replica executed them. The command "cluster status" compares
+// these lists to detect diverged replicas. Checkpoints also reveal a divergence, but an idle cluster may not reach its
+// next checkpoint for a long time.
 type recentPanics struct {
 	enabled bool // the replica has a custom application and a journal, so it reports its panics
 
-	mu          sync.Mutex
-	after, upTo uint64   // positions lists every panic in the range (after, upTo]
-	positions   []uint64 // ascending
+	mu                          sync.Mutex
+	completeAfter, completeUpTo uint64   // positions lists every panic in the range (after, completeUpTo]
+	positions                   []uint64 // ascending
 }
 
 func (p *recentPanics) observe(ev *protocols.Event) {
@@ -30,20 +31,20 @@ func (p *recentPanics) observe(ev *protocols.Event) {
 	defer p.mu.Unlock()
 	switch {
 	case ev.Kind == protocols.EventExecuted:
-		if ev.Index > p.upTo+1 {
-			p.after = ev.Index - 1
+		if ev.Index > p.completeUpTo+1 {
+			p.completeAfter = ev.Index - 1
 		}
-		p.upTo = ev.Index
+		p.completeUpTo = ev.Index
 	case ev.Kind == protocols.EventTransfer:
-		p.after, p.upTo, p.positions = ev.Index, ev.Index, nil
+		p.completeAfter, p.completeUpTo, p.positions = ev.Index, ev.Index, nil
 	case ev.Kind == protocols.EventRolledBack:
-		p.upTo, p.positions = ev.Index, slices.DeleteFunc(p.positions, func(at uint64) bool { return at > ev.Index })
+		p.completeUpTo, p.positions = ev.Index, slices.DeleteFunc(p.positions, func(at uint64) bool { return at > ev.Index })
 	case ev.Note == divergence.NotePanicked:
 		if i, found := slices.BinarySearch(p.positions, ev.Index); !found {
 			p.positions = slices.Insert(p.positions, i, ev.Index)
 		}
 		if len(p.positions) > maxRecentPanics {
-			p.after, p.positions = max(p.after, p.positions[0]), p.positions[1:]
+			p.completeAfter, p.positions = max(p.completeAfter, p.positions[0]), p.positions[1:]
 		}
 	}
 }
@@ -51,5 +52,5 @@ func (p *recentPanics) observe(ev *protocols.Event) {
 func (p *recentPanics) report(st *State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	st.Panics, st.PanicsAfter, st.PanicsUpTo = slices.Clone(p.positions), p.after, p.upTo
+	st.Panics, st.PanicsAfter, st.PanicsUpTo = slices.Clone(p.positions), p.completeAfter, p.completeUpTo
 }

@@ -114,7 +114,8 @@ func TestRetryAfterDiskFailure(t *testing.T) {
 	n, err := node.LoadNode(path)
 	require.NoError(t, err)
 	folder := filepath.Join(n.Storage().Dir, "native")
-	require.NoError(t, os.WriteFile(folder, nil, 0o600)) // where the library wants a folder
+	// Put a file where the protocol's library needs to create a directory.
+	require.NoError(t, os.WriteFile(folder, nil, 0o600))
 	for range 2 {
 		up, err := runNode(path, true)
 		require.ErrorContains(t, err, folder)

@@ -32,7 +32,7 @@ func TestRetryBackoff(t *testing.T) {
 			}
 			switch len(pauses) {
 			case 3:
-				time.Sleep(2 * backoffResetAfter) // before it is up
+				time.Sleep(2 * backoffResetAfter) // a slow start that fails without reporting that the node is up
 			case 9:
 				up()
 				time.Sleep(backoffResetAfter)

@@ -9,17 +9,17 @@ import (
 
 // instanceKind returns the kind of a composition's instance, or "" for other protocols and before the first instance.
 func (m *metrics) instanceKind(number uint64) string {
-	if len(m.instances) == 0 || number == 0 {
+	if len(m.instanceKinds) == 0 || number == 0 {
 		return ""
 	}
-	return m.instances[(number-1)%uint64(len(m.instances))]
+	return m.instanceKinds[(number-1)%uint64(len(m.instanceKinds))]
 }
 
 // writeServingInstance writes the metric that shows which kind of protocol instance is serving, with one sample per
 // kind. The label is not named "instance", because Prometheus sets that label itself.
 func (m *metrics) writeServingInstance(x metricsWriter, number uint64) {
 	x.writeFamily("serving_instance", "gauge", "1 for the kind of Abstract instance that serves; absent for other protocols")
-	for _, kind := range slices.Compact(slices.Sorted(slices.Values(m.instances))) {
+	for _, kind := range slices.Compact(slices.Sorted(slices.Values(m.instanceKinds))) {
 		x.writeBool("serving_instance", kind == m.instanceKind(number), "kind", kind)
 	}
 }

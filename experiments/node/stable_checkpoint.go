@@ -40,10 +40,12 @@ func (s *checkpointTracker) observe(ev *protocols.Event) {
 		s.height, s.hasHeight = max(s.height, ev.Index), true
 	case protocols.EventCheckpoint:
 		if s.isComposition && ev.Path != "" || ev.Path != "" && ev.Path[0] >= '1' && ev.Path[0] <= '9' {
-			return // the checkpoint belongs to a nested orderer, or to an instance whose order is not executed
+			// Ignore checkpoints of a protocol inside a composition, and of a redundant instance whose order is not executed.
+			return
 		}
 		for i := range s.recentSlots {
-			// A composition's checkpoint is numbered within its instance, so use the EventFinal that directly precedes it.
+			// A composed protocol numbers checkpoints per instance, so their slots cannot be matched. Use the last slot
+			// instead, whose EventFinal directly precedes the checkpoint.
 			if f := &s.recentSlots[i]; f.slot == ev.Seq && !s.isComposition || s.isComposition && i == len(s.recentSlots)-1 {
 				s.height, s.hasHeight = max(s.height, f.height), true
 			}
@@ -58,7 +60,8 @@ func (s *checkpointTracker) stableHeight() (height uint64, known bool) {
 	return s.height, s.hasHeight
 }
 
-// heightAt returns the position at which a recent checkpoint's slot ends, or 0 if it is unknown.
+// heightAt returns the position of the last request in the given consensus slot. It returns 0 unless the slot is in
+// recentSlots.
 func (s *checkpointTracker) heightAt(slot uint64) (height uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,10 +10,12 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// maxSwitches bounds the switches that a replica remembers. A load reads them every second.
-const maxSwitches = 256
+// maxInstanceSwitches is the number of recent switches between protocol instances that a replica keeps. The load
+// generator polls this list every second.
+const maxInstanceSwitches = 256
 
-// Switch reports that a replica stopped an instance of a composition.
+// Switch describes a switch between the instances of a composed protocol, as reported by a replica that stopped the old
+// instance.
 type Switch struct {
 	Epoch    uint64 `json:"epoch"`
 	Instance uint64 `json:"instance"`
@@ -34,10 +36,10 @@ func (w *executionRecorder) observeSwitch(ev *protocols.Event) {
 	s := Switch{Epoch: epoch.OfPath(ev.Path), Instance: e.Instance, Reason: e.Reason, History: e.History, at: time.Now()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.switches = appendBounded(w.switches, s, maxSwitches)
+	w.switches = appendBounded(w.switches, s, maxInstanceSwitches)
 }
 
-// latestSwitches returns the remembered switches, oldest first.
+// latestSwitches returns the replica's recent switches between protocol instances, oldest first.
 func (w *executionRecorder) latestSwitches() []Switch {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 // viewTracker derives a replica's current view, or a composition's current instance, from its events.
 type viewTracker struct {
 	isComposition     bool
-	electsFirstLeader bool // the leader of the first view is elected, too
+	electsFirstLeader bool // the protocol has no fixed initial leader, and elects one
 
 	mu                sync.Mutex
 	epoch             uint64 // membership epoch
@@ -23,8 +23,9 @@ type viewTracker struct {
 	pathsInViewChange map[string]struct{} // paths of the orderers that are in a view change
 	isFirstBoot       bool                // the replica never ran before
 	diskLost          bool                // the replica lost its disk and may not vote yet
-	// the protocol reported the disk loss in this epoch, so only NoteRecovered clears diskLost
-	lossReported bool
+	// diskLossReported is set if the protocol itself reported the disk loss in this epoch. In that case, only the event
+	// NoteRecovered clears diskLost.
+	diskLossReported bool
 }
 
 func newViewTracker(e *protocols.Entry) *viewTracker {
@@ -54,23 +55,24 @@ func (s *viewTracker) observe(ev *protocols.Event) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ev.Path != epoch.Path && epoch.OfPath(ev.Path) != s.epoch { // from a lane that is still in an old epoch
+	// Ignore events from an event loop that is still in an old epoch.
+	if ev.Path != epoch.Path && epoch.OfPath(ev.Path) != s.epoch {
 		return
 	}
 	switch ev.Note {
 	case protocols.NoteMember, protocols.NoteNoMember: // a new epoch resets the view
-		s.epoch, s.lossReported = ev.Seq, false
+		s.epoch, s.diskLossReported = ev.Seq, false
 		clear(s.pathsInViewChange)
 		s.view, s.primary, s.isInView = 0, protocols.Nobody, false
 		return
 	case protocols.NoteLearns, protocols.NoteLost:
-		s.diskLost, s.lossReported = true, true
+		s.diskLost, s.diskLossReported = true, true
 	case protocols.NoteRecovered:
 		s.diskLost = false
 	case protocols.NoteFollows:
-		s.diskLost = s.diskLost && s.lossReported
+		s.diskLost = s.diskLost && s.diskLossReported
 	default:
-		s.diskLost = s.diskLost && (s.lossReported || ev.Kind != protocols.EventNewView || ev.Index > 0)
+		s.diskLost = s.diskLost && (s.diskLossReported || ev.Kind != protocols.EventNewView || ev.Index > 0)
 	}
 	switch {
 	case s.isComposition:

@@ -67,7 +67,8 @@ func findAddresses(ctx context.Context, all []*machine) {
 	pending := slices.DeleteFunc(slices.Clone(all), func(m *machine) bool {
 		return m.Found == nil || !strings.HasPrefix(m.address, ":")
 	})
-	_ = forEachMachine(pending, func(m *machine) error { return m.findTarget(ctx) }) // the machine's own report may suffice
+	// Ignore errors, because the addresses that the machine itself has reported may be enough to choose from.
+	_ = forEachMachine(pending, func(m *machine) error { return m.findTarget(ctx) })
 	var facts []*addressFacts
 	for _, m := range pending {
 		facts = append(facts, &m.Found.network)
@@ -112,12 +113,13 @@ func (m *machine) findTarget(ctx context.Context) error {
 func (f *addressFacts) chooseAddress(others []*addressFacts) netip.Addr {
 	shared := slices.ContainsFunc(others, func(o *addressFacts) bool { return o.sshTarget == f.sshTarget || o.hasAddress(f.sshTarget) })
 	switch {
-	// f describes the local machine
+	// The machine is the local machine itself, so use the address from which the other machines saw it connect.
 	case !f.targetIsLiteralIP && f.hasAddress(f.client) && f.addressSeenBy(others).IsValid():
 		return f.addressSeenBy(others)
 	case f.hasAddress(f.sshTarget):
 		return f.sshTarget
-	case f.sshTarget.IsValid() && !f.sshTarget.IsLoopback() && !shared && !f.canBypassProxy: // NAT, or an address with a zone
+	// The SSH target is not among the machine's addresses, because of NAT or because the target has an IPv6 zone.
+	case f.sshTarget.IsValid() && !f.sshTarget.IsLoopback() && !shared && !f.canBypassProxy:
 		return f.sshTarget
 	case isDialable(f.server) && !slices.ContainsFunc(others, func(o *addressFacts) bool { return o.server == f.server }):
 		return f.server
@@ -148,7 +150,8 @@ func (f *addressFacts) addressSeenBy(others []*addressFacts) netip.Addr {
 	return netip.Addr{}
 }
 
-// nearestAddress returns the address that shares the longest prefix with an address of another machine, IPv4 first, or zero.
+// nearestAddress returns the address of f's machine that shares the longest prefix with an address of another machine.
+// It prefers IPv4, and returns the zero address if it finds none.
 func (f *addressFacts) nearestAddress(others []*addressFacts) netip.Addr {
 	for _, size := range []int{32, 128} {
 		for bits := size; bits >= 0; bits-- {

@@ -70,7 +70,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (*Benc
 
 // connectAndCheckBench connects to the machines and checks them.
 func connectAndCheckBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
-	o.serializeSay()
+	o.serializeProgressOutput()
 	b := &Bench{options: o}
 	b.machineLostCtx, b.markLost = context.WithCancelCause(context.Background())
 	switch {
@@ -113,7 +113,8 @@ func connectAndCheckBench(ctx context.Context, c *node.Cluster, need int, o Opti
 // Guard calls f with a context that is cancelled once a machine is lost, through a power cut, a broken link or a full
 // disk. It then returns an error that names the machine, instead of the error of f.
 func (b *Bench) Guard(ctx context.Context, f func(context.Context) error) error {
-	guarded, cancel := context.WithCancel(b.machineLostCtx) // cancelled before any call fails because a machine was lost
+	// Derive the context from machineLostCtx, so that it is already cancelled when a call fails on a lost machine.
+	guarded, cancel := context.WithCancel(b.machineLostCtx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	err := f(guarded)

@@ -30,7 +30,7 @@ func (b *Bench) check(ctx context.Context) error {
 	c := preflightCheck{
 		machines: b.machines, programs: b.options.Programs, inspect: (*machine).inspectForBench,
 		requiredRoutes: b.assignPortsAndListRoutes,
-		findProblems:   func(m *machine) []string { return append(m.Found.basicProblems("gzip"), m.Found.chooseScratch()...) },
+		findProblems:   func(m *machine) []string { return append(m.Found.basicProblems("gzip"), m.Found.chooseScratchDir()...) },
 	}
 	err := c.run(ctx)
 	for _, warning := range b.Warnings() {
@@ -40,7 +40,7 @@ func (b *Bench) check(ctx context.Context) error {
 		if m.Found == nil {
 			continue
 		}
-		if warning := m.Found.scratchWarning(); warning != "" {
+		if warning := m.Found.scratchDirWarning(); warning != "" {
 			b.options.Say("warning: %s: %s", m.Destination, warning)
 		}
 		if m.Found.dialTool == noDialer {

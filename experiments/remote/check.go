@@ -22,7 +22,8 @@ type preflightCheck struct {
 	// concurrently for all machines.
 	inspect      func(*machine, context.Context) (*Found, error)
 	findProblems func(*machine) []string
-	// requiredRoutes returns the connections that the command needs on the machines that have answered.
+	// requiredRoutes returns the TCP connections that must work for the command to succeed. It considers only the
+	// machines that have answered.
 	requiredRoutes func(answered []*machine) []route
 	// unreachableRemedy, if set, returns advice to the operator about a machine that ssh cannot reach.
 	unreachableRemedy func(*machine) string
@@ -31,7 +32,7 @@ type preflightCheck struct {
 	skipRouteTests bool
 }
 
-// newServiceCheck returns the check of machines that run services.
+// newServiceCheck returns the preflight check for machines on which services are installed.
 func newServiceCheck(all []*machine, programs []string, problems func(*machine) []string) *preflightCheck {
 	return &preflightCheck{
 		machines: all, programs: programs, inspect: (*machine).inspectServices,

@@ -101,7 +101,7 @@ func TestScratchPrefersAUsableLocalDisk(t *testing.T) {
 	var f Found
 	add := func(line string) []string {
 		f.directories = append(f.directories, parseDirectory(line))
-		return f.chooseScratch()
+		return f.chooseScratchDir()
 	}
 	require.Regexp(t, "/var/tmp does not allow programs.*noexec", add("noexec 999999 ef53 /var/tmp"))
 	require.Regexp(t, "noexec.*/a is not writable", add("read-only 999999 ef53 /a"))
@@ -110,7 +110,7 @@ func TestScratchPrefersAUsableLocalDisk(t *testing.T) {
 		require.Empty(t, add(line))
 		require.Equal(t, parseDirectory(line), f.scratchDir)
 	}
-	require.Contains(t, f.scratchWarning(), "using /my disk (xfs), because /var/tmp")
+	require.Contains(t, f.scratchDirWarning(), "using /my disk (xfs), because /var/tmp")
 	_, fileSystem := (&Bench{machines: []*machine{{Machine: Machine{Found: &f}}}, machinesInUse: 1}).About()
 	require.EqualValues(t, 0x58465342, fileSystem)
 }

@@ -30,7 +30,8 @@ type Options struct {
 	Wait time.Duration
 	// Look selects a dry run, which changes nothing.
 	Look bool
-	// Portals are the SSH destinations of the first portals, for DeployPortals. They are remembered for later calls.
+	// Portals lists the SSH destinations of portal 0, portal 1 and so on, for DeployPortals. The destinations are saved
+	// for later calls.
 	Portals []string
 	// Gateways maps identities clients-N to SSH destinations, for DeployGateways. They are remembered for later calls.
 	Gateways map[string]string
@@ -46,8 +47,8 @@ type Options struct {
 	isSelected func(destination string) bool // see shouldSkip
 }
 
-// serializeSay makes o.Say safe for concurrent use.
-func (o *Options) serializeSay() {
+// serializeProgressOutput makes o.Say safe for concurrent use.
+func (o *Options) serializeProgressOutput() {
 	var mu sync.Mutex
 	say := o.Say
 	o.Say = func(format string, args ...any) {
@@ -75,7 +76,7 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
 	defer func() { list = machineReports(all) }()
-	o.serializeSay()
+	o.serializeProgressOutput()
 	o.Say("checking %d machines", len(all))
 	r := &rollout{c, all, &o}
 	check := newReplicaCheck(r)
@@ -83,7 +84,7 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	if err := newServiceCheck(all, o.Programs, problems).withClusterRemedies().run(ctx); err != nil || o.Look {
 		return nil, err
 	}
-	if err := dropStaleMarkers(c, all); err != nil {
+	if err := dropStaleFirstStartMarkers(c, all); err != nil {
 		return nil, err
 	}
 	if err := generateKeysRemotely(ctx, c, all, &o); err != nil {

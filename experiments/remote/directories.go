@@ -66,9 +66,9 @@ func (d testedDirectory) storageRank() int {
 	return 0
 }
 
-// chooseScratch selects the directory in which experiments keep their files. It returns a problem if no directory is
+// chooseScratchDir selects the directory in which experiments keep their files. It returns a problem if no directory is
 // suitable.
-func (f *Found) chooseScratch() []string {
+func (f *Found) chooseScratchDir() []string {
 	var faults []string
 	byRank := func(a, b testedDirectory) int { return cmp.Compare(a.storageRank(), b.storageRank()) }
 	for _, d := range slices.SortedStableFunc(slices.Values(f.directories), byRank) {
@@ -83,8 +83,8 @@ func (f *Found) chooseScratch() []string {
 		". Free or remount one of them, or set TMPDIR in the remote account"}
 }
 
-// scratchWarning explains why experiments do not use the default directory, or returns "".
-func (f *Found) scratchWarning() string {
+// scratchDirWarning explains why experiments do not use the default directory, or returns "".
+func (f *Found) scratchDirWarning() string {
 	if f.scratchDir.path == "" || f.scratchDir == f.directories[0] {
 		return ""
 	}
@@ -97,7 +97,7 @@ func (f *Found) scratchWarning() string {
 func (m *machine) installDirProblems(ctx context.Context) (list []string) {
 	info, err := os.Stat(m.program)
 	if err != nil {
-		return nil // nothing will be installed
+		return nil // without a binary, nothing will be installed
 	}
 	program := m.installedProgram()
 	for _, d := range m.Found.directories {
@@ -110,7 +110,9 @@ func (m *machine) installDirProblems(ctx context.Context) (list []string) {
 		case strings.HasPrefix(program, d.path+"/"):
 			fault = d.unsuitableReason(info.Size()>>10, true)
 		}
-		if fault != "" && (isState || !m.hasProgram(ctx)) { // a system may be made read-only after the installation
+		// Ignore problems with the binary's directory if the binary is already installed, because operators may make the
+		// system read-only after the installation.
+		if fault != "" && (isState || !m.hasProgram(ctx)) {
 			list = append(list, fault+"; free space there, or remount its file system with the options rw,exec")
 		}
 	}

@@ -20,22 +20,24 @@ func localStorage(c *node.Cluster, replica int) *nettcp.Storage {
 	return &nettcp.Storage{Dir: c.Path(deploy.ReplicaName(replica) + "/" + node.DataDir)}
 }
 
-func isMarkedFresh(c *node.Cluster, replica int) bool {
-	name, _, _ := localStorage(c, replica).Fresh() // moveFreshMarker reports the error
+func hasFirstStartMarker(c *node.Cluster, replica int) bool {
+	name, _, _ := localStorage(c, replica).Fresh() // moveFirstStartMarker reports the error
 	return name != ""
 }
 
-// dropStaleMarkers removes local first-start markers if the cluster directory is a copy from before the cluster's first
-// start. Such a marker would let a member with a blank disk boot as a new replica, and contradict its earlier votes.
-func dropStaleMarkers(c *node.Cluster, all []*machine) error {
-	if !slices.ContainsFunc(all, func(m *machine) bool { return m.hasRun && isMarkedFresh(c, m.Replica) }) {
+// dropStaleFirstStartMarkers removes local first-start markers if the cluster directory is a copy from before the
+// cluster's first start. Such a marker would let a member with a blank disk boot as a new replica, and contradict its
+// earlier votes.
+func dropStaleFirstStartMarkers(c *node.Cluster, all []*machine) error {
+	if !slices.ContainsFunc(all, func(m *machine) bool { return m.hasRun && hasFirstStartMarker(c, m.Replica) }) {
 		return nil
 	}
 	for _, id := range c.Present() {
-		// The marker of a replica that has already run shows that the directory is stale. Keep that marker until
-		// moveFreshMarker removes it, so that a rerun after an interruption still detects the stale directory.
+		// A first-start marker for a replica that has already run is the evidence that this directory is stale. Leave such
+		// a marker for moveFirstStartMarker to remove. If the command is interrupted before then, a rerun still finds the
+		// evidence.
 		proof := slices.ContainsFunc(all, func(m *machine) bool { return m.Replica == id && m.hasRun })
-		if isMarkedFresh(c, id) && !proof {
+		if hasFirstStartMarker(c, id) && !proof {
 			if err := os.RemoveAll(localStorage(c, id).Dir); err != nil {
 				return err
 			}
@@ -70,10 +72,10 @@ func generateKeysRemotely(ctx context.Context, c *node.Cluster, all []*machine, 
 	return (&deploy.Cluster{Cluster: c}).SetKeys(ctx, keys, time.Now())
 }
 
-// moveFreshMarker moves a new replica's first-start marker to its machine. Without the marker, the replica would assume
-// a disk loss. The marker is delivered only once, because a second fresh start would discard the replica's earlier
-// promises.
-func (m *machine) moveFreshMarker(ctx context.Context, c *node.Cluster) error {
+// moveFirstStartMarker moves a new replica's first-start marker to its machine. Without the marker, the replica would
+// assume a disk loss. The marker is delivered only once, because a second fresh start would discard the replica's
+// earlier promises.
+func (m *machine) moveFirstStartMarker(ctx context.Context, c *node.Cluster) error {
 	storage := localStorage(c, m.Replica)
 	name, content, err := storage.Fresh()
 	if name == "" || err != nil {

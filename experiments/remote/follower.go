@@ -28,7 +28,8 @@ import (
 //go:embed script/follower-start.sh
 var followerStartScript string
 
-// Names on a follower's machine. The follower has its own binary, because a replica may share the machine.
+// Service name and paths on a follower's machine. The follower has its own binary, because a replica may share the
+// machine.
 const (
 	followerUnit      = "edgebft-follower"
 	followerStateDir  = "/var/lib/" + followerUnit
@@ -41,8 +42,8 @@ const (
 	relayArgs         = "--config " + followerNodeDir + "/" + node.NodeFile
 )
 
-// parallelLeaves bounds the SSH connections to leaves.
-const parallelLeaves = 8
+// maxParallelLeafLogins bounds the SSH connections to leaves.
+const maxParallelLeafLogins = 8
 
 // DeployFollowers installs or updates the named followers as systemd services. Without names, it deploys all remote
 // relays and all leaves that have a host. Relays restart one at a time. A machine that fails its checks is skipped and
@@ -59,11 +60,11 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 	followers = slices.DeleteFunc(followers, func(f followerdir.Follower) bool {
 		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name) || o.shouldSkip(f.Host)
 	})
-	o.serializeSay()
+	o.serializeProgressOutput()
 	list, errs := make([]Machine, len(followers)), make([]error, len(followers))
 	owners := make(map[string]string)
 	var leaves errgroup.Group
-	leaves.SetLimit(parallelLeaves)
+	leaves.SetLimit(maxParallelLeafLogins)
 	for i, f := range followers {
 		if other := owners[hostOf(f.Host)]; other != "" {
 			errs[i] = fmt.Errorf("%s and %s would both run on %s; each needs a machine of its own", other, f.Name, f.Host)
@@ -149,7 +150,8 @@ func (m *machine) followerProblems(c *node.Cluster, f *followerdir.Follower, o *
 
 // followerHostProblems lists the problems that do not depend on the follower's key.
 func (m *machine) followerHostProblems(c *node.Cluster, o *Options) []string {
-	m.Found.Due, m.Found.Active = false, false // these describe a replica on the same machine
+	// Clear Due and Active, because they describe the machine's replica and not the service that is being deployed.
+	m.Found.Due, m.Found.Active = false, false
 	found := *m.Found
 	if strings.HasPrefix(m.Follower, followerdir.LeafPrefix) {
 		found.Ahead = 0 // a leaf needs no clock

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// FollowerHost is the machine of a follower that need not exist yet.
+// FollowerHost names the machine for a follower. The follower does not have to exist yet.
 type FollowerHost struct {
 	// Name is relay-N or leaf-NAME, and Host the SSH destination.
 	Name, Host string
@@ -31,7 +31,7 @@ func CheckFollowerHosts(ctx context.Context, c *node.Cluster, o Options, hosts [
 			return err
 		}
 	}
-	for group := range slices.Chunk(hosts, parallelLeaves) {
+	for group := range slices.Chunk(hosts, maxParallelLeafLogins) {
 		if err := checkFollowerGroup(ctx, c, &o, group); err != nil {
 			return err
 		}

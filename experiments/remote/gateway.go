@@ -25,7 +25,7 @@ import (
 //go:embed script/gateway-start.sh
 var gatewayStartScript string
 
-// Names on an HTTP gateway's machine.
+// Service name and paths on an HTTP gateway's machine.
 const (
 	gatewayUnit      = "edgebft-gateway"
 	gatewayStateDir  = "/var/lib/" + gatewayUnit
@@ -65,7 +65,8 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 			"if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
-		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
+		// Clear Due and Active, because they describe the machine's replica and not the service that is being deployed.
+		if m.Found.Due, m.Found.Active = false, false; !o.Look {
 			if err := m.installGateway(ctx, c, &o); err != nil {
 				return list, resumableError(ctx, m.wrapError(err))
 			}
@@ -80,7 +81,7 @@ func gatewayMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	unknown := maps.Clone(o.Gateways)
 	for i, g := range c.Clients {
 		name := deploy.ClientsName(i)
-		at, revoked := deployedAt(c, name), c.CheckIdentity(g.First)
+		at, revoked := deployedDestination(c, name), c.CheckIdentity(g.First)
 		host, named := o.Gateways[name]
 		delete(unknown, name)
 		switch {
@@ -131,11 +132,11 @@ func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
 	if m.Found.gatewayIdentity != "" && !installed {
 		list = append(list, "the machine has another gateway; use another machine, or edgebft cluster uninstall")
 	}
-	if old := deployedAt(c, m.Gateway); old != "" && hostOf(old) != hostOf(m.Destination) && !installed {
+	if old := deployedDestination(c, m.Gateway); old != "" && hostOf(old) != hostOf(m.Destination) && !installed {
 		list = append(list, fmt.Sprintf("the gateway is installed on %s and must not run twice; uninstall it there, "+
 			"or delete %s if that machine is lost", old, filepath.Join(own, machineFile)))
 	}
-	if installed && !hasInstalledFlags(own, localGatewayFlags, m.Found.gatewayFlagsHash) {
+	if installed && !installedFlagsMatch(own, localGatewayFlags, m.Found.gatewayFlagsHash) {
 		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s",
 			gatewayFlagsFile, filepath.Join(own, localGatewayFlags)))
 	}
@@ -152,7 +153,7 @@ func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
 
 func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Options) error {
 	own := c.Path(m.Gateway)
-	if m.Found.gatewayIdentity == "" && deployedAt(c, m.Gateway) != "" {
+	if m.Found.gatewayIdentity == "" && deployedDestination(c, m.Gateway) != "" {
 		o.Say("warning: %s: the machine has lost the gateway's idempotency keys; a retry of an earlier unsigned "+
 			"request executes again", m.label())
 	}
@@ -175,7 +176,7 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 	if err := os.WriteFile(filepath.Join(own, machineFile), []byte(m.Destination+"\n"), 0o644); err != nil {
 		return err
 	}
-	installed, err := m.run(ctx, sumsScript, nil, gatewayNodeDir+"/installed")
+	installed, err := m.run(ctx, checksumsScript, nil, gatewayNodeDir+"/installed")
 	if err != nil {
 		return err
 	}
@@ -201,7 +202,7 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file {
 	files := []file{{path: gatewayStateDir + "/identity", data: []byte(gatewayIdentity(c, m.Gateway) + "\n")}}
 	for _, name := range c.Files() {
-		if name != c.Restored.File { // clients do not read the state
+		if name != c.Restored.File { // a gateway does not need the state file of a restored cluster
 			files = append(files, file{path: gatewayStateDir + "/" + name, sourcePath: c.Path(name)})
 		}
 	}

@@ -61,5 +61,5 @@ func TestGatewayIsInstalledOnceWithItsKeys(t *testing.T) {
 	_, err = Uninstall(t.Context(), c.Cluster, UninstallOptions{Options: o, Hosts: []string{"m0"}, Force: true})
 	require.NoError(t, err)
 	require.Empty(t, machines[0].listInstalled(t))
-	require.Empty(t, deployedAt(c.Cluster, "clients-0"))
+	require.Empty(t, deployedDestination(c.Cluster, "clients-0"))
 }

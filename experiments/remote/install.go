@@ -27,9 +27,9 @@ import (
 
 var (
 	//go:embed script/sums.sh
-	sumsScript string
+	checksumsScript string
 	//go:embed script/put.sh
-	putScript string
+	uploadScript string
 	//go:embed script/keys.sh
 	keysScript string
 	//go:embed script/first.sh
@@ -138,7 +138,7 @@ func (m *machine) findChangedFiles(ctx context.Context, files []file) ([]file, m
 	for _, f := range files {
 		paths = append(paths, f.path)
 	}
-	out, err := m.run(ctx, sumsScript, nil, paths...)
+	out, err := m.run(ctx, checksumsScript, nil, paths...)
 	remoteSums := make(map[string]string)
 	for line := range strings.Lines(out) {
 		if sum, name, ok := strings.Cut(strings.TrimSpace(line), " "); ok {
@@ -195,7 +195,7 @@ func (m *machine) install(ctx context.Context, c *node.Cluster, o *Options) erro
 	if err := m.upload(ctx, files, o); err != nil {
 		return err
 	}
-	return m.moveFreshMarker(ctx, c)
+	return m.moveFirstStartMarker(ctx, c)
 }
 
 // upload copies files to the machine in a single ssh call, because a remote shell may take a second to start.
@@ -227,7 +227,7 @@ func (m *machine) upload(ctx context.Context, files []file, o *Options) error {
 	go func() { _ = w.CloseWithError(writeArchive(w, all)) }() // the reader receives the error
 	defer archive.Close()
 	o.Say("%s: %s", m.label(), strings.Join(names, " "))
-	if _, err := m.run(ctx, putScript, archive, args...); err != nil {
+	if _, err := m.run(ctx, uploadScript, archive, args...); err != nil {
 		return err
 	}
 	m.Changed = append(m.Changed, names...)

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// replaceCommand returns the command that replaces the machine's replica at the same address.
-func (m *machine) replaceCommand(c *node.Cluster, o *Options) string {
+// memberReplaceCommand returns the command that replaces the machine's replica at the same address.
+func (m *machine) memberReplaceCommand(c *node.Cluster, o *Options) string {
 	command := fmt.Sprintf("edgebft cluster member replace %s %d", c.Dir, m.Replica)
 	if o.SSHConfig != "" {
 		command += " --ssh-config " + o.SSHConfig

@@ -32,7 +32,7 @@ func CheckNewHosts(ctx context.Context, c *node.Cluster, o Options, hosts []stri
 	if err != nil {
 		return err
 	}
-	o.serializeSay()
+	o.serializeProgressOutput()
 	err = checkMachines(ctx, all, o.Programs, func(m *machine) []string {
 		for _, warning := range m.Found.warnings(c.MAC) {
 			o.Say("warning: %s: %s", m.label(), warning)

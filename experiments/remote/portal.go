@@ -45,7 +45,7 @@ const (
 const (
 	machineFile    = "machine"    // holds the portal's SSH destination
 	flagsFile      = "portal.env" // the flags of portal serve
-	deployedSuffix = ".deployed"  // marks the flags that this directory deployed last
+	deployedSuffix = ".deployed"  // suffix of the local copy of the most recently deployed flags file
 )
 
 // portalMachines returns the machines of the portals that are deployed or named in the options, and not revoked.
@@ -57,7 +57,7 @@ func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 		return nil, exit.Errorf(exit.Usage, "%d hosts for %d portals; a marketplace gets more with edgebft cluster identity add", len(o.Portals), len(c.Portals))
 	}
 	for i, g := range portalIdentities(c) {
-		at := deployedAt(c, g.Name)
+		at := deployedDestination(c, g.Name)
 		if i < len(o.Portals) && o.Portals[i] != "" {
 			if at, err = o.destination(o.Portals[i]), c.CheckIdentity(g.First); err != nil {
 				return nil, err
@@ -83,8 +83,8 @@ func (o *Options) portalAt(c *node.Cluster, x *node.ClientIdentity, destination 
 	return m
 }
 
-// deployedAt returns the SSH destination of a portal or HTTP gateway, or "" if it is not deployed.
-func deployedAt(c *node.Cluster, identity string) string {
+// deployedDestination returns the SSH destination of a portal or HTTP gateway, or "" if it is not deployed.
+func deployedDestination(c *node.Cluster, identity string) string {
 	text, _ := os.ReadFile(filepath.Join(c.Path(identity), machineFile))
 	return strings.TrimSpace(string(text))
 }
@@ -133,7 +133,8 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 		return machineReports(all), fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
-		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
+		// Clear Due and Active, because they describe the machine's replica and not the service that is being deployed.
+		if m.Found.Due, m.Found.Active = false, false; !o.Look {
 			if err := m.installPortal(ctx, c, &o); err != nil {
 				return list, resumableError(ctx, m.wrapError(err))
 			}
@@ -149,11 +150,11 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	if m.Found.portalIdentity != "" && m.Found.portalIdentity != m.portalIdentity {
 		list = append(list, "the machine has another portal; use another machine, or edgebft cluster uninstall")
 	}
-	if old := deployedAt(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) &&
+	if old := deployedDestination(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) &&
 		m.Found.portalIdentity != m.portalIdentity {
 		list = append(list, fmt.Sprintf("the portal is installed on %s and must not run twice; uninstall it there, or delete %s if that machine is lost", old, filepath.Join(c.Path(m.Portal), machineFile)))
 	}
-	if m.Found.portalIdentity == m.portalIdentity && !hasInstalledFlags(c.Path(m.Portal), flagsFile,
+	if m.Found.portalIdentity == m.portalIdentity && !installedFlagsMatch(c.Path(m.Portal), flagsFile,
 		m.Found.portalFlagsHash) {
 		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s", portalFlagsFile, filepath.Join(c.Path(m.Portal), flagsFile)))
 	}
@@ -167,10 +168,11 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	return list
 }
 
-// hasInstalledFlags reports whether the machine has no flags yet, or flags that match the local file or its last
-// deployed copy. If not, the directory is stale, and deploying from it would revert the flags, which could turn TLS
-// off. The parameter installed is the SHA-256 of the flags on the machine.
-func hasInstalledFlags(dir, file, installed string) bool {
+// installedFlagsMatch reports whether the service's flags file on the machine is absent, equals the local file, or
+// equals the copy that was last deployed from here. Otherwise the local directory is stale. Deploying from a stale
+// directory would revert the flags, which could turn TLS off. The parameter installed is the SHA-256 of the file on the
+// machine.
+func installedFlagsMatch(dir, file, installed string) bool {
 	return installed == "" || slices.ContainsFunc([]string{file, file + deployedSuffix}, func(name string) bool {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		return err == nil && fmt.Sprintf("%x", sha256.Sum256(text)) == installed
@@ -209,11 +211,11 @@ func portalPrograms(programs []string) (list []string) {
 
 func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options) error {
 	own := c.Path(m.Portal)
-	if m.Found.portalIdentity == "" && deployedAt(c, m.Portal) != "" {
+	if m.Found.portalIdentity == "" && deployedDestination(c, m.Portal) != "" {
 		o.Say("warning: %s: the machine has lost the portal; its broker key and device descriptions are restored "+
 			"only if cluster backup has fetched them", m.label())
 	}
-	if err := m.rememberPortal(own); err != nil {
+	if err := m.recordPortalMachine(own); err != nil {
 		return err
 	}
 	flags, err := os.ReadFile(filepath.Join(own, flagsFile))
@@ -251,9 +253,9 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	return err
 }
 
-// rememberPortal records the portal's machine, and creates the portal's flags file if it is missing. The default flags
-// expose nothing to the network.
-func (m *machine) rememberPortal(dir string) error {
+// recordPortalMachine records the portal's machine, and creates the portal's flags file if it is missing. The default
+// flags expose nothing to the network.
+func (m *machine) recordPortalMachine(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, flagsFile)); errors.Is(err, fs.ErrNotExist) {
 		flags := "--listen 127.0.0.1:8080 --mqtt 127.0.0.1:1883"
 		if cluster.IsScenarioPortal(dir) { // its addresses are in the cluster's files
@@ -268,7 +270,7 @@ func (m *machine) rememberPortal(dir string) error {
 
 // initialPortalFiles returns the local state files that a portal needs for its first start on the machine.
 func (m *machine) initialPortalFiles(ctx context.Context, dir string) (files []file, err error) {
-	if installed, err := m.run(ctx, sumsScript, nil, portalNodeDir+"/installed"); err != nil || strings.TrimSpace(installed) != "" {
+	if installed, err := m.run(ctx, checksumsScript, nil, portalNodeDir+"/installed"); err != nil || strings.TrimSpace(installed) != "" {
 		return nil, err
 	}
 	if nettcp.Lived(dir) {
@@ -283,7 +285,8 @@ func (m *machine) initialPortalFiles(ctx context.Context, dir string) (files []f
 
 // FetchPortalFiles copies the device descriptions and broker keys of deployed portals into the cluster directory.
 func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err error) {
-	if cluster.HasScenarioPortals(c) { // a backup omits their files
+	// There is nothing to fetch for a test cluster's portals, because backups omit their files.
+	if cluster.HasScenarioPortals(c) {
 		return nil
 	}
 	all, err := portalMachines(c, &o)

@@ -90,7 +90,7 @@ func TestPortalMovesWithItsFiles(t *testing.T) {
 // A standby with --no-clock would leave ledger time stopped after the first portal fails.
 func TestStandbyPortalMayTakeOverTheClock(t *testing.T) {
 	dir := newMarketplace(t).Path(deploy.PortalName(0))
-	require.NoError(t, (&machine{Machine: Machine{Portal: deploy.PortalName(1)}}).rememberPortal(dir))
+	require.NoError(t, (&machine{Machine: Machine{Portal: deploy.PortalName(1)}}).recordPortalMachine(dir))
 	flags := string(mustReadFile(t, filepath.Join(dir, flagsFile)))
 	require.Contains(t, flags, "--listen 127.0.0.1:8080")
 	require.NotContains(t, flags, "--no-clock")

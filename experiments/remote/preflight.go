@@ -66,10 +66,12 @@ type Found struct {
 	missingTools []string          // standard tools that the machine lacks
 	dialTool     string            // the command with which the machine tests outgoing connections
 
-	listeningPorts []int  // listening ports
-	rootAccess     string // "yes" if the user is root, else the command to become root, or "false"; empty for experiments
-	bootIdentity   string // boot id and network namespace, which identify the machine
-	publicKeys     string // the replica's current and next public keys; empty if the installed binary cannot print them
+	listeningPorts []int // listening ports
+	// rootAccess is "yes" if the SSH user is root. Otherwise it is the command that gains root access, or "false" if
+	// there is none. It is empty if the machine was inspected for experiments.
+	rootAccess   string
+	bootIdentity string // boot id and network namespace, which identify the machine
+	publicKeys   string // the replica's current and next public keys; empty if the installed binary cannot print them
 	// hasOrphanedFiles is true if systemd's directory with the replica's files exists, but the link to it does not.
 	hasOrphanedFiles  bool
 	portalIdentity    string // cluster id and first client id of the installed portal
@@ -102,11 +104,11 @@ func (m *machine) inspect(ctx context.Context, script string, args ...string) (*
 	if err != nil {
 		return nil, err
 	}
-	return parseFound(out, begun, time.Now())
+	return parseInspection(out, begun, time.Now())
 }
 
-// parseFound parses the output of an inspection that ran between begun and ended.
-func parseFound(out string, begun, ended time.Time) (*Found, error) {
+// parseInspection parses the output of an inspection that ran between begun and ended.
+func parseInspection(out string, begun, ended time.Time) (*Found, error) {
 	f := new(Found)
 	lines := bufio.NewScanner(strings.NewReader(out))
 	for lines.Scan() {
@@ -287,7 +289,8 @@ func (f *Found) rootProblem() (list []string) {
 	return list
 }
 
-// cleanupAdvice names both directories, because systemd makes the first one a link to the second.
+// cleanupAdvice tells the operator how to remove an existing installation. It names two directories, because systemd
+// makes the first a link to the second.
 const cleanupAdvice = "if its data and private key are no longer needed, run edgebft cluster uninstall for this host, which deletes /var/lib/edgebft and /var/lib/private/edgebft"
 
 // keyProblem returns a problem if the key on the machine differs from the key recorded in the cluster directory. The
@@ -305,7 +308,8 @@ func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 // staleDirectoryProblem returns a problem if the machine has a later epoch, address list or CA than the cluster
 // directory. It compares only files, so it works even while all replicas are down.
 func (f *Found) staleDirectoryProblem(c *node.Cluster) []string {
-	if own, _ := os.ReadFile(c.Path(node.EpochsFile)); f.epochsFileBytes > int64(len(own)) { // a longer chain extends a shorter one
+	// The epochs file is append-only, so a larger file contains a later epoch.
+	if own, _ := os.ReadFile(c.Path(node.EpochsFile)); f.epochsFileBytes > int64(len(own)) {
 		return []string{fmt.Sprintf("the replica is at a later epoch than this directory; start the replicas and rerun this command, or copy %s/data/epochs from the machine into %s", nodeDir, c.Dir)}
 	}
 	if f.addressesRevision > c.AddressesRevision() {
@@ -321,7 +325,8 @@ func (f *Found) staleDirectoryProblem(c *node.Cluster) []string {
 	if err != nil || len(installed) == 0 {
 		return nil
 	}
-	// The list of CAs is ordered by age: new CAs are appended, and retired CAs are removed from the front.
+	// CAs are appended when they are created and removed from the front when they are retired, so the last CA is the
+	// newest.
 	newest := installed[len(installed)-1]
 	added := !slices.ContainsFunc(own, newest.Equal) && !newest.NotAfter.Before(own[len(own)-1].NotAfter)
 	if retired := slices.IndexFunc(own, installed[0].Equal) > 0; added || retired {

@@ -46,7 +46,7 @@ func TestStaleDirectoryIsDetectedFromInstalledFiles(t *testing.T) {
 
 func TestFoundWarnsOfRaspberryPiDefaults(t *testing.T) {
 	warnings := func(lines, mac string) []string {
-		f, err := parseFound("os Linux\nroot yes\n"+lines, time.Time{}, time.Time{})
+		f, err := parseInspection("os Linux\nroot yes\n"+lines, time.Time{}, time.Time{})
 		require.NoError(t, err)
 		return f.warnings(mac)
 	}

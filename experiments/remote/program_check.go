@@ -37,7 +37,7 @@ func (m *machine) programProblems(ctx context.Context, c *node.Cluster, o *Optio
 			m.label(), program, node.DaemonName)
 		return nil
 	}
-	if err := tryLoading(ctx, c, program); err != nil {
+	if err := checkDaemonAcceptsFiles(ctx, c, program); err != nil {
 		return []string{err.Error()}
 	}
 	return nil
@@ -58,10 +58,10 @@ func isOtherProgram(ctx context.Context, program string) bool {
 	return cmd.ProcessState.ExitCode() == exit.Usage || err == nil && !bytes.Contains(out, []byte("edgebft"))
 }
 
-// tryLoading tests whether a daemon binary accepts the cluster's files, by running the binary without a private key.
-// The daemon reads the files, and exits before it opens any socket or data. Its exit code is NoRestart only if it
-// rejects the files.
-func tryLoading(ctx context.Context, c *node.Cluster, program string) error {
+// checkDaemonAcceptsFiles tests whether a daemon binary accepts the cluster's files, by running the binary without a
+// private key. The daemon reads the files, and exits before it opens any socket or data. Its exit code is NoRestart
+// only if it rejects the files.
+func checkDaemonAcceptsFiles(ctx context.Context, c *node.Cluster, program string) error {
 	clusterFile, err := filepath.Abs(c.Path(node.ClusterFile))
 	if err != nil {
 		return err

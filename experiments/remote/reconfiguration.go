@@ -62,7 +62,7 @@ func ShareMembership(ctx context.Context, c *node.Cluster, o Options) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	o.serializeSay()
+	o.serializeProgressOutput()
 	return forEachMachine(all, func(m *machine) (err error) {
 		if m.Found, err = m.inspectServices(ctx); err != nil {
 			return err

@@ -96,7 +96,9 @@ func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	if err != nil {
 		return append(list, err.Error())
 	}
-	if !k.lacksSpareReplica() { // skip hashing the binary, which is slow and matters only without a spare replica
+	// Skip the slow hashing of the binary. A changed binary matters here only if the quorum cannot spare a replica for a
+	// restart.
+	if !k.lacksSpareReplica() {
 		files = slices.DeleteFunc(files, func(f file) bool { return f.path == programFile })
 	}
 	files, remoteSums, err := m.findChangedFiles(ctx, files)
@@ -105,9 +107,9 @@ func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	}
 	if err := m.checkCredentials(c, files, remoteSums, k.o); err != nil {
 		list = append(list, err.Error())
-	} else if remoteSums[privateKeyFile] == "" && !f.Data && !m.isJoining && !isMarkedFresh(c, m.Replica) {
+	} else if remoteSums[privateKeyFile] == "" && !f.Data && !m.isJoining && !hasFirstStartMarker(c, m.Replica) {
 		k.o.Say("warning: %s: the machine is blank. The replica gets its key from %s, and counts as a fault until it has "+
-			"recovered from its peers. To revoke that key instead, run: %s", m.label(), c.Dir, m.replaceCommand(c, k.o))
+			"recovered from its peers. To revoke that key instead, run: %s", m.label(), c.Dir, m.memberReplaceCommand(c, k.o))
 	}
 	if f.Active && !f.Due && !slices.ContainsFunc(files, func(f file) bool { return needsRestart(f.path) }) {
 		return list
@@ -136,15 +138,15 @@ func (m *machine) checkCredentials(c *node.Cluster, files []file, remoteSums map
 	case remoteSums[privateKeyFile] != "" && secret >= 0:
 		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore "+
 			"the correct file", privateKeyFile, files[secret].sourcePath)
-	case remoteSums[privateKeyFile] == "" && secret < 0 && isMarkedFresh(c, m.Replica):
+	case remoteSums[privateKeyFile] == "" && secret < 0 && hasFirstStartMarker(c, m.Replica):
 		return fmt.Errorf("the private key of replica %d is missing; copy it with mode 600 to %s, or to %s on the machine",
 			m.Replica, c.Path(deploy.ReplicaName(m.Replica)+"/"+node.SeedFile), privateKeyFile)
 	case remoteSums[privateKeyFile] == "" && secret < 0 && m.Found.Data:
 		return fmt.Errorf("the private key of replica %d is missing and has no local copy; restore it to %s on the "+
-			"machine, or uninstall this host and run: %s", m.Replica, privateKeyFile, m.replaceCommand(c, o))
+			"machine, or uninstall this host and run: %s", m.Replica, privateKeyFile, m.memberReplaceCommand(c, o))
 	case remoteSums[privateKeyFile] == "" && secret < 0:
 		return fmt.Errorf("the machine is blank: the private key of replica %d is missing and has no local copy. "+
-			"If the machine has a new disk, run: %s", m.Replica, m.replaceCommand(c, o))
+			"If the machine has a new disk, run: %s", m.Replica, m.memberReplaceCommand(c, o))
 	}
 	if i := slices.IndexFunc(files, func(f file) bool { return f.path == nodeDir+"/"+node.TLSFile }); i >= 0 {
 		return checkExpiry(c, files[i].sourcePath)
@@ -190,7 +192,9 @@ func (k *replicaCheck) genesisProblems(ctx context.Context, m *machine) []string
 
 // settingProblems reports edits after which a restarted replica could not work with the running ones.
 func (k *replicaCheck) settingProblems(ctx context.Context, m *machine) (list []string) {
-	if !m.ready || m.Found.Due { // do not compare with installed files that may themselves be wrong
+	// Skip the comparison unless the replica is serving with its installed files. Otherwise those files may themselves be
+	// wrong.
+	if !m.ready || m.Found.Due {
 		return nil
 	}
 	c, s := k.c, k.c.Resolved()

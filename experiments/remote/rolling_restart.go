@@ -23,8 +23,8 @@ var (
 	waitScript string
 )
 
-// settleTimeout is how long a replica that has just started, or is changing views, may take to report its health.
-const settleTimeout = 20 * time.Second
+// healthReportTimeout is how long a replica that has just started, or is changing views, may take to report its health.
+const healthReportTimeout = 20 * time.Second
 
 var errNoSpareReplica = errors.New("cannot restart the replica without losing the quorum; " +
 	"replace the lost replicas first (edgebft cluster member replace)")
@@ -62,8 +62,8 @@ func (r *rollout) membersWhere(meets func(m *machine) bool) []*machine {
 	return slices.DeleteFunc(slices.Clone(r.machines), func(m *machine) bool { return m.isJoining || !meets(m) })
 }
 
-// excludedCount returns the number of members whose health is unknown, because the deployment skips them.
-func (r *rollout) excludedCount() int {
+// excludedMemberCount returns the number of members whose health is unknown, because the deployment skips them.
+func (r *rollout) excludedMemberCount() int {
 	n, _ := r.c.Size()
 	return n - len(r.membersWhere(func(*machine) bool { return true }))
 }
@@ -72,19 +72,19 @@ func (r *rollout) excludedCount() int {
 // deployment skips.
 func (r *rollout) lacksSpareReplica() bool {
 	n, _ := r.c.Size()
-	return r.excludedCount() > 0 && n-r.excludedCount() <= r.quorum()
+	return r.excludedMemberCount() > 0 && n-r.excludedMemberCount() <= r.quorum()
 }
 
 // mayBeServing reports whether a quorum of replicas is ready, after waiting briefly if necessary. Members that the
 // deployment skips are assumed to be ready.
 func (r *rollout) mayBeServing(ctx context.Context) bool {
-	need := max(r.quorum()-r.excludedCount(), 1)
+	need := max(r.quorum()-r.excludedMemberCount(), 1)
 	ready := func(m *machine) bool { return m.ready }
 	running := r.membersWhere(func(m *machine) bool { return m.ready || m.Found.Active })
 	if len(r.membersWhere(ready)) < need && len(running) >= need {
 		r.o.Say("waiting for a quorum before any restart")
 		_ = forEachMachine(running, func(m *machine) error { // never fails
-			m.ready = m.ready || m.pollHealth(ctx, node.CanServe, settleTimeout) == nil
+			m.ready = m.ready || m.pollHealth(ctx, node.CanServe, healthReportTimeout) == nil
 			return nil
 		})
 	}
@@ -103,7 +103,7 @@ func (r *rollout) startTogether(ctx context.Context) error {
 	}
 	healthCheck := node.CaughtUp
 	if !slices.ContainsFunc(r.machines, func(m *machine) bool { return m.Found.Data }) {
-		healthCheck = node.CanServe // no replica can be behind
+		healthCheck = node.CanServe // no replica has data yet, so none needs to catch up
 	}
 	return forEachMachine(r.machines, func(m *machine) error { return m.awaitHealth(ctx, healthCheck, r.o) })
 }
@@ -114,7 +114,7 @@ func (r *rollout) update(ctx context.Context, m *machine) error {
 		return err
 	}
 	if m.Found.Active && m.Found.Due && (m.ready || m.Found.alive) {
-		if err := r.awaitOthers(ctx, m); err != nil {
+		if err := r.awaitQuorumWithout(ctx, m); err != nil {
 			return err
 		}
 	}
@@ -124,8 +124,8 @@ func (r *rollout) update(ctx context.Context, m *machine) error {
 	return m.awaitHealth(ctx, node.CaughtUp, r.o)
 }
 
-// awaitOthers waits until the cluster can serve without a replica.
-func (r *rollout) awaitOthers(ctx context.Context, m *machine) error {
+// awaitQuorumWithout waits until the cluster can serve without a replica.
+func (r *rollout) awaitQuorumWithout(ctx context.Context, m *machine) error {
 	if m.ready && r.lacksSpareReplica() {
 		return errNoSpareReplica
 	}

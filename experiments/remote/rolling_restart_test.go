@@ -40,23 +40,23 @@ func TestRestartNeedsASpareReplicaWhileAQuorumServes(t *testing.T) {
 	require.False(t, r.mayBeServing(ctx))
 	without := &rollout{r.c, r.machines[:3], r.o}
 	require.True(t, without.mayBeServing(ctx), "the excluded member may complete the quorum")
-	require.ErrorIs(t, without.awaitOthers(ctx, r.machines[0]), errNoSpareReplica)
+	require.ErrorIs(t, without.awaitQuorumWithout(ctx, r.machines[0]), errNoSpareReplica)
 
 	r.machines[2].Found.Active = true
 	require.True(t, r.mayBeServing(ctx), "the third replica becomes ready")
-	require.NoError(t, r.awaitOthers(ctx, r.machines[0]))
+	require.NoError(t, r.awaitQuorumWithout(ctx, r.machines[0]))
 	r.machines[3].destination = "failing"
-	require.ErrorContains(t, r.awaitOthers(ctx, r.machines[0]), "replica 3 has not caught up")
-	require.NoError(t, r.awaitOthers(ctx, r.machines[3]))
+	require.ErrorContains(t, r.awaitQuorumWithout(ctx, r.machines[0]), "replica 3 has not caught up")
+	require.NoError(t, r.awaitQuorumWithout(ctx, r.machines[3]))
 }
 
 func TestBlankMemberNeverStartsAsFresh(t *testing.T) {
 	r := mockRollout(t)
-	require.NoError(t, dropStaleMarkers(r.c, r.machines))
-	require.True(t, isMarkedFresh(r.c, 2))
+	require.NoError(t, dropStaleFirstStartMarkers(r.c, r.machines))
+	require.True(t, hasFirstStartMarker(r.c, 2))
 	r.machines[0].hasRun = true
-	require.NoError(t, dropStaleMarkers(r.c, r.machines))
-	require.False(t, isMarkedFresh(r.c, 2))
+	require.NoError(t, dropStaleFirstStartMarkers(r.c, r.machines))
+	require.False(t, hasFirstStartMarker(r.c, 2))
 
 	require.NoError(t, os.Remove(r.c.Path("replica-2/"+node.SeedFile)))
 	files, err := r.machines[2].replicaFiles(r.c)

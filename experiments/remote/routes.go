@@ -27,7 +27,7 @@ const routeTimeout = 4 * time.Second
 // route is a TCP connection that a command needs. A refused connection counts as reachable, because the service may not
 // be listening yet.
 type route struct {
-	from, to *machine // the source is nil for the local machine
+	from, to *machine // from is nil if the connection starts at the local machine
 	address  string
 }
 

@@ -27,8 +27,8 @@ const (
 // Bits of the Raspberry Pi firmware's get_throttled: undervoltage, capped frequency, throttling and the soft
 // temperature limit.
 const (
-	throttledNow    = 0xf
-	throttledSticky = 0xf << 16
+	throttledNowMask    = 0xf
+	throttledStickyMask = 0xf << 16
 )
 
 // sensorReadings accumulates the samples of one machine during one run.
@@ -48,13 +48,13 @@ func (s *sensorReadings) sample(ctx context.Context, m *machine) {
 func (s *sensorReadings) read(ctx context.Context, m *machine) error {
 	out, err := m.run(ctx, sensorsScript, nil)
 	if err == nil {
-		s.add(out)
+		s.addSample(out)
 	}
 	return err
 }
 
-// add merges one output of sensorsScript.
-func (s *sensorReadings) add(out string) {
+// addSample merges one output of sensorsScript.
+func (s *sensorReadings) addSample(out string) {
 	values := make(map[string]int64)
 	for line := range strings.Lines(out) {
 		key, text, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -77,7 +77,7 @@ func (s *sensorReadings) add(out string) {
 		var throttled bool
 		switch key {
 		case "firmware":
-			throttled = n&throttledNow != 0 || known && (n&^before)&throttledSticky != 0
+			throttled = n&throttledNowMask != 0 || known && (n&^before)&throttledStickyMask != 0
 		case "events", "undervoltage":
 			throttled = known && n > before
 		case "cooling", "alarm":

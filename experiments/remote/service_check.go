@@ -57,7 +57,7 @@ func CheckServices(ctx context.Context, c *node.Cluster, o Options) ([]Machine, 
 	return all, errors.Join(replicaErr, portalErr, gatewayErr, relayErr)
 }
 
-// service describes a unit whose flags the operator edits.
+// service describes a systemd service whose command-line flags are in a file that the operator edits.
 type service struct {
 	command, flagsFile string
 	stateDir, workDir  string
@@ -129,19 +129,19 @@ func (s *service) fileRemedy(dir, name string) string {
 }
 
 var (
-	flagsAssignment = regexp.MustCompile(`(?m)^[ \t]*FLAGS[ \t]*=[ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)')?(.*)`)
-	flagsWord       = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
-	quotedText      = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
+	flagsAssignmentPattern = regexp.MustCompile(`(?m)^[ \t]*FLAGS[ \t]*=[ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)')?(.*)`)
+	flagsWordPattern       = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
+	quotedTextPattern      = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
 )
 
 // splitFlags returns the arguments to which systemd expands $FLAGS of an environment file.
 func splitFlags(env string) (args []string) {
 	value := ""
-	for _, match := range flagsAssignment.FindAllStringSubmatch(strings.ReplaceAll(env, "\\\n", ""), -1) {
+	for _, match := range flagsAssignmentPattern.FindAllStringSubmatch(strings.ReplaceAll(env, "\\\n", ""), -1) {
 		value = strings.ReplaceAll(strings.Join(match[1:], ""), `\"`, `"`)
 	}
-	for _, word := range flagsWord.FindAllString(value, -1) {
-		args = append(args, quotedText.ReplaceAllString(word, "$1$2"))
+	for _, word := range flagsWordPattern.FindAllString(value, -1) {
+		args = append(args, quotedTextPattern.ReplaceAllString(word, "$1$2"))
 	}
 	return args
 }

@@ -26,8 +26,9 @@ var runScript string
 
 const (
 	heartbeatInterval = 3 * time.Second
-	// A machine cleans up after heartbeatSeconds without a heartbeat. Heartbeats can queue behind the daemon's upload.
-	heartbeatSeconds = 90
+	// A machine cleans up after heartbeatTimeoutSeconds without a heartbeat. Heartbeats can queue behind the daemon's
+	// upload.
+	heartbeatTimeoutSeconds = 90
 	// closeTimeout is how long a machine may take to stop its replica and to remove the files.
 	closeTimeout = 30 * time.Second
 )
@@ -49,12 +50,13 @@ type session struct {
 // is called before runCommand returns the error.
 func (s *sshClient) newSession(parent string, onLost func(error)) (*session, error) {
 	h := &session{
-		cmd:     s.scriptCommand(context.Background(), runScript, strconv.Itoa(heartbeatSeconds), parent),
+		cmd:     s.scriptCommand(context.Background(), runScript, strconv.Itoa(heartbeatTimeoutSeconds), parent),
 		replies: make(chan string, 1), done: make(chan struct{}),
 	}
 	var stderr bytes.Buffer
 	out, stdout := io.Pipe()
-	h.cmd.Stdout, h.cmd.Stderr, h.cmd.WaitDelay = stdout, &stderr, time.Second // the shared connection holds the pipes too
+	// WaitDelay is needed because the shared SSH connection can keep the pipes open after the command has exited.
+	h.cmd.Stdout, h.cmd.Stderr, h.cmd.WaitDelay = stdout, &stderr, time.Second
 	var err error
 	if h.stdin, err = h.cmd.StdinPipe(); err != nil {
 		return nil, err

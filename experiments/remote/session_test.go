@@ -17,7 +17,8 @@ import (
 func TestSessionCleansUpWithoutHeartbeats(t *testing.T) {
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", runScript, "sh", "1", dir)
-	_, err := cmd.StdinPipe() // it stays open, as after the controller has lost its link
+	// Keep stdin open but silent, as if the controlling machine had lost its link.
+	_, err := cmd.StdinPipe()
 	require.NoError(t, err)
 	out, err := cmd.Output()
 	require.Error(t, err)

@@ -40,8 +40,9 @@ type sshClient struct {
 // sshErrorExitCode is the exit code of ssh for its own errors.
 const sshErrorExitCode = 255
 
-// batchOptions override the settings that are meant for interactive logins. Older clients lack some of them.
-var batchOptions = []string{
+// nonInteractiveSSHOptions override the settings that are meant for interactive logins. Older clients lack some of
+// them.
+var nonInteractiveSSHOptions = []string{
 	"IgnoreUnknown=*", "BatchMode=yes", "RemoteCommand=none", "ClearAllForwardings=yes", "ForwardX11=no",
 	"PermitLocalCommand=no", "SessionType=default", "StdinNull=no", "ForkAfterAuthentication=no", "LogLevel=INFO",
 	"VisualHostKey=no", "ControlMaster=auto", "ControlPersist=60",
@@ -66,7 +67,7 @@ func (s *sshClient) scriptCommand(ctx context.Context, script string, args ...st
 		"-o", "ControlPath=" + cmp.Or(s.controlSocket, "none"),
 		"-o", fmt.Sprint("ConnectTimeout=", int(s.connectTimeout().Seconds())),
 	}
-	for _, option := range batchOptions {
+	for _, option := range nonInteractiveSSHOptions {
 		options = append(options, "-o", option)
 	}
 	if s.keepaliveCount > 0 {

@@ -110,7 +110,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 		return nil, resumableError(ctx, err)
 	}
 	for _, m := range all {
-		if x := m.Found.gatewayOf(c); x != nil && hostOf(deployedAt(c, x.Name)) == hostOf(m.Destination) {
+		if x := m.Found.gatewayOf(c); x != nil && hostOf(deployedDestination(c, x.Name)) == hostOf(m.Destination) {
 			if err := os.Remove(filepath.Join(c.Path(x.Name), machineFile)); err != nil {
 				return nil, err
 			}
@@ -142,7 +142,7 @@ func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Fo
 			}
 		}
 		for _, x := range append(c.Identities(), portalIdentities(c)...) {
-			if at := deployedAt(c, x.Name); at != "" {
+			if at := deployedDestination(c, x.Name); at != "" {
 				hosts = append(hosts, at)
 			}
 		}
@@ -200,7 +200,7 @@ func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
 
 func (m *machine) uninstall(ctx context.Context, c *node.Cluster, units []string) error {
 	x := m.Found.portalOf(c)
-	current := x != nil && hostOf(cmp.Or(deployedAt(c, x.Name), m.Destination)) == hostOf(m.Destination)
+	current := x != nil && hostOf(cmp.Or(deployedDestination(c, x.Name), m.Destination)) == hostOf(m.Destination)
 	if current {
 		if err := m.fetchPortal(ctx, c.Path(x.Name)); err != nil {
 			return fmt.Errorf("cannot save the files of %s: %w", x.Name, err)

@@ -59,16 +59,19 @@ func (x *run) findBottleneck(from, to counters) (resource string, busy int64) {
 			}
 		}
 	}
-	// Work is counted when it begins, so the last sync or step may end after the window.
+	// Cap the busy time at the window length. Work is counted in full when it begins, so the last disk sync or CPU step
+	// may extend beyond the window.
 	return resource, min(busy, int64(x.s.Window.Measure))
 }
 
-// warnOfClientHosts adds a warning if clients wait for a resource that they share with the other clients of their host.
-func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
+// warnOfClientHostBottleneck adds a warning if clients wait for a resource that they share with the other clients of
+// their host.
+func (x *run) warnOfClientHostBottleneck(r *result.Result, from, to counters) {
 	if x.s.Placement == "shared" {
 		return
 	}
-	// Faults and congestion elsewhere also fill the clients' TCP windows. More connections would not help in those cases.
+	// Detect faults and congestion outside the client hosts. Both also fill the clients' TCP windows, but more client
+	// connections would not help against them.
 	congested := len(x.s.Faults) > 0 || r.Validity.BottleneckPermille >= 900 && r.Validity.Bottleneck != "disk" ||
 		slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.Utilization.Float() >= 0.9 })
 	var resource string

@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// The delays and costs in roundTopology and roundCosts, chosen as round numbers. All other operations are free.
+// The delays and costs in roundNumberTopology and roundNumberCosts, chosen as round numbers. All other operations are
+// free.
 const (
 	millisecond result.Millis = 1_000_000
 
@@ -27,17 +28,17 @@ const (
 )
 
 const (
-	roundTopology = freeLinks + "places: [{name: a, link: l}], within: {rtt: {median: 20ms}}"
-	freeLinks     = "links: {l: {up: unlimited, down: unlimited}}, "
+	roundNumberTopology = unlimitedLinksYAML + "places: [{name: a, link: l}], within: {rtt: {median: 20ms}}"
+	unlimitedLinksYAML  = "links: {l: {up: unlimited, down: unlimited}}, "
 )
 
 // costs are the non-zero entries of a cost profile.
-type costs struct{ sync, record, sign, verify, apply result.Millis }
+type costs struct{ sync, logRecord, sign, verify, apply result.Millis }
 
 var (
-	roundCosts = costs{sync: syncTime, sign: signTime, verify: verifyTime, apply: applyTime}
-	slowApply  = costs{apply: 10 * millisecond}
-	zeroCosts  = costs{}
+	roundNumberCosts = costs{sync: syncTime, sign: signTime, verify: verifyTime, apply: applyTime}
+	slowApply        = costs{apply: 10 * millisecond}
+	zeroCosts        = costs{}
 )
 
 const profileText = `origin: assumed, host: {cpu: model, cores: 8, arch: arm64}, step: {base: 0, timer: 0},
@@ -53,7 +54,7 @@ func writeModelFiles(t *testing.T, topology string, c costs) string {
 		return path
 	}
 	return "topology: " + write("replicas: [a], clients: [a], "+topology) +
-		", costs: " + write(fmt.Sprintf(profileText, 1000*c.sync, 1000*c.record, 1000*c.sign, 1000*c.verify, 1000*c.apply)) // picoseconds
+		", costs: " + write(fmt.Sprintf(profileText, 1000*c.sync, 1000*c.logRecord, 1000*c.sign, 1000*c.verify, 1000*c.apply)) // picoseconds
 }
 
 func TestBreakdownMatchesCalculation(t *testing.T) {
@@ -63,31 +64,31 @@ func TestBreakdownMatchesCalculation(t *testing.T) {
 		costs    costs
 		want     result.LatencyBreakdown
 	}{
-		// REQUEST and RESP. All replicas execute and log in parallel.
-		"quorum": {"protocol: quorum" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+		// The messages are REQUEST and RESP. All replicas execute and log in parallel.
+		"quorum": {"protocol: quorum" + singleIdleClient, roundNumberCosts, result.LatencyBreakdown{
 			Network: 2 * oneWayDelay, CPU: applyTime, Disk: syncTime,
 		}},
-		// REQUEST, three CHAIN and RESP. The four replicas execute and log in sequence.
-		"chain": {"protocol: chain" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+		// The messages are REQUEST, three CHAIN messages and RESP. The four replicas execute and log in sequence.
+		"chain": {"protocol: chain" + singleIdleClient, roundNumberCosts, result.LatencyBreakdown{
 			Network: 5 * oneWayDelay, CPU: 4 * applyTime, Disk: 4 * syncTime,
 		}},
 		// REQUEST, PROPAGATE, PRE-PREPARE, PREPARE, COMMIT and REPLY. The client signs; the replicas verify and execute in
 		// parallel. Each of the three phases is logged. PROPAGATE waits for propagate_delay. Replica 1 leads the backup
 		// instance; its messages are delayed by more than a sync, so that the two instances do not race for the disks.
-		"rbft": {"protocol: rbft, options: {propagate_delay: 1ms}, faults: [{kind: slow-link, at: 0s, from: [1], delay: 5ms}]" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+		"rbft": {"protocol: rbft, options: {propagate_delay: 1ms}, faults: [{kind: slow-link, at: 0s, from: [1], delay: 5ms}]" + singleIdleClient, roundNumberCosts, result.LatencyBreakdown{
 			Network: 6 * oneWayDelay, Batching: millisecond, CPU: signTime + verifyTime + applyTime, Disk: 3 * syncTime,
 		}},
-		// REPLICATE, PREPARE, COMMIT and REPLY; the last three each wait for the log.
-		"xpaxos": {"protocol: xpaxos" + singleIdleClient, roundCosts, result.LatencyBreakdown{
+		// The messages are REPLICATE, PREPARE, COMMIT and REPLY. Each of the last three waits for a log sync.
+		"xpaxos": {"protocol: xpaxos" + singleIdleClient, roundNumberCosts, result.LatencyBreakdown{
 			Network: 4 * oneWayDelay, Disk: 3 * syncTime,
 			CPU: signTime + // client
-				verifyTime + signTime + // primary: the request, PREPARE
-				2*verifyTime + applyTime + signTime + // follower: the request and PREPARE, COMMIT
-				verifyTime + applyTime + // primary: COMMIT
-				verifyTime, // client: the COMMIT in the reply
+				verifyTime + signTime + // the primary verifies the request and signs PREPARE
+				2*verifyTime + applyTime + signTime + // the follower verifies both, executes, and signs COMMIT
+				verifyTime + applyTime + // the primary verifies COMMIT and executes
+				verifyTime, // the client verifies the COMMIT in the reply
 		}},
 		// The primary orders one request per round trip to the follower, so each of five clients is answered every five
-		// round trips. A request travels for two of them, and waits at the primary for the other three.
+		// round trips. A request spends two round-trip times in the network, and waits at the primary for the other three.
 		"full window": {
 			"protocol: xpaxos, clients: 5, options: {batch_max: 1, pipeline: 1}", zeroCosts,
 			result.LatencyBreakdown{
@@ -99,7 +100,8 @@ func TestBreakdownMatchesCalculation(t *testing.T) {
 		"backup": {"compose: [{backup: {over: pbft, k: 2048}}], clients: 5, options: {pbft_batch_max: 1, pbft_pipeline: 1}", zeroCosts, result.LatencyBreakdown{
 			Network: 5 * oneWayDelay, Batching: (5*3 - 5) * oneWayDelay,
 		}},
-		// The gateway has one request of one transaction in flight, so the calculation is as for the full window.
+		// The gateway has only one request in flight, with one transaction. The expected values are thus the same as in the
+		// case "full window".
 		"busy gateway": {"protocol: quorum, clients: 5, gateways: {count: 1, batch: 1}", zeroCosts, result.LatencyBreakdown{
 			Network: 4 * oneWayDelay, Batching: 6 * oneWayDelay,
 		}},
@@ -116,7 +118,7 @@ func TestBreakdownMatchesCalculation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The run outlasts the timeout, so the simulator prunes old steps.
-			text := "{explain: latency, window: {warmup: 1s, measure: 2s, cooldown: 200ms}, " + c.scenario + ", " + writeModelFiles(t, roundTopology, c.costs) + "}"
+			text := "{explain: latency, window: {warmup: 1s, measure: 2s, cooldown: 200ms}, " + c.scenario + ", " + writeModelFiles(t, roundNumberTopology, c.costs) + "}"
 			s, err := scenario.Parse("test.yaml", []byte(text), "workload.timeout=300ms")
 			require.NoError(t, err)
 			require.NoError(t, s.Resolve(Catalog()))

@@ -36,18 +36,18 @@ func (x *run) countHostsOn(channel string, selected func(protocols.NodeID) bool)
 	return on, off
 }
 
-// channelLimit returns the maximum transaction rate (result.Channel.LimitTPS) of a channel with the given capacity in
+// channelMaxRate returns the maximum transaction rate (result.Channel.LimitTPS) of a channel with the given capacity in
 // bytes per second. It returns 0 if transactions can avoid the channel. It also returns 0 for workloads other than the
 // marketplace, because their operations need not reach every replica.
-func (x *run) channelLimit(c *topology.Channel, capacity int64, p payloadTotals) result.Fixed {
+func (x *run) channelMaxRate(c *topology.Channel, capacity int64, p payloadTotals) result.Fixed {
 	if !x.workload.App.Ledger || p.results == 0 || x.s.Placement == "shared" || x.s.Membership != nil {
 		return 0
 	}
 	replicas, otherReplicas := x.countHostsOn(c.Name, protocols.NodeID.IsReplica)
 	devices, otherDevices := x.countHostsOn(c.Name, x.isLoadGenerator)
-	// Each array holds the minimum number of channel crossings of {request, reply}: the first for a device on the
-	// channel, the second for a device off it. On Wi-Fi, a message crosses once for each endpoint that is a station, so
-	// copies are cheapest if a host off the channel sends them.
+	// Count the minimum number of times that a request (index 0) and its reply (index 1) cross the channel. The array
+	// "on" is for a device on the channel, and "off" is for any other device. On Wi-Fi, a message crosses the channel
+	// once for each end that is a wireless station. Copies are therefore cheapest if their sender is not on the channel.
 	on, off := [2]int64{2 * replicas, 2}, [2]int64{replicas, 1}
 	switch {
 	case c.Plain && otherReplicas > 0:

@@ -24,7 +24,7 @@ func (x *run) reportChannels(r *result.Result, from, to counters) {
 			Collisions:          result.FixedRatio(b.Collided-a.Collided, window),
 			PacketsPerAggregate: result.FixedRatio(b.Packets-a.Packets, max(b.Aggregates-a.Aggregates, 1)),
 			Dropped:             b.Dropped - a.Dropped,
-			LimitTPS:            x.channelLimit(&x.Topology.Channels[i], b.Capacity, to.payload),
+			LimitTPS:            x.channelMaxRate(&x.Topology.Channels[i], b.Capacity, to.payload),
 		}
 		if x.Topology.Channels[i].Plain {
 			c.DeviceRadios = 0

@@ -87,7 +87,7 @@ func TestOverloadDoesNotCollapseAChannel(t *testing.T) {
 		seeds          int
 	}{
 		{"quorum", "", 1},
-		// a single seed can fall on either side of the bound
+		// RBFT runs with several seeds, because the result of a single seed may pass or miss the bound by chance.
 		{"rbft", `, kind: open, arrivals: "piecewise:0s=100/s,300ms=20k/s"`, 3},
 	} {
 		var knee, over float64
@@ -101,8 +101,8 @@ func TestOverloadDoesNotCollapseAChannel(t *testing.T) {
 	}
 }
 
-// Quorum must switch promptly even if the replicas' histories have diverged. Each history then names different clients,
-// so those clients alone cannot start the Backup instance.
+// Quorum must switch to its Backup instance without a timeout, even if the replicas' histories have diverged. Each
+// history then contains different clients, so the switch cannot rely only on the clients in those histories.
 func TestQuorumSwitchesWithoutTimeoutsAfterDiverging(t *testing.T) {
 	r := simulate(t, `{protocol: quorum, topology: site-2.4ghz, clients: 8192, client_hosts: 16,
   window: {warmup: 0s, measure: 6s, cooldown: 0s}, checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}`, Options{}).Result
@@ -160,7 +160,8 @@ func TestTrafficAttributesTheAirtime(t *testing.T) {
 		}
 	}
 	require.InEpsilon(t, r.Cost.BytesPerReq.Float(), bytes, 0.001)
-	// Two hops at 72.2 Mbit/s take longer than the bare bytes, but for large messages not twice as long.
+	// A large message's airtime must be between one and two times the raw time to send its bytes over two hops at 72.2
+	// Mbit/s.
 	top := r.Traffic[0]
 	require.InDelta(t, 1.5, top.AirtimeMSPerReq.Float()/(2*8*top.BytesPerReq.Float()/72.2e3), 0.45, top.Type)
 }

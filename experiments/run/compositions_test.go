@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// requireServes requires that the first instance of a composition served at least 95 % of the requests.
-func requireServes(t *testing.T, r *result.Result) {
+// requireFirstInstanceServes requires that the first instance of a composition served at least 95 % of the requests.
+func requireFirstInstanceServes(t *testing.T, r *result.Result) {
 	t.Helper()
 	require.Empty(t, r.Safety.Violations)
 	require.NotNil(t, r.Instances[0].Share)
@@ -31,7 +31,7 @@ func TestQuorumServesTheMarketplaceBehindOneGateway(t *testing.T) {
 			}
 			const text = "{protocol: quorum, topology: t1-site, f: %d, clients: %d, workload: {app: %s}, gateways: {count: 1}, duration: 4s}"
 			r := simulate(t, fmt.Sprintf(text, c.f, c.devices, c.app), Options{}).Result
-			requireServes(t, r)
+			requireFirstInstanceServes(t, r)
 			require.Zero(t, r.InstanceChanges)
 		})
 	}
@@ -42,7 +42,7 @@ func TestQuorumServesTheMarketplaceBehindOneGateway(t *testing.T) {
 func TestQuorumWaitsLongerForLargeRequests(t *testing.T) {
 	r := simulate(t, `{protocol: quorum, topology: t1-site, f: 2, clients: 2, workload: {request_bytes: 500kB}, gateways: {count: 1, delay: 1s, patience: 10s},
 		duration: 5s}`, Options{}).Result
-	requireServes(t, r)
+	requireFirstInstanceServes(t, r)
 	require.Zero(t, r.InstanceChanges)
 }
 
@@ -52,6 +52,6 @@ func TestChainKeepsUpWithPBFTOnSignedTransactions(t *testing.T) {
 		window: {warmup: 500ms, measure: 500ms, cooldown: 0s}}`
 	pbft := simulate(t, fmt.Sprintf(text, "pbft"), Options{}).Result
 	chain := simulate(t, fmt.Sprintf(text, "chain"), Options{}).Result
-	requireServes(t, chain)
+	requireFirstInstanceServes(t, chain)
 	require.GreaterOrEqual(t, 10*chain.Committed, 9*pbft.Committed)
 }

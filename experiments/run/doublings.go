@@ -23,9 +23,9 @@ type resourceDoubling struct {
 	changeHardware   func(*assembly.Assembly)
 }
 
-// windowOptions match the options that bound the requests in flight: the size of a batch, and the number of batches.
-// Each gets its own rerun, because doubling both would quadruple the window.
-var windowOptions = []*regexp.Regexp{
+// inFlightOptionPatterns match the options that bound the requests in flight: the size of a batch, and the number of
+// batches. Each gets its own rerun, because doubling both would quadruple the window.
+var inFlightOptionPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`(^|_)(batch|batch_max|batch_bytes)$`),
 	regexp.MustCompile(`(^|_)(pipeline|window|batches|history_max)$`),
 }
@@ -48,7 +48,7 @@ func (x *run) resourceDoublings() []resourceDoubling {
 	hardware(limited || shared, "link", "rate of each host's link", doubleLinks)
 	hardware(shared, "channel", "speed of the shared channels", doubleChannels)
 	hardware(x.Topology.HasUplinks(), "site-uplink", "rate of the sites' shared uplinks", doubleUplinks)
-	for _, names := range windowOptions {
+	for _, names := range inFlightOptionPatterns {
 		if d := x.doubleOptions(names); d.change != "" {
 			list = append(list, d)
 		}

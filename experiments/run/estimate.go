@@ -20,13 +20,13 @@ const (
 	maxClosedLoopRate        = 50_000
 	baseBytes                = 64 << 20
 	bytesPerReplica          = 6 << 20
-	bytesPerPair             = 300
+	bytesPerReplicaPair      = 300
 	bytesPerClient           = 10 << 10
 	bytesPerLedgerOp         = 2 << 10 // per replica, because the ledger retains all trades
-	workPerLedgerOp          = 10      // relative to one message
-	workPerPairSecond        = 50      // idle traffic of two replicas
+	workPerLedgerOp          = 10      // work of one ledger operation, where one message counts as 1
+	workPerReplicaPairSecond = 50      // work per second for the messages between two idle replicas
 	bytesPerMember           = 300 << 10
-	workPerExchange          = 4 // per gossip member, successor and round, excluding the updates
+	workPerGossipExchange    = 4 // work per gossip member, successor and round, excluding the work for the updates
 	workPerUpdate            = 0.1
 	bytesPerLeaf             = 30 << 10
 	workPerLeafBlock         = 3
@@ -47,10 +47,12 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	rate := float64(s.Workload.Rate) / 1e6
 	if s.Workload.Kind == workloads.Closed {
 		each := float64(closedLoopRatePerRequest)
-		// On slow links a client waits for the network. The delay is a tail estimate, about as long as a whole request.
+		// On slow links, the network delay limits a client's request rate. d.Client is a high percentile of that delay, so
+		// it also approximates the duration of a whole request.
 		if d, err := assembly.Delays(s); err == nil && d.Client > 0 {
 			wait := d.Client
-			if app, err := s.Application(); err == nil && app.Ledger { // signatures queue for the cores
+			// With a ledger, requests also wait for a core to verify their signatures.
+			if app, err := s.Application(); err == nil && app.Ledger {
 				wait += time.Duration(s.Clients) * d.Expected.Interval
 			}
 			each = min(each, 1/wait.Seconds())
@@ -61,10 +63,12 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 		rate = min(each*float64(s.Clients*max(s.Workload.Outstanding, 1)), maxClosedLoopRate)
 	}
 	n, ops := float64(s.N), rate*seconds
-	work = ops*n + seconds*workPerPairSecond*n*n
-	bytes := baseBytes + bytesPerReplica*n + bytesPerPair*n*n + bytesPerClient*float64(s.Clients)
+	work = ops*n + seconds*workPerReplicaPairSecond*n*n
+	bytes := baseBytes + bytesPerReplica*n + bytesPerReplicaPair*n*n + bytesPerClient*float64(s.Clients)
 	applications := n
-	if sharesExecution(s) { // one state, its history, and each replica's record of the requests
+	// With shared execution, memory holds only one ledger state, that state's history, and each replica's list of
+	// requests.
+	if sharesExecution(s) {
 		applications = min(n, 2+n/8)
 	}
 	if g := s.Gossip; g.Tiered() {
@@ -80,7 +84,7 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 		bytes += ops * applications * bytesPerLedgerOp
 	}
 	if g := s.Gossip; g != nil {
-		work += seconds / g.Round.Std().Seconds() * float64(g.Nodes*g.Successors) * (workPerExchange + workPerUpdate*float64(g.Updates))
+		work += seconds / g.Round.Std().Seconds() * float64(g.Nodes*g.Successors) * (workPerGossipExchange + workPerUpdate*float64(g.Updates))
 		bytes += bytesPerMember * float64(g.Nodes)
 	}
 	return work, int64(min(bytes, math.MaxInt64/2))

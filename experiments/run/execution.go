@@ -17,8 +17,9 @@ func sharesExecution(s *scenario.Scenario) bool {
 	return s.Execution != "full" && s.Crypto != "real" && !s.Wire && s.Gossip == nil && s.Membership == nil
 }
 
-// sharedExecution returns the value of workloads.Env.SharedExecution.
-func (x *run) sharedExecution() protocols.Hasher {
+// sharedExecutionHasher returns the hasher for workloads.Env.SharedExecution. It returns nil if each simulated replica
+// must execute the ledger itself.
+func (x *run) sharedExecutionHasher() protocols.Hasher {
 	if !sharesExecution(x.s) {
 		return nil
 	}

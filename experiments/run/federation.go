@@ -95,13 +95,15 @@ func (f *federationRun) runToEnd(ctx context.Context) error {
 	for _, x := range f.runs {
 		gst = max(gst, x.gst())
 	}
-	waits, stopped := func(x *run) bool { return x.openRequestCount() > 0 }, func(x *run) bool { return x.evidence.Stopped }
+	waits, stopped := func(x *run) bool { return x.openRequestCount() > 0 }, func(x *run) bool { return x.validityEvidence.Stopped }
 	for f.now < total || slices.ContainsFunc(f.runs, waits) || !f.Settled() {
 		// The liveness bound restarts whenever a payment completes, so that a long backlog can drain.
 		if f.now >= max(gst, f.LastEnd()).Add(f.runs[0].maxRequestWait()) || f.stopped {
 			break
 		}
-		if f.now >= protocols.Time(time.Second) { // report late, so that forecasts count the ledgers' startup as setup time
+		// Report no progress in the first simulated second, so that run-time forecasts count the ledgers' startup as setup
+		// time.
+		if f.now >= protocols.Time(time.Second) {
 			simwatch.From(ctx)(&f.watchedRun)
 		}
 		f.now = f.now.Add(fedsim.Step)
@@ -155,7 +157,9 @@ func simSingleClusterBaseline(
 		UplinkBytesPerReq: result.FixedRatio(x.uplinkBytes(), r.Committed),
 	}
 	r.Cell, r.ConfigHash, r.Topology, r.Costs, r.Placement, r.Uplinks = s.ID(), s.Hash(), s.Topology, s.Costs, nil, nil
-	if x.reconnectedAt > 0 { // the cluster's own scenario does not list the outages
+	// Drop warnings that assume a fault-free run. The run had uplink outages, but its scenario does not list them as
+	// faults.
+	if x.reconnectedAt > 0 {
 		r.Warnings = slices.DeleteFunc(r.Warnings, func(w string) bool { return strings.Contains(w, "without a fault") })
 	}
 	return out, nil

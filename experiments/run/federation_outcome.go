@@ -21,7 +21,7 @@ func (f *federationRun) outcome() *result.Outcome {
 	parts := make([]*result.Result, len(f.runs))
 	_ = f.Parallel(func(i int) error { // returns no error
 		x := f.runs[i]
-		x.evidence.Stopped = f.stopped
+		x.validityEvidence.Stopped = f.stopped
 		x.closeLoads()
 		parts[i] = x.measure(x.windowCounters[0], x.windowCounters[1]).Result
 		parts[i].Sim = x.describeSim(0)
@@ -32,7 +32,7 @@ func (f *federationRun) outcome() *result.Outcome {
 	r.SetLoad(load)
 	r.SetSpike(f.s, load)
 	fedsim.Merge(r, f.Ledgers, parts)
-	r.Sim, r.Federation = mergeSims(parts, time.Since(f.watchedRun.Started)), f.describe(r.Committed)
+	r.Sim, r.Federation = mergeSimStats(parts, time.Since(f.watchedRun.Started)), f.describe(r.Committed)
 	usage := f.runs[0].usage()
 	for _, x := range f.runs[1:] {
 		usage.Add(x.usage())
@@ -91,9 +91,9 @@ func (x *run) uplinkBytes() (bytes int64) {
 	return bytes
 }
 
-// mergeSims returns the first site's simulation statistics, with the event count and trace hash combined over all
+// mergeSimStats returns the first site's simulation statistics, with the event count and trace hash combined over all
 // ledgers.
-func mergeSims(parts []*result.Result, wall time.Duration) *result.Sim {
+func mergeSimStats(parts []*result.Result, wall time.Duration) *result.Sim {
 	sim, hash := *parts[1].Sim, sha256.New()
 	sim.Events = 0
 	for _, p := range parts {

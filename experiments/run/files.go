@@ -26,23 +26,23 @@ type attachment interface {
 
 // traceFile records the trace of a run for trace.jsonl.zst, up to a size limit. A nil traceFile records nothing.
 type traceFile struct {
-	buf    bytes.Buffer
-	out    export.Exporter
-	events bool
+	buf        bytes.Buffer
+	out        export.Exporter
+	eventsOnly bool
 }
 
 func newTraceFile(s *scenario.Scenario) (*traceFile, error) {
 	if s.Trace.Record == "none" {
 		return nil, nil
 	}
-	t := &traceFile{events: s.Trace.Record == "events"}
+	t := &traceFile{eventsOnly: s.Trace.Record == "events"}
 	t.out = export.JSONLines(&t.buf, export.Options{Limit: int64(s.Trace.Cap), Title: s.ID()})
 	return t, nil
 }
 
 // Record implements netsim.TraceSink.
 func (t *traceFile) Record(r *netsim.Record) {
-	if !t.events || r.Event != nil {
+	if !t.eventsOnly || r.Event != nil {
 		t.out.Record(r)
 	}
 }

@@ -164,7 +164,8 @@ func leafStats(x *run, leaf int) (stats *netsim.NodeStats, applied uint64) {
 }
 
 func TestFollowerKeepsItsStateUnlessWiped(t *testing.T) {
-	for _, leaves := range []int{2, 60} { // with independent and shared execution
+	// Two leaves each execute the ledger themselves, whereas 60 leaves share one execution.
+	for _, leaves := range []int{2, 60} {
 		x, _ := runFollowers(t, fmt.Sprint("gossip.leaves=", leaves),
 			"faults=[{kind: crash, at: 4s, for: 1s, nodes: [m7]}, {kind: crash, at: 4s, for: 1s, nodes: [m8], disk: wipe}]")
 		requireCaughtUp(t, x)
@@ -178,7 +179,8 @@ func TestFollowerKeepsItsStateUnlessWiped(t *testing.T) {
 func TestSharedExecutionChargesWhatARelayPays(t *testing.T) {
 	x, out := runFollowers(t, "workload.app=market", "gossip.nodes=1", "gossip.leaves=64")
 	require.Contains(t, strings.Join(out.Result.Labels, "\n"), "leaves share one execution")
-	require.NoError(t, x.Sim.Run(x.Sim.Now().Add(x.s.Gossip.Round.Std()))) // for the last block
+	// Run one more gossip round, so that the last block is delivered.
+	require.NoError(t, x.Sim.Run(x.Sim.Now().Add(x.s.Gossip.Round.Std())))
 	st := x.Sim.Stats()
 	relay := st.Node(scenario.FirstMember)
 	require.Positive(t, relay.Ops[protocols.OpAppVerify])

@@ -26,8 +26,8 @@ func Shape(s *scenario.Scenario) ([]byte, error) { return setup.Shape(s) }
 // shaped and no node is Byzantine.
 func Apart(s *scenario.Scenario) bool { return setup.Apart(s) }
 
-// localFaults are the kinds of fault that can be injected into real processes.
-var localFaults = append([]string{"crash", "pause"}, setup.NetworkFaults...)
+// localFaultKinds are the kinds of fault that can be injected into real processes.
+var localFaultKinds = append([]string{"crash", "pause"}, setup.NetworkFaults...)
 
 // OfNetwork reports whether a kind of fault affects the network between real processes.
 func OfNetwork(kind string) bool { return setup.OfNetwork(kind) }
@@ -60,7 +60,8 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 		return fail("cores", "in mode local replicas have the cores of this machine; leave cores out, or write mode: sim")
 	case s.Gateways != nil && s.Gateways.Count > setup.MaxApart:
 		return fail("gateways.count", "in mode local each gateway is a process, and there are at most %d, not %d; write fewer, or mode: sim", setup.MaxApart, s.Gateways.Count)
-	case setup.NeedApart(s) && !Apart(s) && !s.Gateways.Options().Portals: // HTTP connections need no identity
+	// Scenarios with portals are exempt, because their clients connect over HTTP and need no separate identities.
+	case setup.NeedApart(s) && !Apart(s) && !s.Gateways.Options().Portals:
 		return fail("client_hosts", "with gateways or Byzantine clients each client host has its own connections, and each Byzantine client counts as a host; mode local allows at most %d, not %d: use fewer, or write mode: sim", setup.MaxApart, len(s.Spread()))
 	case s.Trace.Record != "none":
 		return fail("trace.record", "real processes record no trace; leave it out, or write mode: sim")
@@ -138,8 +139,8 @@ func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...
 }
 
 func checkLocalFault(s *scenario.Scenario, f *scenario.Fault, path string, fail func(path, format string, args ...any) error) error {
-	if !slices.Contains(localFaults, f.Kind) {
-		return fail(path+".kind", "mode %s can inject %s into real processes, not %s; leave it out, or write mode: sim", s.Mode, strings.Join(localFaults, ", "), f.Kind)
+	if !slices.Contains(localFaultKinds, f.Kind) {
+		return fail(path+".kind", "mode %s can inject %s into real processes, not %s; leave it out, or write mode: sim", s.Mode, strings.Join(localFaultKinds, ", "), f.Kind)
 	}
 	if OfNetwork(f.Kind) {
 		return checkNetworkFault(s, f, path, fail)
@@ -199,7 +200,8 @@ func checkPartitions(s *scenario.Scenario, fail func(path, format string, args .
 			if b.At > a.At {
 				a, b = b, a
 			}
-			if b.For == 0 || b.At+b.For > a.At { // a is the later of the two
+			// the partitions overlap if the earlier one, b, is still active when a starts
+			if b.For == 0 || b.At+b.For > a.At {
 				return fail(fmt.Sprintf("faults[%d].at", i), "mode local supports one %s at a time, and faults[%d] is still active at that time; remove the overlap, or write mode: sim", s.Faults[i].Kind, j)
 			}
 		}

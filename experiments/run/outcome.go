@@ -151,7 +151,7 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	l := x.recorder.Finish()
 	r.SetLoad(l)
 	r.LatencyBreakdownMS = x.latencyBreakdown(r.LatencyMS)
-	r.Counters = x.loadCounters()
+	r.Counters = x.sumLoadCounters()
 	found := x.Sim.Finish()
 	x.reportSafety(r, found)
 	x.checkDeviceLiveness(r)
@@ -200,12 +200,12 @@ func (x *run) measure(from, to counters) *result.Outcome {
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = resource, int(busy*1000/max(window, 1))
 	}
 	loadcheck.Apply(r, l, x.workload, from.generators, to.generators)
-	x.evidence.Overruns = x.Sim.Overruns()
-	loadcheck.SelfCheck(r, l, s, x.evidence)
+	x.validityEvidence.Overruns = x.Sim.Overruns()
+	loadcheck.SelfCheck(r, l, s, x.validityEvidence)
 	r.SetSpike(s, l)
 	r.Recovery = x.recovery.result()
 	r.Warn(s, l)
-	x.warnOfClientHosts(r, from, to)
+	x.warnOfClientHostBottleneck(r, from, to)
 	return &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
 }
 
@@ -221,8 +221,8 @@ func (x *run) outcome() (*result.Outcome, error) {
 	return out, nil
 }
 
-// loadCounters aggregates the counters of the correct clients' load generators.
-func (x *run) loadCounters() map[string]uint64 {
+// sumLoadCounters aggregates the counters of the correct clients' load generators.
+func (x *run) sumLoadCounters() map[string]uint64 {
 	all := make(map[string]uint64)
 	for _, l := range x.loads {
 		if l.isByzantine {
@@ -314,7 +314,9 @@ func (x *run) usage() *usage.Window {
 		w.Hosts, w.Traffic = x.Metered(
 			func(h netsim.HostID) int64 { return to.cpuByHost[h] - from.cpuByHost[h] },
 			func(h netsim.HostID) int64 { return to.sent[h] - from.sent[h] + to.received[h] - from.received[h] })
-		if x.s.Prices.Traffic == 0 { // a traffic price in the scenario would replace all prices of the topology
+		// Add the uplinks' prices only if the scenario sets no traffic price, because such a price overrides all prices in
+		// the topology.
+		if x.s.Prices.Traffic == 0 {
 			w.Traffic = append(w.Traffic, x.uplinkTraffic(from, to)...)
 		}
 	}

@@ -19,11 +19,11 @@ type progressTracker struct {
 	faulty         []bool
 	primary        protocols.NodeID
 	views          map[viewKey]bool
-	// openAgentOps holds the unanswered operations that the ledger-time collector and the gossip agents invoked before
-	// loadEnd. These operations must be answered like those of any client.
-	collector    protocols.NodeID
-	loadEnd      protocols.Time
-	openAgentOps map[protocols.RequestKey]bool
+	// unansweredAgentOps holds the unanswered operations that the ledger-time collector and the gossip agents invoked
+	// before loadEnd. These operations must be answered like those of any client.
+	collector          protocols.NodeID
+	loadEnd            protocols.Time
+	unansweredAgentOps map[protocols.RequestKey]bool
 }
 
 type viewKey struct {
@@ -35,7 +35,7 @@ func newProgressTracker(n int, collector protocols.NodeID, until protocols.Time)
 	return &progressTracker{
 		executedCounts: make([]int64, n), maxIndex: make([]uint64, n), view: make([]uint64, n),
 		faulty: make([]bool, n), views: make(map[viewKey]bool),
-		collector: collector, loadEnd: until, openAgentOps: make(map[protocols.RequestKey]bool),
+		collector: collector, loadEnd: until, unansweredAgentOps: make(map[protocols.RequestKey]bool),
 	}
 }
 
@@ -45,9 +45,9 @@ func (p *progressTracker) Observe(at protocols.Time, node protocols.NodeID, ev *
 		k := protocols.RequestKey{Client: node, Timestamp: ev.Timestamp}
 		switch {
 		case ev.Kind == protocols.EventInvoked && at < p.loadEnd:
-			p.openAgentOps[k] = true
+			p.unansweredAgentOps[k] = true
 		case ev.Kind == protocols.EventAccepted:
-			delete(p.openAgentOps, k)
+			delete(p.unansweredAgentOps, k)
 		}
 		return
 	}

@@ -7,24 +7,26 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxRatios limits the list of comparisons. At one comparison per second, it covers more than an hour.
-const maxRatios = 4096
+// maxThroughputRatios limits the number of recorded throughput ratios. At one ratio per second, it covers more than an
+// hour.
+const maxThroughputRatios = 4096
 
-// ratioRecorder records one correct replica's comparisons of the master and backup instances, in protocols such as RBFT.
-type ratioRecorder struct {
+// throughputRatioRecorder records how the master instance's throughput compares with the backup instances' throughput,
+// in protocols such as RBFT. It uses the measurements of one correct replica.
+type throughputRatioRecorder struct {
 	isCorrect func(protocols.NodeID) bool
-	node      protocols.NodeID // the first replica with a comparison
+	node      protocols.NodeID // the recorded replica: the first correct replica that reported a ratio
 	list      []result.Ratio
 }
 
-func newRatioRecorder(correct func(protocols.NodeID) bool) *ratioRecorder {
-	return &ratioRecorder{isCorrect: correct, node: protocols.Nobody}
+func newThroughputRatioRecorder(correct func(protocols.NodeID) bool) *throughputRatioRecorder {
+	return &throughputRatioRecorder{isCorrect: correct, node: protocols.Nobody}
 }
 
 // Observe implements protocols.Observer.
-func (x *ratioRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (x *throughputRatioRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	c, ok := ev.Numbers.(protocols.InstancesCompared)
-	if !ok || !x.isCorrect(node) || x.node != protocols.Nobody && node != x.node || len(x.list) >= maxRatios {
+	if !ok || !x.isCorrect(node) || x.node != protocols.Nobody && node != x.node || len(x.list) >= maxThroughputRatios {
 		return
 	}
 	x.node = node
@@ -32,4 +34,4 @@ func (x *ratioRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *pr
 }
 
 // Finish implements protocols.Observer.
-func (x *ratioRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
+func (x *throughputRatioRecorder) Finish(protocols.Time) []protocols.Violation { return nil }

@@ -16,10 +16,10 @@ import (
 
 // recoveryMeter measures [result.Recovery].
 type recoveryMeter struct {
-	start, crash, recovered, end protocols.Time
-	timeout, failover            time.Duration
-	failoverEndByRadio           map[int]protocols.Time // when each client host finished failing over
-	before, after                latencyHistogram
+	start, crashAt, recoveredAt, end protocols.Time
+	timeout, failoverDuration        time.Duration
+	failoverEndByRadio               map[int]protocols.Time // when each client host finished failing over
+	beforeCrash, afterRecovery       latencyHistogram
 }
 
 // newRecoveryMeter returns a meter for the latencies before a crash and after the recovery. It returns nil unless:
@@ -32,21 +32,21 @@ func newRecoveryMeter(s *scenario.Scenario) *recoveryMeter {
 	}
 	f, timeout := &s.Faults[0], s.Workload.Timeout.Std()
 	m := &recoveryMeter{
-		start: protocols.Time(s.Window.Start()), crash: protocols.Time(f.At), end: protocols.Time(s.Window.End()),
-		recovered: protocols.Time(f.At).Add(timeout), timeout: timeout, failoverEndByRadio: map[int]protocols.Time{},
+		start: protocols.Time(s.Window.Start()), crashAt: protocols.Time(f.At), end: protocols.Time(s.Window.End()),
+		recoveredAt: protocols.Time(f.At).Add(timeout), timeout: timeout, failoverEndByRadio: map[int]protocols.Time{},
 	}
-	if f.Kind != "crash" || f.On != nil || f.For != 0 || m.crash <= m.start || m.recovered >= m.end {
+	if f.Kind != "crash" || f.On != nil || f.For != 0 || m.crashAt <= m.start || m.recoveredAt >= m.end {
 		return nil
 	}
 	for portal := range s.Gateways.Count {
 		if !slices.ContainsFunc(f.Nodes, func(n scenario.Node) bool { return runsPortal(s, n, portal) }) {
 			break
 		}
-		m.failover += 2 * s.Gateways.Patience.Std() // one timeout for the transaction, and one for a status request
+		m.failoverDuration += 2 * s.Gateways.Patience.Std() // one timeout for the transaction, and one for a status request
 	}
 	const digits = 3
-	m.before.Histogram = hdrhistogram.New(1, int64(timeout), digits)
-	m.after.Histogram = hdrhistogram.New(1, int64(timeout), digits)
+	m.beforeCrash.Histogram = hdrhistogram.New(1, int64(timeout), digits)
+	m.afterRecovery.Histogram = hdrhistogram.New(1, int64(timeout), digits)
 	return m
 }
 
@@ -62,15 +62,15 @@ func (m *recoveryMeter) add(radio int, s *protocols.Sample) {
 	if m == nil {
 		return
 	}
-	if s.Finished > m.crash && s.Retransmissions > 0 && m.failoverEndByRadio[radio] == 0 {
-		m.failoverEndByRadio[radio] = s.Sent.Add(m.failover)
+	if s.Finished > m.crashAt && s.Retransmissions > 0 && m.failoverEndByRadio[radio] == 0 {
+		m.failoverEndByRadio[radio] = s.Sent.Add(m.failoverDuration)
 	}
 	var p *latencyHistogram
 	switch {
-	case s.Intended >= m.start && s.Finished < m.crash:
-		p = &m.before
-	case s.Intended >= m.recovered && s.Intended < m.end:
-		p = &m.after
+	case s.Intended >= m.start && s.Finished < m.crashAt:
+		p = &m.beforeCrash
+	case s.Intended >= m.recoveredAt && s.Intended < m.end:
+		p = &m.afterRecovery
 	default:
 		return
 	}
@@ -87,8 +87,9 @@ func (m *recoveryMeter) result() *result.Recovery {
 		return nil
 	}
 	return &result.Recovery{
-		CrashS: result.Seconds(m.crash), BeforeMS: m.before.summary(),
-		AfterS: result.Seconds(m.recovered), AfterMS: m.after.summary(), FailoverMS: result.Millis(m.failover),
+		CrashS: result.Seconds(m.crashAt), BeforeMS: m.beforeCrash.summary(),
+		AfterS: result.Seconds(m.recoveredAt), AfterMS: m.afterRecovery.summary(),
+		FailoverMS: result.Millis(m.failoverDuration),
 	}
 }
 

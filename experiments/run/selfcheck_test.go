@@ -77,7 +77,9 @@ func TestSelfCheckDetectsUplinkAboveItsRate(t *testing.T) {
 	require.NoError(t, s.Resolve(Catalog()))
 	x := newRun(s, Options{})
 	require.NoError(t, x.build(Catalog()))
-	x.Topology.Places[0].Uplink.Up = topology.ConstantRate(1000) // the queues keep the earlier rate
+	// Lower the rate after the simulation is built. The simulated queues keep the earlier rate, so they exceed the new
+	// one.
+	x.Topology.Places[0].Uplink.Up = topology.ConstantRate(1000)
 	out, err := x.runToEnd(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, exit.Invalid, out.Result.ExitCode())

@@ -60,8 +60,8 @@ type run struct {
 	workload           *workloads.Workload
 	loads              []clientProcess
 	progress           *progressTracker
-	switches           *switchRecorder // nil unless the protocol is a composition
-	ratios             *ratioRecorder
+	switches           *instanceSwitchRecorder // nil unless the protocol is a composition
+	ratios             *throughputRatioRecorder
 	recovery           *recoveryMeter
 	order              *contention.Order
 	meter              *contention.Meter
@@ -71,7 +71,7 @@ type run struct {
 	gossip             *gossip.Meter     // nil without gossip
 	history            *observe.History
 	recorder           *result.Recorder
-	evidence           loadcheck.Evidence
+	validityEvidence   loadcheck.Evidence
 	timeline           []result.ReplicaRow
 	lastNodeStats      []netsim.NodeStats // at the last timeline sample
 	messageStats       messageStatsWriter
@@ -82,11 +82,11 @@ type run struct {
 	requests           *requestFile
 	criticalPathSum    netsim.CriticalPath      // sum over the answered requests in the window
 	changeHardware     func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
-	windowCounters     []counters               // at the start and the end of the window
+	windowCounters     []counters               // counters at the start and at the end of the measurement window
 
 	// The remaining fields are used only for a ledger of a federation, or for the federation's single-cluster baseline.
 	ledger        *fedsim.Ledger
-	samples       []protocols.Sample // of the current step
+	samples       []protocols.Sample // request samples from the current step of the federation's simulation
 	amendCrew     func(*assembly.Crew)
 	reconnectedAt protocols.Time // the end of the last outage of an uplink
 }
@@ -175,7 +175,7 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.workload, err = newWorkload(s.Spec(), workloads.Env{
 		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chainID, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Seed: uint64(s.Seed),
-		CopyGenesis: true, Rules: market.MaxRules(), SharedExecution: x.sharedExecution(),
+		CopyGenesis: true, Rules: market.MaxRules(), SharedExecution: x.sharedExecutionHasher(),
 	}); err != nil {
 		return err
 	}
@@ -278,19 +278,20 @@ func (x *run) newObservers() []protocols.Observer {
 		hc := observe.HistoryConfig{NewApplication: x.Config.NewApplication, Prepare: x.Prepare, Verify: func(c protocols.SigCheck) bool {
 			return c.Valid(scheme)
 		}}
-		if s.Workload.App == "kv" && s.Gateways == nil { // requests of a gateway concern several objects
+		// The key-value model cannot check a gateway's requests, because each of them accesses several objects.
+		if s.Workload.App == "kv" && s.Gateways == nil {
 			hc.Windows = observe.NewWindows(KVModel(), s.Checks.Timeout.Std(), 6*s.Checks.Timeout.Std())
 		}
 		x.history = observe.NewHistory(hc)
 		oc.History = x.history
 	}
 	x.checker = observe.New(oc)
-	x.ratios = newRatioRecorder(x.Correct)
+	x.ratios = newThroughputRatioRecorder(x.Correct)
 	from, to := protocols.Time(s.Window.Start()), protocols.Time(s.Window.End())
 	x.order = contention.NewOrder(s.Machines(), from, to, arrivalOrderModel(s, x.Topology))
 	x.meter = contention.NewMeter(x.workload.App.Touches, from, to)
 	list := []protocols.Observer{x.checker, x.progress, x.ratios, x.order}
-	if x.switches = newSwitchRecorder(x.Entry, x.Correct, x.Collector(), from, to); x.switches != nil {
+	if x.switches = newInstanceSwitchRecorder(x.Entry, x.Correct, x.Collector(), from, to); x.switches != nil {
 		list = append(list, x.switches)
 	}
 	if x.anarchy != nil {
@@ -317,7 +318,7 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 	}
 	if !l.isByzantine {
 		tap := loadcheck.NewTap(x.s)
-		x.evidence.Taps = append(x.evidence.Taps, tap)
+		x.validityEvidence.Taps = append(x.validityEvidence.Taps, tap)
 		driver = clienttap.Load(driver, first, clienttap.Listener{
 			Started: tap.Started,
 			Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
@@ -358,7 +359,7 @@ func (x *run) runToEnd(ctx context.Context) (*result.Outcome, error) {
 		return nil, err
 	}
 	end := max(total, x.gst()).Add(x.maxRequestWait())
-	for step := 10 * time.Millisecond; x.openRequestCount() > 0 && x.Sim.Now() < end && !x.evidence.Stopped; {
+	for step := 10 * time.Millisecond; x.openRequestCount() > 0 && x.Sim.Now() < end && !x.validityEvidence.Stopped; {
 		if err := x.advance(ctx, min(end, x.Sim.Now().Add(step))); err != nil {
 			return nil, err
 		}
@@ -386,7 +387,7 @@ func (x *run) advance(ctx context.Context, until protocols.Time) error {
 
 func (x *run) runUntil(ctx context.Context, until protocols.Time) error {
 	const second = protocols.Time(time.Second)
-	for x.Sim.Now() < until && !x.evidence.Stopped {
+	for x.Sim.Now() < until && !x.validityEvidence.Stopped {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -394,7 +395,7 @@ func (x *run) runUntil(ctx context.Context, until protocols.Time) error {
 		if err := x.Sim.Run(next); err != nil {
 			return err
 		}
-		x.evidence.Stopped = x.Sim.Now() < next
+		x.validityEvidence.Stopped = x.Sim.Now() < next
 		if x.Sim.Now()%second == 0 && x.ledger == nil { // a federation has no timeline of replicas
 			x.sampleTimeline()
 		}
@@ -442,7 +443,7 @@ func (x *run) gst() protocols.Time {
 // openRequestCount counts the unanswered requests of correct clients: operations without a result, arrivals that wait
 // for a free client, and the last ticks of ledger time.
 func (x *run) openRequestCount() int {
-	n := len(x.progress.openAgentOps)
+	n := len(x.progress.unansweredAgentOps)
 	for _, l := range x.loads {
 		if !l.isByzantine {
 			st := l.Stats()

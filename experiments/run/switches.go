@@ -10,44 +10,45 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// switchRecorder records when and why the instances of a composition ended, and how many requests each served.
-type switchRecorder struct {
+// instanceSwitchRecorder records when and why the instances of a composition ended, and how many requests each served.
+type instanceSwitchRecorder struct {
 	instanceKinds      []string
 	isCorrect          func(protocols.NodeID) bool
 	timeCollector      protocols.NodeID // the collector of ledger time, whose requests do not belong to the load
 	lastEndedInstance  uint64           // number of the last instance that a correct replica stopped
 	list               []result.Switch
-	firstPendingSwitch int // index in list of the first switch that no commit has followed yet
+	firstPendingSwitch int // index in list of the first instance switch that still awaits a commit
 
-	stops, committed, inWindow shares.Counts
-	// aborts counts how often the composition's first kind of instance ended within the measurement window.
-	from, to protocols.Time
-	aborts   int64
+	stops, committed, answeredInWindow shares.Counts
+	// windowStart and windowEnd bound the measurement window. aborts counts how often an instance of the composition's
+	// first protocol ended within that window.
+	windowStart, windowEnd protocols.Time
+	aborts                 int64
 }
 
-// newSwitchRecorder returns nil unless the protocol is a composition.
-func newSwitchRecorder(
+// newInstanceSwitchRecorder returns nil unless the protocol is a composition.
+func newInstanceSwitchRecorder(
 	e *protocols.Entry, correct func(protocols.NodeID) bool, ignored protocols.NodeID, from, to protocols.Time,
-) *switchRecorder {
+) *instanceSwitchRecorder {
 	if len(e.Instances) == 0 {
 		return nil
 	}
 	n := len(e.Instances)
-	return &switchRecorder{
-		instanceKinds: e.Instances, isCorrect: correct, timeCollector: ignored, from: from, to: to,
-		stops: make(shares.Counts, n), committed: make(shares.Counts, n), inWindow: make(shares.Counts, n),
+	return &instanceSwitchRecorder{
+		instanceKinds: e.Instances, isCorrect: correct, timeCollector: ignored, windowStart: from, windowEnd: to,
+		stops: make(shares.Counts, n), committed: make(shares.Counts, n), answeredInWindow: make(shares.Counts, n),
 	}
 }
 
 // countAnswered counts n requests that an instance served. With gateways, n counts the devices' transactions.
-func (x *switchRecorder) countAnswered(at protocols.Time, instance uint64, n int) {
-	if x != nil && at >= x.from && at < x.to {
-		x.inWindow.Add(instance, int64(n))
+func (x *instanceSwitchRecorder) countAnswered(at protocols.Time, instance uint64, n int) {
+	if x != nil && at >= x.windowStart && at < x.windowEnd {
+		x.answeredInWindow.Add(instance, int64(n))
 	}
 }
 
 // Observe implements protocols.Observer.
-func (x *switchRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (x *instanceSwitchRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Path != "" || ev.View == 0 || !x.isCorrect(node) {
 		return
 	}
@@ -67,11 +68,11 @@ func (x *switchRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *p
 	}
 }
 
-func (x *switchRecorder) recordStop(at protocols.Time, e *protocols.InstanceEnded) {
+func (x *instanceSwitchRecorder) recordStop(at protocols.Time, e *protocols.InstanceEnded) {
 	x.lastEndedInstance = e.Instance
 	from := shares.Kind(x.instanceKinds, e.Instance)
 	x.stops.Add(e.Instance, 1)
-	if from == x.instanceKinds[0] && at >= x.from && at < x.to {
+	if from == x.instanceKinds[0] && at >= x.windowStart && at < x.windowEnd {
 		x.aborts++
 	}
 	if len(x.list) < shares.MaxSwitches {
@@ -83,14 +84,14 @@ func (x *switchRecorder) recordStop(at protocols.Time, e *protocols.InstanceEnde
 }
 
 // Finish implements protocols.Observer.
-func (x *switchRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
+func (x *instanceSwitchRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
 // report fills in the result.
-func (x *switchRecorder) report(r *result.Result) {
+func (x *instanceSwitchRecorder) report(r *result.Result) {
 	if x == nil {
 		return
 	}
-	r.Switches, r.Instances = x.list, shares.Instances(x.instanceKinds, x.stops, x.committed, x.inWindow)
+	r.Switches, r.Instances = x.list, shares.Instances(x.instanceKinds, x.stops, x.committed, x.answeredInWindow)
 	if r.Contention != nil {
 		r.Contention.Aborts = &x.aborts
 	}

@@ -14,7 +14,7 @@ import (
 
 func TestSwitchesOfAComposition(t *testing.T) {
 	byzantine, collector := protocols.NodeID(3), protocols.FirstClient+9
-	x := newSwitchRecorder(&protocols.Entry{Instances: []string{"a", "b"}}, func(id protocols.NodeID) bool { return id != byzantine }, collector, 0, 5)
+	x := newInstanceSwitchRecorder(&protocols.Entry{Instances: []string{"a", "b"}}, func(id protocols.NodeID) bool { return id != byzantine }, collector, 0, 5)
 	accepted := func(at protocols.Time, client protocols.NodeID, instance uint64) {
 		x.Observe(at, client, &protocols.Event{Kind: protocols.EventAccepted, View: instance})
 	}
@@ -61,7 +61,7 @@ func TestSwitchesOfAComposition(t *testing.T) {
 	require.Len(t, r.Switches, shares.MaxSwitches)
 	require.Contains(t, r.Labels[0], "the first 4096 are listed")
 
-	require.Nil(t, newSwitchRecorder(&protocols.Entry{}, nil, 0, 0, 1), "only compositions have switches")
+	require.Nil(t, newInstanceSwitchRecorder(&protocols.Entry{}, nil, 0, 0, 1), "only compositions have switches")
 }
 
 // The load has 1, 10, 50 and again 1 client. As it grows, Aliph switches from Quorum to Chain. When one client is left,
@@ -99,8 +99,9 @@ window: {warmup: 0s, measure: 700ms, cooldown: 0s}
 	require.Equal(t, result.OK, state, reason)
 }
 
-// The request that made a client abort Quorum may be in Chain's init history. The head receives the request first and
-// has already executed it, while the other replicas have not started Chain yet.
+// Chain must answer a request that is already part of the history that Chain inherits from Quorum (the init history).
+// This can be the request that made the client abort Quorum. When the head of the chain receives that request, the head
+// has already executed it, but the other replicas have not started Chain yet.
 func TestChainAnswersRequestsInItsInitHistory(t *testing.T) {
 	r := simulate(t, `
 protocol: aliph
