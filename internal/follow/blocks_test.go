@@ -113,3 +113,12 @@ func TestDivergenceNamesAnUnsupportedClusterVersion(t *testing.T) {
 	w.publish(1, 8, n)
 	require.ErrorContains(t, failure, "the cluster has version 1000")
 }
+
+func TestDuplicatePieceDoesNotForceReencoding(t *testing.T) {
+	w := newWorld(t)
+	n, piece := w.addRelay(), marshal(nil, pieceOf(w.certifyNextBlock(8), 0, 2))
+	n.Offer(1, piece)
+	n.Offer(2, piece)
+	require.Len(t, n.nextBlock.pieces, 1)
+	require.False(t, n.nextBlock.needsEncoding)
+}

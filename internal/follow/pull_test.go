@@ -173,3 +173,12 @@ func TestCatchUpOverAThinLink(t *testing.T) {
 		})
 	}
 }
+
+func TestRetryDelayGrowsQuadraticallyUpToALimit(t *testing.T) {
+	w := newWorld(t)
+	leaf := w.addLeaf(w.addRelay())
+	for _, factor := range []int{0, 1, 4, 9, 16, 16} {
+		leaf.onUpstreamFailure()
+		require.Equal(t, time.Duration(factor)*retryDelay, leaf.upstream.notBefore.Sub(w.now))
+	}
+}

@@ -115,3 +115,25 @@ func TestFollowerReturnsToAPreferredPeerAfterATransfer(t *testing.T) {
 	w.run(2 * timeStep)
 	w.requireCaughtUp(n)
 }
+
+func TestCaughtUpFollowerAwaitsNoStateDuringATransfer(t *testing.T) {
+	w := newWorld(t)
+	n := w.addRelay()
+	w.publish(1, 8, n)
+	n.transfer.active = true
+	require.False(t, n.AwaitsState())
+	n.noteHead(2 * testBlockLength)
+	require.True(t, n.AwaitsState())
+}
+
+func TestStateIsReportedAsTooLargeOnlyAboveTheMaximum(t *testing.T) {
+	for size, tooLarge := range map[uint64]bool{budget.MaxStateBytes: false, budget.MaxStateBytes + 1: true} {
+		w := newWorld(t)
+		relay := w.addRelay()
+		leaf := w.addLeaf(relay)
+		leaf.onState(relay.id, &State{Certificate: w.certifyNextBlock(8).Certificate, Size: size})
+		require.Equal(t, tooLarge, slices.ContainsFunc(leaf.host.Events, func(e protocols.Event) bool {
+			return e.Note == budget.NoteStateTooLarge
+		}), "%d bytes", size)
+	}
+}

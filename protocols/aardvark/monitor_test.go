@@ -68,3 +68,12 @@ func TestDuplicatesDoNotCountAsThroughput(t *testing.T) {
 	s.Deliver(2, 0, protocols.Digest{}, []protocols.Request{{Timestamp: 1}, {Timestamp: 2}, {Timestamp: 2}})
 	require.EqualValues(t, 1, o.throughput.requests)
 }
+
+// The first decision of a view only starts the clock, so it does not count towards the interval.
+func TestThroughputIsCheckedOnlyAfterAFullCheckpointInterval(t *testing.T) {
+	e := throughputMonitor{grace: time.Hour, checkpointInterval: 2, requiredRate: maxRate}
+	for slot := uint64(1); slot <= 4; slot++ {
+		now := protocols.Time(time.Duration(slot) * time.Second)
+		require.Equal(t, slot == 4, e.recordDecision(now, slot, 1), "slot %d", slot)
+	}
+}

@@ -170,3 +170,23 @@ func TestRoundDoesNotLingerForAnEmptyHeader(t *testing.T) {
 	f.certify(1, 1, 2)
 	require.EqualValues(t, 2, f.o.lastRound)
 }
+
+// Round 7 is waiting for this replica's anchor, while a header with requests is still uncertified in round 6.
+func TestLateAnchorDoesNotLinger(t *testing.T) {
+	f := newFixture(t)
+	f.certify(7, 0, 1, 2)
+	f.o.Submit(&requests(0)[0])
+	f.deliver(2, header(6, 2, Batch{requests(1)}))
+	f.certify(6, 0, 1, 3)
+	require.EqualValues(t, 7, f.o.lastRound)
+}
+
+func TestHeaderExpiresWhileItsBatchIsMissing(t *testing.T) {
+	for round, acks := range map[uint64]int{10: 1, 11: 0} {
+		f, b := newFixture(t), Batch{requests(0)}
+		f.deliver(0, header(1, 0, b))
+		f.certify(round, 0, 1, 2)
+		f.deliver(0, &b)
+		require.Len(t, scripted.Sent[*Ack](f.host), acks, "round %d", round)
+	}
+}

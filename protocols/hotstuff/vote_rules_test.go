@@ -146,3 +146,9 @@ func TestFetchServesCommittedBlocksWithinTheRateLimit(t *testing.T) {
 	f.deliver(1, &Fetch{ID: f.ref(b[1]).ID})
 	require.Equal(t, []*CreditedBlocks{{Blocks{[]Block{b[1].Block}}, []Credit{{}}}}, scripted.Sent[*CreditedBlocks](f.host))
 }
+
+func TestIntersectsComparesSetsOfDifferentLengths(t *testing.T) {
+	require.True(t, intersects(slots.Set{0b01}, slots.Set{0b11, 0b01}))
+	require.False(t, intersects(slots.Set{0b01}, slots.Set{0b10, 0b01}))
+	require.False(t, intersects(slots.Set{0b10, 0b01}, slots.Set{0b01}))
+}

@@ -108,3 +108,17 @@ func TestMissingBatchIsFetchedFromWeakQuorum(t *testing.T) {
 	require.NotEqual(t, -1, at)
 	require.Len(t, r.host.Sends[at].To, r.F+1)
 }
+
+func TestFetchAnswerStopsAboveTheOriginatorsByteLimit(t *testing.T) {
+	for excess, batches := range []int{2, 1} {
+		r, large := newReplica(t, 3), preorderedBatch(firstBatch, requests(1, 2))
+		padding := make([]byte, maxSlotBytes/r.N+excess-large.Msgsize())
+		large.Requests[0].Op, large.Requests[1].Op = padding[:len(padding)/2], padding[len(padding)/2:]
+		for _, m := range []*Preordered{large, preorderedBatch(Name{Seq: 2}, requests(3))} {
+			r.batchFor(m.Name).Preordered = *m
+		}
+		r.deliver(1, &Fetch{Seqs: make([]uint64, 4)})
+		sent := len(scripted.Sent[*Preordered](r.host))
+		require.Equal(t, batches, sent, "%d bytes above the limit", excess)
+	}
+}

@@ -117,3 +117,19 @@ func TestRecoveryIsReportedOnceAfterJointConfiguration(t *testing.T) {
 	r.start(r.h.Crash(), 12)
 	require.Zero(t, install(16, nil))
 }
+
+// The replica crashes after its state at slot 4 has become durable, but before it compacts the log.
+func TestRestartDeliversOnlySlotsAfterTheDurableState(t *testing.T) {
+	r := newOrdererFixture(1)
+	r.manualCheckpoints = true
+	r.replicate(5)
+	r.o.Settle()
+	r.start(r.h.Crash(), 4)
+	var committed []uint64
+	for _, e := range r.h.Events {
+		if e.Kind == protocols.EventCommitted {
+			committed = append(committed, e.Seq)
+		}
+	}
+	require.Equal(t, []uint64{5}, committed)
+}

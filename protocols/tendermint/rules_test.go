@@ -153,3 +153,31 @@ func TestRestartKeepsVotes(t *testing.T) {
 		require.Zero(t, scripted.Sent[*Prevote](r.host)[0].Vote.ID, "the replica is still locked")
 	})
 }
+
+func TestOwnPrecommitCountsAfterRestart(t *testing.T) {
+	r, v := newReplica(t, 3), requests(1)
+	r.deliver(0, &Proposal{Height: 1, Round: 1, Requests: v})
+	for id := range protocols.NodeID(2) {
+		r.deliver(id, &Prevote{voteBy(id, TagPrevote, 1, 1, v)})
+	}
+	r.restart()
+	r.deliver(0, &Proposal{Height: 1, Round: 1, Requests: v})
+	for id := range protocols.NodeID(2) {
+		r.deliver(id, &Precommit{voteBy(id, TagPrecommit, 1, 1, v)})
+	}
+	require.EqualValues(t, 1, r.Decided())
+}
+
+// The peers are at height 1, so the lost disk may have held votes for height 2.
+func TestRecoveryLastsUntilTheHeightAfterTheHorizonIsDecided(t *testing.T) {
+	r := newReplica(t, 3)
+	r.boot(r.Config.Config, protocols.Boot{Kind: protocols.Wiped, Incarnation: 1})
+	for id := range protocols.NodeID(3) {
+		r.deliver(id, &slots.Status{Position: 1, Life: 1, Answer: true})
+	}
+	for height := uint64(1); height <= 2; height++ {
+		require.True(t, r.kit.Recovering(), "height %d", height)
+		r.deliver(0, &Decision{certificate(TagPrecommit, height, 1, nil)})
+	}
+	require.False(t, r.kit.Recovering())
+}

@@ -106,3 +106,12 @@ func TestTransferredCheckpointIsDurableAndNeverLowered(t *testing.T) {
 	r.adoptCheckpoint(Mark{Slot: 2})
 	require.EqualValues(t, 4, r.Stable().Slot)
 }
+
+func TestCheckpointOfTheLoadedStateIsAdoptedOnceVouched(t *testing.T) {
+	r := newReplica(t, protocols.Fresh)
+	r.Jump(4, protocols.Digest{})
+	require.Zero(t, r.Stable().Slot)
+	r.receive(&Mark{Slot: 4}, 1, 2)
+	require.EqualValues(t, 4, r.Stable().Slot)
+	require.EqualValues(t, 4, r.Decided())
+}

@@ -120,3 +120,24 @@ func TestHelpWaitsForTheRoundTripOfItsReceiver(t *testing.T) {
 	require.True(t, b.isProbablyInFlight(1, new(Status)))
 	require.False(t, b.isProbablyInFlight(2, new(Status)))
 }
+
+func TestDecisionsCountAsInFlightWithinABurstOrTwoTurns(t *testing.T) {
+	for turnSlots, maxLag := range map[int]uint64{1: Burst, Burst: 2 * Burst} {
+		b, c := newBaseWithClock(t, nil)
+		b.Measured(1, time.Second)
+		b.Measured(2, time.Second)
+		c.advance(time.Minute)
+		b.TurnSlots, b.decided = turnSlots, maxLag
+		require.True(t, b.isProbablyInFlight(3, new(Status)), "%d slots per turn", turnSlots)
+		b.decided++
+		require.False(t, b.isProbablyInFlight(3, new(Status)), "%d slots per turn", turnSlots)
+	}
+}
+
+func TestStatusPeriodGrowsWithTheRoundTrip(t *testing.T) {
+	b, _ := newBaseWithClock(t, nil)
+	require.Equal(t, b.Resend, b.basePeriod())
+	b.Measured(1, b.Resend)
+	b.Measured(2, b.Resend)
+	require.Equal(t, roundTripsPerPeriod*b.Resend, b.basePeriod())
+}
