@@ -47,7 +47,10 @@ runs:
       devices: [1, 1024, 3000]
       protocol: [xpaxos, etcd-raft]
 exclude: [{variant: regions, devices: 1024}, {variant: site, devices: 3000}]
+profiles:
+  quick: {} # the same runs, because the known failures depend on their windows
 figures:
+  - {kind: claims, name: claims, width: 7in}
   - {kind: fault-timeline, name: slow-leader, by: protocol, where: {variant: slow-leader}, panels: [throughput, latency], width: 7in}
   - {kind: fault-timeline, name: flood, by: protocol, where: {variant: flood}, panels: [throughput, latency], width: 7in}
 claims: # a known failure is a condition under which the protocol's claim does not hold; values within 5 % tie
