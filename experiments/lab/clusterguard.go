@@ -163,8 +163,8 @@ func (g *toleranceGuard) awaitReady(ctx context.Context, w IO, members int) erro
 	}
 }
 
-// printDryRun prints the outcome of a change without making it.
-func (g *toleranceGuard) printDryRun(w IO, join int, leave []int) error {
+// printPlan prints the outcome of a change without making it.
+func (g *toleranceGuard) printPlan(w IO, join int, leave []int) error {
 	after := g.healthAfter(join, 0, leave)
 	if w.JSON {
 		return w.printJSON(struct {

@@ -193,7 +193,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		if err := w.checkNewHostsForDryRun(ctx, c, o.SSH, hosts); err != nil {
 			return err
 		}
-		return guard.printDryRun(w, len(join)+len(hosts), leave)
+		return guard.printPlan(w, len(join)+len(hosts), leave)
 	}
 	known := slices.Clone(c.Replicas)
 	if !resumed {

@@ -95,7 +95,7 @@ func documentedExamples(t *testing.T) []string {
 	for _, name := range whole {
 		text, err := os.ReadFile("../../" + name)
 		require.NoError(t, err)
-		for _, m := range documentedCommand.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range documentedCommand.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", " "), -1) {
 			calls = append(calls, m[1])
 		}
 	}
@@ -257,13 +257,17 @@ figures: [{kind: tput-latency}]
 			}
 			switch args[i-1] {
 			case "--duration":
-				if !strings.Contains(call, "faults=") && !strings.Contains(call, "after:") {
+				if strings.Contains(call, "--topology site-") && !strings.Contains(call, "--set") {
+					args[i] = "500ms" // on a shared channel, 20 ms can pass without a reply
+				} else if !strings.Contains(call, "faults=") && !strings.Contains(call, "after:") {
 					args[i] = "20ms"
 				}
 			case "--seeds":
 				args[i] = "20"
 			case "--from", "--to":
-				args[i] = "5ms"
+				if args[0] != "new" { // its --from names an instance
+					args[i] = "5ms"
+				}
 			case "--protocol":
 				if a == "yours" {
 					args[i] = "pbft"
