@@ -296,7 +296,7 @@ func (*ExecutedRecord) Tag() protocols.Tag { return TagExecuted }
 //
 // Init normally holds the ABORTs of the previous instance. If it holds the ABORTs of Instance itself, the replica has
 // adopted their history without starting the next instance (see decision 23 in doc.go). Such a record stores instance 1
-// as 0, because releases up to commit acca9340 ignore the contents of a record whose Instance is 1.
+// as 0, because releases up to 0.2 ignore the contents of a record whose Instance is 1.
 type InitRecord struct {
 	Instance uint64
 	Init     []Abort             `msg:",limit=16384"`

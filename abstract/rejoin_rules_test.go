@@ -76,7 +76,7 @@ func TestBackupMayStartWithAnotherHistoryThanTheAdoptedOne(t *testing.T) {
 	require.False(t, r.recovered(), "the summary must not bring back the barrier")
 }
 
-// The log of a recovered replica still replays after a downgrade. The test imitates the releases up to commit acca9340,
+// The log of a recovered replica still replays after a downgrade. The test imitates the releases up to 0.2,
 // which ignore the contents of an InitRecord of instance 1.
 func TestRecoveryBeforeFirstBackupSurvivesDowngrade(t *testing.T) {
 	r, proof := replicaBeforeBackup(t, 2)

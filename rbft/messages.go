@@ -115,7 +115,7 @@ type query struct {
 type announce struct {
 	Keys     []int64          `msg:",limit=512"` // see packKeys
 	Digest   protocols.Digest // digest of the requests' digests
-	MaxBytes uint32           // size of the largest operation; release d313ee95 derives its wait from it
+	MaxBytes uint32           // size of the largest operation; release 0.4 derives its wait from it
 }
 
 // wantBodies (WANT-BODIES) asks for requests that the receiver has announced. The answer is a PROPAGATE.

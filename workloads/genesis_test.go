@@ -16,7 +16,7 @@ import (
 )
 
 // A cluster computes its genesis from its stored scenario at every start, so the genesis for a given Spec must never
-// change. The expected roots come from the released revision acca9340.
+// change. The expected roots come from release 0.2.
 func TestGenesisOfReleasedWorkloads(t *testing.T) {
 	for _, c := range []struct {
 		app     string

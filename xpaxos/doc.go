@@ -107,7 +107,7 @@
 // An active replica ends the view if a block is not final after client_timeout_max (longer under congestion). A passive
 // replica reports such a wait to the group, and an active replica then ends the view if it has lacked a certificate for
 // as long. So either all correct replicas sign, or a correct active replica has the certificate, or the view ends.
-// Releases up to d313ee95 neither send nor act on this report.
+// Releases up to 0.4 neither send nor act on this report.
 //
 // The Spin model testdata/finality.pml checks the safety of this rule for t <= 2, and refutes the weaker rules.
 //

@@ -219,7 +219,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			return divergence.ReplayError(k.executedCount)
 		}
 		x.makeStable(&m.Proof)
-	case *Chain: // releases up to 306e23b5 ignore this record
+	case *Chain: // releases up to 0.3 ignore this record
 		x.views.suspectChainStart = m.Proof
 	case *LostRecord:
 		x.diskLoss.replay(m)

@@ -20,7 +20,7 @@ const (
 )
 
 // isLargeCluster reports whether view changes use strides and packedVCFinal. All replicas must agree on this throughout
-// an epoch, so it is false wherever a release up to 306e23b5 may take part or may have written the log.
+// an epoch, so it is false wherever a release up to 0.3 may take part or may have written the log.
 func isLargeCluster(c *protocols.Config) bool {
 	return c.N >= minLargeCluster && (c.SingleRelease || c.ClusterVersion >= largeClusterVersion || edge.On(c.Options))
 }

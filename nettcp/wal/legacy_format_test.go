@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// unpackLegacyLog unpacks a log that revision 2e97fa6 wrote: 300 records of 2 owners, one per group, in 4 segments.
+// unpackLegacyLog unpacks a log that release 0.1 wrote: 300 records of 2 owners, one per group, in 4 segments.
 // Records 50, 150 and 250 (path a) are Compact records.
 func unpackLegacyLog(t *testing.T) string {
 	f, err := os.Open("testdata/format-1.tar.gz")

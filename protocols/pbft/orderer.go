@@ -29,7 +29,7 @@ type OrdererConfig struct {
 	// needs this so that a faulty primary cannot inflate its throughput with requests that other instances lack.
 	StrictReady bool
 	// LegacyBatchDigest omits the client and timestamp of identifier-form requests from batch digests, like releases
-	// up to acca9340. A Byzantine replica can then alter both, so set it only for compatibility with those releases.
+	// up to 0.2. A Byzantine replica can then alter both, so set it only for compatibility with those releases.
 	LegacyBatchDigest bool
 	// A batch holds at most BatchMax requests and, unless it is a single request, at most BatchBytes of operations and
 	// authenticators. It waits to fill for up to BatchDelay while another batch is in flight, and for up to IdleDelay

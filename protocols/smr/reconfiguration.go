@@ -33,9 +33,9 @@ type Changes struct {
 	// HasFollowers is true if the epoch's membership includes block readers. The certificate of the epoch's first block
 	// then covers the whole state. All replicas must use the same value.
 	HasFollowers bool
-	// LegacyBatchDigest is true if this epoch must use the batch digest of releases up to acca9340.
+	// LegacyBatchDigest is true if this epoch must use the batch digest of releases up to 0.2.
 	LegacyBatchDigest bool
-	// LegacySnapshots is true if releases up to 306e23b5 must be able to read the log. The replica then waits for each
+	// LegacySnapshots is true if releases up to 0.3 must be able to read the log. The replica then waits for each
 	// snapshot that replaces its log.
 	LegacySnapshots bool
 	// Migrate, if set, returns the application with which the next epoch begins, given that epoch's record. It returns

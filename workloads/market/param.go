@@ -119,7 +119,7 @@ const maxRules = bundleRulesVersion
 // MaxRules returns the highest version of the rules that this release supports.
 func MaxRules() uint8 { return maxRules }
 
-// LatestRules is the highest version of the rules in release acca9340.
+// LatestRules is the highest version of the rules in release 0.2.
 //
 // Deprecated: A released constant keeps its value. Use MaxRules.
 const LatestRules = 4
