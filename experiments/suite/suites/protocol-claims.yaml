@@ -50,7 +50,14 @@ exclude: [{variant: regions, devices: 1024}, {variant: site, devices: 3000}]
 profiles:
   quick: {} # the same runs, because the known failures depend on their windows
 figures:
-  - {kind: claims, name: claims, width: 7in}
+  - {kind: claims, name: quorum-latency, claims: [quorum-latency], by: variant, width: 7in,
+    y_label: "Median latency / Quorum's", title: Latency compared with Quorum}
+  - {kind: claims, name: chain-throughput, claims: [chain-throughput], by: variant, width: 7in,
+    y_label: "Goodput / Chain's", title: Goodput compared with Chain}
+  - {kind: claims, name: xpaxos-latency, claims: [xpaxos-latency], by: variant,
+    y_label: "Median latency / Raft's", title: Latency of XPaxos compared with Raft}
+  - {kind: claims, name: xpaxos-throughput, claims: [xpaxos-throughput], by: variant,
+    y_label: "Goodput / Raft's", title: Goodput of XPaxos compared with Raft}
   - {kind: fault-timeline, name: slow-leader, by: protocol, where: {variant: slow-leader}, panels: [throughput, latency], width: 7in}
   - {kind: fault-timeline, name: flood, by: protocol, where: {variant: flood}, panels: [throughput, latency], width: 7in}
 claims: # a known failure is a condition under which the protocol's claim does not hold; values within 5 % tie
