@@ -22,12 +22,14 @@ const MaxOperation = 1 << 20
 // MaxReplicas bounds the number of replicas of a cluster.
 const MaxReplicas = 16384
 
-// Request is a client's operation, REQUEST in every protocol here. Timestamp is the client's incarnation in the upper
-// and a counter in the lower 32 bits, which begins at Boot.Offset; it increases with every request.
+// Request carries a client's operation. It is the REQUEST message of every protocol here.
 //
-// A request that comes from the client itself carries Op and Auth. Protocols that order identifiers (RBFT) use the
-// identifier form: Op empty and Ident set to the digest of the body. Authenticators of one form are never valid for the
-// other; an identifier's authenticator covers client, timestamp and Ident.
+// Timestamp increases with every request of a client. Its upper 32 bits hold the client's incarnation number. Its lower
+// 32 bits hold a counter that starts at Boot.Offset.
+//
+// A request has two forms. Clients send the full form, which carries Op and Auth. Protocols that order only identifiers
+// (RBFT) use the identifier form, in which Op is empty and Ident is the digest of the body. In that form, the
+// authenticator covers Client, Timestamp and Ident. An authenticator for one form is never valid for the other.
 type Request struct {
 	Client    NodeID
 	Timestamp uint64

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package deploy creates, starts, monitors and stops clusters of real processes on this machine, injects faults into
-// them, and runs clients against them. Package experiments/node implements a single node. [Run] performs all these
-// steps for one scenario of mode local, and cleans up even after a failure.
+// Package deploy manages clusters of real processes on this machine. It creates, starts, monitors and stops them,
+// injects faults, and runs clients. [Run] performs all these steps for one scenario of mode "local", and cleans up even
+// after a failure. Package experiments/node implements a single node.
 //
-// A command touches only its own processes and files: down stops the processes whose ids up recorded, after checking
-// that they are replicas of this cluster, and purge removes the files that Init created.
+// A command touches only its own processes and files. The command "up" records the ids of the processes that it starts.
+// The command "down" stops those processes, after checking that they are replicas of this cluster. Purging removes the
+// files that Init created.
 //
 // # Administration and measurement
 //
@@ -22,19 +23,22 @@
 //
 //   - agreement: any two replicas that report the same block of the order report the same hash;
 //   - root: state roots at checkpoints match in the same way;
-//   - integrity and validity: no replica executed a position out of order in its current incarnation. In addition, the
-//     sum of the hashes of the requests executed for this load's clients equals the sum for the requests whose results
-//     they accepted, so each request was executed exactly once and no other request was executed;
+//   - integrity and validity: no replica executed a position out of order since its last start. In addition, each
+//     request of this load was executed exactly once, and no other request was executed for its clients. To check this,
+//     the hashes of the executed requests are summed. The sum must equal that of the requests whose results the clients
+//     accepted;
 //   - linearizable: porcupine checks the histories of key-value clients, allowing any initial register values;
 //   - liveness: every operation is answered within the timeout after the load and the faults end.
 //
 // The checks cover the requests executed since the load began. A replica may be unable to report some of them because
-// it is down, restarted from a later snapshot, or received a state transfer. Labels state how much is missing, the rest
-// is checked, and real.positions_compared counts the positions compared. Properties without data are listed as
-// unchecked.
+// it is down, restarted from a later snapshot, or received a state transfer. The remaining requests are still checked.
+// Labels (notes in the result) state how much is missing, and the result's field real.positions_compared counts the
+// positions compared. Properties without data are listed as unchecked.
 //
-// Byzantine nodes are not checked, and their reports are not used. With gateways, the gateways are the protocol's
-// clients and report their requests; linearizability and liveness are checked at the devices.
+// Byzantine nodes are not checked, and their reports are not used.
+//
+// A gateway batches the transactions of devices. If a run has gateways, they are the protocol's clients and report
+// their requests. Linearizability and liveness are still checked at the devices.
 //
 // Every response identifies its node (node.FingerprintHeader). Responses from another node at the same address are
 // ignored.
@@ -44,11 +48,12 @@
 //   - All processes, including the load generator, share the machine. A run's validity depends on the generator's share
 //     of all cores. real.host_cpu_permille is the machine's CPU load, and real.others_cpu_permille is the part caused
 //     by processes outside this run.
-//   - Only a cluster created by [Run] has device gateways, adversaries and separate client hosts (setup.Apart). The
-//     portals of a scenario take the place of its gateways, also in a persistent cluster.
+//   - Only a cluster created by [Run] has device gateways, adversaries and separate client hosts (setup.Apart). If a
+//     scenario has portals (the marketplace's front ends), they replace its gateways. That also holds for a persistent
+//     cluster.
 //   - Replicas are compared after the clients have stopped, because the client that advances ledger time would
 //     otherwise run forever.
-//   - A killed process loses the counts since its last poll. A label reports this.
+//   - If a process is killed, whatever it counted since its last poll is lost. A label reports this.
 //   - Every process, including the client process, applies network faults (partition, isolate, slow-link, clog) to its
 //     outgoing messages. Only one partition is active at a time. The capacity fault is not supported, because it makes
 //     all paths of a sender share one rate.

@@ -16,8 +16,10 @@ import (
 )
 
 // featureOdds holds the probability, in percent, that a schedule includes each feature. Features are drawn
-// independently. The strategies that combine features differ only in these values. They need different values because
-// uniform probabilities would rarely meet the preconditions of an invariant.
+// independently.
+//
+// Some invariants apply only when certain features occur together, which would be rare with uniform probabilities.
+// Several strategies therefore exist that differ only in their featureOdds.
 type featureOdds struct {
 	readers, twoFaults, diskLoss, reconfiguration, edge, gateways, sharedChannel, timedClient int
 	// byzantinePercent is the probability that a schedule has Byzantine replicas. They all run the same attack, which is

@@ -95,7 +95,8 @@ func TestShrinkOfTheGossip(t *testing.T) {
 	}
 }
 
-// Shrinking keeps the time that members need to rejoin and to convict attackers. Without it, every schedule would fail.
+// Shrink must leave a run long enough for gossip members to rejoin and to convict attackers. A shorter run would always
+// fail, even without a bug.
 func TestShrinkKeepsGossipSettleTime(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "pag", "liars")
 	require.NoError(t, err)

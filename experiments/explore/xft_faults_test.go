@@ -16,7 +16,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// An inconsistency is a finding outside anarchy. It is excused only if anarchy was measured before it.
+// An XFT protocol guarantees nothing in anarchy, that is, with a Byzantine replica and more than f faults in total. The
+// checker therefore excuses an inconsistency if anarchy began first, and otherwise reports a violation.
 func TestAnarchyExcuses(t *testing.T) {
 	c := simCatalog(testprotocol.Unordered(), testprotocol.Crossed(pbft.Protocol()))
 	const (

@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 )
 
-// Mode cluster requires remote machines, and other modes reject them. A local cluster does not provide any.
+// A run with mode=cluster needs remote machines, and a cluster on this machine does not qualify. In every other mode,
+// naming remote machines is an error.
 func TestMachinesAndModes(t *testing.T) {
 	named := MachineOptions{Options: remote.Options{Machines: []string{"pi1"}}}
 	t.Chdir(t.TempDir())

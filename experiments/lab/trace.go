@@ -39,8 +39,9 @@ type TraceOptions struct {
 	// Limit is the maximum number of transcript lines. Bytes is the maximum size of each file.
 	Limit int
 	Bytes int64
-	// Check runs the scenario as edgebft check does. This is the default if the scenario has keys that only check
-	// supports. BlackBox implies Check, and corresponds to CheckOptions.Harm.
+	// Check runs the scenario in the same way as the command "edgebft check". It is implied if the scenario has settings
+	// that only this command supports. BlackBox also implies Check, but limits the checks to user-visible behaviour
+	// (order, replies, progress), like CheckOptions.Harm.
 	Check, BlackBox bool
 	// Nodes, Messages and Events select by name the contents of an SVG diagram. Hide omits messages or events.
 	Nodes, Messages, Events, Hide []string

@@ -32,9 +32,9 @@ const (
 	workPerLeafBlock         = 3
 )
 
-// Estimate forecasts the cost of simulating a resolved scenario. The result work is proportional to the run time. The
-// result memory is the peak usage in bytes, accurate to about a factor of two. Sweeps use the estimate only to schedule
-// their runs; no measurement depends on it.
+// Estimate forecasts the cost of simulating a resolved scenario. It returns an amount of work, which is proportional to
+// the run time, and the peak memory usage in bytes. The memory figure is accurate to about a factor of two. Sweeps use
+// the estimate only to schedule their runs; no measurement depends on it.
 func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	if s.Federation != nil {
 		for _, l := range s.Ledgers() {

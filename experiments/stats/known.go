@@ -57,8 +57,13 @@ func applyKnownFailure(c suite.Claim, x Case) (Verdict, string) {
 	return FailsAsKnown, fmt.Sprintf(" (known as %s: %s)", k.Value, k.Reason)
 }
 
-// Novelty compares the current deviation from the published number with the deviation that the suite file lists as
-// known. It returns "known", "new", "worse" or "gone", or "" if there is no deviation to report.
+// Novelty classifies the deviation of a measurement from its published value. A suite file can list a deviation as
+// known. The result is:
+//   - "new" if there is a deviation, but none is listed;
+//   - "worse" if the deviation is worse than the listed one;
+//   - "known" if it is listed and no worse;
+//   - "gone" if a deviation is listed, but the values now agree;
+//   - "" otherwise.
 func (b *Beside) Novelty() string {
 	switch {
 	case b.Agreement == Agrees && b.Known != nil:

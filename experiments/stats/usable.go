@@ -92,7 +92,8 @@ func Omitted(records []*store.Record, groups []*Group) string {
 	return strings.TrimSpace(text + " " + shortWindowNote(groups))
 }
 
-// Absence describes a configuration, or a load search, for which a suite has no usable run.
+// Absence describes a gap in a suite's results: a configuration that has no usable run. If the suite searches for a
+// load automatically, all loads of that search count as one configuration.
 type Absence struct {
 	// Group has the coordinates, and no records.
 	Group *Group

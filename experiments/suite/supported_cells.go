@@ -41,7 +41,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 		return moved, nil, nil
 	}
 	own := s
-	if moved.hasTwin { // the overrides for the new mode may have added cells, so simulate the converted suite
+	if moved.hasTwin { // the new mode may have added cells that s lacks, so validate moved in simulation mode instead
 		if own, err = moved.copyForSimulation(); err == nil {
 			own, err = own.In(scenario.Sim)
 		}

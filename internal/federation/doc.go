@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package federation moves money between marketplace ledgers: one hub and any number of sites. A ledger implements
-// [Ledger], calls [Open], [Send], [Freeze] and [Withdraw] for the transactions of its accounts, and passes each
-// operation for which [IsOperation] is true to [Apply]. Package relay builds and carries these operations.
+// Package federation moves money between marketplace ledgers. One ledger is the hub. The others, any number of sites,
+// pay each other through the hub.
 //
-// A hub and a site are each other's [Peer]. Each direction is a [Stream] of numbered packets, chained by their hashes.
+// A ledger implements [Ledger]. It calls [Open], [Send], [Freeze] and [Withdraw] for the transactions of its accounts.
+// If [IsOperation] is true for an operation, the ledger passes it to [Apply]. A relayer (package relay) builds these
+// operations and carries them between the ledgers.
+//
+// A hub and a site are each other's [Peer]. Each direction between them is a [Stream] of numbered packets, chained by
+// their hashes. A [Packet] is a payment, or the return of an undeliverable payment. A site's backing is the money that
+// the hub locks as collateral for that site.
 //
 //	OPEN      Open      both ledgers' administrators sign the same Terms; the hub locks the site's backing
 //	SEND      Send      debits the sender and appends a payment to the stream
@@ -16,23 +21,25 @@
 //
 // # Invariants
 //
-//   - A receiver has taken a prefix of its peer's stream, so a payment ends at most once.
+//   - The packets that a receiver has processed are a prefix of its peer's stream, so a payment completes at most once.
 //   - A correct site's backing equals its money plus the packets in flight in both directions.
-//   - A Byzantine site takes at most its backing out of the hub. Its own users are not protected, and all trust the hub.
-//   - A stream has at most two windows of unacknowledged packets, of which the second is reserved for returns.
+//   - A Byzantine site can take at most its backing out of the hub. That site's own users are not protected. All sites
+//     trust the hub.
+//   - A stream holds at most twice Terms.Window unacknowledged packets. The second half is reserved for returns.
 //
 // # Decisions
 //
 //   - Nothing expires. Outages are normal, and the clocks of two ledgers drift apart during them.
-//   - A receiver takes every packet at once, so one destination cannot block another.
-//   - A ledger stores only the digest of its peer's [Validators], and each operation carries them. Rows then have a
-//     fixed size.
-//   - A delivery fails unless the peer has opened with the same terms. A site can therefore not be backed with less than
-//     its money, or confused with another ledger of the same chain id.
-//   - Rows are keyed by both chain ids. A ledger that is restored from a backup has a new id, so it freezes its old
-//     peers and can open them again.
-//   - A proven packet that no correct peer would send freezes the peer. So does the proof that the peer has frozen this
-//     ledger, once all its packets are taken, because further payments could never end.
-//   - Unclaimed money is kept per peer, which tells the administrators whose it is.
+//   - A receiver processes every packet at once, so one destination cannot block another.
+//   - A ledger stores only the digest of its peer's [Validators], so that the rows of its state have a fixed size. Each
+//     operation carries the full list.
+//   - A delivery fails unless both ledgers called Open with the same terms. A site's backing therefore cannot be less
+//     than its money. Nor can the site be confused with another ledger that has the same chain id (ledger identifier).
+//   - Rows are keyed by the chain ids of both ledgers. A ledger that is restored from a backup has a new id, so it
+//     freezes its old peers and can open them again.
+//   - A ledger freezes a peer that provably sent a packet that no correct peer would send.
+//   - A ledger also freezes a peer that has provably frozen this ledger, because further payments could never complete.
+//     It first processes all of that peer's packets.
+//   - Unclaimed money is kept per peer, so that the administrators can tell whose money it is.
 //   - Signatures are verified by ZIP-215, which allows batches and accepts every signature that the peer accepts.
 package federation

@@ -4,10 +4,13 @@
 // Follower as a node or inside one. Leaves, relays, the validators' agents, the portal and the edge nodes of package
 // blocks all use it, in the simulator and over TCP.
 //
-// A follower trusts only the founding record and the genesis. It verifies the chain of epochs, each certificate, each
-// piece of a block and each state before its Machine sees them, and emits protocols.EventSuspect for the sender of a
-// forgery. It reads no wall clock and writes no log: the owner stores the state and the links, and passes them back in
-// Config.
+// Validators are the cluster's replicas. A relay is a follower that passes blocks on, and a leaf is a follower that
+// only fetches them. A reader is a follower that may fetch blocks directly from the replicas. An epoch is the time
+// between two reconfigurations. Its record lists the members, and a signed link leads to the next record.
+//
+// A follower trusts only the first epoch's record and the genesis state. It verifies every link, certificate, piece of
+// a block and state before its Machine sees them. It emits protocols.EventSuspect for the sender of a forgery. It reads
+// no wall clock and writes no log: the caller stores the state and the links, and passes them back in Config.
 //
 // # Protocol
 //
@@ -25,61 +28,78 @@
 //
 // # Sources
 //
-// A follower pulls from one upstream and peeks at a second peer. It changes its upstream if that peer is silent,
-// refuses, sends a forgery, or has not delivered a block three seconds after its certificate was seen. Sources are
-// tried by ascending cost: the blocks of three preferred peers; then a peer's state and the blocks of the fallback
-// peers; and last the replicas, if the node is one of their readers.
+// A follower pulls blocks from one peer, its upstream. It also asks a second peer for the latest certificate (PEEK). It
+// replaces an upstream that is silent, refuses or sends a forgery. It does the same if a block is still missing three
+// seconds after the block's certificate was seen. Sources are tried by ascending cost:
+//
+//  1. the blocks of three preferred peers;
+//  2. a peer's state, and the blocks of the fallback peers;
+//  3. the replicas, if the node is a reader.
 //
 // Gossip is an optimisation. It delivers pieces through Offer, and with SetPatience the follower pulls only what the
 // gossip has missed. A failure of the gossip therefore costs bandwidth and delay, but neither safety nor progress.
 //
 // # Age
 //
-// If [Follower.Vouched] returns t, the state holds every operation whose result a correct client accepted before t. The
-// age is the time since t. This holds with f Byzantine validators, any number of Byzantine relays, and any delays.
+// The age bounds how stale a follower's state is. If [Follower.Vouched] returns t, the state contains every operation
+// whose result a correct client accepted before t. The age is the time since t. This guarantee holds with f Byzantine
+// validators, any number of Byzantine relays, and any delays.
 //
-// Every two seconds, or sooner for a read's [Follower.Demand], a follower draws a nonce. It hashes that and its peers'
-// nonces into a Merkle root, which a leaf passes upstream and a reader sends to all replicas (package vouch). Each
-// replica signs the root, its epoch and its position. Once the state has reached all positions of some quorum, t becomes
-// the time at which the nonce was drawn. Replay therefore fails, and delay only adds to the age.
+// A follower establishes t by a challenge, which it repeats with a period of two seconds. A read can ask for an earlier
+// challenge with [Follower.Demand].
 //
-// Safety: that quorum shares a correct replica with the replicas that committed the operation. This replica received the
-// nonce later, and answers only after executing all that it had helped to commit: prepared slots in PBFT, RBFT and a
-// Backup, and appended requests in a fast instance. Its position includes speculative requests and an unfinished block.
-// It does not answer for an epoch that has ended.
+//  1. The follower draws a nonce. It hashes this nonce and its peers' nonces into a Merkle root.
+//  2. A leaf passes the root upstream. A reader sends it to all replicas (package vouch).
+//  3. Each replica signs the root, its epoch and its position in the order of requests. These answers form the proof.
+//  4. The follower waits until its state has reached all positions of some quorum. Then t becomes the time at which the
+//     nonce was drawn.
 //
-// Liveness: the quorum with the lowest positions counts, so f validators that are silent or inflate their positions have
-// no effect. A speculative position that is rolled back is superseded by the next challenge. Each challenge fixes its own
-// position, so under load the age exceeds the follower's lag by at most two periods and the round trips. If the upstream
-// gives no usable proofs, a second peer is asked too. A replica signs once per period and reader, and at most five
-// times a second on demand, whatever the number of leaves.
+// Replaying an old proof therefore fails, and delaying a proof only adds to the age.
 //
-// A primary that delays the answers by leaving a gap below a prepared slot is replaced (decision 30 of package pbft).
-// That takes a quorum that lacks the slot. A primary that lets only some correct replicas deliver it, and withholds its
-// own answer, can raise the age until the others catch up at a checkpoint or view change.
+// Safety: consider an operation that was accepted before t. At least one correct replica of the quorum helped to commit
+// it, and received the nonce afterwards. A replica answers only after executing everything that it helped to commit. In
+// PBFT, RBFT and a Backup, that means its prepared slots. In a fast instance, it means the requests appended to its
+// history. (Package abstract defines Backups and fast instances.) The signed position includes speculative requests and
+// an unfinished block. A replica does not answer for an epoch that has ended.
+//
+// Liveness: the follower uses the quorum with the lowest positions, so f validators that are silent or inflate their
+// positions have no effect. If a speculative position is rolled back, the next challenge supersedes it. Later
+// challenges do not raise the position that an earlier challenge waits for. Under load, the age thus exceeds the
+// follower's lag by at most two periods plus the round trips. If the upstream gives no usable proofs, a second peer is
+// asked too.
+//
+// A replica's work does not depend on the number of leaves. It signs once per period for each reader, and at most five
+// times a second on demand.
+//
+// A faulty primary can delay the answers by leaving a gap below a prepared slot. If a quorum lacks the missing slot,
+// the primary is replaced (decision 30 of package pbft). The primary may instead let only some correct replicas deliver
+// that slot, and withhold its own answer. The age then grows until the other replicas catch up, at a checkpoint or view
+// change.
 //
 // The guarantee has these limits:
 //
 //   - Under XPaxos a quorum has t+1 replicas, and may consist of Byzantine and passive ones. A passive replica therefore
 //     polls the active ones for 2Δ before it answers. If another replica is Byzantine, the guarantee holds only if the
 //     passive replica catches up in that time.
-//   - An orderer without LastPrepared (see smr.Replica.Barrier), which includes RBFT inside a Backup, vouches for what
-//     it has delivered. A Byzantine validator can then hide operations that at most f correct replicas have delivered.
+//   - Some orderers do not report their prepared slots (LastPrepared; see smr.Replica.Barrier), for example RBFT inside
+//     a Backup. Their answers cover only delivered operations. A Byzantine validator can then hide operations that at
+//     most f correct replicas have delivered.
 //   - A replica that lost its disk counts as faulty until it has caught up.
-//   - A quorum of retired keys can vouch to a follower that reaches no correct peer and so misses their retirement.
+//   - A follower that reaches no correct peer can miss a reconfiguration. It then still accepts proofs from a quorum of
+//     the keys that this reconfiguration retired.
 //   - Env.Now may stand still while a machine is suspended. A demand for age 0 does not depend on it.
 //
-// Earlier releases give no proofs. Status.ProofExpected is true from cluster version 5, and after the first proof of an
-// incarnation; until then, health checks accept a missing proof. A read that demands a maximum age always requires a
-// proof.
+// Earlier releases give no proofs, so health checks accept a missing proof while Status.ProofExpected is false. That
+// field is true from cluster version 5 on. It also becomes true with the first proof since the follower started. A read
+// that demands a maximum age always requires a proof.
 //
 // # Limits
 //
 // A snapshot has at most 2 GiB.
 //
 // A state that only retired keys have certified is provisional: see [Follower.Confirmed] and retired_keys.go. Like any
-// light client, a follower relies on the last epoch that it verified not to sign two successors, which takes a quorum
-// of that epoch's keys.
+// light client, a follower assumes that its last verified epoch has only one successor. Signing a second successor
+// would take a quorum of that epoch's keys.
 //
 // Replicas certify a state in every 16th block. If the next block is pruned everywhere and no peer has a state, a
 // follower may have to wait for up to 16 further blocks.

@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package market is the replicated IoT marketplace: a deterministic state machine that implements
-// protocols.Application. It opens accounts, keeps a ledger time and a random beacon, registers devices and their
-// ownership, sells access to device data by auction and by posted price, posts services and verifies them automatically
-// (SAVS), and settles payment channels. That is tier 1. Tier 2 has charging sessions, energy slots, parcels with
-// escrow, per-minute insurance, firmware and features.
+// protocols.Application. Its functions form two groups, called tiers:
+//
+//   - Tier 1 has accounts, a clock, a random beacon, a registry of devices and their owners, and payment channels. It
+//     sells access to device data, by auction or at a posted price. It also has paid services, which are verified
+//     automatically (SAVS).
+//   - Tier 2 has charging sessions, energy slots, parcels with escrow, per-minute insurance, firmware and features.
+//
+// The root is the Merkle root of the whole state. Ledger time is the replicated clock, which advances only by ticks
+// (ClockTick transactions). The expiry queue holds the deadlines on which the ledger acts by itself. A transaction's
+// position is its sequence number in the ledger.
 //
 // Execution is deterministic: the same transactions in the same order give the same root, under every protocol and
 // every split into batches. It reads no clock, draws no randomness, uses integers only, and never depends on map
@@ -13,106 +19,140 @@
 //
 // # Where to find things
 //
-// apply.go holds the table that defines each transaction type: its decoder, required signatures and handler.
-// payload_*.go are the transactions' fields, record.go the state's rows, and one file per family holds the rules:
-// account and rekey, committee, clock (with expiry queue and beacon), registry, readings, access, auction_open and
-// auction, service and verdict (SAVS), channel; and for tier 2, whose rows are defined with its payloads, charging,
-// energy, supply, insurance and firmware. invariant*.go check a single state, monitor*.go a state transition. table.go
-// is a table with undo, tree.go the Merkle tree over all tables. Sign and Wallet build transactions.
+//   - apply.go defines each transaction type: its decoder, required signatures and handler.
+//   - payload_*.go define the transactions' fields. Sign and Wallet build transactions.
+//   - record.go defines the rows of the state. The rows of tier 2 are defined with its payloads.
+//   - The rules of tier 1 are in files named for their subject: account, rekey, committee, clock (with expiry queue and
+//     beacon), registry, readings, access, auction_open, auction, service, verdict (SAVS) and channel.
+//   - The rules of tier 2 are in charging, energy, supply, insurance and firmware.
+//   - invariant*.go check a single state, and monitor*.go check a state transition.
+//   - table.go implements a table with undo, and tree.go the Merkle tree over all tables.
 //
 // # Decisions
 //
-// These decisions apply where the marketplace specification is silent or contradictory. Numbers are result codes:
+// These decisions apply where the marketplace specification is silent or contradictory. Numbers are result codes (see
+// [Code]).
 //
-// Envelope. ValidUntil is the end of a half-open window: at that time the transaction is expired. It applies to a
-// ClockTick too. Two signatures in one role by one signer are a duplicate co-signature (112); signatures in descending
-// order are an encoding error (101); unexpected signatures are rejected like missing ones (112). Unknown kinds, modes,
-// mechanisms, schemes, verdicts and role bits in a payload are encoding errors (101), except the topic's kind, which
-// has a code of its own. The only signature scheme is number 1. A rejected ClockTick does not consume its tick number.
+// The envelope is the part that all transaction types have in common:
 //
-// ParamSet carries its m or more signatures all in the administrator's role, the sender's among them; too few is 112, a
-// signer who is not an administrator 111, an unknown key or a value out of bounds 114. Values take effect at the
-// position EffectiveAt, counting the transaction being applied.
+//   - A transaction is expired from the time ValidUntil on. This also holds for a ClockTick.
+//   - Missing and unexpected signatures give 112. So do two signatures by one signer in the same role.
+//   - Signatures in descending order are an encoding error (101).
+//   - An unknown kind, mode, mechanism, scheme, verdict or role bit in a payload also gives 101. The exception is a
+//     topic's kind, which has a code of its own.
+//   - The only signature scheme is number 1.
+//   - A rejected ClockTick does not consume its tick number.
 //
-// Registrars cannot grant the roles REPLICA and ADMIN (111): that would undermine the m-of-n administrator quorum.
+// ParamSet needs the signatures of at least m of the n administrators. All of them sign in the administrator's role,
+// including the sender. Too few signatures give 112, and a signer who is not an administrator gives 111. An unknown key
+// or a value out of bounds gives 114. The new values already apply to the transaction at the position EffectiveAt.
+//
+// Registrars, the accounts that open other accounts, cannot grant the roles REPLICA and ADMIN (111). That would
+// undermine the m-of-n administrator quorum.
 //
 // Outages. From version 6 of the rules, ledger time stands still during a gap between ticks (pause.go), so no other
 // rule needs to know about outages. Only a reading's timestamp is bounded by the wall clock, which devices may follow.
 //
-// Beacon. A replica without a commitment for the current epoch (its first time, or after it missed one) reveals zero
-// and only commits. A clock jump over several epochs ends them as one.
+// Beacon. Replicas commit to a value in one beacon epoch and reveal it in the next. A replica has no commitment when it
+// first takes part, or after it missed an epoch. It then reveals zero and only commits. If the clock jumps over several
+// epochs, they end as a single epoch.
 //
 // The limit on open objects counts auctions, bids, channels, services and offers; it is checked last, with 114.
 //
-// Auctions. AuctionClose treats a candidate who missed the payment deadline as defaulted, in case the queue is behind.
-// A grant that overlaps an older one of the same consumer on the same device never ends before the older one. A batch
-// whose list is unsorted or over the limit gives 114. The winner of a device's key may read all its live topics for the
-// term.
+// Auctions:
 //
-// Registry. The site of AnchorReadings is bound to a gateway by equal org number, and to a service by ServiceSite; the
-// provider of a service anchors the current epoch as the slot, and any other slot is a replay (220). ReadingAppend by
-// an unauthorised account gives 111; readings and purchases on a revoked device give 207.
+//   - AuctionClose treats a candidate who missed the payment deadline as defaulted, because the expiry queue may not
+//     have processed that deadline yet.
+//   - A consumer may get overlapping access grants for one device. The newer grant then never ends before the older.
+//   - A batch whose list is unsorted or over the limit gives 114.
+//   - The winner of a device's key may read all live topics of that device for the term of the grant.
 //
-// Services. Epoch 0 begins at the first epoch boundary at which there is a provider; a service that finds none in as
-// many boundaries as it has epochs ends and returns its budget. Under version 1 of the rules an offer cannot be
-// replaced while its stake is locked (402); an offer for an unknown or ended service gives 405. The promised quality
-// counts as the first measured bucket. Reports need a due epoch without verdict; an epoch without a verdict at the end
-// of the final window gets None. Panels are drawn from the last beacon value at the moment the epoch is due (from zero
-// before the first). The bonus goes to the provider. An offer of equal value never replaces the active provider, even
-// without hysteresis. An UptimeReport covers exactly one epoch, the next one (414). A leaving active provider's stake
-// stays locked at least until the last verdict on it.
+// Registry:
+//
+//   - AnchorReadings names a site and a slot. A gateway may anchor only if its organisation number equals the site.
+//   - A service's provider may anchor for the site that [ServiceSite] returns. The slot must be the service's current
+//     epoch; any other slot counts as a replay (220).
+//   - ReadingAppend by an unauthorised account gives 111.
+//   - Readings and purchases on a revoked device give 207.
+//
+// Services. A client posts a service, and providers make offers, which they back with a stake. The service runs in
+// periods called epochs, each of which gets one verdict. A panel is the set of accounts that vote on a verdict.
+//
+//   - Epoch 0 begins at the first epoch boundary at which there is a provider. A service of k epochs waits for at most
+//     k boundaries. Without a provider, it then ends and returns its budget.
+//   - Under version 1 of the rules, an offer cannot be replaced while its stake is locked (402).
+//   - An offer for an unknown or ended service gives 405.
+//   - The quality that an offer promises counts as the first measured bucket.
+//   - A report is accepted only for an epoch that is due and has no verdict yet. An epoch that still has no verdict at
+//     the end of the final window gets the verdict None.
+//   - A panel is drawn when its epoch is due. The draw uses the latest beacon value, or zero if there is none yet.
+//   - The bonus goes to the provider.
+//   - An offer of equal value never replaces the active provider, even without hysteresis.
+//   - An UptimeReport must cover exactly the next epoch (414).
+//   - If the active provider leaves, its stake stays locked at least until the last verdict on that provider.
 //
 // Reads. An ordered read is a separate operation (NewRead), without envelope: it changes nothing. One query scans at
 // most 16,384 devices and returns a cursor.
 //
-// The number of applied operations is not part of the root, because an operation that was refused changes nothing; a
-// certificate covers both values.
+// The number of applied operations is not part of the root, because a refused operation must change nothing. A block
+// certificate covers both that number and the root.
 //
 // # Versions of the rules
 //
-// A ledger uses the version that Genesis.Rules chooses. The version is stored in the replicated parameter RulesVersion
-// and is looked up for each transaction; a [Committee] can raise it. A ledger of version 1 has the codes, records,
-// roots and snapshots that it had before there was another version. Fields that version 2 has added to a record are
-// encoded only if they have a value (see enumWithExtensionFlag). docs/reference/ledger-rules.md lists the versions.
-// Further decisions:
+// A ledger starts with the version that Genesis.Rules chooses, and a [Committee] can raise it. The version is stored in
+// the replicated parameter RulesVersion and is looked up for each transaction. Later versions do not alter the codes,
+// records, roots or snapshots of a version 1 ledger. Fields that version 2 has added to a record are therefore encoded
+// only if they have a value (see enumWithExtensionFlag). docs/reference/ledger-rules.md lists the versions. Further
+// decisions:
 //
 // A receipt is kept only for the sender, and only for a transaction that consumed its nonce.
 //
-// The key of a validator's account does not change before there is a Committee: its process signs the clock with the
-// key that genesis names. Registrars cannot change an administrator's key, or they could take over the administrator
-// quorum. An account has at most one pending key change from registrars: a later request replaces the earlier one and
-// restarts the delay. The change is dropped if another account has the key by then.
+// The key of a validator's account cannot change until the ledger has a Committee, because the validator signs its
+// clock readings with the key from the genesis. Registrars cannot change an administrator's key, or they could take
+// over the administrator quorum.
+//
+// A key change that registrars request takes effect after a delay. An account has at most one such change pending: a
+// later request replaces it and restarts the delay. The change is dropped if another account has the new key when the
+// delay ends.
 //
 // The limit on an auction's length includes all of the bidders' time windows; the owner's time to deliver the key has
 // its own parameter. The term and price also bind the owner, who can change them by checking in again. A description
 // cannot change while an auction is live.
 //
-// Organisations are equal if their numbers are, 0 included. A panel defined in genesis loses members with a conflict of
-// interest when its epoch is due.
+// Two accounts are in the same organisation if their organisation numbers are equal, even if both are 0. A panel may be
+// defined in the genesis. Its members with a conflict of interest are then removed when its epoch is due.
 //
 // A new offer never reduces a provider's stake, which must still back the epochs that await a verdict.
 //
-// Version 3 adds pruning; see prune.go. A service outlives the stakes of its providers.
+// Version 3 adds pruning; see prune.go. A service is kept for as long as any of its providers has a stake in it.
 //
-// Version 4 adds tier 2. Each of its objects has at most one entry in the expiry queue, of a kind of its own, because
-// senders choose the ids of parcels and could reuse a channel's id. The pots of tier 2 have no row until they first
-// hold funds, so upgrading a ledger changes only one row.
+// Version 4 adds tier 2. Each object of tier 2 has at most one entry in the expiry queue. These entries have their own
+// kinds, because senders choose the ids of parcels and could reuse a channel's id. Money that objects lock is held in
+// balances called pots. The pots of tier 2 have no row until they first hold funds, so upgrading a ledger changes only
+// one row.
 //
 // Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions
 // use the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
 //
-// Version 5 also applies four principles to every transaction type (docs/reference/ledger-rules.md). A payer
-// signs the terms. The terms of a sale belong to the owner. An account that decides about a party's money was chosen by
-// that party. Occupying anything costs something and ends. Objects keep the terms of the version that opened them.
+// Version 5 also applies four principles to every transaction type (docs/reference/ledger-rules.md):
 //
-// Version 6 changes the services that are posted under it: service_contract.go has hired devices and notice, and
-// panel.go replaces drawn panels with enrolled voters. A client that is also a provider gives notice as the client.
+//   - A payer signs the terms.
+//   - The owner sets the terms of a sale.
+//   - An account may decide about a party's money only if that party chose the account.
+//   - Occupying any resource has a cost and a time limit.
 //
-// Version 7 adds bundles (bundle.go). Each transaction of a bundle has its own position, because positions decide
-// payments: a policy trusts a device's key only if it was installed before the policy opened. The difference between
-// position and version is a row under the root, so a forged snapshot cannot shift positions.
+// An object keeps the terms of the version under which it was opened.
 //
-// Version 7 also changes the services that are posted under it: service_queue.go has the choice of providers, and
-// service_hold.go the hold cost, the fines and the unlocking of stake. federation.go connects it to the rules for
+// Version 6 changes the services that are posted under it. service_contract.go has the rules for hiring a device and
+// for giving notice. A client that is also a provider gives notice as the client. panel.go replaces drawn panels with
+// enrolled voters.
+//
+// Version 7 adds bundles, which are operations that hold several transactions (bundle.go). Each transaction of a bundle
+// has its own position, because positions decide payments: an insurance policy trusts a device's key only if the key
+// was installed before the policy opened. [State.Position] can thus exceed [State.Version], which counts operations.
+// The difference is stored in a row that the root covers, so a forged snapshot cannot shift positions.
+//
+// Version 7 also changes the services that are posted under it. service_queue.go chooses the providers. service_hold.go
+// has the hold cost, the fines and the unlocking of stake. Finally, federation.go connects version 7 to the rules for
 // payments between ledgers.
 package market

@@ -73,8 +73,9 @@ type Cover struct {
 	PaidUntil        uint64
 	Premiums         uint64 // paid so far
 	Reading          uint64 // sequence number of the reading that triggered the payout, or 0
-	Due              uint64 // when a closing policy ends, or an ended policy is pruned
-	// Opened is State.Position at the opening, and Gateway is CoverOpen.Gateway. Both exist since version 5.
+	Due              uint64 // ledger time of the next deadline: the policy ends if closing, or is pruned if ended
+	// Opened is the sequence number ([State.Position]) of the transaction that opened the policy. Gateway is the gateway
+	// account whose readings the insurer accepts, or 0. Both fields exist since version 5 of the rules.
 	Opened, Gateway uint64
 }
 

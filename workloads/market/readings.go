@@ -34,8 +34,9 @@ func ServiceSite(service ID) uint32 {
 	return uint32(service[0])<<24 | uint32(service[1])<<16 | uint32(service[2])<<8 | uint32(service[3])
 }
 
-// senderServesSite reports whether the sender is the active provider of a service with this site number. The second
-// result reports whether slot is also that service's current epoch.
+// senderServesSite checks the transaction's sender against the active services whose [ServiceSite] equals site. The
+// first result is true if the sender is the current provider of such a service. The second is true if, in addition,
+// that service's current epoch number equals slot.
 func (s *State) senderServesSite(site uint32, slot uint64) (provides, runs bool) {
 	for _, id := range s.index.servicesBySite[site] {
 		if v := s.services.get(id); v.State == ServiceActive && v.Active == s.tx.Sender {

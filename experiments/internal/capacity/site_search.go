@@ -16,9 +16,9 @@ import (
 const (
 	// startRate is the first load of a search, in transactions per second.
 	startRate = 200
-	// searchCutoffRate, in transactions per second, caps the search if the scenario specifies a number of devices. The
-	// search then stops at this rate or at twice that number of devices, whichever is higher. Higher loads take minutes
-	// to simulate.
+	// searchCutoffRate, in transactions per second, keeps the search from trying high loads, which take minutes to
+	// simulate. It applies only if the scenario asks for a specific number of devices, n. The search then tries at most
+	// max(2n, m) devices, where m devices generate this rate.
 	searchCutoffRate = 1600
 	// maxBracketRatio ends the search for the limit once the failing number of devices is at most this multiple of the
 	// passing number.

@@ -24,9 +24,13 @@ const (
 	coverTolerancePercent = 2
 )
 
-// Cover lengthens a window so that it includes all changes after its warm-up, and so that it divides into the given
-// number of equal parts with whole cycles each. Random bursts cannot be divided equally, so they are covered only by
-// the window as a whole. Any error is a usage error that names a remedy.
+// Cover lengthens the measurement window w until it meets two conditions:
+//   - It includes every topology change, reconfiguration and start of an attack after the warm-up.
+//   - It can be split into equal parts that each span whole cycles of the load and the network. The parameter parts is
+//     the number of these parts, not a duration.
+//
+// Random bursts have no fixed cycle, so only the whole window covers them, not each part. Any error is a usage error
+// that names a remedy.
 func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Window, error) {
 	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxWindowExtension
 	if last := v.lastChange; last > start {

@@ -3,28 +3,31 @@
 // Package budget limits the bytes that a replica sends to each peer on request. A request costs its sender a few bytes
 // and the answer can be a megabyte, so without a limit one Byzantine peer fills the uplinks of all correct replicas.
 //
-// The link rate is unknown, so the limits follow from what the replica orders and stores. Time is counted in periods,
-// the protocol's retransmission interval. For each peer:
+// The link rate is unknown, so the limits follow from how much the replica orders and stores. An item is a decision, a
+// block or a batch that a peer can request. A period is the protocol's retransmission interval, and n is the number of
+// replicas. Each peer has an account with several balances, in bytes, that pay for the answers:
 //
-//   - The first copy of an item (a decision, a block, a batch) is free. A replica that lags needs each item once, so it
-//     catches up at the speed of the link, under load and in an idle cluster alike.
-//   - Further copies are paid from a credit. It starts at 64 KiB and, for replicas, grows by 1/(4n) of the ordered bytes
-//     up to 4 MiB. An answer of any size is sent while the credit is positive. Every 32 periods a credit below 16 KiB
-//     is raised to that, which cancels any debt.
-//   - A replica that has ordered nothing for three periods earns its peers no credit, yet a correct one may lose a whole
-//     answer, or discard it because it came too early. The second to fourth copy of an item are then paid from a
-//     reserve of 8 MiB. A reserve refills like the credit, and also completely in 8,192 periods.
+//   - The first copy of an item is free. A lagging replica needs each item once, so it catches up at the speed of the
+//     link, under load and in an idle cluster alike.
+//   - Further copies are paid from the credit, which starts at 64 KiB. If the peer is a replica, its credit grows by
+//     1/(4n) of the ordered bytes, up to 4 MiB. While the credit is positive, an answer of any size is sent, so the
+//     credit can become negative. Every 32 periods, a credit below 16 KiB is raised to 16 KiB.
+//   - Peers earn no credit while the replica orders nothing. Yet a correct peer may lose a whole answer, or discard it
+//     because it came too early. After three idle periods, the second to fourth copies of an item are therefore paid
+//     from a reserve of 8 MiB. A reserve refills like the credit. In addition, time alone refills it completely in
+//     8,192 periods.
 //   - Small messages, such as votes, have a separate allowance of 1 KiB per period.
-//   - A state is paid from a second reserve, of 16 times its size. A transfer starts only if that covers all of it.
-//   - An item is sent at most three times in half a period. It is not sent again while the previous answer is still
-//     queued on the link (protocols.QueueDelay), and no item is sent while 256 KiB of answers are.
-//   - A peer that is refused more than twice per period is flooding once it is 16 refusals over that rate. Until it has
-//     slowed down, it pays for first copies too and cannot draw on the reserves. A configured reader of blocks polls
-//     without backing off, so its first copies stay free.
+//   - State transfers are paid from a second reserve, of 16 times the size of the state. A transfer starts only if this
+//     reserve covers the whole state.
+//   - An item is sent at most three times in half a period. It is not resent while the previous answer is still queued
+//     on the link (protocols.QueueDelay). No item is sent while 256 KiB of answers are queued.
+//   - Two refused requests per period are tolerated. A peer that exceeds this rate by 16 refusals counts as flooding.
+//     Until it slows down, it pays for first copies too and cannot use the reserves. First copies stay free for a
+//     configured reader of blocks, because readers poll without backing off.
 //
-// A flood therefore gets about 1/(4n) of the ordered bytes. A peer that avoids refusals can pose as a replica that lags
-// forever and receive, besides credit and reserves, one extra copy of everything that is ordered: a single replica cannot
-// tell the two apart.
+// A flooding peer therefore gets about 1/(4n) of the ordered bytes. A Byzantine peer that avoids refusals can pretend
+// to lag forever, and a single replica cannot detect the pretence. Besides its credit and reserves, that peer receives
+// one extra copy of everything that is ordered.
 //
 // # Safety and liveness
 //

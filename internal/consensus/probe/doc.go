@@ -2,8 +2,10 @@
 
 // Package probe lets clients and replicas distinguish a long queue from a failure without retransmitting requests.
 //
-// A client embeds a [Retry], which owns its retransmission timer. A replica keeps a [Progress] and answers with it. With a
-// [Meter] it measures the round trip that its own timeouts have to allow for.
+// Before it retransmits, a client sends a probe: a small message that asks about its open request. The client embeds a
+// [Retry], which owns its retransmission timer. The timeout doubles with each round of waiting, up to Config.Max. A
+// replica answers probes from its [Progress]. It also has a [Meter], which measures the round trip that the replica's
+// own timeouts must allow for.
 //
 //	PROBE   after half of its timeout a client names its open request to all replicas    Retry.OnTimeout
 //	BUSY    a replica that sees requests executed in order reports it                    Progress.OnProbe, Retry.OnBusy
@@ -15,58 +17,69 @@
 // when the timeout expires, as in the protocol's paper, so a crashed leader is noticed no later than without probes. A
 // replica whose queue is full sends BUSY at once, and the client backs off.
 //
-// A replica that is known to answer probes gets no second copy merely because its answer is late.
+// If a replica is known to answer probes, a late answer alone does not make the client retransmit to it.
 //
 // # The budget of a host
 //
-// The clients of one process share a [Host]. Before OnTimeout, a client calls Retry.Postpone, which holds back a probe,
-// and with it the retransmission, unless the request
+// The clients of one process share a [Host], which limits their probes. Before OnTimeout, a client calls
+// Retry.Postpone. That call delays the probe, and thus the retransmission, except in three cases:
 //
-//   - has a turn. A turn is given when no request of the host has completed for half a timeout, and then at most every
-//     quarter of Config.Max. It lasts for twice Config.Max, so an outage keeps eight requests active per host.
-//   - was overtaken by a request of the same host, which shows that it was lost or ignored.
-//   - is one of every eight and has waited for half of Config.Max, and the last probe found no outage. These samples
-//     show the replicas how long the queue is.
+//   - The request has a turn, which is a temporary permission to probe. The host gives out turns once none of its
+//     requests has completed for half a timeout. Turns begin at least a quarter of Config.Max apart, and last for twice
+//     Config.Max. During an outage, eight requests per host are therefore probing.
+//   - A later request of the same host has overtaken the request, which shows that it was lost or ignored.
+//   - The request is a sample, as one in every eight is. Samples show the replicas how long the queue is. A sample may
+//     probe after waiting for half of Config.Max, unless the last probe found an outage.
 //
-// When a request completes in a new view, the postponed ones are sent to its leader without a probe, oldest first.
+// When a request completes in a new view, the postponed requests are sent to the new leader, oldest first and without a
+// probe.
 //
 // # The budget of the cluster
 //
-// A few retransmissions are enough to replace a crashed leader. Between two executions, a backup's [Budget] therefore
-// lets 128 clients retransmit to it, and tells the others that it needs no copy. A new leader invites their requests,
-// two per executed request. A replica also sends at most 128 refusals between two executions.
+// A few retransmissions are enough to replace a crashed leader. A backup's [Budget] therefore lets only 128 clients
+// retransmit to it until it executes its next request. It tells the other clients not to retransmit. A new leader later
+// asks those clients to resend, two clients for each request that it executes. Likewise, a replica sends at most 128
+// "queue full" replies between two executions.
 //
-// The budget applies only to the first two rounds of a request, and not beyond Config.Max, which bounds the delay that
-// faulty clients can cause by using it up. Every probe is still answered: if correct replicas were silent, a faulty one
-// could complete the quorum late and so choose the client's round trip.
+// Faulty clients can use up the budget. To bound the resulting delay, the budget applies only to a request's first two
+// rounds, and for at most Config.Max. Every probe is still answered. If correct replicas were silent, a faulty replica
+// could complete the quorum of answers late, and so control the round trip that the client measures.
 //
 // # Why it is safe and live
 //
 // These messages only delay or cause retransmissions, which every protocol has to tolerate anyway. One of f+1 replicas
-// is correct, so a faulty leader alone cannot keep a client waiting. A correct replica reports a stall when another
-// client has been served twice during the second half of the wait, because a queue that is served in order does not
-// allow that. It also reports a stall once the request has waited for Config.Max, unless one in 16 of the last 128 served
-// requests waited at least a quarter as long (Progress.Starved). The client probes at that age, whatever its usual
-// latency. To hide an ignored request, a leader thus has to delay many others, or needs faulty clients that issue that
-// share of the requests. The client then still retransmits after at most twice Config.Max, or eight times in a fast
-// instance (Retry.deferralLimit). Peers of an older release never get these messages; their silence leads to plain
-// retransmissions.
+// is correct, so a faulty leader alone cannot keep a client waiting. A correct replica reports a request as stalled in
+// two cases:
 //
-// The size of a batch proves nothing: a leader can fill batches by waiting, and an overloaded leader sends small ones
-// if its backlog is in the network.
+//   - Another client was served twice during the second half of the request's wait. That cannot happen in a queue that
+//     is served in order.
+//   - The request has waited for Config.Max, and long waits are rare (Progress.Starved). They are rare if fewer than
+//     one in 16 of the last 128 served requests waited at least a quarter as long. The client probes after Config.Max,
+//     whatever its usual latency.
 //
-// With Config.Reports a client also waits for a replica to get through its inbox, for at most 64 times Config.Max. A
-// faulty replica can thereby put off only its own copies, because the correct ones are enough to answer a probe.
+// To hide that it ignores a request, a leader must therefore delay many other requests. Alternatively, faulty clients
+// must issue one in 16 of the requests. Even then, the client retransmits after at most twice Config.Max. In a fast
+// instance of package abstract, the limit is eight times Config.Max (Retry.deferralLimit).
+//
+// Peers of an older release never get these messages. Their silence leads to plain retransmissions.
+//
+// Batch sizes are no evidence of overload. A leader can fill batches by waiting, and an overloaded leader sends small
+// batches if its backlog is in the network.
+//
+// With Config.Reports, a client also gives a replica time to work through its inbox before retransmitting to it. This
+// wait lasts at most 64 times Config.Max. A faulty replica can thereby delay only the retransmissions to itself,
+// because the correct replicas are enough to answer a probe.
 //
 // # Measured round trips
 //
-// A client times its probes until Config.Need replicas have answered. It does not retransmit within eight such round
-// trips, and raises Config.Max to 64 of them. A replica times an ECHO, padded to the size of a request, until n-f-1
-// others have replied. Both quorums can be formed without any faulty replica, the leader included, so faulty replicas
-// cannot lengthen a measurement. A leader whose link is busy does not measure, and adopts what f+1 replicas report.
+// A client measures the time from a probe until Config.Need replicas have answered. It waits at least eight such round
+// trips before it retransmits, and raises Config.Max to 64 round trips. A replica measures the time from an ECHO until
+// n-f-1 other replicas have replied. The ECHO is padded to the size of a request. Correct replicas alone can form both
+// quorums, so no faulty replica, not even the leader, can lengthen a measurement. A leader whose link is busy does not
+// measure, and adopts the round trip that f+1 replicas report.
 //
-// An outage inflates one sample. The replica then measures again at once, and the estimate is at most eight times the
-// latest sample. A raised estimate is also checked every 128 decisions. Estimates are bounded, and only lengthen timers,
-// on which safety does not depend. Peers of an older release get no ECHO; without a quorum of replies the configured
-// timeouts apply.
+// An outage inflates one measurement. The replica then measures again at once, and caps its estimate at eight times the
+// latest measurement. It also rechecks a raised estimate every 128 decisions. Estimates are bounded. They only lengthen
+// timers, so they cannot affect safety. Peers of an older release get no ECHO. Without a quorum of replies, the
+// configured timeouts apply.
 package probe

@@ -10,16 +10,21 @@
 //   - A relay is an enrolled follower that passes blocks on. A leaf is a follower that pulls blocks from relays.
 //   - An agent, or source agent, is the [Source] next to a replica.
 //   - A record is the epoch record, which holds the cluster's membership and settings.
+//   - Gossip runs in rounds of equal length. A term consists of [TermRounds] rounds.
 //   - A roster lists the relays that gossip during one term. These relays are its members.
+//   - An agent's view is its signed list of the relays that it would admit to the next roster.
 //   - A member's monitors are the members that audit it. A verdict is evidence that a member has misbehaved.
 //   - A suspended relay is excluded from rosters for a limited time, and a barred relay until it is enrolled again.
 //
 // # Rosters
 //
-// The epoch record enrols the relays. The subset that gossips is a roster, which the source agents sign for each term
-// of [TermRounds] rounds. It is not kept in the application, as in package roster, because that would change the state
-// root of existing clusters, and with it their proofs and backups. A term may have no roster, so the protocol needs
-// uniqueness but no consensus. During the preceding term:
+// The record enrols the relays. For each term, the agents select some of these relays and sign the roster. A term may
+// have no roster, but must never have two, so the protocol needs uniqueness but no consensus.
+//
+// Unlike package roster, this package does not store rosters in the application. Doing so would change the state root
+// of existing clusters, and with it their proofs and backups.
+//
+// A roster is prepared during the preceding term:
 //
 //	RELAY-PING       every second round, a relay tells each agent whether it is ready     pingAgents, onPing
 //	ROSTER-VIEW      in round 3, each agent signs the relays that it would admit          sendView, onView
@@ -27,79 +32,99 @@
 //	ROSTER-VOTE      in round 5, each agent signs the roster that follows from its views  merge, onVote
 //	RELAY-PONG       returns the agent's clock and a roster that the relay lacks          onAgentPong
 //
-// A roster names its predecessor by digest if f+1 views hold one, and the members' duties then carry over. Otherwise
-// all members start afresh. Each agent verifies verdicts itself, and sends a CONVICTION to agents whose views lack it.
+// If f+1 views hold the previous roster, the new roster names that predecessor by its digest. The members' duties then
+// carry over into the new term. Otherwise all members start afresh. Each agent verifies verdicts itself. If another
+// agent's view lacks a conviction, it sends that agent a CONVICTION.
 //
 // # Faulty agents cannot prevent a roster
 //
 // Views and echoes form a Dolev-Strong broadcast, which needs timely links but no two-thirds majority. Assume that at
-// most f agents are faulty, down or late. All others then hold the same views and vote for the same roster. They are a
-// quorum, so each obtains the certificate and serves it to the relays, and no other roster can be certified. Their
-// f+1 or more views decide: faulty agents cannot leave out a relay that all correct agents admit, admit one that they
-// all exclude, or discard a predecessor that they all hold. They can withhold the blocks that they should inject.
+// most f agents are faulty, down or late. The correct agents then hold the same views and vote for the same roster.
+// They form a quorum, so no other roster can be certified. Each of them obtains the certificate and serves it to the
+// relays.
 //
-// This holds under XPaxos too, where the assumption is XFT's own. A Byzantine agent there can still withhold its vote,
-// which reduces bars to suspensions. In anarchy it can also keep correct relays out or have them suspended.
+// The correct agents contribute at least f+1 views, which is enough to decide. Faulty agents therefore cannot
 //
-// Agents of release 0.3 send no echoes and vote on a ROSTER-PROPOSAL, which the first agent in rotation therefore
-// sends. Without faults both kinds of agent sign the same roster.
+//   - leave out a relay that all correct agents admit,
+//   - admit a relay that all correct agents exclude, or
+//   - discard a predecessor that all correct agents hold.
+//
+// Faulty agents can still withhold the blocks that they should inject into the gossip.
+//
+// The argument also holds under XPaxos, whose fault model (XFT) makes the same assumption. There, a Byzantine agent can
+// withhold its vote, so that cheating relays are only suspended instead of barred. If the assumption fails (anarchy),
+// that agent can also keep correct relays out or have them suspended.
+//
+// Agents of release 0.3 send no echoes, and vote on a ROSTER-PROPOSAL instead. For their sake, the first agent in the
+// rotation still sends that message. Without faults, old and new agents sign the same roster.
 //
 // # Round length
 //
-// The record gives the shortest round. With Config.MaxRound it is doubled as often as the links need (rounds.go):
+// The record sets the minimum round length. If Config.MaxRound is set, the length is doubled as often as the links need
+// (rounds.go). Each relay states the length that it needs, its demand. Each agent proposes a length, its claim.
 //
-//   - A relay demands 25 times its one-way delay to a majority of the agents. If its pings to most monitors meet a
-//     queue late in the round, it demands twice the current round, which halves the rate of PAG's fixed traffic.
-//   - An agent claims the shortest round that suits more than three quarters of the relays, and at least
-//     [Config.MinMembers]. It lowers its claim only after 16 terms.
-//   - Agents use the longest round that f+1 agents claim, and relays the longest that f+1 agents use.
+//   - A relay demands 25 times its one-way delay to a majority of the agents. If its pings to most monitors are delayed
+//     by a queue late in the round, it demands twice the current length. That halves the rate of PAG's fixed traffic.
+//   - An agent claims the shortest length that suits more than three quarters of the relays, and at least
+//     [Config.MinMembers] relays. It lowers its claim only after 16 terms.
+//   - Agents use the longest round that f+1 agents claim. Relays use the longest round that f+1 agents use.
 //
-// A record and a round length form a tier. A change of length is handled like a new record: gossip stops, and begins
-// afresh within about two terms. Safety does not depend on agreement about the length, because each tier has its own
-// terms and signatures. Faulty agents can only choose among the claims of correct agents, and no coalition can exceed
-// Config.MaxRound. If a faulty relay has the deciding demand and tells the agents different values, a faulty agent that
-// colludes with it can keep the correct agents in different tiers. The relays then pull, until the round is fixed.
+// A tier is the combination of a record and a round length. When either changes, gossip stops, and begins afresh within
+// about two terms. Safety does not depend on agreement about the length, because each tier has its own terms and
+// signatures.
+//
+// Faulty agents can only choose among the claims of correct agents, and no coalition can exceed Config.MaxRound.
+// However, a faulty relay whose demand tips the balance can send different demands to different agents. With the help
+// of a faulty agent, it can then keep the correct agents in different tiers. The relays pull their blocks in that case,
+// until the round length is fixed.
 //
 // # No correct relay is barred
 //
-// Assume that at most f agents of the current record are faulty, and count as faulty an agent whose clock goes back
-// into an earlier term across a restart. Delays, crashes, the relays' clocks and all other relays are arbitrary.
+// Assume that at most f agents of the current record are faulty. An agent also counts as faulty if a restart sets its
+// clock back into an earlier term. Delays, crashes, the relays' clocks and all other relays are arbitrary.
 //
 // A roster bars a relay only if f+1 views do, so a correct agent has verified a proof of cheating. PAG guarantees that
-// no such proof exists against a node that ran once, without losing its memory, under the epochs and keys with which
-// the proof is verified. These conditions hold:
+// no such proof exists against a correct node, on two conditions. The node must have run only once, without losing its
+// memory. The proof must be verified with the PAG epochs and keys under which the node ran. These rules ensure both:
 //
-//  1. A term of a tier has one roster, however late the broadcast is. An agent votes once per term, in ascending order,
-//     and not during the term in which it started, so it needs no disk (maySign). Any two Byzantine quorums share a
-//     correct agent. Two majorities under XPaxos need not, so there a proof bars only if its rosters have enough
-//     further votes (uniqueQuorum; all 2f+1).
+//  1. Each term of a tier has at most one roster, however late the broadcast is. An agent votes once per term, in
+//     ascending order. It does not vote during the term in which it started, so it needs no disk (maySign). Any two
+//     Byzantine quorums share a correct agent. Under XPaxos, quorums are majorities and may share none. There, a proof
+//     bars a relay only if all 2f+1 agents voted for the proof's rosters (uniqueQuorum).
 //  2. Signatures do not carry over between tiers: the PAG epoch number contains the record's epoch and the round length
 //     (tier.id), and all parties verify with that record's keys and one signature rule (recordAuth).
 //  3. Retired keys cannot forge a second roster for a past term: an agent accepts a conviction under an earlier record
 //     only from its own disk or from f+1 current agents (onProof).
 //  4. A relay runs each term at most once. After a restart or a change of tier it waits until a majority of the agents
 //     confirm its clock, and skips every term whose roster can exist by then (onAgentPong).
-//  5. A relay starts an empty PAG node only in a term whose roster lists it as joined (prepareNextTerm), and no proof
-//     may span such a start (verify). It is thus never asked for updates that an earlier node received.
+//  5. A relay starts a PAG node with empty state only in a term whose roster lists the relay as newly joined
+//     (prepareNextTerm). No proof may span such a start (verify). The relay is thus never asked for updates that its
+//     earlier PAG node received.
 //
-// Two offences can be provoked, and only suspend: refusal, which a slow link or a faulty majority of the monitors
-// can cause, and bad-box, because faulty predecessors can make a correct SERVE too large to decode. A member withdraws
-// when its clock steps or its monitors answer slowly, so that these faults normally look like a crash.
+// A correct relay can be made to appear guilty of two offences, so these lead only to suspension:
+//
+//   - Refusal (pag.Refusal) can be caused by a slow link, or by a faulty majority of the monitors.
+//   - Bad-box (pag.BadBox) means that a ciphertext holds no valid SERVE, the message that forwards updates. Faulty
+//     members that send to a correct relay can make that relay's SERVE too large to decode.
+//
+// A member withdraws when its clock jumps or its monitors answer slowly, so that these faults normally look like a
+// crash.
 //
 // # Free riders
 //
-// A conviction belongs to an enrolment. It outlasts restarts, new records and changes of readiness, and a verdict
-// counts even if the accused has left since. Members pass every verdict that they accept on to the agents.
+// A conviction is tied to the relay's current enrolment. It outlasts restarts, new records and changes of readiness. A
+// verdict counts even if the accused relay has since left. Members forward every verdict that they accept to the
+// agents.
 //
-// A relay cannot rejoin in each term to avoid its forwarding duties: a member of the previous roster is never listed as
-// joined. It can leave, and then its last two rounds go unchecked; or fall silent, and be removed as unresponsive
-// within two terms. Both look like a crash, so neither convicts. Instead each departure doubles the wait before the
-// next admission, from 1 to 16 terms, and only eight consecutive terms of membership undo one doubling
-// (countDepartures). The agents keep these counts in memory, per tier.
+// A relay cannot avoid its forwarding duties by rejoining in each term, because a member of the previous roster is
+// never listed as newly joined. It can leave, and then its last two rounds go unchecked. It can also fall silent, and
+// is then removed as unresponsive within two terms. Both cases look like a crash, so neither leads to a conviction.
+// Instead, each departure doubles the wait before the next admission, from 1 up to 16 terms. It takes eight consecutive
+// terms of membership to undo one doubling (countDepartures). The agents keep these counts in memory, per tier.
 //
 // A relay that never joins a roster gets the same service as a leaf: it pulls every block from a member, one hop later,
-// and forwards nothing. It is never convicted, because it cannot be told from a relay with a slow link, and a barred
-// relay may pull too. Neither can harm gossip, since no member depends on it, and both appear in the [Report] as
-// non-members. Accountability thus ensures that the members do their share; it does not force a relay to become one.
-// That is left to the administrators, who can revoke it.
+// and forwards nothing. It is never convicted, because it looks just like a relay with a slow link. A barred relay may
+// pull too. Neither kind of relay can harm gossip, since no member depends on them. Both appear in the [Report] as
+// non-members. Accountability thus makes members do their share, but does not force a relay to become a member. That is
+// left to the administrators, who can revoke its enrolment.
 package relay

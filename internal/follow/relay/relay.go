@@ -223,7 +223,8 @@ func (r *Relay) onAgentPong(rank int, m *Pong) {
 	g, t := &r.gossip, r.gossip.tier
 	r.timing.add(rank, g.env.Now(), m)
 	if !r.clockConfirmed && r.timing.notReadyReason(g.env.Now(), g.env.Clock(), t.round) == "" {
-		// An earlier incarnation may have signed messages in any term whose roster can exist by now.
+		// This relay may have gossiped before a restart, and must not take part in the same term twice. So skip every term
+		// for which the agents may already have signed a roster.
 		r.clockConfirmed, g.firstUnusedTerm = true, (t.roundAt(g.env.Clock())+TermRounds-viewRound)/TermRounds+1
 		r.pingAgents()
 	}

@@ -2,7 +2,8 @@
 
 package feed
 
-// Mean is a message of the free topic Minute.
+// Mean is the average of a sensor's readings over the last minute. Devices publish it on the MQTT topic [Minute], which
+// is free of charge.
 type Mean struct {
 	// Time is its arrival at the broker, in Unix seconds.
 	Time  int64

@@ -24,7 +24,7 @@ func main() {
 	fmt.Println(strings.Join(list, "\n"))
 }
 
-// exportedNames returns the sorted names of the module in a directory.
+// exportedNames returns a sorted list of the exported identifiers in the public packages of the Go module in dir.
 func exportedNames(dir string) ([]string, error) {
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, "./...")
 	if err != nil {
