@@ -119,8 +119,7 @@ func (c *Cluster) runKillCampaign(t *testing.T, program string) {
 		kill(all...)
 	}
 	l.awaitAcks(t, l.acked.Load()+200)
-	l.stop.Store(true)
-	<-l.finished
+	c.stopAfterCheckpoint(t, l)
 	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 	t.Logf("%d rounds, %d kills: %d operations acknowledged, none lost, none executed twice, replicas agree",

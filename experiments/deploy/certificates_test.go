@@ -204,8 +204,7 @@ func TestCertificatesUnderLoad(t *testing.T) {
 	})
 	c.reconnect(t, l, 1)
 
-	l.stop.Store(true)
-	<-l.finished
+	c.stopAfterCheckpoint(t, l)
 	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 	after, err := c.Status(context.Background())

@@ -160,8 +160,7 @@ func TestDamageCampaign(t *testing.T) {
 				require.Empty(t, l.wrongResults)
 			}
 			l.awaitAcks(t, l.acked.Load()+200)
-			l.stop.Store(true)
-			<-l.finished
+			c.stopAfterCheckpoint(t, l)
 			require.Empty(t, l.wrongResults)
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()

@@ -10,13 +10,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
@@ -142,12 +142,26 @@ func (l *counterLoad) awaitAcks(t testing.TB, n int64) {
 	testenv.Eventually(t, fmt.Sprintf("%d operations are acknowledged", n), func() bool { return l.acked.Load() >= n })
 }
 
-// requireAgreement waits until all replicas are at the same height, and compares their state roots. It does not wait
-// for the roots of a native protocol, because such a protocol reports a root only every 16,384 requests.
+// reportsRootsRarely reports whether the protocol is native, and so computes a state root only every 16,384 requests.
+// Tests do not wait for such roots.
+func (c *Cluster) reportsRootsRarely() bool { return c.Resolved().Entry().Hosts&protocols.Native != 0 }
+
+// stopAfterCheckpoint stops the load once each replica has a state root for requireAgreement to compare. The number of
+// requests until then depends on the sizes of the batches.
+func (c *Cluster) stopAfterCheckpoint(t testing.TB, l *counterLoad) {
+	lacksRoot := func(st Status) bool { return st.State != "up" || st.Said.RootAt == 0 }
+	testenv.Eventually(t, "all replicas report a state root", func() bool {
+		list, err := c.Status(context.Background())
+		require.NoError(t, err)
+		return c.reportsRootsRarely() || !slices.ContainsFunc(list, lacksRoot)
+	})
+	l.stop.Store(true)
+	<-l.finished
+}
+
+// requireAgreement waits until all replicas are at the same height, and compares their state roots.
 func (c *Cluster) requireAgreement(t testing.TB) {
-	e, err := catalog.Protocols().Lookup(c.Resolved().Protocol)
-	require.NoError(t, err)
-	rootless := e.Hosts&protocols.Native != 0
+	rootless := c.reportsRootsRarely()
 	var list []Status
 	testenv.Eventually(t, "all replicas are at the same height", func() bool {
 		var err error

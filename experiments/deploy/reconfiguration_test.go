@@ -113,8 +113,7 @@ func reconfigureUnderLoad(t *testing.T, protocol string) {
 	n, f = c.Size()
 	require.Equal(t, [2]int{4, 1}, [2]int{n, f})
 	l.awaitAcks(t, l.acked.Load()+100)
-	l.stop.Store(true)
-	<-l.finished
+	c.stopAfterCheckpoint(t, l)
 	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 	c.killAndRestartAll(t, program)
@@ -156,8 +155,7 @@ func TestRaftReconfigurationUnderLoad(t *testing.T) {
 	l.awaitAcks(t, l.acked.Load()+100)
 	c.rotateKeys(t)
 	l.awaitAcks(t, l.acked.Load()+100)
-	l.stop.Store(true)
-	<-l.finished
+	c.stopAfterCheckpoint(t, l)
 	require.Empty(t, l.wrongResults)
 	c.requireAgreement(t)
 	c.killAndRestartAll(t, program)
