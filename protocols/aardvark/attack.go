@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// SlowPrimary returns the published attack on Aardvark. If another protocol embeds Aardvark, the parameter prefix is
-// the prefix of Aardvark's option names there.
+// SlowPrimary returns the published attack on Aardvark. If another protocol embeds Aardvark, pass as prefix the string
+// that this protocol prepends to Aardvark's option names.
 //
 // The attacker computes the required throughput from the proposals that it sees while it is active. If the option
 // "after" delays the attack, the attacker therefore has no data on earlier views.
@@ -28,7 +28,7 @@ func SlowPrimary(prefix string) protocols.Attack {
 type slowPrimary struct {
 	adversary.Honest
 	margin     int
-	maxPause   time.Duration     // the longest pause that safely avoids the heartbeat timeout
+	maxPause   time.Duration     // the longest gap between proposals that safely avoids the heartbeat timeout
 	throughput throughputMonitor // mirrors the backups' monitor, counting proposals as decisions
 
 	view, seq     uint64         // the view and sequence number of the last proposal
@@ -42,8 +42,9 @@ type heldProposal struct {
 	m   *pbft.PrePrepare
 }
 
-// isNew tracks view changes, and reports whether a proposal is later than all previous proposals.
-func (s *slowPrimary) isNew(m *pbft.PrePrepare) bool {
+// recordIfNew reports whether a proposal is later than all previous proposals, and if so records its view and sequence
+// number. A new view also drops the held proposals and advances the throughput monitor.
+func (s *slowPrimary) recordIfNew(m *pbft.PrePrepare) bool {
 	if m.View > s.view {
 		s.view, s.seq, s.heldProposals = m.View, 0, nil
 		s.throughput.startNextView()
@@ -57,7 +58,7 @@ func (s *slowPrimary) isNew(m *pbft.PrePrepare) bool {
 
 // Receive implements adversary.Behaviour.
 func (s *slowPrimary) Receive(a *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
-	if p, ok := m.(*pbft.PrePrepare); ok && s.isNew(p) {
+	if p, ok := m.(*pbft.PrePrepare); ok && s.recordIfNew(p) {
 		s.throughput.recordDecision(a.Now(), p.Seq, len(p.Requests))
 	}
 }
@@ -66,7 +67,7 @@ func (s *slowPrimary) Receive(a *adversary.Actor, _ *protocols.Envelope, m proto
 func (s *slowPrimary) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	p, proposes := m.(*pbft.PrePrepare)
 	switch {
-	case proposes && s.isNew(p):
+	case proposes && s.recordIfNew(p):
 		s.heldProposals = append(s.heldProposals, heldProposal{e, slices.Clone(to), p})
 		s.sendDueProposals(a)
 	case proposes && len(s.heldProposals) > 0 && p.Seq >= s.heldProposals[0].m.Seq:

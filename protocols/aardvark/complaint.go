@@ -29,21 +29,21 @@ func (o *Orderer) sendComplaint() {
 
 // onComplaint handles COMPLAINT. A VIEW-CHANGE also counts as a complaint.
 func (o *Orderer) onComplaint(from protocols.NodeID, next uint64) {
-	o.wantedViews[from], o.newComplaints = max(o.wantedViews[from], next), true
+	o.wantedViews[from], o.hasNewComplaints = max(o.wantedViews[from], next), true
 }
 
-// countComplaints acts on the number of complaints about the current view. Among f+1 complaints at least one is from a
-// correct replica, so this replica complains too. At 2f+1 complaints this replica leaves the view. All correct replicas
-// then receive f+1 complaints and follow, so no replica leaves alone.
+// countComplaints acts on the number of complaints about the current view. At f+1 complaints this replica complains
+// too, because at least one of them is from a correct replica. At 2f+1 complaints this replica leaves the view. All
+// correct replicas then receive f+1 complaints and follow, so no replica leaves alone.
 func (o *Orderer) countComplaints() {
-	o.newComplaints = false
+	o.hasNewComplaints = false
 	count := 0
 	for _, next := range o.wantedViews {
 		if next > o.view {
 			count++
 		}
 	}
-	if count >= o.weak && !o.hasComplained() {
+	if count >= o.weakQuorum && !o.hasComplained() {
 		o.sendComplaint()
 		count++
 	}

@@ -23,23 +23,25 @@
 //
 // # Decisions
 //
-//  1. A replica whose monitor suspects the primary sends COMPLAINT and keeps voting. It joins f+1 complaints, and
-//     leaves the view with 2f+1. Monitors of different replicas rarely agree to the millisecond, and a replica that
-//     sent VIEW-CHANGE alone could not return to the view. A VIEW-CHANGE counts as a complaint.
+//  1. A replica whose monitor suspects the primary sends COMPLAINT and keeps voting. A replica also complains once it
+//     has f+1 complaints, and leaves the view once it has 2f+1. Monitors of different replicas rarely agree to the
+//     millisecond, and a replica that sent VIEW-CHANGE alone could not return to the view. A VIEW-CHANGE counts as a
+//     complaint.
 //  2. PBFT's timers stay. Liveness rests on them, so complaints are not logged, and a restarted replica has no required
 //     throughput.
-//  3. Clients send to all replicas, so that backups know when a request is pending. The heartbeat runs only then: an
-//     idle cluster sends nothing and sets no timer. Both proposals and decisions count as heartbeats.
-//  4. Half a heartbeat before a backup blames the primary for a request it forwards the request (FORWARD). Otherwise a
-//     client that leaves out the primary could end every view. It does so only if the primary seems to lack the
-//     request: another client was served twice meanwhile, or nothing is in flight for half a heartbeat. A request that
-//     waits in a long queue is thus neither sent again nor held against the primary, and no primary is accused of
-//     unfairness without FORWARD.
+//  3. Clients send to all replicas, so that backups know when a request is pending. The heartbeat timer runs only then:
+//     an idle cluster sends nothing and sets no timer. Both proposals and decisions count as heartbeats.
+//  4. A backup forwards a request to the primary (FORWARD) half a heartbeat timeout before it blames the primary for
+//     that request. Otherwise a client that leaves out the primary could end every view. The backup forwards only if
+//     the primary seems to lack the request: another client was served twice meanwhile, or no proposal is in flight for
+//     half a heartbeat timeout. A request that waits in a long queue is thus neither sent again nor held against the
+//     primary, and no primary is accused of unfairness without FORWARD.
 //  5. The heartbeat timeout doubles whenever it expires, up to view_change_timeout_max. It halves after a view of at
-//     least one checkpoint interval in which a quarter would have been enough. So a wide-area cluster finds its own
-//     value, at the cost of a few initial view changes. A backup whose own timers run late, because a burst of requests
-//     occupies its cores, extends the current heartbeat by as much. PBFT's timers bound that. The heartbeat is at least
-//     four of the round trips that PBFT measures, which the primary cannot influence.
+//     least one checkpoint interval in which a quarter of the timeout would have been enough. So a wide-area cluster
+//     finds its own value, at the cost of a few initial view changes. A backup whose own timers run late, because a
+//     burst of requests occupies its cores, extends the current timeout accordingly. PBFT's timers bound this
+//     extension. The heartbeat timeout is at least four times the round-trip time that PBFT measures, which the primary
+//     cannot influence.
 //  6. The throughput of a view is its mean since its first decision, evaluated at checkpoints once a whole interval has
 //     passed. Single intervals vary by more than a tenth under a steady load. Requests that were executed before do not
 //     count, nor do pauses that are longer than the grace period.
@@ -48,8 +50,9 @@
 //     own throughput.
 //  8. A primary is unfair if, after a forwarded request should have reached it, it orders more than two requests
 //     (option overtake) of one other client first. Only the oldest request is watched.
-//  9. A replica cannot tell a lower load from a slower primary. When the load falls, up to n views are short. When it
-//     rises, the required throughput is temporarily too low, which slow-primary exploits.
+//  9. A replica cannot tell a lower load from a slower primary. When the load falls, up to n primaries miss the
+//     required throughput, so their views end early. When the load rises, the required throughput is temporarily too
+//     low, which slow-primary exploits.
 //
 // Not implemented: per-peer network interfaces and queues beyond those that the host provides for all protocols, the
 // MAC around a request's signature, and blacklisting. Floods therefore cost as much as in PBFT with signed requests.

@@ -57,7 +57,8 @@ type throughputMonitor struct {
 	hasMeasurement                 bool
 }
 
-// newThroughputMonitor reads the options. Their names have a prefix if another protocol embeds Aardvark.
+// newThroughputMonitor returns a monitor that is configured by the options in c. The option names start with the given
+// prefix, which is empty unless another protocol embeds Aardvark.
 func newThroughputMonitor(c *protocols.Config, prefix string) throughputMonitor {
 	o := c.Options
 	return throughputMonitor{

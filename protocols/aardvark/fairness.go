@@ -12,7 +12,7 @@ type fairnessMonitor struct {
 	overtaken        bool // another client was served twice while the watched request waited
 	forwarded        bool
 	forwardArrivalAt protocols.Time // when the primary should have the forwarded copy
-	// per client: the requests that were ordered ahead of the watched request
+	// per client: the number of its requests that were ordered ahead of the watched request
 	overtakesByClient map[protocols.NodeID]int
 }
 
@@ -33,7 +33,8 @@ func (s *fairnessMonitor) recordForward(arrival protocols.Time) {
 }
 
 // recordOrdered records that request k was ordered. It returns how many requests of k's client have overtaken the
-// watched request since that was forwarded, or 0 if it was not forwarded.
+// watched request since the forwarded copy should have reached the primary. It returns 0 if the watched request was not
+// forwarded.
 func (s *fairnessMonitor) recordOrdered(k protocols.RequestKey, now protocols.Time) int {
 	if s.watched && k.Client == s.key.Client { // the client was served, or has abandoned the request
 		*s = fairnessMonitor{}

@@ -13,9 +13,9 @@ type heartbeat struct {
 	minPeriod, maxPeriod time.Duration
 	period               time.Duration
 	roundTripFloor       time.Duration  // a lower bound on the timeout, derived from the measured round trip
-	lastBeatAt           protocols.Time // the last heartbeat, or the start of the wait for one
+	lastBeatAt           protocols.Time // the time of the last heartbeat, or when the wait for a heartbeat began
 	extendedUntil        protocols.Time // the timeout does not expire before this time
-	longestPause         time.Duration  // in this view
+	longestPause         time.Duration  // the longest gap between heartbeats in this view
 }
 
 // minHeartbeat returns the shortest heartbeat timeout: the option "heartbeat", plus the time that a correct primary may
@@ -24,7 +24,7 @@ func minHeartbeat(o protocols.Options, prefix string) time.Duration {
 	return o.Duration(prefix+"heartbeat") + max(o.Duration(prefix+"batch_delay"), o.Duration(prefix+"idle_delay"))
 }
 
-// timeout returns the pause that is allowed now.
+// timeout returns the longest gap between two heartbeats that is currently allowed.
 func (h *heartbeat) timeout() time.Duration { return max(h.period, h.roundTripFloor) }
 
 // recordBeat records a heartbeat of the primary.
@@ -32,9 +32,9 @@ func (h *heartbeat) recordBeat(now protocols.Time) {
 	h.longestPause, h.lastBeatAt = max(h.longestPause, now.Sub(h.lastBeatAt)), now
 }
 
-// noteLateTick extends the timeout if this replica's own timer fired late. The extension is the delay plus one period.
-// A late timer means that the replica is overloaded, so the heartbeat may be waiting in its inbox. The primary is
-// probably overloaded too, since it verifies the same requests.
+// noteLateTick extends the timeout if this replica's own timer fired late. The timeout then expires no earlier than the
+// timer's delay plus one full timeout from now. A late timer means that the replica is overloaded, so the heartbeat may
+// be waiting in its inbox. The primary is probably overloaded too, since it verifies the same requests.
 func (h *heartbeat) noteLateTick(now protocols.Time, by time.Duration) {
 	if by > h.timeout()/4 {
 		h.extendedUntil = max(h.extendedUntil, now.Add(by+h.timeout()))
@@ -52,7 +52,8 @@ func (h *heartbeat) checkExpired(now protocols.Time) bool {
 	return true
 }
 
-// startNextView halves the timeout if the last view was long enough to show that a shorter timeout suffices.
+// startNextView resets the measurements. It also halves the timeout if the last view was long enough to be
+// representative, and all its gaps between heartbeats were shorter than a quarter of the timeout.
 func (h *heartbeat) startNextView(now protocols.Time, longEnough bool) {
 	if longEnough && h.longestPause < h.period/4 {
 		h.period = max(h.period/2, h.minPeriod)

@@ -40,7 +40,7 @@ func (m *Forward) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
 	return append(dst, m.Request.Key())
 }
 
-// Messages returns the table of the protocol.
+// Messages returns the protocol's message table.
 func Messages() *protocols.MessageTable {
 	type wire = protocols.WireMessage
 	return protocols.NewMessageTable(smr.MessageTypes(), pbft.MessageTypes(), []protocols.MessageType{

@@ -12,10 +12,10 @@ import (
 // that smr.Replica looks for.
 type Orderer struct {
 	*pbft.Orderer
-	self         protocols.NodeID
-	replicas     protocols.Group
-	weak, quorum int
-	maxOvertakes int
+	self               protocols.NodeID
+	replicas           protocols.Group
+	weakQuorum, quorum int
+	maxOvertakes       int
 
 	env   protocols.Env
 	shell smr.Shell
@@ -36,13 +36,13 @@ type Orderer struct {
 
 	acceptedSlot, deliveredSlot uint64 // the last accepted and delivered slots in this view
 
-	wantedViews   []uint64 // per replica: the highest view that it has asked for
-	newComplaints bool     // wantedViews may have changed since countComplaints last ran
+	wantedViews      []uint64 // per replica: the highest view that it has asked for
+	hasNewComplaints bool     // wantedViews may have changed since countComplaints last ran
 }
 
 const timerTick uint32 = 0x0F01
 
-// minHeartbeatRoundTrips is the minimum heartbeat in measured round trips.
+// minHeartbeatRoundTrips is the minimum heartbeat timeout, as a multiple of the measured round-trip time.
 const minHeartbeatRoundTrips = 4
 
 // NewOrderer returns an orderer for a configuration with the options of this package.
@@ -50,7 +50,7 @@ func NewOrderer(c *protocols.Config) *Orderer {
 	oc, least := pbft.Configure(c), minHeartbeat(c.Options, "")
 	return &Orderer{
 		Orderer: pbft.NewOrderer(oc), self: c.Self, replicas: c.Replicas,
-		weak: protocols.WeakQuorum(c.F), quorum: protocols.Quorum(c.N, c.F),
+		weakQuorum: protocols.WeakQuorum(c.F), quorum: protocols.Quorum(c.N, c.F),
 		maxOvertakes:    c.Options.Int("overtake"),
 		waitingRequests: smr.NewFairPending(oc.PendingMax, oc.PendingPerClient),
 		throughput:      newThroughputMonitor(c, ""),
@@ -144,14 +144,14 @@ func (o *Orderer) updateMonitors() {
 		o.timer = 0
 	}
 	if o.Active() && o.View() != o.view {
-		o.view, o.fairness, o.newComplaints = o.View(), fairnessMonitor{}, true
+		o.view, o.fairness, o.hasNewComplaints = o.View(), fairnessMonitor{}, true
 		o.acceptedSlot = 0
 		o.heartbeat.startNextView(o.env.Now(), o.throughput.hasMeasurement)
 		o.throughput.startNextView()
 		o.env.CancelTimer(o.timer)
 		o.timer = 0
 	}
-	if o.newComplaints && o.isMonitoring() {
+	if o.hasNewComplaints && o.isMonitoring() {
 		o.countComplaints()
 	}
 	if o.timer == 0 && o.waitingRequests.Len() > 0 && o.isMonitoringAsBackup() {
@@ -159,7 +159,7 @@ func (o *Orderer) updateMonitors() {
 	}
 }
 
-// isMonitoring reports whether this replica takes part in the view that the monitors are set for.
+// isMonitoring reports whether this replica takes part in the monitored view (Orderer.view).
 func (o *Orderer) isMonitoring() bool { return o.Active() && o.View() == o.view && !o.replaying }
 
 // isMonitoringAsBackup reports whether this replica is a backup in the monitored view, and has the state that it needs
@@ -183,7 +183,8 @@ func (o *Orderer) oldestRequest() *protocols.Request {
 	}
 }
 
-// onTick checks the oldest request, four times per heartbeat timeout.
+// onTick runs four times per heartbeat timeout. It forwards the oldest request if the primary seems to lack it, and
+// complains if the timeout has expired.
 func (o *Orderer) onTick() {
 	o.timer = 0
 	o.heartbeat.noteLateTick(o.env.Now(), o.env.Now().Sub(o.tickAt))

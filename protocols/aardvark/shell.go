@@ -53,7 +53,8 @@ func (s monitoringShell) Deliver(slot, view uint64, digest protocols.Digest, bat
 	}
 }
 
-// recordHeartbeat records a heartbeat of the primary. A pause counts only while a request is pending.
+// recordHeartbeat records a heartbeat of the primary. It does nothing while no request is pending, because a gap
+// between the heartbeats of an idle primary must not count towards the timeout.
 func (o *Orderer) recordHeartbeat() {
 	if o.waitingRequests.Len() > 0 && o.isMonitoringAsBackup() {
 		o.heartbeat.recordBeat(o.env.Now())

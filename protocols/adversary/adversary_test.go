@@ -137,12 +137,12 @@ func TestDelay(t *testing.T) {
 	require.Equal(t, []protocols.Timer{{ID: own, Kind: 5, Arg: 6}}, b.inner.timeouts, "the node sees its own timer and no other")
 
 	b = startAttack(t, "delay", 0, nil)
-	for seq := range uint64(maxHeld + 10) {
+	for seq := range uint64(maxHeldMessages + 10) {
 		b.inner.env.Send(1, newVote(seq))
 	}
 	require.Len(t, b.takeSent(), 10, "messages beyond the bound are sent immediately")
 	b.advance(time.Minute)
-	require.Len(t, b.takeSent(), maxHeld)
+	require.Len(t, b.takeSent(), maxHeldMessages)
 }
 
 func TestBadMACs(t *testing.T) {

@@ -8,8 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// All lists the generic attacks on a protocol with these messages, in the order of the documentation. A nil table is
-// sufficient for listing names, options and descriptions, but building an adversary then panics.
+// All returns the generic attacks on the protocol that has the given message table, in the order in which the
+// documentation lists them. A nil table is sufficient for listing names, options and descriptions, but building an
+// adversary then panics.
 func All(table *protocols.MessageTable) []protocols.Attack {
 	list := []struct {
 		name, doc string
@@ -53,8 +54,9 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 	return out
 }
 
-// endpointsByAttack holds the number of endpoints for each attack that needs more than one.
+// endpointsByAttack holds how many endpoints (copies of the node with the same identity) an attack needs. Attacks that
+// need a single endpoint are omitted.
 var endpointsByAttack = map[string]int{"twins": 2}
 
-// hour is the maximum value of a duration option, in nanoseconds.
-const hour = int64(time.Hour)
+// maxDurationOption is the maximum value of a duration option, in nanoseconds.
+const maxDurationOption = int64(time.Hour)

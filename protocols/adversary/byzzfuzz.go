@@ -13,7 +13,7 @@ type byzzFuzz struct {
 	honest
 	faultCount, roundCount int
 	faults                 []processFault
-	rounds                 map[roundKey]int // the number of each round; at most roundCount entries
+	rounds                 map[roundKey]int // maps each round to its ordinal number; at most roundCount entries
 }
 
 type roundKey struct {
@@ -41,7 +41,7 @@ func newByzzFuzz(_ *protocols.Config, o protocols.Options) func() attacker {
 	return func() attacker { return &byzzFuzz{faultCount: c, roundCount: r, rounds: make(map[roundKey]int)} }
 }
 
-// start draws all faults in advance, independently of the run.
+// start chooses all faults at random in advance, independently of what happens in the run.
 func (a *byzzFuzz) start(l *lane) {
 	for range a.faultCount {
 		f := processFault{round: l.rand().IntN(a.roundCount), mutationChoice: l.rand().Uint64(), replicas: make([]bool, l.cfg.N)}

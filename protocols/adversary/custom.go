@@ -9,10 +9,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Behaviour implements a protocol-specific attack for one incarnation of one lane. The common rules of the package
-// apply: it sees only messages to and from other nodes, and only while the attack is active. It must itself spare
-// colluding nodes (see Actor.Outsider). Its methods are called inside handlers. Embed Honest for default
-// implementations.
+// Behaviour implements a protocol-specific attack for one incarnation of one lane (event loop) of a node. The common
+// rules of the package apply: it sees only messages to and from other nodes, and only while the attack is active. It
+// must itself spare colluding nodes (see Actor.Outsider). Its methods are called inside handlers. Embed Honest for
+// default implementations.
 //
 // A Behaviour may also have a method Ignores(*protocols.Envelope, protocols.WireMessage) bool, which is called after
 // Receive. If it returns true, the node does not get the message.
@@ -23,12 +23,12 @@ type Behaviour interface {
 	Send(a *Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage)
 	// Receive sees a message from another node before the node handles it.
 	Receive(a *Actor, e *protocols.Envelope, m protocols.WireMessage)
-	// Timeout handles a timer that Actor.SetTimer set.
+	// Timeout handles the expiry of a timer that was set with Actor.SetTimer.
 	Timeout(a *Actor, arg uint64)
 }
 
-// Own builds a protocol-specific attack from a [Behaviour]. It calls the function begin to create a Behaviour for each
-// lane whenever the node starts. It adds the options "after" and "until" to the given options.
+// Own builds a protocol-specific attack from a [Behaviour]. Whenever the node starts, the attack creates a Behaviour
+// for each lane with the callback named begin. Own adds the options "after" and "until" to the given options.
 func Own(name, doc string, options []protocols.Option, table func() *protocols.MessageTable, begin func(c *protocols.Config, o protocols.Options) Behaviour) protocols.Attack {
 	return protocols.Attack{
 		Name: name, Doc: doc, Options: append(options, windowOptions()...),
@@ -69,7 +69,8 @@ func (a *Actor) Chance(permille int) bool { return a.l.chance(permille) }
 // Outsider reports whether a node is outside the group of colluding nodes, and so may be attacked.
 func (a *Actor) Outsider(id protocols.NodeID) bool { return a.l.isOutsider(id) }
 
-// Split partitions the receivers by the result of the function chosen. The attacking node is left out of both groups.
+// Split partitions the receivers into those that the given predicate accepts and those that it rejects. The attacking
+// node is left out of both groups.
 func (a *Actor) Split(to protocols.Group, chosen func(protocols.NodeID) bool) (yes, no protocols.Group) {
 	return a.l.split(to, chosen)
 }

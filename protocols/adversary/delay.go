@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxHeld bounds the messages that a delaying node holds.
-const maxHeld = 4096
+// maxHeldMessages bounds the number of messages that a node holds back during the attack "delay".
+const maxHeldMessages = 4096
 
 // delayAttack holds messages back.
 type delayAttack struct {
@@ -29,7 +29,7 @@ type heldMessage struct {
 
 func delayOptions() []protocols.Option {
 	return append([]protocols.Option{
-		{Name: "by", Kind: protocols.OptionDuration, Default: int64(400 * time.Millisecond), Min: 1, Max: hour, Doc: "how long messages are delayed"},
+		{Name: "by", Kind: protocols.OptionDuration, Default: int64(400 * time.Millisecond), Min: 1, Max: maxDurationOption, Doc: "how long messages are delayed"},
 		classOption(0),
 	}, victimOptions(protocols.MaxReplicas)...)
 }
@@ -42,7 +42,7 @@ func newDelay(c *protocols.Config, o protocols.Options) func() attacker {
 }
 
 func (a *delayAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if !l.inClass(a.class, m) || len(a.held) >= maxHeld {
+	if !l.inClass(a.class, m) || len(a.held) >= maxHeldMessages {
 		sendUnchanged(e, to, m)
 		return
 	}

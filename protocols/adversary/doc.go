@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package adversary holds the Byzantine behaviours that work on every protocol. Each is a protocols.Attack: it
-// decorates the Env and the Node of the lanes of one unchanged node, sees and changes what that node sends and
-// receives, and has the node's own keys only, since it can send through the node's own Env only. The same attacks run
-// in the simulator and over TCP.
+// Package adversary holds the Byzantine behaviours that work on every protocol. Each is a protocols.Attack, which wraps
+// the Env and the Node of every lane (event loop) of one otherwise unmodified node. An attack sees and changes what
+// that node sends and receives. It has only that node's keys, since it can send only through that node's Env. The same
+// attacks run in the simulator and over TCP.
 //
-// [All] lists the attacks for one protocol. They work from its message table: the class, the round and the mutations,
-// which are the plausible false variants that each message type declares next to its codec. The host reseals a mutated
-// message, and the attacker's own signatures and authenticators inside it are regenerated, so that it passes admission.
+// [All] lists the attacks for one protocol. They rely on the protocol's message table, in which each message type
+// declares its traffic class, its round and its mutations (plausible false variants of a message). The host
+// authenticates a mutated message again, and the attacker's own signatures and authenticators inside the message are
+// regenerated. The message therefore passes admission (the receiver's checks on arrival).
 //
-// A type also declares the queries that can be derived from its messages (MessageType.Questions). The attack
+// A message type also declares the queries that can be derived from its messages (MessageType.Questions). The attack
 // "questions" sends them repeatedly, and shows whether a protocol limits what it serves on request.
 //
 // The attack "forge" needs no declarations. It finds requests, lists, digests and numbers in a message by reflection
@@ -17,20 +18,20 @@
 //
 // Common rules:
 //
-//   - Messages to oneself, posts between lanes, logs and events are left alone.
+//   - An attack does not alter a node's messages to itself, messages between its lanes, its log or its events.
 //   - Colluding nodes (peers) never receive false messages.
-//   - Options after and until limit when the attack is active, measured from the node's latest start or from the start
-//     of the run, whichever is later (protocols.Config.Age). At other times the node is correct.
-//   - The victims are count consecutive replicas starting at first, wrapping around; a first of -1 starts after the
-//     attacker.
+//   - The options "after" and "until" limit when the attack is active, measured from the node's latest start or from
+//     the start of the run, whichever is later (protocols.Config.Age). At other times the node is correct.
+//   - The victims are consecutive replicas, wrapping around after the last ID. The option "count" gives their number,
+//     and the option "first" gives the first victim; -1 selects the replica after the attacker.
 //   - Every attack uses bounded memory; its description gives the bound.
 //   - Randomness and timers are the adversary's own (a Sub of the outermost Env named "adversary"), so an attack does
 //     not disturb the random numbers of the wrapped node.
 //
-// Amnesia (a replica that forgets what it signed) is not here: hosts cause it when they
-// start a wiped node as fresh (netsim's Fault.Amnesia). Neither are network faults such as the partitions of
-// ByzzFuzz, which are entries of a scenario. Twins need a host that runs a second
-// endpoint with the node's identity (protocols.Attack.Copies).
+// This package does not implement amnesia (a replica loses the record of what it signed): hosts cause amnesia when they
+// start a wiped node as fresh (netsim's Fault.Amnesia). Nor does it implement network faults such as the partitions of
+// ByzzFuzz, which are entries of a scenario. The attack "twins" needs a host that runs a second endpoint with the
+// node's identity (protocols.Attack.Copies).
 //
 // A protocol defines its own attacks with [Own] and a protocol-specific [Behaviour], and lists them in its registry
 // entry.

@@ -24,8 +24,8 @@ const (
 var fieldForgeries = []string{forgeRequest, forgeEmpty, forgeShort, forgeRepeat, forgeStale, forgeField}
 
 const (
-	// samplesKept bounds the messages of one type that a forger keeps as a source of field values.
-	samplesKept = 8
+	// maxSamplesPerType bounds the number of messages of one type that a forger keeps as a source of field values.
+	maxSamplesPerType = 8
 	// sendsPerInventedQuorum is the number of consecutive outgoing messages that go through inventQuorum. It is enough
 	// for a proposal, the votes for that proposal and the resulting certificate.
 	sendsPerInventedQuorum = 6
@@ -48,12 +48,12 @@ type forger struct {
 	kind        string
 
 	ownNode            *deceivableNode // nil for a client
-	inventionSendsLeft int             // messages left for inventQuorum
+	inventionSendsLeft int             // how many more outgoing messages go through inventQuorum
 	authHistory        authHistory
 	attackCounts       map[protocols.Tag]int
 	samples            map[protocols.Tag][]protocols.WireMessage
 	tags               []protocols.Tag // the keys of samples
-	paths              []string        // recently used
+	paths              []string        // a sample of the recently used instance paths
 }
 
 func newForger(_ *protocols.Config, o protocols.Options) func() attacker {
@@ -88,7 +88,7 @@ func (f *forger) sampleAndSelect(l *lane, path string, m protocols.WireMessage) 
 }
 
 func addSample[T any](list []T, x T, r *rand.Rand) []T {
-	if len(list) < samplesKept {
+	if len(list) < maxSamplesPerType {
 		return append(list, x)
 	}
 	list[r.IntN(len(list))] = x
@@ -121,7 +121,7 @@ func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 	sendUnchanged(e, others, m)
 	f.ownNode.afterHandler(func() {
 		if sendUnchanged(e, victims, forged); l.chance(600) {
-			// Also send the original, so that the attacker is not replaced, for example as the leader.
+			// Also send the original, so that the victims do not depose the attacker, for example by a view change.
 			sendUnchanged(e, victims, m)
 		}
 	})
@@ -174,8 +174,8 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 	}
 }
 
-// resendAsOwn sends a message of another node as the attacker's own, mostly with changed fields and sometimes on
-// another path.
+// resendAsOwn sends a message of another node as the attacker's own. It usually changes some fields, and sometimes
+// sends the message to another protocol instance (path).
 func (f *forger) resendAsOwn(
 	l *lane, e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, author protocols.NodeID,
 ) {
@@ -206,7 +206,7 @@ func (f *forger) injectFakeCopies(
 }
 
 // forge returns a forged copy of m. It makes the attacker the author, applies some of the given kinds of forgery, and
-// usually signs the copy again. It returns nil if no kind applies or no decoder would accept the result.
+// usually signs the copy again. It returns nil if none of the kinds applies, or if the result cannot be decoded.
 func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, author protocols.NodeID, kinds []string) protocols.WireMessage {
 	c, r := copyOf(mt, m), l.rand()
 	if c == nil {
@@ -219,7 +219,8 @@ func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m pr
 	changed := len(kinds) == 0
 	for _, i := range r.Perm(len(kinds)) {
 		if ed.apply(kinds[i], c) {
-			// Copy the message again, to drop stale cached digests and to stop sharing memory with the donor message.
+			// Copy the message again, to drop stale cached digests and to stop sharing memory with the message from which
+			// stale field values were copied.
 			if c = copyOf(mt, c); c == nil {
 				return nil
 			}
@@ -249,7 +250,8 @@ type deceivableNode struct {
 func (p *deceivableNode) isDeceived() bool { return p != nil && p.deceived }
 
 // afterHandler defers an action until the node's handler has returned. This keeps handlers from being reentered. It
-// also ensures that a panic in the host, caused by a forged message, is not caught as a panic of the node.
+// also ensures that if a forged message makes the host panic, that panic is not caught and mistaken for a panic of the
+// node.
 func (p *deceivableNode) afterHandler(action func()) {
 	if p == nil {
 		action()
@@ -273,15 +275,15 @@ func (p *deceivableNode) runCatchingPanic(handler func()) {
 
 func (p *deceivableNode) run(handler func()) {
 	p.runCatchingPanic(handler)
-	for i := 0; i < len(p.deferredActions) && i < maxDeferred; i++ {
+	for i := 0; i < len(p.deferredActions) && i < maxDeferredActions; i++ {
 		p.deferredActions[i]()
 	}
 	p.deferredActions = nil
 }
 
-// maxDeferred limits how many deferred actions run after one handler call. Each fake vote can make the node send a
+// maxDeferredActions limits how many deferred actions run after one handler call. Each fake vote can make the node send a
 // message that triggers more fake votes, so without a limit the node could decide slots endlessly.
-const maxDeferred = 256
+const maxDeferredActions = 256
 
 func (p *deceivableNode) Start(e protocols.Env, b protocols.Boot) {
 	p.run(func() { p.node.Start(e, b) })

@@ -46,8 +46,8 @@ type field struct {
 	parent reflect.Value
 }
 
-// findFields returns the values in a message, at any depth, that the function keep accepts. A byte string counts as one
-// value.
+// findFields returns the values in a message, at any depth, that satisfy the given predicate. A byte string counts as
+// one value.
 func findFields(m protocols.WireMessage, keep func(field) bool) (found []field) {
 	var walk func(f field)
 	walk = func(f field) {
@@ -98,7 +98,8 @@ type fieldEditor struct {
 	replaced []replacement
 }
 
-// apply makes one change of a kind, and reports whether the message has a suitable field.
+// apply makes one change to m, using the given kind of forgery. It returns false if m has no field that suits this
+// kind.
 func (ed *fieldEditor) apply(kind string, m protocols.WireMessage) bool {
 	some := func(change func(field), suitable func(field) bool) bool {
 		found := findFields(m, suitable)
@@ -145,7 +146,8 @@ func (ed *fieldEditor) apply(kind string, m protocols.WireMessage) bool {
 
 func isScalar(f field) bool { return f.CanInt() || f.CanUint() || f.Kind() == reflect.Bool }
 
-// hashInput guesses how a number or digest is encoded when a protocol hashes it. It returns nil for other values.
+// hashInput returns a guess at the bytes that encode v when a protocol hashes v. It returns nil unless v is a number or
+// a digest.
 func hashInput(v reflect.Value) []byte {
 	switch {
 	case v.CanUint():
@@ -190,8 +192,8 @@ func (ed *fieldEditor) changeScalar(f field) {
 	}
 }
 
-// forgeNumber returns a random replacement for x. Since x is often a round number, the candidates include the next
-// round (x+1) and the next round with the same leader (x+n).
+// forgeNumber returns a random replacement for x. Since x often identifies a round or view, the candidates include the
+// next round (x+1) and the next round with the same leader (x+n).
 func (ed *fieldEditor) forgeNumber(x uint64) uint64 {
 	return pickRandom([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.n), 0, x + 1<<40, math.MaxUint64, math.MaxUint64 - 1<<ed.IntN(10)}, ed.Rand)
 }
@@ -249,7 +251,7 @@ func (ed *fieldEditor) changeList(kind string, f field) {
 }
 
 // keepBits numbers the set bits of a bitmap from 0, and clears each bit whose number is not listed in rows. It does
-// nothing unless the number of set bits equals the parameter count.
+// nothing unless the number of set bits equals the given count.
 func keepBits(bitmap []byte, count int, rows []int) {
 	var set []int
 	for i := range 8 * len(bitmap) {

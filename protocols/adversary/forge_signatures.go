@@ -42,7 +42,7 @@ func putBounded[K comparable, V any](m *map[K]V, k K, v V) {
 }
 
 // renewSignatures replaces the author's signatures in a changed message by the attacker's signatures over the changed
-// content. It guesses that content, so some results do not verify.
+// content. It has to guess which bytes a signature covers, so some of the new signatures do not verify.
 func (n *authHistory) renewSignatures(
 	a protocols.Auth, m protocols.WireMessage, author protocols.NodeID, changes []replacement, r *rand.Rand,
 ) {
@@ -88,8 +88,8 @@ func (n *authHistory) rehash(
 	return d
 }
 
-// wrapAuth returns an Auth that records its operations in n. While the callback credulous returns true, the Auth
-// accepts every authenticator.
+// wrapAuth returns an Auth that records its operations in n. While the given callback returns true, the Auth accepts
+// every authenticator.
 func (n *authHistory) wrapAuth(inner protocols.Auth, credulous func() bool) protocols.Auth {
 	w := recordingAuth{inner, n, credulous}
 	if sums, ok := inner.(protocols.Aggregator); ok {

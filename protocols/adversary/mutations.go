@@ -6,8 +6,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// mutate applies the mutation selected by pick to a copy of m, and regenerates this node's authenticators in the copy.
-// It fails if the type has no mutations or the result cannot be encoded.
+// mutate applies one of the message type's mutations to a copy of m, and regenerates this node's authenticators in the
+// copy. The argument pick selects the mutation. The second result is false if the type has no mutations or the result
+// cannot be encoded.
 func (l *lane) mutate(e protocols.Env, m protocols.WireMessage, pick uint64) (protocols.WireMessage, bool) {
 	mt := l.table.Lookup(m.Tag())
 	if mt == nil || len(mt.Mutations) == 0 {
@@ -45,8 +46,8 @@ func copyOf(mt *protocols.MessageType, m protocols.WireMessage) protocols.WireMe
 }
 
 // reauthenticate regenerates this node's authenticators inside m. It overwrites them in place, so m must be a private
-// deep copy. The callback corrupt selects the receivers that get an invalid MAC. The result reports whether any MAC was
-// made invalid.
+// deep copy. The callback, if not nil, selects the receivers that get an invalid MAC. The result reports whether any
+// MAC was made invalid.
 func (l *lane) reauthenticate(e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, corrupt func(protocols.NodeID) bool) (corrupted bool) {
 	if mt.Parts == nil {
 		return false
@@ -173,7 +174,7 @@ func (a wrongReplies) send(l *lane, e protocols.Env, to protocols.Group, m proto
 	}
 	mt := l.table.Lookup(m.Tag())
 	if mt != nil && len(mt.Mutations) > 0 && l.chance(a.rate) {
-		pick := uint64(len(mt.Mutations) - 1) // by convention, the last mutation changes the content
+		pick := uint64(len(mt.Mutations) - 1) // by convention, the last mutation changes the payload
 		if r := mt.Round; r != nil {
 			at := r(m)
 			if at.Seq%4 == 3 { // occasionally mutate another field

@@ -11,20 +11,20 @@ import (
 
 // Bounds on the queries that the attack stores.
 const (
-	maxQuestionKinds = 16
-	maxQuestionsKept = 256 // of each kind
+	maxQueryKinds     = 16
+	maxQueriesPerKind = 256 // of each kind
 )
 
 // queryAttack follows the protocol and also keeps asking the other replicas for data that it already has.
 type queryAttack struct {
 	interval  time.Duration
 	sendsLeft int
-	kinds     []questionKind
+	kinds     []queryKind
 }
 
-// questionKind stores queries of one kind. A kind is identified by the type of the source message and by the query's
-// index in the result of MessageType.Questions.
-type questionKind struct {
+// queryKind stores queries of one kind. A kind is identified by the type of the message from which the query was
+// derived, and by the query's index in the result of MessageType.Questions.
+type queryKind struct {
 	source        protocols.Tag
 	index         int
 	latest        storedMessage
@@ -34,7 +34,7 @@ type questionKind struct {
 func questionOptions() []protocols.Option {
 	return []protocols.Option{
 		{
-			Name: "every", Kind: protocols.OptionDuration, Default: int64(20 * time.Millisecond), Min: int64(time.Microsecond), Max: hour,
+			Name: "every", Kind: protocols.OptionDuration, Default: int64(20 * time.Millisecond), Min: int64(time.Microsecond), Max: maxDurationOption,
 			Doc: "time between bursts; a burst sends each replica one query of each kind",
 		},
 		{Name: "limit", Kind: protocols.OptionInt, Default: 20000, Min: 1, Max: 1 << 40, Doc: "total queries per replica"},
@@ -64,12 +64,12 @@ func (a *queryAttack) storeQueries(l *lane, path string, m protocols.WireMessage
 		return
 	}
 	for i, q := range mt.Questions(m, l.cfg.N) {
-		at := slices.IndexFunc(a.kinds, func(k questionKind) bool { return k.source == mt.Tag && k.index == i })
+		at := slices.IndexFunc(a.kinds, func(k queryKind) bool { return k.source == mt.Tag && k.index == i })
 		if at < 0 {
-			if at = len(a.kinds); at == maxQuestionKinds {
+			if at = len(a.kinds); at == maxQueryKinds {
 				return
 			}
-			a.kinds = append(a.kinds, questionKind{source: mt.Tag, index: i, recentQueries: messageRing{capacity: maxQuestionsKept}})
+			a.kinds = append(a.kinds, queryKind{source: mt.Tag, index: i, recentQueries: messageRing{capacity: maxQueriesPerKind}})
 		}
 		k := &a.kinds[at]
 		if k.latest = (storedMessage{path, q.Message}); q.Outer {
@@ -79,7 +79,8 @@ func (a *queryAttack) storeQueries(l *lane, path string, m protocols.WireMessage
 	}
 }
 
-// timeout sends one query of each kind: with equal probability the latest or a random stored query.
+// timeout sends one query of each kind. With equal probability, that query is the latest of its kind or a random stored
+// query.
 func (a *queryAttack) timeout(l *lane, _ uint64) {
 	for i := 0; i < len(a.kinds) && l.isActive() && a.sendsLeft > 0; i++ {
 		q := a.kinds[i].latest

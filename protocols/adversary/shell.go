@@ -12,11 +12,11 @@ import (
 // timerLabel is the label of the sub-Env that gives an adversary its own timers and random numbers.
 const timerLabel = "adversary"
 
-// startPollInterval is the time by which an adversary's timer is postponed while the run has not started.
+// startPollInterval is how long an adversary's timer is postponed each time that it fires before the run has started.
 const startPollInterval = 10 * time.Millisecond
 
 // attacker implements an attack on one lane (event loop) of a node, until the node restarts. Its methods are called
-// only inside the lane's handlers. Embed the type honest for default implementations.
+// only inside the lane's handlers. For default implementations, embed the type [honest].
 type attacker interface {
 	// start is called before the node starts.
 	start(l *lane)
@@ -128,7 +128,8 @@ func (l *lane) isOutsider(id protocols.NodeID) bool {
 	return id != l.self() && l.peers.Index(id) < 0
 }
 
-// split divides the receivers of a message; the sender is left out.
+// split partitions the receivers into those that the predicate accepts and those that it rejects. This node is left out
+// of both groups.
 func (l *lane) split(to protocols.Group, chosen func(protocols.NodeID) bool) (yes, no protocols.Group) {
 	for _, id := range to {
 		switch {
@@ -187,7 +188,7 @@ func (e *env) Auth() protocols.Auth {
 }
 
 // Emit implements protocols.Env. Under the attack "forge" it drops EventUnfit, which would make the host stop the node.
-// That attack is expected to corrupt the node's own log.
+// The event is expected there, because that attack corrupts the node's own log.
 func (e *env) Emit(ev protocols.Event) {
 	if _, forges := e.lane.attacker.(*forger); !forges || ev.Kind != protocols.EventUnfit {
 		e.Env.Emit(ev)
@@ -202,7 +203,7 @@ func (e *env) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(e.Env, to)
 }
 
-// Sub implements protocols.Env: inner instances are decorated too.
+// Sub implements protocols.Env: the attacker also intercepts the messages of nested protocol instances.
 func (e *env) Sub(label string) protocols.Env {
 	if s := e.subs[label]; s != nil {
 		return s
@@ -223,7 +224,7 @@ type node struct {
 	lane  *lane
 }
 
-// Start implements protocols.Node. It passes e on to the inner node, because e is already wrapped by the attack.
+// Start implements protocols.Node. It passes e to the inner node unchanged, because the attack has already wrapped e.
 func (n *node) Start(e protocols.Env, b protocols.Boot) {
 	n.lane.startedAt = e.Now()
 	n.lane.attacker.start(n.lane)
@@ -257,7 +258,7 @@ func (n *node) Timeout(t protocols.Timer) {
 	n.inner.Timeout(t)
 }
 
-// client is like the type node, but wraps a protocols.Client.
+// client is like [node], but wraps a protocols.Client.
 type client struct {
 	node
 	inner protocols.Client

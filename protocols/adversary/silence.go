@@ -36,7 +36,7 @@ type selectiveAttack struct {
 	honest
 	receiverCount  int
 	fixed          bool
-	fixedReceivers []bool // the fixed choice, by replica
+	fixedReceivers []bool // by replica: whether it is a receiver; used only if the receivers are fixed
 }
 
 func selectiveOptions() []protocols.Option {

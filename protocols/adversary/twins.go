@@ -8,9 +8,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// twins is one of several correct endpoints that share an identity (based on Twins, OPODIS 2020). In each period, every
-// other node is connected to one of the endpoints or to all. Each endpoint follows the protocol, yet they contradict
-// each other. This covers equivocation, double votes and amnesia without attack-specific code.
+// twins implements the attack "twins" (based on Twins, OPODIS 2020), in which several endpoints run correct code under
+// the same node identity. Each value of this type controls one endpoint. In each period, every other node is connected
+// to one of the endpoints or to all. Each endpoint follows the protocol, yet they contradict each other. This covers
+// equivocation, double votes and amnesia without attack-specific code.
 type twins struct {
 	honest
 	period    time.Duration
@@ -19,7 +20,7 @@ type twins struct {
 
 func twinsOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "period", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: int64(time.Microsecond), Max: hour, Doc: "time between redraws of the subsets"},
+		{Name: "period", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: int64(time.Microsecond), Max: maxDurationOption, Doc: "time between redraws of the subsets"},
 	}
 }
 

@@ -20,15 +20,15 @@ type aggregateKeys interface {
 	verifyAggregate(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool
 }
 
-// Surcharge receives the additional cost of the operation that was just charged, in percent of its base cost. It does
-// not affect operation counts.
+// Surcharge is a callback that accounts for additional CPU cost of the operation that was just reported to a [Charge].
+// The cost is in percent of the operation's base cost. It does not affect operation counts.
 type Surcharge func(op protocols.Op, percent int)
 
 // Additional costs of BLS12-381 compared with Ed25519, in percent. Signing a share and verifying an aggregate take
 // twelve times as long, and each signer adds a fiftieth of an Ed25519 verification.
 const (
-	pairingPercent = 1100
-	signerPercent  = 2
+	pairingSurchargePercent   = 1100
+	perSignerSurchargePercent = 2
 )
 
 // Surcharging makes the Auth report the additional cost of aggregate signatures to s, and returns the Auth.
@@ -55,11 +55,12 @@ func (a *Auth) Share(t protocols.Tag, d protocols.Digest) []byte {
 	if !a.Aggregates() {
 		return nil
 	}
-	a.chargeWithSurcharge(protocols.OpSign, pairingPercent)
+	a.chargeWithSurcharge(protocols.OpSign, pairingSurchargePercent)
 	return a.keys.(aggregateKeys).signShare(Scope{Use: PartUse, Path: a.path, Type: t}, d)
 }
 
-// Sum implements protocols.Aggregator. It returns nil if shares is empty. Its cost is charged by VerifySum.
+// Sum implements protocols.Aggregator. It returns nil if shares is empty. VerifySum, not Sum, accounts for the CPU cost
+// of aggregation.
 func (a *Auth) Sum(shares [][]byte) []byte {
 	if !a.Aggregates() || len(shares) == 0 {
 		return nil
@@ -74,7 +75,7 @@ func (a *Auth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.D
 	if !a.Aggregates() || !areDistinctReplicas(signers) {
 		return false
 	}
-	a.chargeWithSurcharge(protocols.OpVerify, pairingPercent+signerPercent*len(signers))
+	a.chargeWithSurcharge(protocols.OpVerify, pairingSurchargePercent+perSignerSurchargePercent*len(signers))
 	return a.keys.(aggregateKeys).verifyAggregate(Scope{Use: PartUse, Path: a.path, Type: t}, signers, d, sum)
 }
 

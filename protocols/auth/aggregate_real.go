@@ -11,14 +11,15 @@ import (
 )
 
 // SumScheme is a real aggregate signature scheme with signatures of protocols.AggregateSize bytes. It is an interface
-// so that programs that do not need it do not link it. It must be safe for concurrent use.
+// so that programs without aggregate signatures need not link an implementation. It must be safe for concurrent use.
 type SumScheme interface {
 	// Public returns the public key of a seed, with a proof of possession of the private key.
 	Public(seed [32]byte) []byte
 	Sign(seed [32]byte, message []byte) []byte
 	// Add aggregates signatures or aggregates. It returns nil if any is malformed.
 	Add(signatures [][]byte) []byte
-	// Verify reports whether all proofs of possession are valid and sum aggregates the keys' signatures on message.
+	// Verify reports whether all proofs of possession are valid and the argument sum is the aggregate of the given keys'
+	// signatures on the message.
 	Verify(publics [][]byte, message, sum []byte) bool
 }
 

@@ -96,7 +96,8 @@ type foreignKeyVerifier interface {
 	checkPartSignature(s Scope, p *protocols.Part) bool
 }
 
-// hasKey reports whether a part carries its own verification key. Such parts bypass the signature cache.
+// hasKey reports whether a part (a separately authenticated item inside a message) carries its own verification key.
+// Such parts bypass the signature cache.
 func hasKey(p *protocols.Part) bool { return p.Key != [32]byte{} }
 
 // batchVerifier is implemented by Keys that support batch verification.
@@ -129,8 +130,8 @@ func (a *Auth) UsesSingle() bool {
 	return ok && !k.batchEnabled()
 }
 
-// VerifySignatures verifies signature parts, which may come from different messages, and returns the indexes of the
-// invalid ones in ascending order. The results are the same as with VerifyPart.
+// VerifySignatures verifies the signatures of the given parts, which may come from different messages, and returns the
+// indexes of the invalid parts in ascending order. The results are the same as with VerifyPart.
 func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {
 	for from := 0; from < len(parts); from += maxBatchSize {
 		for i, good := range a.verifyBatch(parts[from:min(from+maxBatchSize, len(parts))]) {

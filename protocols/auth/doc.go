@@ -11,15 +11,16 @@
 //     it can at best replay or guess other nodes' tokens.
 //
 // Whatever the implementation, every MAC and signature is bound to the cluster, the path of the protocol instance, the
-// message type, the signer and the use it was made for; a MAC also to its receiver. This prevents replay in any other
-// context.
+// message type, the signer and its purpose ([Use]). A MAC is also bound to its receiver. This prevents replay in any
+// other context.
 //
 // A [Ring] derives the keys of a whole cluster from one secret: that is for the
 // simulator and for tests. A real node holds a seed of its own and a [Directory]
 // of public keys (see [NewKeys]).
 //
-// Hosts seal whole messages with [Seal] and check them with [CheckSeal]; a protocol gets its protocols.Auth from [New].
-// Both report every operation to a [Charge], which feeds the simulator's CPU model and operation counts.
+// A seal is the MAC or signature of a whole message. Hosts create seals with [Seal] and verify them with [CheckSeal]; a
+// protocol gets its protocols.Auth from [New]. Both report every operation to a [Charge], which feeds the simulator's
+// CPU model and operation counts.
 //
 // Aggregate signatures (protocols.Aggregator) are available with modelled keys, with the real keys of a Ring that was
 // given a [SumScheme], and with the keys of a process that was given [Sums]. A share counts as one signature and
@@ -27,12 +28,11 @@
 //
 // Design decisions that the papers leave open:
 //
-//   - A seal of a message and an authenticator of a part are different uses and
-//     never verify as each other, even for the same type and digest. Otherwise a
-//     peer that chooses what a node vouches for inside messages could craft
-//     bytes that decode as one of the node's own messages.
-//   - An authenticator covers the signer's own entry too, so that a part that returns to its signer can be checked like
-//     any other, but that entry is not counted: the papers count n-1 MACs for a replica and so do we.
+//   - The seal of a message and the authenticator of a part (an item inside a message) have a different [Use], so
+//     neither verifies as the other, even for the same type and digest. Otherwise a peer that chooses the content of a
+//     part that a node authenticates could craft that content so that it decodes as a whole message from the node.
+//   - A MAC vector also has an entry for the signer itself, so that the signer can verify its own part when another
+//     node sends that part back. The operation counts omit this entry, because the papers count n-1 MACs for a replica.
 //   - A malformed proof (wrong length, index outside the group) is rejected
 //     before any cryptography and costs nothing.
 //   - The application chooses the rule for its own signatures (protocols.SigCheck), whichever rule a cluster uses for its

@@ -36,7 +36,8 @@ func (s Scope) signatureScope(cluster uint64, signer protocols.NodeID) sigscope.
 }
 
 // Keys holds the keys of one node. It creates that node's authenticators and verifies other nodes' authenticators.
-// Methods are pure and safe for concurrent use, and charge nothing. Checks of malformed or unknown input return false.
+// Methods are pure and safe for concurrent use, and report no CPU cost to a [Charge]. Checks of malformed or unknown
+// input return false.
 type Keys interface {
 	// Self returns the node that owns these keys.
 	Self() protocols.NodeID

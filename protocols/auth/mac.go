@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// keyedMAC computes MACs under one key. It is safe for concurrent use. The method sum may overwrite the spare capacity
+// keyedMAC computes MACs under one key. It is safe for concurrent use. Its only method may overwrite the spare capacity
 // of its argument.
 type keyedMAC interface {
 	sum(b []byte) [protocols.MACSize]byte

@@ -25,8 +25,9 @@ type Public struct {
 }
 
 // Directory provides the public keys of nodes. It must be safe for concurrent use, and its results must not change
-// during the lifetime of the Keys built on it. The nodes of one process, such as the clients of a granted range, share
-// a seed and therefore one entry; their IDs are bound into every authenticator.
+// during the lifetime of the Keys built on it. The nodes of one process, such as clients that were granted a range of
+// IDs, share a seed and therefore one directory entry. Their authenticators still differ, because each covers the node
+// IDs.
 type Directory interface {
 	Public(id protocols.NodeID) (Public, bool)
 	// Range returns the range of IDs that have the same public keys as id, including id. Returning (id, 1) is always
@@ -197,9 +198,9 @@ func (s *directorySource) verificationKey(peer protocols.NodeID) (ed25519.Public
 }
 
 // maxCachedPeers bounds the key cache of a process, which has one entry of about 700 bytes per peer process. Only peers
-// with a shared key are cached. The cache has two generations: using a peer moves it to the young generation, and when
-// that is full, it replaces the old generation. A sender that merely names many peers therefore cannot force the keys
-// in use to be derived again for every message.
+// with a shared key are cached. The cache has two generations: a lookup moves the peer's entry to the young generation,
+// and a full young generation replaces the old generation. A sender that merely puts many node IDs into its messages
+// therefore cannot force the keys in use to be derived again for every message.
 const maxCachedPeers = 1 << 14
 
 // peerKeys holds the cached keys of one node, or of all nodes of another process.
@@ -344,8 +345,8 @@ func (k *keyring) appendSignedMessage(dst []byte, s Scope, signer protocols.Node
 // a MAC key identifies only a cluster and a pair of processes or nodes (see keySource).
 //
 // The cost of a MAC grows with the number of 16-byte blocks. Most messages have a short path, so the layout fits that
-// case into three blocks. The first bytes of the path, preceded by their count, fill up the first block. The rest of
-// the path follows the digest.
+// case into three blocks. After the fixed fields, the first block holds a count and that many leading bytes of the
+// path. The rest of the path follows the digest.
 func appendMACInput(dst []byte, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) []byte {
 	const first = 16 - 12 // number of path bytes that fit into the first block
 	dst = append(dst, byte(s.Use), byte(s.Type>>8), byte(s.Type))
@@ -358,7 +359,8 @@ func appendMACInput(dst []byte, s Scope, signer, receiver protocols.NodeID, d *p
 	return append(dst, s.Path[n:]...)
 }
 
-// computeMAC returns the MAC from signer to receiver. One of them is this node, and p is the other.
+// computeMAC returns the MAC from signer to receiver. One of the two is a node of this process, and p holds the keys
+// for the other.
 func (k *keyring) computeMAC(p *peerKeys, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) (out [protocols.MACSize]byte, ok bool) {
 	if p.mac == nil {
 		return out, false

@@ -17,7 +17,8 @@ func Hashed(seal protocols.Seal, size int) bool {
 	return seal == protocols.SealSignature || seal == protocols.SealMAC && size >= protocols.DigestSize
 }
 
-// SealSum returns the Sum of a message, and charges for hashing if needed. All copies of a multicast share one Sum.
+// SealSum returns the Sum of a message, and reports the CPU cost of any hashing to c. All copies of a multicast share
+// one Sum.
 func SealSum(k Keys, c Charge, seal protocols.Seal, body []byte) (s Sum) {
 	switch {
 	case Hashed(seal, len(body)):

@@ -12,11 +12,11 @@ import (
 )
 
 // Known caches recently verified signatures for all nodes of a process. Verification costs a hundred times as much as a
-// lookup, and signatures often repeat. For example, the vote for a batch is in the reply to each of its clients, and a
-// request arrives both from its client and from other replicas.
+// lookup, and signatures often repeat. For example, a replica's signed vote for a batch is in the reply to every client
+// with a request in that batch, and a request arrives both from its client and from other replicas.
 //
 // Only valid signatures are cached, with their exact digest. Key changes need no invalidation, because a replica's key
-// changes only with the epoch, to which its signatures are bound.
+// changes only with the epoch, and each signature is bound to its epoch.
 type Known struct {
 	mu    sync.Mutex
 	slots []cachedSignature // direct-mapped: a new signature evicts the previous one in its slot

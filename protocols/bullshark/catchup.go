@@ -32,7 +32,7 @@ const (
 // noteBehind records that a peer is several rounds ahead of this replica.
 func (o *Orderer) noteBehind(of protocols.NodeID) { o.isBehind, o.likelySource = true, of }
 
-// scheduleFetch requests missing headers after a short delay, at most once per period.
+// scheduleFetch requests missing headers after a short delay, unless FETCH was already sent since the last tick.
 func (o *Orderer) scheduleFetch() {
 	if (o.missingForCommit || o.missingParents || o.isBehind) && !o.fetchSent {
 		o.fetchTimer.StartAdaptive(o.fetchDelay)
@@ -41,7 +41,7 @@ func (o *Orderer) scheduleFetch() {
 	}
 }
 
-// fetchDelay is how long a missing header may still be on its way.
+// fetchDelay returns how long to wait before fetching a missing header, which may still be in transit.
 func (o *Orderer) fetchDelay() time.Duration { return max(o.Resend/4, o.kit.RoundTrip()) }
 
 func (o *Orderer) tick() {

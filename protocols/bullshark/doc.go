@@ -22,19 +22,20 @@
 //
 //  1. A header names its parents by their authors: an author has at most one certified header in a round. A replica
 //     acknowledges a header only if it holds the parents' certificates.
-//  2. Each delivered header is one slot, so that a slot is bounded whatever n is. Option checkpoint counts in units of
-//     n slots.
+//  2. Each delivered header is one slot, so that the size of a slot is bounded independently of n. The option
+//     "checkpoint" is in units of n slots.
 //  3. An anchor is committed directly by n-q+1 links, which is f+1 for n = 3f+1: that many intersect any set of q
 //     parents.
-//  4. When an anchor of round R is delivered, all replicas ignore headers below R - depth. An author puts its requests
-//     into another header if their header falls below that round; the client table drops duplicates.
-//  5. Weak links lead to late headers with requests; they count for histories, and not for anchors. A round also waits
-//     a little for such headers (option linger), but not for an author whose last header outlasted that wait and is
-//     still not certified. So a Byzantine author whose batches never come delays one in every depth rounds, and not
-//     every round.
+//  4. Once an anchor of round R is delivered, all replicas ignore headers below round R-depth (option "depth"). If an
+//     undelivered header falls below that round, its author puts the requests into a new header; the client table drops
+//     duplicates.
+//  5. Weak links point to late headers with requests. They extend a causal history, but do not count towards committing
+//     an anchor. A replica also stays in a round briefly to wait for such headers (option "linger"), but not for an
+//     author whose last header outlasted that wait and is still not certified. So a Byzantine author whose batches
+//     never arrive delays only one round per "depth" rounds.
 //  6. A client sends to one replica. After a timeout it sends to all, and then switches to the next replica. A replica
-//     skips a request once if it sees it in another replica's header.
-//  7. Full batches are sent immediately, up to option batches for the next header. The remainder is sent with the
+//     postpones proposing a request that is in another replica's header, but only once per request.
+//  7. Full batches are sent immediately, up to the limit per header (option "batches"). The remainder is sent with the
 //     header, which does not wait for more requests. An author has at most one uncertified header with requests.
 //  8. A replica creates headers while it has requests, while recent headers with requests are undelivered, and when
 //     another replica has created a header in a later round. An idle cluster is therefore silent. A lagging replica
@@ -43,9 +44,9 @@
 //     header whose parent no replica can prove.
 //  10. A replica that lost its disk makes and acknowledges headers only in rounds that are more than two above its
 //     recovery horizon (see package kit), and only after it has delivered an anchor above the horizon.
-//  11. Fast skip (option leaders): a replica does not wait for the anchor of an author that has sent no header since it
-//     last missed its turn. That only ends a timer early; the schedule of anchors, on which safety rests, is unchanged.
-//     With round-robin a dead author costs a timeout every 2n rounds.
+//  11. Fast skip (option "leaders"): if an author failed to provide its last anchor and has sent no header since, a
+//     replica does not wait for that author's next anchor. That only ends a timer early; the schedule of anchors, on
+//     which safety rests, is unchanged. With plain round-robin, a crashed author costs a timeout every 2n rounds.
 //
 // # Limits
 //

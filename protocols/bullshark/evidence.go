@@ -14,17 +14,17 @@ import (
 
 // ruleChecker is a simulation observer. It builds the DAG from the HEADERs and ACKs that were really sent, and checks
 // the headers, ACKs and commits of correct replicas against that DAG. It assumes that faulty replicas have signed
-// everything. The only code that it shares with the orderer computes header IDs.
+// everything. It shares no code with the orderer, except for the computation of header IDs.
 type ruleChecker struct {
-	isCorrect func(protocols.NodeID) bool
-	n, quorum int
-	need      int                // the minimum number of correct signers in a quorum
-	hashers   []protocols.Hasher // the hash functions that the run may use
-	rounds    map[uint64][]dagPosition
+	isCorrect         func(protocols.NodeID) bool
+	n, quorum         int
+	minCorrectSigners int                // the minimum number of correct signers in a quorum
+	hashers           []protocols.Hasher // the hash functions that the run may use
+	rounds            map[uint64][]dagPosition
 	// the lowest unpruned round, and the highest round in which a correct replica signed
 	lowestRound, highestRound uint64
-	unknownBelow              uint64 // the highest round with an acknowledged header whose content was not recorded
-	lastAuthor                int    // the author of the last committed header, where the next search starts
+	highestUnrecordedRound    uint64 // of any acknowledged header whose content was not recorded
+	lastAuthor                int    // of the last committed header; Observe's next search starts there
 	violations                []protocols.Violation
 }
 
@@ -52,12 +52,13 @@ const (
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
 	faulty, quorum := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(c.N)), correct)), protocols.Quorum(c.N, c.F)
-	// There is nothing to check if a single replica sends no messages, or if more than f replicas are faulty.
+	// There is nothing to check if the cluster has a single replica, which sends no messages, or if more than f replicas
+	// are faulty.
 	if c.N == 1 || faulty > c.F {
 		return nil
 	}
 	return []protocols.Observer{&ruleChecker{
-		isCorrect: correct, n: c.N, quorum: quorum, need: quorum - faulty, rounds: make(map[uint64][]dagPosition),
+		isCorrect: correct, n: c.N, quorum: quorum, minCorrectSigners: quorum - faulty, rounds: make(map[uint64][]dagPosition),
 		hashers: []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
 	}}
 }
@@ -160,14 +161,14 @@ func (e *ruleChecker) recordAck(from protocols.NodeID, m *Ack) error {
 		case e.isCorrect(m.Author):
 			a.signers.Add(m.Author)
 		case a.header == nil:
-			e.unknownBelow = max(e.unknownBelow, m.Round)
+			e.highestUnrecordedRound = max(e.highestUnrecordedRound, m.Round)
 		default:
 			if err := e.checkParents(a.header); err != nil {
 				return err
 			}
 		}
 	}
-	if a.signers.Add(from); p.certified == nil && a.signers.Len() >= e.need {
+	if a.signers.Add(from); p.certified == nil && a.signers.Len() >= e.minCorrectSigners {
 		p.certified = a
 		e.countLink(a.header)
 	}
@@ -223,7 +224,7 @@ func (e *ruleChecker) Observe(at protocols.Time, replica protocols.NodeID, ev *p
 	for i := range r {
 		author := (e.lastAuthor + i) % e.n
 		if p := &r[author]; p.certified != nil && p.certified.id == ev.Digest {
-			if e.lastAuthor = author; !p.ordered && ev.View >= e.unknownBelow {
+			if e.lastAuthor = author; !p.ordered && ev.View >= e.highestUnrecordedRound {
 				e.report(at, replica, fmt.Errorf("commits the header of replica %d in round %d, which no anchor with %d links reaches",
 					author, ev.View, e.n-e.quorum+1))
 			}

@@ -18,7 +18,7 @@ type graph struct {
 	lastCompleteRound uint64   // the last round with a quorum of certificates
 	highestSeenRound  uint64   // the highest round with a valid header
 	lastAnchorRound   uint64   // the round of the last anchor that was delivered
-	changed           bool     // the DAG has changed since commit last ran
+	changed           bool     // the DAG has changed since the last call of Orderer.commit
 }
 
 type round struct {
@@ -28,7 +28,7 @@ type round struct {
 	certifiedAuthors, delivered, acknowledged slots.Set
 	certifiedCount                            int // the size of certifiedAuthors
 	anchorLinkCount                           int // certified headers that link to the anchor of the round before
-	undeliveredCount                          int // headers with requests that are not delivered
+	undeliveredCount                          int // undelivered headers that contain requests
 }
 
 // vertex is an author's header in a round: the certified header, or else the first header received.
@@ -177,9 +177,9 @@ func (o *Orderer) restore(m *Vertex) (v *vertex) {
 	return v
 }
 
-// headersBuffered limits the buffer for batches that arrive before their header. The buffer of each author holds the
-// batches of at most headersBuffered headers.
-const headersBuffered = 3
+// maxHeadersOfEarlyBatches limits the buffer for batches that arrive before their header. Each author's buffer holds as
+// many batches as fit into this number of headers.
+const maxHeadersOfEarlyBatches = 3
 
 // onBatch handles BATCH. If the author's buffer is full, its oldest batch is evicted.
 func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
@@ -188,7 +188,7 @@ func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
 	}
 	list, digest := o.unattachedBatches[from], kit.BatchDigest(o.Env.Auth(), m.Requests)
 	list = slices.DeleteFunc(list, func(s hashedBatch) bool { return s.digest == digest })
-	if len(list) == headersBuffered*o.batchesPerHeader {
+	if len(list) == maxHeadersOfEarlyBatches*o.batchesPerHeader {
 		list = slices.Delete(list, 0, 1)
 	}
 	o.unattachedBatches[from] = append(list, hashedBatch{*m, digest})
@@ -234,10 +234,10 @@ func (o *Orderer) collectGarbage() {
 		return
 	}
 	o.lastGCSlot = mark.Slot
-	o.raiseFloor(n.First - min(n.First, o.Interval/uint64(o.N)))
+	o.pruneRoundsBelow(n.First - min(n.First, o.Interval/uint64(o.N)))
 }
 
-func (o *Orderer) raiseFloor(to uint64) {
+func (o *Orderer) pruneRoundsBelow(to uint64) {
 	o.lowestRound = max(o.lowestRound, to)
 	o.rounds = slices.DeleteFunc(o.rounds, func(r *round) bool { return r.number < o.lowestRound })
 }

@@ -20,12 +20,12 @@ type authorState struct {
 	// inFlightUntil tracks the queued requests that are already in a header. It maps each request to the anchor round
 	// at which that header counts as abandoned, so that the request may be proposed again. Obsolete entries are removed
 	// periodically.
-	inFlightUntil  map[protocols.RequestKey]uint64
-	lastSweepRound uint64 // the anchor round in which inFlightUntil was last pruned
-	backlogScanned int    // the queue length at the last scan that found no full batch
+	inFlightUntil     map[protocols.RequestKey]uint64
+	lastSweepRound    uint64 // the anchor round in which inFlightUntil was last pruned
+	backlogAtLastScan int    // the queue length at the last scan that found no full batch
 
 	timer *kit.Timer
-	// the round for which timer is running, and the last round in which it expired
+	// the round for which the timer above is running, and the last round in which that timer expired
 	waitingRound, timedOutRound        uint64
 	lingerTimer                        *kit.Timer
 	lingeringRound, lingerExpiredRound uint64
@@ -72,7 +72,8 @@ func (o *Orderer) isInFlight(k protocols.RequestKey) bool {
 }
 
 // markInFlight records that queued requests are in a header, so that this replica does not propose them again before
-// the given anchor round. Headers of other authors may never be certified, so they can postpone a request only once.
+// the given anchor round. Another author's header might never be certified, so such headers can postpone a given
+// request only once.
 func (o *Orderer) markInFlight(batch []protocols.Request, until uint64, own bool) {
 	for i := range batch {
 		if k := batch[i].Key(); o.Pending(k) != nil && (own || o.inFlightUntil[k] == 0) {
@@ -81,12 +82,12 @@ func (o *Orderer) markInFlight(batch []protocols.Request, until uint64, own bool
 	}
 }
 
-// sendBatches broadcasts batches for the next header. It sends a partly filled batch only if the parameter all is true.
+// sendBatches broadcasts batches for the next header. It sends a partly filled batch only if its argument is true.
 func (o *Orderer) sendBatches(all bool) {
-	for len(o.sentBatches) < o.batchesPerHeader && (all || o.kit.Backlog() >= o.backlogScanned+o.BatchMax) {
+	for len(o.sentBatches) < o.batchesPerHeader && (all || o.kit.Backlog() >= o.backlogAtLastScan+o.BatchMax) {
 		batch := o.kit.NextBatch(o.isInFlight)
 		if len(batch) == 0 || !all && len(batch) < o.BatchMax {
-			o.backlogScanned = o.kit.Backlog() - len(batch)
+			o.backlogAtLastScan = o.kit.Backlog() - len(batch)
 			return
 		}
 		o.markInFlight(batch, math.MaxUint64, true)
@@ -121,9 +122,9 @@ func (o *Orderer) lingerIfNeeded(r *round) bool {
 	return true
 }
 
-// shouldLingerFor reports whether v is an uncertified header with requests that is worth waiting for. It returns false
-// while an earlier header of the same author is overdue, because a correct author creates no further header with
-// requests in that time (see awaitsCertificate).
+// shouldLingerFor reports whether v is an uncertified header that contains requests and is worth waiting for. It
+// returns false while an earlier header of the same author has outlasted the linger timer and is still uncertified,
+// because a correct author creates no further header with requests in that time (see awaitsCertificate).
 func (o *Orderer) shouldLingerFor(v *vertex) bool {
 	if v == nil || len(v.Batches) == 0 || v.isCertified() {
 		return false
@@ -145,8 +146,8 @@ func (o *Orderer) stopLingering() {
 	}
 }
 
-// weakLinks returns the weak links for a new header whose parents are the certified headers of the given round. They
-// point to older headers with requests that the parents do not reach.
+// weakLinks returns the weak links for a new header whose parents are the certified headers of the given round. The
+// links point to older headers that contain requests and are not reachable from the parents.
 func (o *Orderer) weakLinks(before *round) (late []Link) {
 	reached := before.certifiedAuthors
 	for number := before.number - 1; number >= o.cutoffRound() &&
@@ -178,10 +179,10 @@ func (o *Orderer) tryCreateHeader() bool {
 	if o.kit.Recovering() {
 		return false
 	}
-	o.backlogScanned = min(o.backlogScanned, o.kit.Backlog())
+	o.backlogAtLastScan = min(o.backlogAtLastScan, o.kit.Backlog())
 	o.sendBatches(false)
 	number, before := o.lastCompleteRound+1, o.lookupRound(o.lastCompleteRound)
-	if number <= max(o.lastRound, o.silentUntil) || number < o.cutoffRound() || before == nil && number > 1 ||
+	if number <= max(o.lastRound, o.lastSilentRound) || number < o.cutoffRound() || before == nil && number > 1 ||
 		!o.kit.InWindow(false) || !o.kit.HasWork() && o.highestSeenRound < number && !o.needsMoreRounds() {
 		o.timer.Stop()
 		return false
@@ -191,7 +192,7 @@ func (o *Orderer) tryCreateHeader() bool {
 	}
 	stays := before != nil && o.timedOutRound != o.lastCompleteRound && !o.mayLeave(before)
 	if earlier := o.lookupRound(o.lastCompleteRound - 1); stays &&
-		max(o.lastRound, o.silentUntil) < o.lastCompleteRound && (o.lastCompleteRound == 1 || earlier != nil && earlier.certifiedCount >= o.Quorum) {
+		max(o.lastRound, o.lastSilentRound) < o.lastCompleteRound && (o.lastCompleteRound == 1 || earlier != nil && earlier.certifiedCount >= o.Quorum) {
 		// The last round reached a quorum without this replica's header. Create that header late, because the other
 		// replicas may be waiting for it.
 		number, before = o.lastCompleteRound, earlier
@@ -258,7 +259,7 @@ func (o *Orderer) acknowledge() {
 	o.unackedHeaders = slices.DeleteFunc(o.unackedHeaders, func(v *vertex) bool {
 		r := o.lookupRound(v.Round)
 		if r == nil || r.certifiedAuthors.Has(v.Author) || v.Round < o.cutoffRound() ||
-			v.Round+o.maxRoundsBehind() <= o.lastCompleteRound || v.Round <= o.silentUntil {
+			v.Round+o.maxRoundsBehind() <= o.lastCompleteRound || v.Round <= o.lastSilentRound {
 			return true
 		}
 		if !o.hasParents(v) {

@@ -59,7 +59,8 @@ type Link struct {
 	Author protocols.NodeID
 }
 
-// Ack (ACK) tells an author that the sender has stored its header, and acknowledges no other in that round.
+// Ack (ACK) confirms to an author that the sender has stored the author's header, and will acknowledge no other header
+// of that author in the same round.
 type Ack struct {
 	Round     uint64
 	Author    protocols.NodeID
@@ -88,7 +89,7 @@ type Authors struct {
 type Vertex struct {
 	Cert    Cert
 	Batches []Batch `msg:",limit=8"`
-	// Last marks the end of an answer that was cut short.
+	// Last marks the last VERTEX of an answer to FETCH that was truncated at its size limit.
 	Last bool
 }
 
@@ -100,7 +101,7 @@ type Delivered struct {
 }
 
 // Note is the protocol's data in a checkpoint. It holds the round of the last anchor, and lists the delivered headers
-// of all rounds starting at the field First.
+// of every round from Note.First on.
 type Note struct {
 	Anchor, First uint64
 	Delivered     []Authors `msg:",limit=65536"`
@@ -109,8 +110,8 @@ type Note struct {
 // Promise is the log record of headers that a replica has acknowledged or created, and of certificates that it has
 // received.
 type Promise struct {
-	// Made is the round of the replica's last header. The replica signs nothing up to round Mute, because it may have
-	// signed in those rounds before it lost its disk.
+	// Made is the round of the replica's last header. Mute is the highest round in which the replica may have signed
+	// before it lost its disk; the replica signs nothing in that round or below.
 	Made, Mute uint64
 	Acked      []Vertex `msg:",limit=1048576"`
 	Certified  []Vertex `msg:",limit=1048576"`

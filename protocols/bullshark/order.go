@@ -63,8 +63,9 @@ func singleton(author protocols.NodeID) (s slots.Set) {
 }
 
 // parents returns the union of the parents of the given authors' headers in a round. The second result is false if one
-// of those headers is missing or uncertified. If the parameter stored is true, the headers must also have their
-// batches. Delivered headers are skipped, because their history is already delivered or below the cutoff round.
+// of those headers is missing or uncertified. If the last argument is true, a header also counts as missing until all
+// its batches have arrived. Delivered headers are skipped, because their history is already delivered or below the
+// cutoff round.
 func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all slots.Set, whole bool) {
 	r := o.lookupRound(number)
 	for _, id := range authors.All() {
@@ -154,14 +155,14 @@ func (o *Orderer) encodeCheckpoint() []byte {
 	return b
 }
 
-// restoreCheckpoint resumes from a checkpoint note.
+// restoreCheckpoint resumes from the protocol's data in a checkpoint, an encoded [Note].
 func (o *Orderer) restoreCheckpoint(note []byte) {
 	var n Note
 	if _, err := n.UnmarshalMsg(note); err != nil {
 		return
 	}
 	o.lastAnchorRound, o.changed = n.Anchor, true
-	o.raiseFloor(n.First)
+	o.pruneRoundsBelow(n.First)
 	for i, authors := range n.Delivered {
 		for _, id := range slots.Set(authors.Set).All() {
 			if n.First+uint64(i) < o.lowestRound {

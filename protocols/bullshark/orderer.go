@@ -23,7 +23,7 @@ type Orderer struct {
 	unattachedBatches   [][]hashedBatch  // batches of each author that no header has named yet
 	unackedHeaders      []*vertex        // headers to acknowledge, in order of arrival
 	lastDeliveredAuthor protocols.NodeID // the author of the last delivered header
-	silentUntil         uint64           // see Promise.Mute
+	lastSilentRound     uint64           // after a disk loss, nothing is signed up to this round
 }
 
 var (
@@ -57,7 +57,7 @@ func (p *protocol) Start(votes []protocols.Record) {
 		if !ok {
 			continue
 		}
-		o.lastRound, o.silentUntil = max(o.lastRound, m.Made), max(o.silentUntil, m.Mute)
+		o.lastRound, o.lastSilentRound = max(o.lastRound, m.Made), max(o.lastSilentRound, m.Mute)
 		for i := range m.Acked {
 			if v := o.restore(&m.Acked[i]); v != nil {
 				v.acked = true
@@ -130,8 +130,8 @@ func (o *Orderer) step() {
 
 // persist logs the headers that this replica is about to sign.
 func (o *Orderer) persist(acked ...Vertex) {
-	o.kit.Persist(&Promise{Made: o.lastRound, Mute: o.silentUntil, Acked: acked}, func() protocols.WireMessage {
-		m := &Promise{Made: o.lastRound, Mute: o.silentUntil}
+	o.kit.Persist(&Promise{Made: o.lastRound, Mute: o.lastSilentRound, Acked: acked}, func() protocols.WireMessage {
+		m := &Promise{Made: o.lastRound, Mute: o.lastSilentRound}
 		for _, r := range o.rounds {
 			for i, v := range r.vertices {
 				switch {
@@ -150,11 +150,11 @@ func (o *Orderer) persist(acked ...Vertex) {
 // tryFinishRecovery lets a replica that lost its disk resume signing, once that is safe. The recovery horizon is a
 // round that a quorum had not passed when the disk was lost. The earlier incarnation had certificates up to horizon+1,
 // so it may have signed up to horizon+2. The replica also waits until it has delivered an anchor above the horizon,
-// because certificates alone do not show that it has the state.
+// because holding certificates does not show that the replica has caught up with the replicated state.
 func (o *Orderer) tryFinishRecovery() {
 	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.lastCompleteRound >= 2 && o.lastCompleteRound-2 >= horizon &&
 		o.lastAnchorRound > horizon {
-		o.silentUntil = horizon + 2
+		o.lastSilentRound = horizon + 2
 		o.persist()
 		o.kit.FinishRecovery()
 	}
@@ -172,7 +172,7 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	return append(
 		o.Base.Bounds(dst),
-		slots.Bound("batches of one author without a header", loose, headersBuffered*o.batchesPerHeader),
+		slots.Bound("batches of one author without a header", loose, maxHeadersOfEarlyBatches*o.batchesPerHeader),
 		slots.Bound("headers that wait for an ACK", len(o.unackedHeaders), (int(o.maxRoundsBehind())+maxRoundsAhead)*o.N),
 		slots.Bound("rounds below the garbage line", below, 0),
 	)

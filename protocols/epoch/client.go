@@ -38,7 +38,8 @@ type Client struct {
 
 	// onOperatorMessage, if set, receives the messages of this package that are meant for an Operator.
 	onOperatorMessage func(from protocols.NodeID, m protocols.Message)
-	// pollsEpochs makes the client poll for later epochs while it is idle; see [Attend]. newReader is set by [Read].
+	// pollsEpochs makes the client poll for later epochs even without a pending request; see [Attend]. newReader is set
+	// by [Read].
 	pollsEpochs bool
 	newReader   NewReader
 }
@@ -153,8 +154,8 @@ func (c *Client) armStallTimer() {
 	}
 }
 
-// onStallTimer loads the saved links if the request with this timestamp is still pending, because the client may have
-// missed a reconfiguration.
+// onStallTimer loads the saved proofs of epoch changes (Options.Known) if the request with this timestamp is still
+// pending, because the client may have missed a reconfiguration.
 func (c *Client) onStallTimer(timestamp uint64) {
 	if c.stallTimerSet = false; len(c.pending) == 0 {
 		return
@@ -165,7 +166,8 @@ func (c *Client) onStallTimer(timestamp uint64) {
 	c.armStallTimer()
 }
 
-// loadSavedLinks follows the links from Options.Known if they lead to a later epoch.
+// loadSavedLinks loads the saved proofs of epoch changes (Options.Known), and switches to the epoch to which they lead
+// if that epoch is later.
 func (c *Client) loadSavedLinks() {
 	before := c.record.Epoch
 	if c.learnLinks(c.env.Self(), c.savedLinks()); c.record.Epoch != before {
@@ -195,8 +197,8 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	}
 }
 
-// sendLinks sends a member the links from the given epoch on. A new member needs this if it receives an operator's
-// DRAFT before it has any links.
+// sendLinks sends a member the proofs of all epoch changes since the given epoch. A new member needs these proofs if it
+// receives an operator's DRAFT while it is still in an earlier epoch.
 func (c *Client) sendLinks(to protocols.NodeID, epoch uint64) {
 	if links := c.trail().Answer(&Ask{Epoch: epoch}); links != nil {
 		if ok, _ := c.askBackoff.Allow(c.env.Now().Sub(0), to, c.record.Epoch+epoch); ok {
@@ -250,8 +252,8 @@ func (c *Client) Timeout(t protocols.Timer) {
 	case t.Path == Path && t.Kind == timerPollEpoch:
 		c.pollEpoch()
 	case t.Path != Path && OfPath(t.Path) == c.record.Epoch:
-		// Check the shared cache first. The clients of a process take turns probing the replicas, so the links to a new
-		// epoch may have reached only another client.
+		// First check the cache that the clients of this process share. They take turns probing the replicas, so the proof
+		// of an epoch change may have reached only another client.
 		if len(c.pending) > 0 && c.applyCachedLinks() {
 			c.switchEpoch()
 		} else {

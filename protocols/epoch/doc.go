@@ -17,7 +17,7 @@
 // Requests ordered after the change are not executed in the old epoch, even if they were decided. Their clients are
 // notified of the next epoch immediately and resend them with the same timestamps, so each is executed exactly once.
 //
-// # The wrapped protocol's view
+// # What the wrapped protocol sees
 //
 // Member IDs are permanent and never reused, whereas a protocol expects its replicas to be numbered 0 to n-1. These
 // numbers are called ranks. Each node therefore runs a separate replica per epoch, and a wrapping Env (rankEnv)
@@ -49,11 +49,11 @@
 //   - A change names the digest of the record that it replaces. Of two concurrent changes, one takes effect and the
 //     other is rejected.
 //   - After each change, at least one retained member must be correct and have the state. [Stay] returns how many
-//     members must be retained for that, whichever members signed the end of the epoch and whichever are Byzantine.
-//     Removed members can therefore be shut down immediately. Retaining f+1 members is not enough: the only correct one
-//     may have been partitioned, and so lack the state. With 3f+1 members, f can be replaced at a time. Crash-fault
-//     protocols and XPaxos have 2f+1 members, of which a majority signs. There, a new member must join before an old
-//     member leaves.
+//     members must be retained for that, regardless of which members signed the end of the epoch and which are
+//     Byzantine. Removed members can therefore be shut down immediately. Retaining f+1 members is not enough: the only
+//     correct member among them may have been partitioned, and so lack the state. With 3f+1 members, f can be replaced
+//     at a time. Crash-fault protocols and XPaxos have 2f+1 members, of which a majority signs. There, a new member
+//     must join before an old member leaves.
 //   - Under cross fault tolerance (XPaxos), one member may change its key and still count as retained. Otherwise a
 //     cluster of 2f+1 members could never rotate a key. This is safe because the member keeps its state. If its old key
 //     was stolen, it is one of the f faulty members anyway.
@@ -63,8 +63,8 @@
 //     epoch by state transfer.
 //   - f+1 signatures would suffice to prove the end of an epoch. Requiring a quorum adds protection against stolen old
 //     keys.
-//   - A draft grants permission to connect and is not part of the state. It is signed by administrators and kept only
-//     in memory.
+//   - A draft permits the proposed members to connect, and is not part of the replicated state. It is signed by
+//     administrators and kept only in memory.
 //   - A member with a large state first writes a snapshot in the background, and then sends READY. In its log, the next
 //     epoch's initial state consists of that snapshot and the later requests. The application keeps running.
 //   - A retained member may get a new key or address, which READY does not test. The operator therefore waits for a
@@ -75,10 +75,10 @@
 //   - The operator may name the initial leader of an epoch; the default is the initial leader of the previous epoch, if
 //     it remains a member.
 //   - A node that lost its disk may have voted in epochs that it no longer knows of. It therefore starts every epoch as
-//     a non-voting learner, until it has recovered in one epoch. One recovery is enough: it needs a quorum of members
-//     that have not ended the epoch, so the disk was lost before the next epoch began.
-//   - If a change raises f, that larger number of members may fail immediately. The change must retain enough members
-//     that one with the state remains even then ([Stay]).
+//     a non-voting learner, until it has recovered in some epoch. A single recovery is enough: recovery needs a quorum
+//     of members that have not ended the epoch, so the disk was lost before the next epoch began.
+//   - If a change raises f, that larger number of members may fail immediately. The change must retain so many members
+//     that, even then, a correct member with the state remains ([Stay]).
 //   - Replicas reject a change without giving the reason, because replies are part of the state and a later release may
 //     word or determine the reason differently. The operator repeats the validation locally.
 //   - A replica whose key was replaced can no longer authenticate. It learns of the change from LINKS. That message
@@ -86,8 +86,8 @@
 //   - Accepting a link discards the log, and with it the state that the other members rely on. A member that restarts
 //     after signing the end of an epoch therefore first replays its log up to that end. It accepts no link until the
 //     replay is done or about a minute has passed. A member without a log does not wait.
-//   - A message is dropped if its epoch was still unknown during admission (the checks on arrival), because its parts
-//     could not be verified then.
+//   - A message is dropped if its epoch was still unknown during admission (the checks on arrival), because the
+//     signatures and MACs inside it could not be verified then.
 //   - The votes that would certify an epoch's last blocks arrive after the epoch has ended. The remaining members
 //     therefore sign those blocks again in the next epoch.
 //   - Cluster version 2 changes no state before its first epoch begins, so releases that do not support it can still

@@ -46,8 +46,8 @@ func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
 	x.maybeSendReady()
 }
 
-// prepareState writes a large state in the background before the epoch ends, and reports whether READY may be sent.
-// The operator polls by repeating DRAFT.
+// prepareState starts writing a snapshot in the background if the state is large, so that the snapshot exists before
+// the epoch ends. It reports whether READY may be sent. It is called again each time that the operator resends DRAFT.
 func (x *Replica) prepareState(next *Record) bool {
 	exec := x.Executor()
 	rule, hasRule := x.ownEnv.Auth().(interface{ UsesSingle() bool })

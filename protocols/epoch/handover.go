@@ -17,13 +17,14 @@ func (x *Replica) handOver() {
 		Epoch: x.record.Epoch, Applied: x.epochEnd.Applied, State: x.epochEnd.Digest, Next: x.nextRecord.Digest(auth),
 	}
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))
-	// Count this node's own vote only if it verifies. It does not if the node already uses its key for the next epoch.
+	// Count this node's own vote only if it verifies. Verification fails if the node already signs with the key that it
+	// will have in the next epoch.
 	if x.ownHandover = m; x.verifyHandover(x.rank(), m) {
 		x.handoverVotes[x.rank()] = m
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})
-	// Make the records that led to the end of the epoch durable before sending HANDOVER. A quorum of HANDOVERs ends the
-	// epoch everywhere, so a replica that lost the last decision in a crash could not obtain that decision again.
+	// Make the log records that led to the end of the epoch durable before sending HANDOVER. A quorum of HANDOVERs ends
+	// the epoch everywhere, so a replica that lost the last decision in a crash could not obtain that decision again.
 	x.ownEnv.Log(new(Over))
 	x.ownEnv.Multicast(x.oldAndNewMembers(), m)
 	x.resetTick()
@@ -78,7 +79,8 @@ func (x *Replica) maybeFormLink() {
 			otherStates++
 		}
 	}
-	// a correct member has another state; without a matching quorum, the epoch change stalls
+	// More than f members, so at least one correct member, signed a different final state. The epoch change stalls unless
+	// a quorum signs the same state.
 	if otherStates > int(x.record.F) {
 		x.reportDivergence()
 	}
@@ -92,7 +94,8 @@ func (x *Replica) maybeFormLink() {
 	x.followLinks([]Link{l})
 }
 
-// reportDivergence reports, once per epoch, that a correct member has ended the epoch in another state.
+// reportDivergence reports, once per epoch, that a correct member has ended the epoch in a different state than this
+// replica.
 func (x *Replica) reportDivergence() {
 	if !x.diverged {
 		x.diverged = true
@@ -125,7 +128,8 @@ func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
 	}
 }
 
-// followLinks enters the epoch to which the links lead. The caller has verified the links.
+// followLinks applies a chain of epoch-change proofs, which the caller has verified, and enters the epoch to which the
+// chain leads.
 func (x *Replica) followLinks(newLinks []Link) {
 	old, end, late := x.record, x.epochEnd, x.lateClients
 	// The quorum signed a final state that differs from this replica's state. The signed state must be fetched.
@@ -189,7 +193,8 @@ func (x *Replica) beginEpoch(end *smr.End) {
 	x.startInner(at, boot, end == nil, end)
 }
 
-// retirePreviousLog logs the links, which makes the previous epoch's log records obsolete, and prunes those records.
+// retirePreviousLog logs the proofs of all epoch changes so far. That makes the previous epoch's log records obsolete,
+// so it then prunes them.
 func (x *Replica) retirePreviousLog() {
 	x.logLinks()
 	if x.previousEnv != nil {

@@ -7,8 +7,8 @@ import "github.com/edgebft/edgebft/protocols"
 // sideLane is any lane (event loop) of a node except the first. The first lane is the Replica, which determines the
 // node's epoch. In each epoch, a sideLane runs the corresponding lane of the inner replica, if that lane exists.
 //
-// Its memory consists of the inner lane, at most maxLateClients senders from other epochs, and the buffered posts of
-// lanes that entered an epoch before this lane did.
+// Its memory consists of the inner lane, the IDs of at most maxLateClients senders that are in other epochs, and the
+// buffered messages from lanes that entered an epoch before this lane did.
 type sideLane struct {
 	env        protocols.Env
 	records    []protocols.Record // from earlier incarnations; kept until the epoch is known
@@ -24,8 +24,8 @@ type sideLane struct {
 
 // Messages between the lanes of a node.
 type (
-	// epochOpened notifies a side lane that the node has entered and logged an epoch. The field lane is nil if the side
-	// lane has nothing to run in that epoch.
+	// epochOpened notifies a side lane that the node has entered an epoch and has logged that. epochOpened.lane is nil if
+	// the side lane has nothing to run in that epoch.
 	epochOpened struct {
 		epoch uint64
 		group protocols.Group
@@ -65,7 +65,7 @@ var (
 
 // notifySideLanes notifies the side lanes of the current epoch. The parameter nodes holds the inner replica's lanes, or
 // is nil if no replica runs. The notifications are delivered only once the epoch is durable. Otherwise a side lane
-// could prune the log of an epoch to which the first lane returns after a crash.
+// could prune the previous epoch's log, although a crash would return the first lane to that epoch.
 func (x *Replica) notifySideLanes(nodes []protocols.Node, boot protocols.Boot) {
 	boot.Records = nil
 	for lane := 1; lane < x.numLanes; lane++ {

@@ -23,8 +23,8 @@ func (x *linkCaches) forClient(beside func(protocols.NodeID) protocols.NodeID, c
 	return p.(*linkCache)
 }
 
-// linkCache is a chain of verified links from the founding record on. It is append-only, so thousands of clients can
-// share one copy.
+// linkCache is a chain of verified proofs of epoch changes, starting at the first epoch. It is append-only, so
+// thousands of clients can share one copy.
 type linkCache struct{ links atomic.Pointer[[]Link] }
 
 func (p *linkCache) all() []Link {

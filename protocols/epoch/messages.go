@@ -62,7 +62,7 @@ type Record struct {
 	Model uint8
 	// Version is the cluster version.
 	Version uint32
-	// Settings in ascending order of their names.
+	// Settings is sorted by name.
 	Settings []Setting
 	// Members in rank order. The wrapped protocol sees them as replicas 0 to n-1; replica 0 is the initial leader.
 	Members []Member
@@ -129,8 +129,8 @@ type Links struct{ Links []Link }
 // Ask (ASK) requests a [Link] for each epoch change since the given epoch.
 type Ask struct{ Epoch uint64 }
 
-// Chain is the log record of a node's verified links. Lost means that the node lost its log, and may therefore have
-// sent votes of which it has no record.
+// Chain is the log record of a node's verified links. Chain.Lost is set if the node lost its log, and may therefore
+// have sent votes of which it has no record.
 type Chain struct {
 	Links []Link
 	Lost  bool

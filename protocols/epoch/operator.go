@@ -50,7 +50,7 @@ func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*R
 	return r, r.checkProposal(old, former, least)
 }
 
-// Apply returns the record that results from applying the plan to the old record. The parameter former is the digest of
+// Apply returns the record that results from applying the plan to the old record. The second argument is the digest of
 // the old record.
 func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	r := &Record{Epoch: old.Epoch + 1, Former: former, F: old.F, Model: old.Model, Version: max(old.Version, p.Version), Next: old.Next, Need: old.Need, Administrators: old.Administrators}
@@ -121,8 +121,8 @@ type Operator struct {
 	Ordered func(op []byte)
 	// Told, if set, is called with the number of ready members and the total number in the new record.
 	Told func(ready, all int)
-	// Patience is how long after the proposal the operator waits for READY from all members. After that, a quorum is
-	// enough.
+	// Patience is how long the operator waits for READY from all members, measured from when it proposes the change.
+	// After that, a quorum is enough.
 	Patience time.Duration
 	// ChooseLeader lets the operator name another initial leader if the planned one is not ready. Approve must then be
 	// able to sign any record.
@@ -138,12 +138,12 @@ type Operator struct {
 	readyVotes      []Ready
 	changeSubmitted bool   // the change is being ordered
 	change          []byte // encoded as an operation
-	heldReply       []byte // the cluster's reply to a successful change, held until the link arrives
+	heldReply       []byte // the cluster's reply to a successful change, held until the proof of the change arrives
 
-	untestedMembers protocols.Group // members whose READY does not count towards the quorum
+	rekeyedOrMovedMembers protocols.Group // their READY does not count towards the quorum
 }
 
-// Operate wraps a client in an Operator. The client must come from an entry that Of returned.
+// Operate wraps a client in an Operator. The client must belong to a reconfigurable protocol, as returned by [Of].
 func Operate(c protocols.Client) *Operator {
 	o := &Operator{Client: c.(*Client), Patience: time.Second}
 	o.onOperatorMessage = o.onReady
@@ -184,7 +184,7 @@ func (o *Operator) Invoke(id uint64, _ []byte) {
 	o.propose()
 }
 
-// propose asks the members of the next record whether they are ready.
+// propose drafts the next epoch's record, and asks the members in it whether they are ready.
 func (o *Operator) propose() {
 	plan := o.Plan(o.planNumber)
 	if plan == nil {
@@ -200,8 +200,8 @@ func (o *Operator) propose() {
 	if err == nil {
 		err = o.checkBlockLength(o.cfg.Options, o.record, r)
 	}
-	if o.untestedMembers = nil; err == nil && !plan.Force {
-		o.untestedMembers, err = r.untestedMembers(o.record, o.liveQuorum(r))
+	if o.rekeyedOrMovedMembers = nil; err == nil && !plan.Force {
+		o.rekeyedOrMovedMembers, err = r.rekeyedOrMovedMembers(o.record, o.liveQuorum(r))
 	}
 	if err != nil {
 		o.finish(refusalReply(err))
@@ -244,7 +244,7 @@ func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 func (o *Operator) maybeSubmitChange() {
 	r, tested := &o.draft.Record, 0
 	for _, v := range o.readyVotes {
-		if !slices.Contains(o.untestedMembers, v.Member) {
+		if !slices.Contains(o.rekeyedOrMovedMembers, v.Member) {
 			tested++
 		}
 	}
@@ -309,7 +309,8 @@ func (o *Operator) Timeout(t protocols.Timer) {
 	}
 }
 
-// onResult handles the cluster's reply. If the change took effect, the operator fetches the link before it completes.
+// onResult handles the cluster's reply. If the change took effect, the operator fetches the proof of the epoch change
+// before it reports the plan as complete.
 func (o *Operator) onResult(c protocols.Completion) {
 	if !o.planInProgress || !o.changeSubmitted {
 		return

@@ -202,15 +202,15 @@ func TestOptionalBlocksChangeOnlyThroughZero(t *testing.T) {
 	require.NoError(t, err)
 	change := func(version uint32, from, to int64) error {
 		return x.checkBlockLength(founding, &Record{Version: version, Settings: []Setting{{blockOption, from}}},
-			&Record{Version: versionAdaptive, Settings: []Setting{{blockOption, to}}})
+			&Record{Version: versionSpeculativeBlocks, Settings: []Setting{{blockOption, to}}})
 	}
 	require.NoError(t, change(Cofactored, 1, 0))
-	require.NoError(t, change(versionAdaptive, 0, 8))
-	require.NoError(t, change(versionAdaptive, 8, 0))
+	require.NoError(t, change(versionSpeculativeBlocks, 0, 8))
+	require.NoError(t, change(versionSpeculativeBlocks, 8, 0))
 	require.ErrorContains(t, change(Cofactored, 0, 8), "needs cluster version 5")
-	require.ErrorContains(t, change(versionAdaptive, 1, 8), "cannot change")
+	require.ErrorContains(t, change(versionSpeculativeBlocks, 1, 8), "cannot change")
 	x.opt.Application = func(*Record) func() protocols.Application { return func() protocols.Application { return nil } }
-	require.ErrorContains(t, change(versionAdaptive, 1, 0), "cannot change")
+	require.ErrorContains(t, change(versionSpeculativeBlocks, 1, 0), "cannot change")
 }
 
 func TestBlockLengthChangesFromVersion6(t *testing.T) {
@@ -220,12 +220,12 @@ func TestBlockLengthChangesFromVersion6(t *testing.T) {
 	founding, err := protocols.ResolveOptions(x.entry.Options, nil)
 	require.NoError(t, err)
 	change := func(version uint32, to int64) error {
-		next := &Record{Version: versionBundling, Settings: []Setting{{blockOption, to}}}
+		next := &Record{Version: versionAnyBlockLength, Settings: []Setting{{blockOption, to}}}
 		return x.checkBlockLength(founding, &Record{Version: version}, next)
 	}
-	require.NoError(t, change(versionBundling, 1))
-	require.ErrorContains(t, change(versionAdaptive, 1), "below cluster version 6")
-	require.ErrorContains(t, change(versionBundling, 0), "cannot change from 8 to 0")
+	require.NoError(t, change(versionAnyBlockLength, 1))
+	require.ErrorContains(t, change(versionSpeculativeBlocks, 1), "below cluster version 6")
+	require.ErrorContains(t, change(versionAnyBlockLength, 0), "cannot change from 8 to 0")
 }
 
 func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {

@@ -26,7 +26,7 @@ func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error)
 	return &links[len(links)-1].Record, nil
 }
 
-// laterLinks returns the links that remain after skipping those that lead to r's epoch or an earlier epoch.
+// laterLinks drops the leading links that prove changes up to r's epoch, and returns the rest.
 func (r *Record) laterLinks(links []Link) []Link {
 	for len(links) > 0 && links[0].Record.Epoch <= r.Epoch {
 		links = links[1:]
@@ -39,7 +39,7 @@ func (r *Record) laterLinks(links []Link) []Link {
 // chain causes little work.
 func (r *Record) verifyLinks(links []Link, auth protocols.Auth) (good int, err error) {
 	var parts []protocols.Part
-	var of []int // maps an index in parts to the index of its link
+	var of []int // for each signature in the batch, the index of its link
 	for size := 1; good < len(links) && err == nil; size = maxLinksPerMessage {
 		parts, of = parts[:0], of[:0]
 		for end := min(good+size, len(links)); good < end; good++ {
@@ -70,8 +70,8 @@ func (r *Record) applySignatureRule(auth protocols.Auth) {
 	}
 }
 
-// appendSignatures appends the link's signatures to dst for later verification. The parameter old is the record of the
-// epoch that the link ends. It returns an error if the link is malformed.
+// appendSignatures appends the link's signatures to dst for later verification. The given record must describe the
+// epoch whose end the link proves. It returns an error if the link is malformed.
 func (l *Link) appendSignatures(dst []protocols.Part, old *Record, h protocols.Hasher) ([]protocols.Part, error) {
 	if l.Record.Epoch != old.Epoch+1 {
 		return dst, fmt.Errorf("epoch: a link to epoch %d cannot follow epoch %d", l.Record.Epoch, old.Epoch)
@@ -95,8 +95,8 @@ func badSignatureError(member protocols.NodeID, epoch uint64) error {
 	return fmt.Errorf("epoch: invalid signature of member %d on the end of epoch %d", member, epoch)
 }
 
-// handoverPart describes a member's signature on the end of an epoch. It is verified by the cluster's signature rule,
-// both in HANDOVER and in links, so that a long chain can be verified in batches.
+// handoverPart wraps a member's signature on the end of an epoch in a Part for verification. The signature is verified
+// by the cluster's signature rule, both in HANDOVER and in links, so that a long chain can be verified in batches.
 func handoverPart(m *Member, d protocols.Digest, signature []byte) *protocols.Part {
 	p := memberSignaturePart(m, TagHandover, d, signature)
 	p.Outside = false

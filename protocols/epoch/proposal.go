@@ -44,10 +44,10 @@ func (r *Record) isAlteredBy(m *Member) bool {
 	return before != nil && (before.Verify != m.Verify || before.Address != "" && *before != *m)
 }
 
-// untestedMembers returns the members whose key or address changes, and whose READY therefore does not count towards
-// the quorum. They sign READY with the old key at the old address, so the new values may be wrong. If the quorum needs
-// all members, one member may still change, and its READY counts.
-func (r *Record) untestedMembers(old *Record, quorum int) (protocols.Group, error) {
+// rekeyedOrMovedMembers returns the members whose key or address changes, and whose READY therefore does not count
+// towards the quorum. They sign READY with the old key at the old address, so the new values may be wrong. If the
+// quorum needs all members, one member may still change, and its READY counts.
+func (r *Record) rekeyedOrMovedMembers(old *Record, quorum int) (protocols.Group, error) {
 	var altered protocols.Group
 	for _, m := range r.Members {
 		if old.isAlteredBy(&m) {

@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// epochScope is shared by all Envs of one epoch's instance. It holds the members and the node's event filter.
+// epochScope is shared by all Envs of one epoch's instance. It holds the epoch's members, and the callback that filters
+// the events that the instance emits.
 type epochScope struct {
 	group       protocols.Group   // members by rank
 	ranksAreIDs bool              // each member's rank equals its ID, so no translation is needed
@@ -141,7 +142,8 @@ func (p *rankEnv) Sub(label string) protocols.Env {
 	return s
 }
 
-// markLogged notes that an earlier incarnation logged records at a path relative to this Env.
+// markLogged notes that the log holds records from an earlier incarnation at the given path, which is relative to this
+// Env.
 func (p *rankEnv) markLogged(path string) {
 	for label := range strings.SplitSeq(path, "/") {
 		if label != "" {

@@ -16,8 +16,8 @@ func Attend(c protocols.Client) protocols.Client {
 	return c
 }
 
-// pollEpoch asks a random member for later links. It also loads the saved links, because all known members may have
-// left.
+// pollEpoch asks a random member for proofs of later epoch changes. It also loads the saved proofs (Options.Known),
+// because all known members may have left.
 func (c *Client) pollEpoch() {
 	c.loadSavedLinks()
 	c.ownEnv.Send(c.record.Members[c.ownEnv.Rand().IntN(len(c.record.Members))].ID, &Ask{Epoch: c.record.Epoch})

@@ -38,14 +38,14 @@ const (
 	// support version 5 of the marketplace's rules, and certificates in speculative protocols. From this version on,
 	// Options.LegacyBatchDigest has no effect.
 	Cofactored = 4
-	// versionAdaptive is the cluster version from which a speculative protocol can enable blocks of any length. Replicas
+	// versionSpeculativeBlocks is the cluster version from which a speculative protocol can enable blocks of any length. Replicas
 	// at this version also support the option "switching" of package abstract, and version 6 of the marketplace's rules.
 	// From this version on, Options.LegacySnapshots has no effect.
-	versionAdaptive = 5
-	// versionBundling is the cluster version from which every protocol can change its block length. Replicas at this
+	versionSpeculativeBlocks = 5
+	// versionAnyBlockLength is the cluster version from which every protocol can change its block length. Replicas at this
 	// version also support version 7 of the marketplace's rules.
-	versionBundling = 6
-	maxVersion      = versionBundling
+	versionAnyBlockLength = 6
+	maxVersion            = versionAnyBlockLength
 
 	// Newest is the highest cluster version that release 0.2 supports.
 	//
@@ -99,8 +99,8 @@ func (r *Record) rank(id protocols.NodeID) int {
 	return slices.IndexFunc(r.Members, func(m Member) bool { return m.ID == id })
 }
 
-// quorum returns how many members sign a link. It depends only on the record, so links can be verified without knowing
-// the protocol.
+// quorum returns how many members must sign the end of the epoch to form a Link. It depends only on the record, so
+// links can be verified without knowing the protocol.
 func (r *Record) quorum() int { return quorum(protocols.FaultModel(r.Model), len(r.Members), int(r.F)) }
 
 func quorum(model protocols.FaultModel, n, f int) int {
@@ -116,7 +116,7 @@ func (r *Record) Stay(next int) int {
 	return Stay(protocols.FaultModel(r.Model), len(r.Members), int(r.F), next)
 }
 
-// checkFollows returns an error if r is not a valid successor of the old record. The parameter former is the old
+// checkFollows returns an error if r is not a valid successor of the old record. The second argument is the old
 // record's digest, and minSize returns the minimum cluster size for f faults.
 func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func(f int) int) error {
 	n := len(r.Members)
@@ -178,8 +178,8 @@ func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func
 	return nil
 }
 
-// Stay returns how many of n members must remain, with their keys, in the following epoch. The parameters f and next
-// are the old and new fault thresholds.
+// Stay returns how many of n members must remain, with their keys, in the following epoch. The last two arguments are
+// the old and the new fault threshold.
 //
 // Only the quorum that signs the end of the old epoch is sure to have the final state. The result is large enough that
 // at least one correct signer remains a member. Removed members can therefore be shut down immediately.
@@ -230,8 +230,8 @@ func memberSignaturePart(m *Member, t protocols.Tag, d protocols.Digest, signatu
 	return &protocols.Part{Kind: protocols.PartSignature, Signer: m.ID, Path: Path, Type: t, Digest: d, Proof: signature, Outside: true, Key: m.Verify}
 }
 
-// signer returns the Member entry that holds a node's signing key before r takes effect. The entry comes from the old
-// record or, for a new member, from r.
+// signer returns the Member entry with the key that a node signs with until r takes effect. The entry comes from the
+// old record or, for a new member, from r.
 func (r *Record) signer(old *Record, id protocols.NodeID) *Member {
 	if m := old.Member(id); m != nil {
 		return m

@@ -40,8 +40,8 @@ type Replica struct {
 	epochEnd    *smr.End
 	nextRecord  *Record
 	ownHandover *Handover
-	// replayTicksLeft counts down the timer ticks for which a restarted replica ignores links. In that time, log replay
-	// should reach the end of the epoch that the replica signed before the restart.
+	// replayTicksLeft counts down the timer ticks during which a restarted replica ignores proofs of later epochs. The
+	// replica signed the end of its epoch before the restart, and needs this time to replay its log up to that end.
 	replayTicksLeft int
 	// endSigned is true if this node signed the end of the epoch before a restart. Unlike replayTicksLeft, it does not
 	// expire.
@@ -50,16 +50,16 @@ type Replica struct {
 	diverged bool
 	// handoverVotes holds the members' HANDOVERs, by rank.
 	handoverVotes []*Handover
-	lateClients   []protocols.NodeID // clients whose requests the next epoch will answer
+	lateClients   []protocols.NodeID // clients whose requests came too late for this epoch
 
-	draft         *draftState
-	lostFlagStale bool // the node has recovered from a disk loss, but has not logged that yet
-	isLearner     bool // the inner replica has reported that it may not vote yet
-	ticks         int  // number of timer ticks since Start
-	lastContact   map[protocols.NodeID]contact
-	linksBudget   *budget.Budget // limits the LINKS messages sent in reply to other nodes
-	tickInterval  time.Duration
-	tickTimer     protocols.TimerID
+	draft            *draftState
+	recoveryUnlogged bool // the node has recovered from a disk loss, but has not logged that yet
+	isLearner        bool // the inner replica has reported that it may not vote yet
+	ticks            int  // number of timer ticks since Start
+	lastContact      map[protocols.NodeID]contact
+	linksBudget      *budget.Budget // limits the LINKS messages sent in reply to other nodes
+	tickInterval     time.Duration
+	tickTimer        protocols.TimerID
 }
 
 // Kinds of timer.
@@ -73,7 +73,8 @@ const (
 	// ticksPerLinkReload is the number of timer ticks between two loads of the saved links (Options.Known).
 	ticksPerLinkReload = 8
 	// replayTimeoutTicks is how long a restarted replica waits for log replay to restore its state: about a minute.
-	// Meanwhile it ignores links, because following them would leave it without a state.
+	// Meanwhile the replica ignores proofs of later epochs, because entering a later epoch would discard the log and
+	// leave the replica without a state.
 	replayTimeoutTicks = 32
 	// draftTimeoutTicks is how long the snapshot prepared for the next epoch is kept after the last DRAFT: about a
 	// minute.
@@ -137,7 +138,7 @@ func (x *Replica) announceMembers() {
 	x.notifyEntered(x.record, x.links)
 }
 
-// appendLink appends a verified link and enters its epoch.
+// appendLink appends a verified proof of an epoch change, and enters the epoch that the change began.
 func (x *Replica) appendLink(l Link) {
 	x.links = append(x.links, l)
 	r := &x.links[len(x.links)-1].Record
@@ -159,8 +160,8 @@ func (x *Replica) resumeEpoch() {
 	known, state, own := false, x.record.Epoch == 0, false
 	for _, r := range boot.Records {
 		if loggedInEpoch(r, x.record.Epoch) {
-			// After a disk loss, only a record that this node created itself counts as a sign of recovery. A record received
-			// from peers does not count, because the node may have crashed right after logging it.
+			// After a disk loss, only a log record that this node created itself counts as a sign of recovery. A record
+			// received from peers does not count, because the node may have crashed right after logging it.
 			known, state = known || !x.diskLost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
 			own = own || r.Path != at.Path() || !smr.Given(r.Message)
 			at.markLogged(innerPath(x.record.Epoch, r.Path))
@@ -184,9 +185,10 @@ func (x *Replica) newInnerEnv() *rankEnv {
 	return newRankEnv(epochEnv(x.env, x.record.Epoch), newEpochScope(x.record.Group(), x.filterEvent))
 }
 
-// startInner starts the inner replica of the current epoch. If the parameter blank is true, the replica has no state.
-// It then participates immediately, and fetches the epoch's initial state or a later state from the other members. The
-// parameter end is set if the replica takes over the state of the previous inner replica without a restart.
+// startInner starts the inner replica of the current epoch. The boolean argument is true if the replica has no state.
+// Such a replica participates immediately, and fetches the epoch's initial state or a later state from the other
+// members. The last argument is non-nil if the replica takes over the state of the previous inner replica without a
+// restart.
 func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *smr.End) {
 	if x.record.Version > x.newestVersion() {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, and this program speaks version %d at most: install the release that the others run", x.record.Version, x.record.Epoch, x.newestVersion())})
@@ -206,7 +208,8 @@ func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *
 		x.notifySideLanes(nil, boot)
 		return
 	}
-	// This can fail despite the check at startup, which covered only the protocol's default options.
+	// Building the inner replica can fail despite the check at startup, which covered only the protocol's default
+	// options.
 	inner, err := firstLane(nodes)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
@@ -226,8 +229,8 @@ func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *
 	}
 	changes.HasFollowers = x.opt.Readers != nil && len(x.opt.Readers(x.record)) > 0
 	changes.LegacyBatchDigest = x.opt.LegacyBatchDigest && x.record.Version < Cofactored
-	changes.LegacySnapshots = x.opt.LegacySnapshots && x.record.Version < versionAdaptive
-	if x.hasBlocks() && (x.entry.Finality == protocols.Speculative || x.record.Version >= versionBundling) {
+	changes.LegacySnapshots = x.opt.LegacySnapshots && x.record.Version < versionSpeculativeBlocks
+	if x.hasBlocks() && (x.entry.Finality == protocols.Speculative || x.record.Version >= versionAnyBlockLength) {
 		changes.NextBlock = func(next []byte) uint64 { return decodeRecord(next).blockLength(x.cfg.Options) }
 	}
 	if x.opt.Migrate != nil {
@@ -306,11 +309,12 @@ func (x *Replica) filterEvent(ev *protocols.Event) bool {
 // was lost, so none of the lost votes can belong to a later epoch.
 func (x *Replica) onRecovered() {
 	if x.diskLost {
-		x.diskLost, x.lostFlagStale = false, true
+		x.diskLost, x.recoveryUnlogged = false, true
 	}
 }
 
-// addLateClient notes a client that waits for the next epoch.
+// addLateClient records a client whose request came too late for this epoch, so that the client is notified when the
+// next epoch begins.
 func (x *Replica) addLateClient(client protocols.NodeID) {
 	if len(x.lateClients) < maxLateClients && !slices.Contains(x.lateClients, client) {
 		x.lateClients = append(x.lateClients, client)
@@ -409,9 +413,10 @@ func (x *Replica) runDeferred() {
 	if x.epochEnd != nil && x.ownHandover == nil && x.replayTicksLeft > 0 {
 		x.loadSavedLinks()
 	}
-	// Log the recovery, unless this node has signed the end of the epoch. Compaction would erase the record of that.
-	if x.lostFlagStale && x.ownHandover == nil && !x.endSigned {
-		x.lostFlagStale = false
+	// Log the recovery, unless this node has signed the end of the epoch. Logging the recovery compacts the log, which
+	// would erase the record that the node has signed.
+	if x.recoveryUnlogged && x.ownHandover == nil && !x.endSigned {
+		x.recoveryUnlogged = false
 		x.ownEnv.Compact(&Chain{Links: x.links, Lost: x.diskLost})
 	}
 	if x.epochEnd != nil && x.ownHandover == nil {
@@ -440,5 +445,5 @@ func (x *Replica) Executor() *smr.Executor {
 	return nil
 }
 
-// Links returns the links that lead to this replica's current epoch.
+// Links returns the proofs of the epoch changes that lead to this replica's current epoch.
 func (x *Replica) Links() []Link { return x.links }

@@ -284,7 +284,7 @@ func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
 }
 
 func TestLegacySnapshotsEndAtVersion5(t *testing.T) {
-	for _, version := range []uint32{Cofactored, versionAdaptive} {
+	for _, version := range []uint32{Cofactored, versionSpeculativeBlocks} {
 		c := newFixture(4, 1)
 		c.founding.Version = version
 		x := newHostedReplica(t, c, stubProtocol(), 1, protocols.Fresh)

@@ -35,7 +35,8 @@ func (x *Replica) onTick() {
 	x.armTickTimer()
 }
 
-// loadSavedLinks follows the links from Options.Known if they lead to a later epoch.
+// loadSavedLinks loads the saved proofs of epoch changes (Options.Known), and enters the epoch to which they lead if
+// that epoch is later.
 func (x *Replica) loadSavedLinks() {
 	if known := x.savedLinks(); len(known) > len(x.links) {
 		x.onLinks(x.env.Self(), &Links{Links: known})
@@ -66,7 +67,8 @@ func (x *Replica) requestLinks(peer protocols.NodeID) {
 	}
 }
 
-// contact holds the time of the last LINKS or ASK to a node, and the highest epoch sent to it.
+// contact holds when this replica last sent LINKS or ASK to a node, and the highest epoch whose proof it has sent to
+// that node.
 type contact struct {
 	at    protocols.Time
 	epoch uint64

@@ -38,7 +38,7 @@ func OfPath(path string) uint64 {
 }
 
 // rosters holds the membership of each epoch for all nodes of a process or simulation. An epoch has a unique record, so
-// it does not matter which node adds it first.
+// it does not matter which node adds the epoch first.
 type rosters struct{ byEpoch atomic.Pointer[[]*roster] }
 
 // roster is an epoch's membership as the wrapped protocol sees it.
@@ -76,7 +76,8 @@ func (x *rosters) forEpoch(epoch uint64) *roster {
 	return nil
 }
 
-// rankOf returns the rank of a replica in a group, or Nobody if it is not in the group. Other nodes keep their IDs.
+// rankOf returns the rank of a replica in a group, or Nobody if it is not in the group. The ID of a node that is not a
+// replica, such as a client, is returned unchanged.
 func rankOf(g protocols.Group, id protocols.NodeID) protocols.NodeID {
 	if !id.IsReplica() {
 		return id
@@ -115,9 +116,9 @@ func (x *rosters) messageTable(inner *protocols.MessageTable) *protocols.Message
 type partsFunc = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part
 
 // translateParts wraps a function that lists a message's authenticated parts, and translates their signers from ranks
-// into member IDs. If no local node has entered the message's epoch, the wrapper appends the parts in the parameter
-// unknown instead. Such a message must not appear verified, because the node may enter that epoch while the message
-// waits in its inbox.
+// into member IDs. If no local node has entered the message's epoch, the wrapper cannot translate the signers, and
+// appends the placeholder parts given as the last arguments instead. Such a message must not appear verified, because
+// the node may enter that epoch while the message waits in its inbox.
 func (x *rosters) translateParts(inner partsFunc, unknown ...protocols.Part) partsFunc {
 	if inner == nil {
 		return nil

@@ -69,7 +69,7 @@ func (r *Record) blockLength(founding protocols.Options) uint64 {
 }
 
 // checkBlockLength rejects a change of the block length if some member might be unable to convert its state. From
-// versionBundling on, any positive length is allowed: all members convert their state, and block readers catch up by a
+// versionAnyBlockLength on, any positive length is allowed: all members convert their state, and block readers catch up by a
 // state transfer. A speculative protocol that began without blocks may also enable blocks and disable them again.
 func (x *system) checkBlockLength(founding protocols.Options, old, next *Record) error {
 	_, wasSet := old.Setting(blockOption)
@@ -77,7 +77,7 @@ func (x *system) checkBlockLength(founding protocols.Options, old, next *Record)
 		return nil
 	}
 	before, after := old.blockLength(founding), next.blockLength(founding)
-	if before == after || after > 0 && old.Version >= versionBundling {
+	if before == after || after > 0 && old.Version >= versionAnyBlockLength {
 		return nil
 	}
 	optional := x.entry.Finality == protocols.Speculative && founding.Int(blockOption) == 0
@@ -88,10 +88,10 @@ func (x *system) checkBlockLength(founding protocols.Options, old, next *Record)
 		return fmt.Errorf("the option block cannot change from %d to 0, because readers may depend on the blocks", before)
 	case !optional || before > 0 && after > 0:
 		return fmt.Errorf("the option block cannot change from %d to %d below cluster version %d; upgrade the cluster",
-			before, after, versionBundling)
-	case smr.StateBlock(after, true) > 0 && old.Version < versionAdaptive: // older releases would not convert their state
+			before, after, versionAnyBlockLength)
+	case smr.StateBlock(after, true) > 0 && old.Version < versionSpeculativeBlocks: // older releases would not convert their state
 		return fmt.Errorf("enabling blocks of %d requests needs cluster version %d; upgrade the cluster",
-			after, versionAdaptive)
+			after, versionSpeculativeBlocks)
 	}
 	return nil
 }

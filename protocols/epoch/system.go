@@ -41,15 +41,16 @@ type Options struct {
 	// Joins is true if members are going to join. The function [Of] then rejects a protocol whose replicas cannot start
 	// without a state.
 	Joins bool
-	// Entered, if set, is called on a node's lane when that node enters an epoch.
+	// Entered, if set, is called from a node's event loop when that node enters an epoch.
 	Entered func(r *Record, links []Link)
 	// Supports, if set, returns an error if this program cannot execute the epoch of a record. The replica then stops.
 	Supports func(r *Record) error
-	// Prepare, if set, is called with each application that a node creates and the record of the epoch in which it will
-	// execute. It is called again if that application continues in the next epoch.
+	// Prepare, if set, is called with each application that a node creates, and with the record of the epoch in which
+	// that application will execute. It is called again if that application continues in the next epoch.
 	Prepare func(app protocols.Application, r *Record)
-	// Application, if set, returns the application's constructor for the epoch of a record, or nil for the configured
-	// constructor. If the application changes between epochs, Migrate converts the state: see smr.Changes.Migrate.
+	// Application, if set, returns the application's constructor for the epoch that the given record describes. A nil
+	// result selects the configured constructor. If the application changes between epochs, Migrate converts the state:
+	// see smr.Changes.Migrate.
 	Application func(r *Record) func() protocols.Application
 	Migrate     func(app protocols.Application, next *Record) protocols.Application
 	// Beside identifies the process in which a client runs, by returning the ID of that process's first client. The
@@ -133,7 +134,7 @@ func (x *system) checkMethods(c *protocols.Config) error {
 	return nil
 }
 
-// firstLane returns the lane of a replica that executes requests.
+// firstLane returns the first of a replica's lanes (event loops), which is the lane that executes requests.
 func firstLane(lanes []protocols.Node) (innerReplica, error) {
 	if len(lanes) == 0 {
 		return nil, errors.New("Entry.NewReplica returned no lanes")
@@ -145,8 +146,8 @@ func firstLane(lanes []protocols.Node) (innerReplica, error) {
 	return first, nil
 }
 
-// innerReplica is the wrapped protocol's replica for one epoch. If that replica has several lanes, it is the first
-// lane, which executes requests.
+// innerReplica is the wrapped protocol's replica for one epoch. If that replica has several lanes (event loops), the
+// interface refers to the first lane, which executes requests.
 type innerReplica interface {
 	protocols.Node
 	// Follow gives the replica its settings and callbacks for reconfiguration. It is called before Start.
@@ -155,7 +156,7 @@ type innerReplica interface {
 	Close()
 }
 
-// config returns the configuration of a node in the epoch of a record.
+// config returns the configuration that the wrapped protocol gets at a node, in the epoch that r describes.
 func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *protocols.Config {
 	own := *c
 	own.Self, own.N, own.F = self, len(r.Members), int(r.F)
@@ -181,7 +182,7 @@ func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *
 	return &own
 }
 
-// peersOf returns the members of a record that have an address.
+// peersOf returns r's members as peers for the host. It omits members without an address.
 func peersOf(r *Record) (list []protocols.Peer) {
 	for i := range r.Members {
 		if m := &r.Members[i]; m.Address != "" {
@@ -207,8 +208,8 @@ func newPeers(r, old *Record) []protocols.Peer {
 	return slices.DeleteFunc(peersOf(r), func(p protocols.Peer) bool { return old.rank(p.ID) >= 0 })
 }
 
-// messageTypes returns this package's message types. The handlers verify their signatures, because the applicable keys
-// depend on the record.
+// messageTypes returns this package's message types. The signatures in these messages are verified by the handlers
+// rather than by the host, because the applicable keys depend on the epoch's record.
 func messageTypes() []protocols.MessageType {
 	plain := func(tag protocols.Tag, name string, class protocols.Class, mk func() protocols.WireMessage, round func(m protocols.WireMessage) uint64) protocols.MessageType {
 		mt := protocols.MessageType{Tag: tag, Name: name, Class: class, Seal: protocols.SealMAC, New: mk}

@@ -20,7 +20,7 @@ type Trail struct {
 }
 
 // ErrLater reports a certificate from an epoch that the node has not reached. The certificate may be valid; its sender
-// has the missing links.
+// can supply the missing proofs of epoch changes.
 var ErrLater = errors.New("certificate: issued in a later epoch")
 
 // NewTrail returns a trail that holds only the founding record.
@@ -72,8 +72,8 @@ func (t *Trail) Answer(m *Ask) *Links {
 	return &Links{Links: slices.Clip(list[:min(len(list), maxLinksPerMessage)])}
 }
 
-// Certified returns an error if a certificate is invalid. An epoch's members cannot certify requests after its end,
-// because their keys may be compromised by then.
+// Certified returns an error if a certificate is invalid. An epoch's members cannot certify requests that were executed
+// after the end of that epoch, because their keys may be compromised by then.
 func (t *Trail) Certified(c *smr.Certificate, auth protocols.Auth) error {
 	switch e, last := c.Epoch, uint64(len(t.links)); {
 	case e > last:

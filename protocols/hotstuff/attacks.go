@@ -57,8 +57,8 @@ type certifiedBlock struct {
 	height uint64
 }
 
-// historyKept is the maximum number of old blocks and QCs that the attacker keeps to build forks on.
-const historyKept = 6
+// maxHistoryLength is the maximum number of old blocks and QCs that the attacker keeps to build forks on.
+const maxHistoryLength = 6
 
 // Receive implements adversary.Behaviour.
 func (t *byzantineReplica) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
@@ -82,9 +82,9 @@ func (t *byzantineReplica) observe(a *adversary.Actor, env protocols.Env, m *Pro
 	b, auth := &m.Block, env.Auth()
 	id := t.nodeOfProposal(auth, m, b.id(auth, kit.BatchDigest(auth, b.Requests))).id
 	if at := slices.IndexFunc(t.heights, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
-		t.recentCertified = append(t.recentCertified[max(len(t.recentCertified)-historyKept, 0):], certifiedBlock{QC{b.Justify, m.Votes}, t.heights[at].Height})
+		t.recentCertified = append(t.recentCertified[max(len(t.recentCertified)-maxHistoryLength, 0):], certifiedBlock{QC{b.Justify, m.Votes}, t.heights[at].Height})
 	}
-	t.heights = append(t.heights[max(len(t.heights)-4*historyKept, 0):], Block{Height: b.Height, Parent: id})
+	t.heights = append(t.heights[max(len(t.heights)-4*maxHistoryLength, 0):], Block{Height: b.Height, Parent: id})
 	if !t.voteForAll {
 		return
 	}
@@ -163,7 +163,8 @@ func (t *byzantineReplica) propose(a *adversary.Actor, e protocols.Env, to proto
 	}
 }
 
-// fork builds a TC for the withheld proposal once enough TIMEOUTs have arrived, and then extends an older block.
+// fork builds a TC for the withheld proposal once enough TIMEOUTs have arrived, and then proposes a block that extends
+// an older block.
 func (t *byzantineReplica) fork(a *adversary.Actor, e protocols.Env) {
 	if t.heldProposal == nil {
 		return
@@ -182,7 +183,7 @@ func (t *byzantineReplica) fork(a *adversary.Actor, e protocols.Env) {
 	}
 }
 
-// extendOld proposes a block on an older QC: either the oldest QC that the TC allows, or a random QC.
+// extendOld proposes a block that is justified by an older QC: either the oldest QC that the TC allows, or a random QC.
 func (t *byzantineReplica) extendOld(a *adversary.Actor, e protocols.Env, m *Propose) {
 	old := certifiedBlock{}
 	if at := slices.IndexFunc(t.recentCertified, func(c certifiedBlock) bool { return c.Block.View >= m.TC.Timeouts.Highest() }); at >= 0 && a.Chance(500) {

@@ -21,13 +21,13 @@ type fetchState struct {
 	askedAt, retryAt protocols.Time // the time of the first FETCH for the block, and the earliest time of the next
 }
 
-// maxFetchBackoff bounds the wait between two FETCHes for one block, in multiples of the first wait.
-const maxFetchBackoff = 8
+// maxFetchBackoffFactor bounds the wait between two FETCHes for one block, in multiples of the first wait.
+const maxFetchBackoffFactor = 8
 
 // Size limits of a BLOCKS message. A single block may exceed the byte limit.
 const (
-	maxBlocks      = 32
-	maxBlocksBytes = 1 << 20
+	maxBlocksPerMessage = 32
+	maxBlocksBytes      = 1 << 20
 )
 
 // retransmit sends a peer the certificates that it lacks, and then this replica's messages of the current view.
@@ -101,8 +101,8 @@ func (o *Orderer) nextReplica(id protocols.NodeID) protocols.NodeID {
 	return (id + 1) % protocols.NodeID(o.N)
 }
 
-// fetch requests the missing block. Retries back off, since each retry can bring another copy of the block. A retry
-// skips a replica if the send queue to that replica has not moved since the first FETCH.
+// fetch requests the missing block. Retries back off, since each retry can bring another copy of the block. A retry is
+// not sent if the send queue to the chosen replica still holds data from before the first FETCH.
 func (o *Orderer) fetch() {
 	id, now := o.missingBlockID(), o.Env.Now()
 	repeated := id == o.requestedBlock
@@ -120,7 +120,7 @@ func (o *Orderer) fetch() {
 		return
 	}
 	first := max(o.Resend/2, 2*o.kit.RoundTrip())
-	o.retryAt = now.Add(o.retries.Next(o.Env.Rand(), first, maxFetchBackoff*first))
+	o.retryAt = now.Add(o.retries.Next(o.Env.Rand(), first, maxFetchBackoffFactor*first))
 	o.Env.Send(o.likelySource, &Fetch{ID: id, Above: o.root.Height})
 }
 
@@ -131,7 +131,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	}
 	answer, size, height := new(Blocks), 0, o.kit.Decided()
 	var credits []Credit
-	for id := m.ID; len(answer.Blocks) < maxBlocks && size < maxBlocksBytes; {
+	for id := m.ID; len(answer.Blocks) < maxBlocksPerMessage && size < maxBlocksBytes; {
 		var b *Block
 		var credit Credit
 		if n := o.blocks[id]; n != nil {

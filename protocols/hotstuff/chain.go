@@ -25,22 +25,22 @@ type chain struct {
 type node struct {
 	*Block
 	id protocols.Digest
-	// The fields credit and election are used only with leader reputation. The election state is computed on first use.
+	// The next two fields are used only with leader reputation. The election state is computed on first use.
 	credit   Credit
 	election *electionState
-	// These flags record that the block's requests have been verified, and that a Promise record contains the block.
+	// These flags are set once the block's requests have been verified, and once the block is in a logged [Promise].
 	authenticated, logged bool
 }
 
 func (n *node) ref() Ref { return Ref{n.View, n.id} }
 
-const noteSize = 8 + protocols.DigestSize
+const checkpointHeaderBytes = 8 + protocols.DigestSize
 
 func (n *node) encodeCheckpoint() []byte {
 	return n.election.appendTo(append(binary.BigEndian.AppendUint64(nil, n.View), n.id[:]...))
 }
 
-// nodeOf hashes a block that was fetched or read from the log.
+// nodeOf wraps a block that was fetched or read from the log in a chain node, and computes the block's ID.
 func (o *Orderer) nodeOf(b *Block, c Credit) *node {
 	h := o.Env.Auth()
 	return &node{Block: b, credit: c, id: o.blockIDWithCredit(h, b.id(h, kit.BatchDigest(h, b.Requests)), c)}
@@ -142,7 +142,7 @@ func (o *Orderer) decide(n *node) {
 	o.kit.Decide(n.View, n.id, n.Requests, o.toRecord(n))
 }
 
-// prune drops the blocks up to a height or a view.
+// prune drops every block whose height or view is at most the given height or view.
 func (o *Orderer) prune(height, view uint64) {
 	o.arrivalOrder = slices.DeleteFunc(o.arrivalOrder, func(n *node) bool {
 		gone := n.Height <= height || n.View <= view
@@ -153,10 +153,10 @@ func (o *Orderer) prune(height, view uint64) {
 	})
 }
 
-// restoreCheckpoint resumes from the committed block that a checkpoint note describes.
+// restoreCheckpoint resumes from the committed block that the protocol's data in a checkpoint describes.
 func (o *Orderer) restoreCheckpoint(note []byte) {
-	s := decodeElectionState(note[min(noteSize, len(note)):])
-	if len(note) < noteSize || o.reputation != (s != nil) {
+	s := decodeElectionState(note[min(checkpointHeaderBytes, len(note)):])
+	if len(note) < checkpointHeaderBytes || o.reputation != (s != nil) {
 		return
 	}
 	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.kit.Decided()}, id: protocols.Digest(note[8:]), election: s}

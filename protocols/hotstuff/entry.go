@@ -22,7 +22,7 @@ const (
 // stableTurnViews is the turn length, in views, of a stable leader that is replaced only if it fails.
 const stableTurnViews = 1 << 32
 
-// Choices of option votes.
+// Values of the option "votes".
 const (
 	votesEd25519 = "ed25519"
 	votesBLS     = "bls"

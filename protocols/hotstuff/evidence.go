@@ -23,9 +23,9 @@ import (
 // use its own signature without sending it. Other replicas can rely on that signature once it has been sent in a
 // certificate.
 type ruleChecker struct {
-	schedule  *rules
-	isCorrect func(protocols.NodeID) bool
-	need      int // the minimum number of correct signers in a quorum
+	schedule          *rules
+	isCorrect         func(protocols.NodeID) bool
+	minCorrectSigners int // the minimum number of correct signers in a quorum
 	// hashers are the hash functions that the run may use. The first vote for a known block reveals the actual
 	// function.
 	hashers []protocols.Hasher
@@ -33,7 +33,7 @@ type ruleChecker struct {
 
 	genesis      sentBlock
 	views        []*sentView // ascending
-	lowestView   uint64      // lower views are pruned, and pass every check
+	lowestView   uint64      // lower views are pruned, and are not checked
 	highestVotes []Ref       // the highest vote of each replica
 	locks        []uint64
 	restarted    slots.Set
@@ -49,7 +49,7 @@ type sentView struct {
 	ended    bool                        // a correct replica could have a QC or a TC of this view
 }
 
-// sentBlock is a proposed block without its requests.
+// sentBlock records a proposed block, but omits the block's requests.
 type sentBlock struct {
 	node
 	hasher  protocols.Hasher
@@ -65,7 +65,8 @@ const (
 )
 
 // exposeToObservers makes the simulator pass messages of this type to observers. The simulator does so only if
-// MessageType.Once is set, so this sets a placeholder that does not enforce one message per round.
+// MessageType.Once is set. This function therefore sets Once to a placeholder that, unlike a real Once, does not limit
+// a replica to one message per round.
 func exposeToObservers(mt protocols.MessageType) protocols.MessageType {
 	if mt.Once == nil {
 		mt.Once = func(protocols.WireMessage) protocols.Round { return protocols.Round{} }
@@ -79,12 +80,13 @@ func (k kind) observers(c *protocols.Config, correct func(protocols.NodeID) bool
 
 func (r *rules) observers(correct func(protocols.NodeID) bool) []protocols.Observer {
 	faulty := len(slices.DeleteFunc(slices.Clone(protocols.Replicas(r.n)), correct))
-	// There is nothing to check if a single replica sends no messages, or if more than f replicas are faulty.
+	// There is nothing to check if the cluster has a single replica, which sends no messages, or if more than f replicas
+	// are faulty.
 	if r.n == 1 || faulty > r.f {
 		return nil
 	}
 	return []protocols.Observer{&ruleChecker{
-		schedule: r, isCorrect: correct, need: protocols.Quorum(r.n, r.f) - faulty,
+		schedule: r, isCorrect: correct, minCorrectSigners: protocols.Quorum(r.n, r.f) - faulty,
 		hashers:      []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
 		genesis:      sentBlock{node: node{Block: new(Block), election: &electionState{nextLeader: r.leader(1)}}},
 		highestVotes: make([]Ref, r.n), locks: make([]uint64, r.n),
@@ -129,18 +131,18 @@ func (e *ruleChecker) block(ref Ref) *sentBlock {
 	return nil
 }
 
-// mayHaveQC reports whether enough votes were sent for a replica to have a QC of a block.
+// mayHaveQC reports whether enough votes were sent that the given replica could hold a QC of the block.
 func (e *ruleChecker) mayHaveQC(replica protocols.NodeID, ref Ref) bool {
 	b := e.block(ref)
 	if b == nil {
 		return e.isIncomplete(ref.View)
 	}
 	votes := b.voters.Len()
-	return b == &e.genesis || votes >= e.need || votes+1 == e.need && !b.voters.Has(replica)
+	return b == &e.genesis || votes >= e.minCorrectSigners || votes+1 == e.minCorrectSigners && !b.voters.Has(replica)
 }
 
-// mayHaveTC reports whether enough TIMEOUTs were sent for a replica to hold a timeout certificate of a view. A TIMEOUT
-// counts only if the QC view that it reports is at most maxHigh.
+// mayHaveTC reports whether enough TIMEOUTs were sent that the given replica could hold a timeout certificate of the
+// view. Each TIMEOUT reports the view of its sender's highest QC, and counts only if that view is at most maxHigh.
 func (e *ruleChecker) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) bool {
 	count, timeouts := 0, e.ensureView(view).timeouts
 	for id := range protocols.NodeID(e.schedule.n) {
@@ -148,10 +150,11 @@ func (e *ruleChecker) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) 
 			count++
 		}
 	}
-	return count >= e.need || view < e.lowestView
+	return count >= e.minCorrectSigners || view < e.lowestView
 }
 
-// mayLeave reports whether enough votes or TIMEOUTs were sent for a replica to leave the turn that ends with the view.
+// mayLeave reports whether enough votes or TIMEOUTs were sent that the given replica could leave the leader turn that
+// ends with the view.
 func (e *ruleChecker) mayLeave(replica protocols.NodeID, view uint64) bool {
 	v := e.ensureView(view)
 	v.ended = v.ended || v.overflow || e.mayHaveTC(replica, view, math.MaxUint64) ||
@@ -209,7 +212,8 @@ func (e *ruleChecker) report(at protocols.Time, replica protocols.NodeID, err er
 	}
 }
 
-// recordProposal records a block under its id for each possible hash function, and returns the last of these ids.
+// recordProposal records a proposed block once for each hash function that the run may use, since each function gives a
+// different block ID. It returns the reference with the last of these IDs.
 func (e *ruleChecker) recordProposal(from protocols.NodeID, m *Propose) (ref Ref) {
 	if m.Leader < 0 || int(m.Leader) >= e.schedule.n || m.Leader != from && e.isCorrect(m.Leader) {
 		return ref // ignore a proposal that was relayed or forged
@@ -244,7 +248,8 @@ func (e *ruleChecker) recordTimeout(from protocols.NodeID, view, high uint64) {
 	}
 }
 
-// checkCertificates checks the certificates that a correct replica sends, and records its own signatures in them.
+// checkCertificates checks the certificates that a correct replica sends, and records the signatures of that replica
+// that they contain.
 func (e *ruleChecker) checkCertificates(from protocols.NodeID, qc QC, tc *TC) error {
 	for i, id := range slots.Set(tc.Timeouts.Signers).All() {
 		if id == from && i < len(tc.Timeouts.Numbers) {
@@ -301,8 +306,8 @@ func (e *ruleChecker) checkJustification(voter protocols.NodeID, b *sentBlock) e
 	return nil
 }
 
-// checkLeader checks that the leader of b's view proposed b, and computes the leader election state after b. The
-// parameter certified is the block whose QC b carries, or nil if that block is pruned.
+// checkLeader checks that the leader of b's view proposed b, and computes the leader election state after b. The second
+// argument is the block whose QC is in b, or nil if that block is pruned.
 func (e *ruleChecker) checkLeader(b, certified *sentBlock) error {
 	leader := e.schedule.leader(b.View)
 	if e.schedule.reputation {
@@ -365,8 +370,8 @@ func (e *ruleChecker) Observe(at protocols.Time, replica protocols.NodeID, ev *p
 	e.report(at, replica, fmt.Errorf("commits a block of view %d without enough consecutive certified blocks", ev.View))
 }
 
-// committedBy returns the block that a QC of b commits, or the genesis. Under Kauri all blocks of one turn count as
-// consecutive.
+// committedBy returns the block that becomes committed once b has a QC, or the genesis if there is no such block. Under
+// Kauri all blocks of one turn count as consecutive.
 func (e *ruleChecker) committedBy(b *sentBlock) Ref {
 	consecutive := func(b *sentBlock) bool {
 		return b != nil && (b.Justify.View+1 == b.View ||

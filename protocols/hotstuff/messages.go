@@ -80,7 +80,7 @@ type TC struct {
 }
 
 // Propose (PROPOSE) is a leader's block with the votes for Block.Justify. It also carries the TC that started the
-// leader's turn, unless a QC is newer.
+// leader's turn, unless the leader has a newer QC.
 type Propose struct {
 	Block     Block
 	Votes     kit.Certificate
@@ -89,7 +89,7 @@ type Propose struct {
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Forward (FORWARD) is a PROPOSE on its way from an inner node to a leaf.
+// Forward (FORWARD) is a PROPOSE on its way from an inner node of Kauri's tree to a leaf.
 type Forward struct{ Propose Propose }
 
 // Vote (VOTE) goes to the leader of the next view, or up the tree.
@@ -98,7 +98,7 @@ type Vote struct {
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Aggregate (AGGREGATE) is the votes of an inner node and of its children.
+// Aggregate (AGGREGATE) carries the votes of an inner node of Kauri's tree, and the votes of that node's children.
 type Aggregate struct {
 	Block Ref
 	Votes kit.Certificate
@@ -108,8 +108,8 @@ type Aggregate struct {
 // proposals of the given leader turn.
 type Adopt struct{ Turn uint64 }
 
-// Timeout (TIMEOUT) abandons the turn that ends with View. High is the view of the sender's highest QC. Under Jolteon
-// the sender never votes in that turn again.
+// Timeout (TIMEOUT) announces that its sender abandons the leader turn that ends with View. The field High is the view
+// of the sender's highest QC. Under Jolteon the sender never votes in that turn again.
 type Timeout struct {
 	View, High uint64
 	Signature  []byte `msg:",zerocopy,limit=64"`

@@ -65,7 +65,7 @@ func newProtocol(replica *kit.Replica, r *rules) kit.Protocol {
 	o := &Orderer{kit: replica, rules: r, view: 1, layout: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]receivedTimeout, c.N)}
 	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
 	slots.Embed(replica, &o.Base, o)
-	o.NoteMax, o.Relay = noteSize, r.kind == kauriTree
+	o.NoteMax, o.Relay = checkpointHeaderBytes, r.kind == kauriTree
 	if r.reputation {
 		o.root.election = &electionState{nextLeader: r.leader(1)}
 		o.NoteMax += electionStateSize(c.F)
@@ -112,7 +112,7 @@ func (p *protocol) Start(votes []protocols.Record) {
 	}
 }
 
-// restore applies a Promise record of an earlier incarnation.
+// restore restores the voting state that an earlier incarnation logged.
 func (o *Orderer) restore(m *Promise, credits []Credit) {
 	o.lastVoted, o.lockedView, o.timedOutView, o.reportedQCView, o.qc, o.tc = m.Voted, m.Lock, m.TimedOut, m.High, m.Sync.QC, m.Sync.TC
 	for i := range m.Blocks {
@@ -155,7 +155,8 @@ func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
 	}
 }
 
-// Timeout implements protocols.Node. Kauri runs one timer for each view in flight, next to the kit's timers.
+// Timeout implements protocols.Node. In addition to the timers of package kit, Kauri runs one timer for each view in
+// flight.
 func (o *Orderer) Timeout(t protocols.Timer) {
 	if !o.Expire(t) && t.Kind == timerGather {
 		o.onDeadline(t.Arg)
@@ -193,7 +194,7 @@ func (o *Orderer) persist(path []*node) {
 	o.kit.Persist(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.arrivalOrder, true) })
 }
 
-// promiseRecord returns a log record with the voting state and some of the given blocks. If the parameter logged is
+// promiseRecord returns a log record with the voting state and some of the given blocks. If the boolean argument is
 // true, the record holds the blocks that are already in the log. Otherwise it holds the other blocks, and marks them as
 // logged.
 func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessage {

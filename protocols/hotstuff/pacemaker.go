@@ -9,15 +9,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// graceViews is the number of views without a commit before the timeout grows. censorshipTimeouts is the number of
-// timeouts for which a leader may ignore a request.
+// graceViews is the number of views without a commit before the timeout grows. maxCensorshipInTimeouts is how long a
+// leader may ignore a request, as a multiple of the round timeout.
 const (
-	graceViews         = 6
-	censorshipTimeouts = 8
+	graceViews              = 6
+	maxCensorshipInTimeouts = 8
 )
 
-// viewsPerMeasuredTurn is the number of views in one sample of the round-trip estimator if the leader is stable. A
-// sample spans several pipeline depths, so that it includes both fast empty blocks and slow full blocks.
+// viewsPerMeasuredTurn is the number of views that the round-trip estimator treats as one sample if the leader is
+// stable. With rotating leaders, a sample is one leader turn. A sample spans several pipeline depths, so that it
+// includes both fast empty blocks and slow full blocks.
 const viewsPerMeasuredTurn = 32
 
 // receivedTimeout is a TIMEOUT with the time of its arrival.
@@ -58,8 +59,8 @@ func (o *Orderer) advanceView() {
 }
 
 // resumeTurn is called when a new QC shows that the current leader still makes progress. It drops old TIMEOUTs, which
-// could otherwise add up to f+1 over several unrelated outages. It also lets this replica vote again after its own
-// timeout, provided that at most f other replicas have timed out.
+// could otherwise add up to f+1 over several unrelated outages. It also lets this replica vote again even though it has
+// sent TIMEOUT, provided that at most f other replicas have timed out.
 func (o *Orderer) resumeTurn() {
 	last, others, oldest := o.lastViewOfTurn(o.view), 0, o.Env.Now().Add(-o.timeout())
 	for i := range o.timeouts {
@@ -78,10 +79,10 @@ func (o *Orderer) resumeTurn() {
 
 // isRequestCensored reports whether the leader has passed over one request for too long.
 func (o *Orderer) isRequestCensored() bool {
-	return min(o.Starved(), o.Env.Now().Sub(o.turnStartedAt)) > censorshipTimeouts*o.timeout()
+	return min(o.Starved(), o.Env.Now().Sub(o.turnStartedAt)) > maxCensorshipInTimeouts*o.timeout()
 }
 
-// abandonTurn abandons the current turn.
+// abandonTurn gives up on the current leader's turn, and sends TIMEOUT.
 func (o *Orderer) abandonTurn() {
 	if o.timedOutView >= o.view || o.kit.Recovering() {
 		return
@@ -164,8 +165,8 @@ func (o *Orderer) enterViewAfterTC(tc TC) {
 	o.kit.ReportViewChange()
 }
 
-// tick retries a stuck fetch. It also abandons a turn despite progress if the leader censors a request, or if a tree
-// should be retried.
+// tick retries a stuck fetch. It also abandons the leader's turn, even if blocks are being certified, if the leader
+// censors a request or if Kauri should switch from a star back to a tree.
 func (o *Orderer) tick() {
 	if o.isRequestCensored() || o.shouldRetryTree() {
 		o.abandonTurn()
@@ -176,7 +177,7 @@ func (o *Orderer) tick() {
 		o.changed = true
 	}
 	if !o.requestedBlock.IsZero() && o.Env.Now() >= o.retryAt {
-		// Retries go to all replicas in turn. They do not continue from likelySource, which an attacker can influence.
+		// Retries cycle through all replicas. The cycle does not start at likelySource, which an attacker can influence.
 		o.lastRetryPeer = o.nextReplica(o.lastRetryPeer)
 		o.likelySource = o.lastRetryPeer
 		o.fetch()

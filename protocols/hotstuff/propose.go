@@ -16,8 +16,8 @@ type storedProposal struct {
 	m          *Propose
 	from       protocols.NodeID
 	receivedAt protocols.Time
-	// justified is set if the proposal's QC is from the previous view, or is at least as high as every QC that a TC of
-	// that view reports.
+	// justified is set if the proposal's QC is from the previous view, or is at least as high as every QC that the
+	// previous view's TC reports.
 	justified bool
 	refused   bool
 }
@@ -76,7 +76,7 @@ func (o *Orderer) propose() bool {
 // onPropose handles PROPOSE. The host has already verified its signatures on receipt.
 func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	b := &m.Block
-	if b.View <= b.Justify.View || !o.mayLead(m) || !o.mayRelay(from, m) || !o.kit.WellFormed(b.Requests) || !o.validQC(&QC{b.Justify, m.Votes}, true) {
+	if b.View <= b.Justify.View || !o.mayLead(m) || !o.acceptsProposalFrom(from, m) || !o.kit.WellFormed(b.Requests) || !o.validQC(&QC{b.Justify, m.Votes}, true) {
 		return
 	}
 	o.likelySource = from
@@ -104,10 +104,10 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	o.forward(x)
 }
 
-// mayRelay reports whether this replica accepts a proposal from the given sender. The sender must be the leader or, if
-// this replica is a leaf, an inner node of the tree. Senders are restricted because they can corrupt the TC and the
-// clients' signatures, which the leader's signature does not cover.
-func (o *Orderer) mayRelay(from protocols.NodeID, m *Propose) bool {
+// acceptsProposalFrom reports whether this replica accepts a proposal from the given sender. The sender must be the
+// leader or, if this replica is a leaf, an inner node of the tree. Senders are restricted because they can corrupt the
+// TC and the clients' signatures, which the leader's signature does not cover.
+func (o *Orderer) acceptsProposalFrom(from protocols.NodeID, m *Propose) bool {
 	_, first := o.groupOf(o.turnOf(m.Block.View))
 	inGroup := func(id protocols.NodeID) bool {
 		return first != protocols.Nobody && id >= first && int(id-first) <= o.fanout
@@ -130,7 +130,7 @@ func (o *Orderer) storeProposal(x *storedProposal) {
 }
 
 // mayVote reports whether this replica may vote in a view. The view must be current or later in the same turn, and
-// above all its earlier votes and timeouts.
+// higher than every view in which this replica has voted or timed out.
 func (o *Orderer) mayVote(view uint64) bool {
 	return view >= o.view && view <= o.lastViewOfTurn(o.view) && view > o.lastVoted.View && view > o.timedOutView &&
 		!o.kit.Recovering()
@@ -177,7 +177,8 @@ func (o *Orderer) extendsCertifiedBlock(x *storedProposal, path []*node) bool {
 	return true
 }
 
-// isSafeToVote applies the voting rule to a proposal whose path reaches the root.
+// isSafeToVote applies the voting rule to proposal x. The given path must hold x's block and all its ancestors above
+// the last committed block.
 func (o *Orderer) isSafeToVote(x *storedProposal, path []*node) bool {
 	if len(path) == 0 || x.Height != o.root.Height+uint64(len(path)) || x.Justify.View < o.root.View || !o.kit.InWindow(len(x.Requests) > 0) {
 		return false
@@ -200,8 +201,8 @@ func (o *Orderer) isSafeToVote(x *storedProposal, path []*node) bool {
 	return x.Justify.ID == o.root.id
 }
 
-// lockAndLogVote updates the lock and logs the vote for proposal x. The lock rises to the block two QCs back: x
-// certifies a block, and that block certifies the block to lock.
+// lockAndLogVote updates the lock and logs the vote for proposal x. The lock rises to the block two QCs back: x carries
+// the QC of some block, and that block carries the QC of the block to lock.
 func (o *Orderer) lockAndLogVote(x *storedProposal, path []*node) {
 	if certified := o.blocks[x.Justify.ID]; certified != nil {
 		o.lockedView = max(o.lockedView, certified.Justify.View)

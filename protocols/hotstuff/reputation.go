@@ -14,8 +14,7 @@ import (
 type electionState struct {
 	// streak is the number of blocks in consecutive views that end with this block. It is capped at commitStreakLength.
 	streak uint8
-	// gaps counts how often the chain has skipped views since the last streak that committed a block. It is capped at
-	// 2.
+	// gaps counts how often the chain has skipped views since it last committed a block. It is capped at 2.
 	gaps uint8
 	// nextLeader leads the view after the block, if that view is entered by the block's QC.
 	nextLeader protocols.NodeID
@@ -101,7 +100,8 @@ func (o *Orderer) leaderAfter(certified Ref, view uint64) (leader protocols.Node
 	return o.leader(view), false
 }
 
-// mayLead reports whether the sender of a proposal is the leader, or may yet turn out to be.
+// mayLead reports whether the author of a proposal is the leader of its view, or may turn out to be the leader once the
+// missing blocks arrive.
 func (o *Orderer) mayLead(m *Propose) bool {
 	leader, known := o.leaderAfter(m.Block.Justify, m.Block.View)
 	return m.Leader == leader || !known

@@ -13,10 +13,10 @@ import (
 type rules struct {
 	kind         kind
 	n, f         int
-	viewsPerTurn uint64 // views per turn
-	pipeline     uint64 // blocks in flight
+	viewsPerTurn uint64 // a turn is a run of views with the same leader
+	pipeline     uint64 // the maximum number of blocks in flight
 	fanout       int    // inner nodes per tree; 0 if only stars are used
-	// reputation enables leader election by reputation. The round-robin methods leader and leaderOf are then the
+	// reputation enables leader election by reputation. Round-robin (rules.leader, rules.leaderOf) is then only the
 	// fallback.
 	reputation bool
 	// areConsecutive reports whether a block's view and the view of its QC count as consecutive for the commit rule.
@@ -60,8 +60,9 @@ func (r *rules) leaderOf(turn uint64) protocols.NodeID {
 	return leader
 }
 
-// groupOf returns the leader of a turn and the start of its group. A group is the range of consecutive replica IDs that
-// serve as the tree's root and inner nodes. If the turn uses a star, the second result is protocols.Nobody.
+// groupOf returns the leader of a turn, and the first replica ID of that turn's group. A group is the range of
+// consecutive replica IDs that serve as the tree's root and inner nodes. If the turn uses a star, the second result is
+// protocols.Nobody.
 func (r *rules) groupOf(turn uint64) (leader, first protocols.NodeID) {
 	n := uint64(r.n)
 	if r.fanout == 0 {

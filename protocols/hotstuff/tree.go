@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// forward lets an inner node relay a proposal to its children, before it validates the block.
+// forward relays a proposal from an inner tree node to that node's children. The node does so before it validates the
+// block.
 func (o *Orderer) forward(x *storedProposal) {
 	if o.missedProposals = 0; o.turnOf(x.View) == o.layout.turn && o.layout.isInner(o.Self) {
 		o.sendProposal(o.layout.children, x)
@@ -24,15 +25,15 @@ func (o *Orderer) sendProposal(to protocols.Group, x *storedProposal) {
 }
 
 // probationFactor is the length of a child's probation, in multiples of the option "gather". Probation begins when the
-// child misses a vote deadline, and its parent does not wait for its votes during that time. A child that alternates
-// between voting and silence thus delays the tree for only a small share of the time.
+// child misses a vote deadline. During probation, the parent does not wait for the child's votes. A child that
+// alternates between voting and silence thus delays the tree for only a small share of the time.
 const probationFactor = 16
 
 // voter tracks whether an inner node should wait for a replica's votes. The replica is one of the node's assigned
 // children, or the node itself.
 type voter struct {
 	id           protocols.NodeID
-	silent       bool           // it has not voted since it missed a deadline
+	silent       bool           // the replica has not voted since it missed a deadline
 	probationEnd protocols.Time // the voter is not awaited before this time
 }
 
@@ -82,7 +83,7 @@ func (o *Orderer) sendAggregateOrWait(p *viewVotes, t *tally) {
 }
 
 // sendVotesToRoot sends an inner node's votes for a view to the root. Votes that were already sent are repeated only if
-// the parameter again is true.
+// the boolean argument is true.
 func (o *Orderer) sendVotesToRoot(view uint64, again bool) {
 	for _, p := range o.votesByView {
 		if p.view != view || p.aggregateSent && !again || o.turnOf(view) != o.layout.turn || !o.layout.isInner(o.Self) {

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// id returns the digest that the leader signs for the block, given the digest of the block's batch. Under round-robin
-// the result is also the block's ID; see rules.blockIDWithCredit.
+// id returns the digest that the leader signs for the block, given the digest of the block's batch. With round-robin
+// leaders, the result is also the block's ID; see rules.blockIDWithCredit.
 func (b *Block) id(h protocols.Hasher, batch protocols.Digest) protocols.Digest {
 	head := slices.Concat(b.Parent[:], b.Justify.ID[:], batch[:])
 	for _, n := range [...]uint64{b.View, b.Height, b.Justify.View} {

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// viewVotes holds the votes of one view, at its collector or at an inner node.
+// viewVotes holds the votes of one view, at the replica that builds the view's QC or at an inner node of Kauri's tree.
 type viewVotes struct {
 	view          uint64
 	tallyCreators slots.Set // replicas whose vote created a tally; limited to one tally each
@@ -45,7 +45,8 @@ func (o *Orderer) vote(block Ref) *Vote {
 	return &Vote{block, o.kit.Sign(TagVote, subject)}
 }
 
-// sendVote signs a block, and sends the vote to its collectors. via is the replica that the proposal came from.
+// sendVote signs a vote for a block, and sends it to the replicas that collect the votes for that block. The second
+// argument is the replica from which the proposal came.
 func (o *Orderer) sendVote(block Ref, via protocols.NodeID) {
 	m := o.vote(block)
 	switch to := o.collectors(block); {
@@ -214,7 +215,8 @@ func intersects(a, b slots.Set) bool {
 	return false
 }
 
-// addsSigners reports whether an aggregate has more signers than the overlapping parts that it would replace.
+// addsSigners reports whether an aggregate has more signers than the partial signatures that overlap with it, which it
+// would replace.
 func (t *tally) addsSigners(signers slots.Set) bool {
 	left := signers.Len()
 	for _, p := range t.parts {
@@ -225,7 +227,8 @@ func (t *tally) addsSigners(signers slots.Set) bool {
 	return left > 0
 }
 
-// addPart adds a part and removes the parts that overlap it, if that increases the number of signers.
+// addPart adds a partial signature to the tally, and removes the partial signatures that share a signer with it. It
+// does so only if the total number of signers increases.
 func (t *tally) addPart(p partialSignature) bool {
 	if !t.addsSigners(p.Signers) {
 		return false
@@ -241,7 +244,7 @@ func (t *tally) addPart(p partialSignature) bool {
 	return true
 }
 
-// validQC reports whether a quorum has voted for the block of a QC. The parameter admitted means that the host has
+// validQC reports whether a quorum has voted for the block of a QC. The boolean argument is true if the host has
 // already verified the individual signatures. A copy of the highest known QC is normally not verified again. The
 // exception is a copy with different signers under leader reputation, where the signers affect the election.
 func (o *Orderer) validQC(qc *QC, admitted bool) bool {

@@ -56,8 +56,8 @@ func Mistakes() []zoo.Mistake {
 	}
 }
 
-// withRoundRobin makes round-robin leaders the default of an entry, and keeps randomized tests from changing that
-// option. Several injected bugs, such as too short leader turns, show only with round-robin.
+// withRoundRobin makes round-robin leaders the default of a protocol's registry entry, and keeps randomized tests from
+// changing that option. Several injected bugs, such as too short leader turns, show only with round-robin.
 func withRoundRobin(e protocols.Entry) protocols.Entry {
 	o := &e.Options[slices.IndexFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" })]
 	o.Default, o.Legacy, o.Weakens = int64(slices.Index(o.Choices, slots.RoundRobin)), "", true
@@ -74,7 +74,7 @@ func (k kind) observeShortTurns(e protocols.Entry) protocols.Entry {
 	return e
 }
 
-// withBug returns a constructor of replicas whose orderers break a rule. If the parameter turn is not 0, it overrides
+// withBug returns a constructor of replicas whose orderers break a rule. If the first argument is not 0, it overrides
 // the number of views per leader turn.
 func (k kind) withBug(turn uint64, rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {

@@ -25,7 +25,8 @@
 //   - Neither propose nor vote while Recovering, or outside the window (InWindow).
 //   - Bound every table that peers can fill. Drop messages that are far ahead, and call CatchUp.
 //   - Retransmit only in Protocol.Retransmit. A replica that has work but makes no progress for one period (option
-//     resend, with exponential backoff) exchanges a [Status] with its peers, which triggers that method on both sides.
+//     "resend", with exponential backoff) exchanges a [Status] with its peers, which triggers that method on both
+//     sides.
 //
 // # Messages and codecs
 //

@@ -15,8 +15,8 @@ import (
 // Skipping preserves safety because it only ends a local timer early, which is no different from a slow network. The
 // leader schedule is unchanged, so replicas need not agree on which leaders they skip.
 //
-// Skipping preserves liveness because a correct replica takes part in the turns of other leaders, which removes it from
-// the list. It is listed again only after a full timeout.
+// Skipping preserves liveness because a correct replica sends messages during the turns of other leaders, and is
+// therefore no longer skipped. It is skipped again only after it has missed a full timeout.
 type FastSkip struct {
 	maxSkipped    int
 	silentLeaders protocols.Group // oldest first

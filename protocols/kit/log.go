@@ -5,9 +5,9 @@ package kit
 import "github.com/edgebft/edgebft/protocols"
 
 // Decide commits a batch, which may be empty, in slot Decided()+1. The kit executes each request once and replies to
-// its client. The digest identifies the value and must be equal at all replicas. The message decision is logged for
-// Protocol.Replay, and must contain the batch. Update the protocol's state first, because Decide may call
-// Protocol.Checkpoint.
+// its client. The digest identifies the value and must be equal at all replicas. The given decision message is logged
+// and passed to Protocol.Replay after a restart, so it must contain the batch. Update the protocol's state first,
+// because Decide may call Protocol.Checkpoint.
 func (r *Replica) Decide(
 	view uint64, digest protocols.Digest, batch []protocols.Request, decision protocols.WireMessage,
 ) {
@@ -29,8 +29,8 @@ func (r *Replica) InWindow(withRequests bool) bool { return r.base().Room(withRe
 // Persist logs a record, which is durable before any later message leaves the replica. Call it before sending a
 // proposal or vote. Protocol.Start receives the records after a restart. The record must not be modified afterwards.
 //
-// To compact the log, the kit periodically replaces this record and all earlier ones with the result of summary.
-// summary may be nil if each record holds the whole voting state.
+// To compact the log, the kit periodically replaces this record and all earlier ones with the summary that the callback
+// returns. The callback may be nil if each record holds the whole voting state.
 func (r *Replica) Persist(record protocols.WireMessage, summary func() protocols.WireMessage) {
 	if summary == nil {
 		summary = func() protocols.WireMessage { return record }
@@ -38,5 +38,6 @@ func (r *Replica) Persist(record protocols.WireMessage, summary func() protocols
 	r.base().Promise(record, summary)
 }
 
-// PersistLazily logs a record without delaying any message. It is durable no later than the next record of Persist.
+// PersistLazily logs a record without delaying any message. The record is durable no later than the next record that is
+// passed to Persist.
 func (r *Replica) PersistLazily(record protocols.WireMessage) { r.base().Keep(record) }

@@ -17,8 +17,8 @@ type messagePointer[M any] interface {
 }
 
 // Message declares a message of type *M between replicas, authenticated by a MAC. Tags from 0xF000 are free for
-// protocols outside this module. The callback about returns a message's round and the digest that the message refers
-// to, if any. Traces, adversaries and the equivocation check use these values. The caller may set further fields of the
+// protocols outside this module. The callback returns a message's round and the digest that the message refers to, if
+// any. Traces, adversaries and the equivocation check use these values. The caller may set further fields of the
 // result.
 func Message[M any, P messagePointer[M]](
 	name string, about func(P) (protocols.Round, protocols.Digest), mutations ...protocols.Mutation,
@@ -43,14 +43,14 @@ func Once(mt protocols.MessageType) protocols.MessageType {
 	return mt
 }
 
-// Bulk moves a type to the traffic class for large transfers, so that it does not delay votes.
+// Bulk moves a message type to the traffic class for large transfers, so that its messages do not delay votes.
 func Bulk(mt protocols.MessageType) protocols.MessageType {
 	mt.Class = protocols.ClassBulk
 	return mt
 }
 
-// WithBatch declares that a type carries requests. They become part of the trace, and the host may verify their
-// signatures in parallel before [Replica.Authentic] is called.
+// WithBatch declares that messages of a type carry requests. The requests become part of the trace, and the host may
+// verify their signatures in parallel before [Replica.Authentic] is called.
 func WithBatch[P protocols.WireMessage](
 	mt protocols.MessageType, batch func(P) []protocols.Request,
 ) protocols.MessageType {
@@ -76,7 +76,7 @@ func WithBatch[P protocols.WireMessage](
 	return mt
 }
 
-// Record declares a type that is logged but never sent.
+// Record declares a message type that is logged but never sent.
 func Record[M any, P messagePointer[M]](name string) protocols.MessageType {
 	return protocols.MessageType{
 		Tag: P(new(M)).Tag(), Name: name, Class: protocols.ClassOrder, Record: true,
@@ -102,7 +102,7 @@ func StatusQuestion(s Status) protocols.Question {
 	}
 }
 
-// sharedTypes returns the types that the kit itself sends and logs.
+// sharedTypes returns the message types that the kit itself sends and logs.
 func sharedTypes() []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest

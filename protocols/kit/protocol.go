@@ -15,12 +15,14 @@ import (
 //
 // A Protocol that also implements [protocols.Bounded] has the sizes of its tables checked in simulations.
 type Protocol interface {
-	// Start is called once, before the first Receive or Step. After a restart it follows the calls to Restore and
-	// Replay, and votes holds the records of [Replica.Persist], oldest first. Decisions are logged lazily, so a vote
-	// may be for a later slot than the next undecided one. The replica must still never contradict it.
+	// Start is called once, before the first Receive or Step. After a restart it follows the calls to Restore and Replay,
+	// and its argument holds the records that were passed to [Replica.Persist], oldest first. Decisions are logged
+	// lazily, so a logged vote may be for a slot beyond the next undecided slot. The replica must still never contradict
+	// that vote.
 	Start(votes []protocols.Record)
 	// Receive handles a message from another replica. The sender is authenticated, but may be Byzantine. Messages are
-	// shared and must not be modified. A message with a part that failed admission (MessageType.Parts) is dropped.
+	// shared and must not be modified. The host verifies the signatures and MACs that MessageType.Parts lists, and a
+	// message is dropped if one of them is invalid.
 	Receive(from protocols.NodeID, m protocols.Message)
 	// Step applies every rule that is enabled: propose, vote, decide, start or stop timers. It is called after Start
 	// and after each message, request and timer.
@@ -35,20 +37,22 @@ type Protocol interface {
 	// slot. The replica must never have voted beyond its position, even before a restart, since
 	// [Replica.RecoveryHorizon] relies on that.
 	Position() (position uint64, detail [2]uint64)
-	// Retransmit sends a peer the messages that its status shows to be missing: decisions ([Replica.SendDecisions]),
-	// certificates, the proposal and this replica's own votes ([Replica.Resend]). The peer may also be ahead.
+	// Retransmit sends a peer the messages that the peer lacks according to its status: decisions
+	// ([Replica.SendDecisions]), certificates, the proposal and this replica's own votes ([Replica.Resend]). The peer may
+	// also be ahead.
 	Retransmit(to protocols.NodeID, s Status)
 
 	// Checkpoint returns the data that Restore needs to resume after the slot that is being decided, such as the id
 	// and view of its block. It is called from [Replica.Decide]. The data must be identical at all correct replicas,
 	// may be empty, and is limited to 64 KiB.
 	Checkpoint() []byte
-	// Restore resumes after a checkpoint, on restart or state transfer. [Replica.Decided] already returns its slot.
+	// Restore resumes after a checkpoint, on restart or state transfer. [Replica.Decided] already returns the
+	// checkpoint's slot.
 	Restore(data []byte)
 	// NewDecision returns an empty message of the type that the protocol passes to [Replica.Decide].
 	NewDecision() protocols.WireMessage
-	// Replay passes a logged decision to [Replica.Decide] again, on restart. It must ignore a decision that is not for
-	// the next slot, and must not vote.
+	// Replay is called on restart with each logged decision, and must pass it to [Replica.Decide] again. It must ignore a
+	// decision that is not for the next slot, and must not vote.
 	Replay(decision protocols.WireMessage)
 }
 

@@ -58,8 +58,8 @@ func (a *Audit) Plausible(v *Votes) bool {
 	return v.certified || v.count+max(a.f, a.faulty) >= a.quorum
 }
 
-// Require records a violation if a correct replica took an action without a quorum of the votes v. The parameter name
-// is the votes' message type, for the violation's text.
+// Require records a violation if a correct replica took an action without a quorum of the votes v. The last argument
+// names the votes' message type in the text of the violation.
 func (a *Audit) Require(at protocols.Time, node protocols.NodeID, action string, v *Votes, name string) {
 	if !a.Supports(v, node) {
 		a.Violate(at, node, "%s in round %d of slot %d, but only %d correct replicas sent a matching %s (quorum %d, faulty %d)",
@@ -67,7 +67,7 @@ func (a *Audit) Require(at protocols.Time, node protocols.NodeID, action string,
 	}
 }
 
-// Violate records a violation. Only the first is kept.
+// Violate records a violation. Only the first violation is kept.
 func (a *Audit) Violate(at protocols.Time, node protocols.NodeID, format string, args ...any) {
 	if len(a.violations) == 0 {
 		a.violations = []protocols.Violation{{Invariant: "evidence", At: at, Node: node, Detail: fmt.Sprintf(format, args...)}}
@@ -90,7 +90,7 @@ type Votes struct {
 	Subject
 	voters    slots.Set
 	count     int
-	certified bool // see Audit.Supports
+	certified bool // some replica can hold a quorum of these votes; see Audit.Supports
 }
 
 // Add records the vote of a correct replica.
@@ -103,13 +103,13 @@ func (v *Votes) Add(voter protocols.NodeID) {
 
 // Size limits of a Tally. Votes beyond these limits are not recorded, so actions that depend on them are not checked.
 const (
-	talliedSlots    = 64
-	subjectsPerSlot = 256
+	maxTalliedSlots    = 64
+	maxSubjectsPerSlot = 256
 )
 
 // Tally holds the votes of recent slots. The zero value is empty.
 type Tally struct {
-	ring [talliedSlots]struct {
+	ring [maxTalliedSlots]struct {
 		slot  uint64
 		votes []Votes
 	}
@@ -117,7 +117,7 @@ type Tally struct {
 
 // Of returns the votes for a subject, or nil if they are unknown. The result is valid until the next call.
 func (t *Tally) Of(s Subject) *Votes {
-	entry := &t.ring[s.Slot%talliedSlots]
+	entry := &t.ring[s.Slot%maxTalliedSlots]
 	if entry.slot > s.Slot {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (t *Tally) Of(s Subject) *Votes {
 			return &entry.votes[i]
 		}
 	}
-	if len(entry.votes) == subjectsPerSlot {
+	if len(entry.votes) == maxSubjectsPerSlot {
 		return nil
 	}
 	entry.votes = append(entry.votes, Votes{Subject: s})
@@ -138,7 +138,7 @@ func (t *Tally) Of(s Subject) *Votes {
 
 // Any reports whether the predicate f holds for any recorded set of votes with the given path and slot.
 func (t *Tally) Any(path string, slot uint64, f func(*Votes) bool) bool {
-	votes := t.ring[slot%talliedSlots].votes
+	votes := t.ring[slot%maxTalliedSlots].votes
 	for i := range votes {
 		if v := &votes[i]; v.Slot == slot && v.Path == path && f(v) {
 			return true

@@ -18,7 +18,8 @@ type Rules interface {
 	// Due reports whether this replica expects the primary to propose a value.
 	Due() bool
 	// Make creates a value for the primary to propose. It returns the complete value and the part of it that is
-	// transmitted, or false if no value is available yet. If the parameter needed is true, the value may be empty.
+	// transmitted, or false if no value is available yet. If the argument is true, the slot must be decided even without
+	// requests, so the value may be empty.
 	Make(needed bool) (whole, sent Value, ok bool)
 	// Judge validates a newly proposed value. It also reconstructs the parts of the value that were not transmitted.
 	Judge(v *Value) Verdict
@@ -55,13 +56,13 @@ type Engine struct {
 	slots.Base
 	kit   *kit.Replica
 	rules Rules
-	// state holds the current slot and round, and the messages that this replica has signed in that round. Its Prepared
-	// field stays empty.
+	// state holds the current slot and round, and the messages that this replica has signed in that round. The field
+	// state.Prepared is always empty.
 	state          Promise
 	recoveredVotes Promise         // logged before a restart, for a slot that this incarnation has not reached
 	lastPrepared   *certifiedValue // the value that this replica prepared last
 	loggedPrepared *certifiedValue
-	mergeProof     *certifiedValue // the latest prepared value that a MERGE has proven
+	mergeProof     *certifiedValue // the latest prepared value whose proof came in a MERGE
 	current, next  *slotState
 	timer          *kit.Timer
 }
@@ -71,7 +72,8 @@ type certifiedValue struct {
 	id protocols.Digest
 }
 
-// reportedRound returns the Prepared field of a MERGE for this value: its round plus 1, or 0 for nil.
+// reportedRound returns the number that a MERGE reports for this value in Merge.Prepared: the value's round plus 1, or
+// 0 if c is nil.
 func (c *certifiedValue) reportedRound() uint64 {
 	if c == nil {
 		return 0
@@ -93,8 +95,8 @@ func New(r *kit.Replica, x *Engine, o Orderer) kit.Protocol {
 	return (*protocol)(x)
 }
 
-// NewOrderer returns the orderer of a new replica, for tests and for the variants with injected bugs. The function
-// build must return the result of [New].
+// NewOrderer returns the orderer of a new replica, for tests and for the variants with injected bugs. The callback must
+// return the result of [New].
 func NewOrderer[O Orderer](c *protocols.Config, build func(*kit.Replica) kit.Protocol) O {
 	_, p := kit.Spec{New: build}.NewNode(c)
 	return p.(*protocol).rules.(O)
@@ -105,7 +107,8 @@ func (x *Engine) Prepare(c slots.Config, r Rules) {
 	x.rules, x.state, x.current, x.next = r, Promise{Slot: 1}, newSlot(c.N), newSlot(c.N)
 }
 
-// Begun replays the Engine's log records. The protocol then replays its own records, and calls Started.
+// Begun replays the Engine's log records at startup. The embedding protocol must then replay its own records, and call
+// Started.
 func (x *Engine) Begun(env protocols.Env, boot protocols.Boot) { x.start(x.Open(env, boot)) }
 
 func (x *Engine) start(votes []protocols.Record) {

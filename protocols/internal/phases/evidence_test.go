@@ -60,7 +60,7 @@ func TestEvidence(t *testing.T) {
 		{"undecided value replaced", ids{3}, steps{prepared, commit(0, a, 0), merged, prepare(1, b, 0)}, ""},
 		{"decidable value replaced", ids{3}, steps{prepared, commit(0, a, 0, 1), merged, prepare(1, b, 0)}, "may have been decided"},
 		{"more than f faults", ids{2, 3}, steps{prepared, commit(0, a, 0, 1), merged, prepare(1, b, 0)}, ""},
-		{"pruned slot", nil, steps{prepared, sendOn("o", &Prepare{Vote{Slot: 1 + talliedSlots}}, 1), commit(0, a, 0)}, ""},
+		{"pruned slot", nil, steps{prepared, sendOn("o", &Prepare{Vote{Slot: 1 + maxTalliedSlots}}, 1), commit(0, a, 0)}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			e := Observers(&protocols.Config{N: 4, F: 1}, func(id protocols.NodeID) bool { return tc.faulty.Index(id) < 0 })[0]
@@ -79,10 +79,10 @@ func TestEvidence(t *testing.T) {
 
 func TestTallyBoundsSubjectsPerSlot(t *testing.T) {
 	var tally Tally
-	for round := range uint64(subjectsPerSlot) {
+	for round := range uint64(maxSubjectsPerSlot) {
 		require.NotNil(t, tally.Of(Subject{Round: round}))
 	}
-	require.Nil(t, tally.Of(Subject{Round: subjectsPerSlot}))
+	require.Nil(t, tally.Of(Subject{Round: maxSubjectsPerSlot}))
 	require.NotNil(t, tally.Of(Subject{}))
 }
 

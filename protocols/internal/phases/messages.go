@@ -43,8 +43,8 @@ type Value struct {
 }
 
 // PrePrepare (PRE-PREPARE) proposes a value. After round 0 it carries the MERGEs of a quorum. If the value was prepared
-// in an earlier round, the field Prepares holds the votes and the field Prepared is that round plus 1. For a new value,
-// Prepared is 0.
+// in an earlier round, PrePrepare.Prepares holds the votes and PrePrepare.Prepared is that round plus 1. For a new
+// value, PrePrepare.Prepared is 0.
 type PrePrepare struct {
 	Slot, Round uint64
 	Value       Value
@@ -73,8 +73,9 @@ type Certified struct {
 	Votes       kit.Certificate
 }
 
-// Merge (MERGE) announces that its sender has left all rounds below Round. Prepared has the same meaning as in
-// PrePrepare. Only the copy for the primary carries the Proof of the prepared value.
+// Merge (MERGE) announces that its sender has left all rounds below Merge.Round. Merge.Prepared is the round in which
+// the sender last prepared a value plus 1, or 0 if it has prepared none. Only the copy for the primary carries the
+// Proof of the prepared value.
 type Merge struct {
 	Slot, Round, Prepared uint64
 	Signature             []byte      `msg:",zerocopy,limit=64"`
@@ -87,11 +88,11 @@ type Decision struct{ Certified Certified }
 // Promise is the log record of the messages that a replica has signed in its latest round.
 type Promise struct {
 	Slot, Round uint64
-	// Merged is set if the replica has sent MERGE. Reported is the Prepared field of that MERGE.
+	// Merged is set if the replica has sent MERGE. The field Reported is a copy of Merge.Prepared in that message.
 	Merged              bool
 	Reported            uint64
 	Proposed, Committed bool
-	// Voted is the ID in the replica's PREPARE, or zero if it has sent none.
+	// Voted is the ID of the value for which the replica has sent PREPARE, or zero if it has sent no PREPARE.
 	Voted protocols.Digest
 	// Prepared is the value that the replica prepared last. It is omitted if an earlier record contains it.
 	Prepared []Certified `msg:",limit=1"`

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// step applies the rules until none applies.
+// step applies the protocol's rules repeatedly, until no rule is enabled.
 func (x *Engine) step() {
 	for {
 		x.tryFinishRecovery()
@@ -27,8 +27,8 @@ func (x *Engine) step() {
 	}
 }
 
-// updateTimer starts or stops the round timer. In round 0 the timer runs while a value is due. In later rounds it
-// starts once a quorum has entered the round.
+// updateTimer starts or stops the round timer. In round 0 the timer runs while this replica expects a proposal or its
+// decision. In later rounds it starts once a quorum has entered the round.
 func (x *Engine) updateTimer(r *round) {
 	x.current.peerRounds[x.Self] = x.state.Round + 1
 	switch {
@@ -97,8 +97,8 @@ func (x *Engine) sendMerge(to protocols.Group) {
 }
 
 // justification returns what the primary needs to propose after round 0: a quorum of MERGEs for the current round, and
-// the prepared value to carry over, if any. None of the returned MERGEs reports a value that was prepared later. The
-// last result is false until enough MERGEs have arrived.
+// the prepared value to carry over, if any. None of the returned MERGEs reports a value that was prepared in a later
+// round than the carried value. The last result is false until enough MERGEs have arrived.
 func (x *Engine) justification() (merges slots.Reports, carried *certifiedValue, ok bool) {
 	if carried = x.lastPrepared; x.mergeProof.reportedRound() > carried.reportedRound() &&
 		x.mergeProof.Round < x.state.Round {

@@ -24,7 +24,7 @@ type earlyProposal struct {
 	m    *PrePrepare
 }
 
-// round holds the first proposal of a round, and the first votes of each replica.
+// round holds the first proposal of a round, and each replica's first PREPARE and first COMMIT in that round.
 type round struct {
 	number   uint64
 	proposal *PrePrepare
@@ -79,8 +79,8 @@ func (x *Engine) roundFor(number, in uint64) *round {
 	return r
 }
 
-// notePeerRound records that a replica has reached a round. It returns the slot, or nil if messages for that slot are
-// not kept.
+// notePeerRound records that a replica has reached a round. It returns the slot's state, or nil if messages for that
+// slot are not kept.
 func (x *Engine) notePeerRound(from protocols.NodeID, number, in uint64) *slotState {
 	s := x.current
 	switch {
@@ -140,8 +140,8 @@ func (x *Engine) isJustified(m *PrePrepare) bool {
 	return m.Round == 0 || x.Reported(TagMerge, func(prepared uint64) protocols.Digest { return mergeSubject(x.Env.Auth(), m.Slot, m.Round, prepared) }, &m.Merges)
 }
 
-// validateProposal validates the proposal of a round. A previously prepared value needs only a valid certificate: it is
-// complete, and a correct replica has already checked it.
+// validateProposal validates the proposal of a round. A previously prepared value needs only a valid certificate: such
+// a value is transmitted in full, and a correct replica has already validated it.
 func (x *Engine) validateProposal(r *round) {
 	m := r.proposal
 	if m == nil || r.refused || !r.id.IsZero() {

@@ -12,7 +12,7 @@ import (
 
 // Protocol is the interface through which a Base calls the consensus rules. Package kit adapts a kit.Protocol to it.
 type Protocol interface {
-	// Start, Receive and View are the methods of kit.Protocol.
+	// Start, Receive and View have the same meaning as in kit.Protocol.
 	Start(votes []protocols.Record)
 	Receive(from protocols.NodeID, m protocols.Message)
 	View() (view uint64, leader protocols.NodeID)
@@ -27,15 +27,16 @@ type Protocol interface {
 	Position() (position uint64, detail [2]uint64)
 	// Help sends a peer the messages that it seems to lack, including this replica's votes.
 	Help(to protocols.NodeID, s *Status)
-	// Tick is called once in each period while the replica is busy.
+	// Tick is called once in each retransmission period while the replica is busy.
 	Tick()
 
-	// Note returns the data that the protocol needs to resume after the slot that it has just decided.
+	// Note returns the data that the protocol needs to resume after the slot that it has just decided. The data is stored
+	// in that slot's checkpoint.
 	Note() []byte
 	// Skip makes the protocol resume from a later checkpoint, given the data that Note returned there. Base.Decided
 	// already returns the checkpoint's slot.
 	Skip(note []byte)
-	// NewRecord returns an empty decision record. Recall replays such a record after a restart.
+	// NewRecord returns an empty decision record. The method Recall replays such a record after a restart.
 	NewRecord() protocols.WireMessage
 	Recall(record protocols.WireMessage)
 }
@@ -57,9 +58,9 @@ type Base struct {
 	checkpoints
 	catchUpState
 	roundTrips
-	voteRecords int      // the number of vote records since the last compaction
-	onExpiry    []func() // timer handlers, indexed by kind minus FirstTimer
-	refused     bool
+	voteRecords  int      // the number of vote records since the last compaction
+	onExpiry     []func() // timer handlers, indexed by kind minus FirstTimer
+	refusedToRun bool
 }
 
 // Timer kinds. A protocol's own kinds start at FirstTimer.
@@ -72,7 +73,7 @@ const (
 // logPath is the log path under which decisions are stored, separately from votes.
 const logPath = "d"
 
-// Init prepares the Base of a protocol.
+// Init initialises b with a configuration, and with the protocol whose rules b calls.
 func (b *Base) Init(c Config, p Protocol) {
 	b.Config, b.protocol = c, p
 	b.pending = smr.NewFairPending(c.Options.Int("pending_max"), 1)
@@ -184,8 +185,9 @@ func (b *Base) Member(id protocols.NodeID) bool { return id >= 0 && int(id) < b.
 // maxRecordsBeforeCompaction is the maximum number of vote records between compactions.
 const maxRecordsBeforeCompaction = 256
 
-// Promise logs a vote record, which becomes durable before any later message is sent. Periodically it compacts the log
-// instead, by replacing this record and all earlier records with the summary that the callback returns.
+// Promise logs a vote record, which becomes durable before any later message is sent. Periodically, Promise compacts
+// the log instead of appending, by replacing this record and all earlier records with the summary that the callback
+// returns.
 func (b *Base) Promise(record protocols.WireMessage, whole func() protocols.WireMessage) {
 	if !b.Log {
 		return
@@ -231,7 +233,8 @@ func (t *Timer) Runs() bool { return t.id != 0 }
 
 // Bounds implements protocols.Bounded.
 func (b *Base) Bounds(dst []protocols.Bound) []protocols.Bound {
-	// This bound does not apply while the checkpoint that belongs to a loaded state is still missing.
+	// Skip this bound while the state that was loaded, at startup or by state transfer, is ahead of the stable
+	// checkpoint.
 	if b.stable.Slot >= b.loadedStateSlot {
 		dst = append(dst, Bound("delivered slots that are kept", len(b.entries)-int(b.decided-min(b.decided, b.delivered)), int(b.Window+b.Interval)))
 	}

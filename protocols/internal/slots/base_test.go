@@ -149,10 +149,10 @@ func TestStatusAnswersAreLimited(t *testing.T) {
 	r.receive(&Status{Answer: true}, 2)
 	require.Empty(t, r.host.Sends, "an answer is not answered")
 	for period := 1; period <= 2; period++ {
-		for range maxAnswers + 1 {
+		for range maxAnswersPerInterval + 1 {
 			r.receive(new(Status), 1)
 		}
-		require.Len(t, r.host.Sends, period*maxAnswers)
+		require.Len(t, r.host.Sends, period*maxAnswersPerInterval)
 		r.host.Now = r.host.Now.Add(r.Resend)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// checkpoints tracks the checkpoints (marks) of this replica and its peers.
+// checkpoints tracks the checkpoints (see [Mark]) of this replica and its peers.
 type checkpoints struct {
 	stable                Mark
-	ownCheckpoints        []Mark // this replica's checkpoints above stable, ascending
+	ownCheckpoints        []Mark // this replica's checkpoints above the stable checkpoint, ascending
 	peersAtNextCheckpoint int    // the number of peers that have reached ownCheckpoints[0]
 	diverged              bool
 	tallies               map[protocols.Digest]*tally // keyed by a digest of the whole CHECKPOINT message
@@ -27,7 +27,7 @@ type tally struct {
 	Mark
 	key      protocols.Digest
 	senders  smr.Bitset
-	refCount int // the number of peers whose recent checkpoints include it
+	refCount int // the number of peers whose recent checkpoints include this checkpoint
 }
 
 // maxVouchedCheckpoints limits the stored checkpoints that f+1 replicas have sent and that are ahead of the local
@@ -39,7 +39,7 @@ const maxVouchedCheckpoints = 256
 // and all checkpoints in the window above it.
 func (b *Base) checkpointsKeptPerPeer() int { return int(b.Window/b.Interval) + 1 }
 
-// Stable returns the last stable checkpoint; its slot is 0 before the first.
+// Stable returns the last stable checkpoint; the slot of the result is 0 if no checkpoint is stable yet.
 func (b *Base) Stable() *Mark { return &b.stable }
 
 // Checkpoint implements smr.Orderer.
@@ -167,7 +167,8 @@ func (b *Base) stabilise() {
 		if b.Log {
 			b.log.LogLazily(&Stable{m})
 		}
-		// The window is about to open. Resume delivery from a timer, because this call may come from within execution.
+		// The log window is full and is about to advance. Resume delivery from a timer, because this function may have been
+		// called during the execution of a slot.
 		if b.decided >= b.lowWatermark()+b.Window {
 			b.Env.SetTimer(1, timerDeferredDelivery, 0)
 		}

@@ -26,7 +26,7 @@ const (
 )
 
 // Options returns the options common to all protocols built on this package, followed by the given extra options. The
-// parameter timeout is the help text of the option round_timeout.
+// first argument is the help text of the option "round_timeout".
 func Options(timeout string, more ...protocols.Option) []protocols.Option {
 	return append([]protocols.Option{
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 400, Min: 1, Max: MaxBatch, Tune: []int64{4, 16, 64, 400, 1024}, Doc: "requests per batch"},
@@ -68,8 +68,8 @@ type Config struct {
 	SlotMax  int
 	Requests string
 	// Interval is the number of slots between checkpoints. Window is the maximum number of slots delivered above the
-	// stable checkpoint. Slack is the number of empty slots that may be decided beyond the window, so that a protocol
-	// that needs later slots to commit does not stall.
+	// stable checkpoint. The field Slack is the number of empty slots that may be decided beyond the window, so that a
+	// protocol that needs later slots to commit does not stall.
 	Interval, Window, Slack uint64
 	// TurnSlots is how many slots are decided in the turn of one leader.
 	TurnSlots int
@@ -81,7 +81,7 @@ type Config struct {
 	Relay bool
 }
 
-// Configure builds a Config from the options. The parameter unit is the number of slots per protocol round.
+// Configure builds a Config from the options. The second argument is the number of slots per protocol round.
 func Configure(c *protocols.Config, unit int) Config {
 	o, u := c.Options, uint64(unit)
 	interval := uint64(o.Int("checkpoint"))

@@ -120,8 +120,8 @@ func (b *Base) Settle() {
 	}
 }
 
-// prune drops the slots that are more than one interval below the stable checkpoint. The remaining slots serve replicas
-// that lag slightly.
+// prune drops the slots that are more than one checkpoint interval below the stable checkpoint. The remaining slots
+// serve replicas that lag slightly.
 func (b *Base) prune() {
 	keep := b.decided - min(b.decided, b.stable.Slot-min(b.stable.Slot, b.Interval))
 	if n := uint64(len(b.entries)); n > keep {
@@ -129,7 +129,7 @@ func (b *Base) prune() {
 	}
 }
 
-// skipToCheckpoint advances the protocol to a checkpoint that is ahead of it.
+// skipToCheckpoint advances the protocol to a checkpoint that is beyond the last decided slot.
 func (b *Base) skipToCheckpoint(m *Mark) {
 	if m.Slot > b.decided {
 		b.decided, b.entries = m.Slot, nil
@@ -137,7 +137,8 @@ func (b *Base) skipToCheckpoint(m *Mark) {
 	}
 }
 
-// compact replaces the log of decisions. The state at the stable checkpoint, or a later one, must be durable.
+// compact replaces the log of decisions with a single [Summary] record. The state at the stable checkpoint, or a later
+// state, must be durable.
 func (b *Base) compact() {
 	if !b.Log || b.replaying {
 		return

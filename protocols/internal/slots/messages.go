@@ -43,10 +43,11 @@ type Status struct {
 	// Position increases as the protocol progresses. Detail is protocol-specific.
 	Position uint64
 	Detail   [2]uint64
-	// Life is the incarnation of the replica that asked.
+	// Life is the incarnation number of the replica that sent the query. An answer echoes it.
 	Life   uint32
 	Answer bool
-	// Urges is set if the sender is waiting for a decision. Learns is set if it is recovering from disk loss.
+	// The flag Urges is set if the sender is waiting for a decision. The flag Learns is set if the sender is recovering
+	// from disk loss.
 	Urges, Learns bool
 	// Marks is set in answers. It holds the sender's checkpoints above the requester's stable checkpoint.
 	Marks []Mark `msg:",limit=32"`
@@ -68,7 +69,7 @@ type Reports struct {
 	Numbers []uint64 `msg:",limit=16384"`
 }
 
-// Stable is the record of a checkpoint that became stable.
+// Stable is the log record of a checkpoint that became stable.
 type Stable struct{ Mark Mark }
 
 // Standing is the log record of whether this replica is still recovering from disk loss.

@@ -7,7 +7,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// The helpers in this file are functions because a method of Base would be exported by every Orderer that embeds it.
+// The helpers in this file are functions rather than methods, because every Orderer that embeds Base would export such
+// methods.
 
 // Core is the state behind a kit.Replica.
 type Core struct {
@@ -43,13 +44,13 @@ func AddTimer(b *Base, onExpiry func()) uint32 {
 
 // Refuse asks the host to stop the replica, which cannot run as it is configured.
 func Refuse(b *Base, reason string) {
-	b.refused = true
+	b.refusedToRun = true
 	b.Env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: reason})
 }
 
 // Start implements protocols.Node.
 func (b *Base) Start(env protocols.Env, boot protocols.Boot) {
-	if b.protocol.Start(b.Open(env, boot)); !b.refused {
+	if b.protocol.Start(b.Open(env, boot)); !b.refusedToRun {
 		view, leader := b.protocol.View()
 		b.Started(boot, view, leader)
 	}

@@ -33,7 +33,8 @@ func (b *Base) Submit(r *protocols.Request) {
 // Pending implements smr.Orderer.
 func (b *Base) Pending(k protocols.RequestKey) *protocols.Request { return b.pending.Get(k) }
 
-// Holds reports whether a request is in the queue. The caller uses it to notify a client whose request did not fit.
+// Holds reports whether a request is in the queue. The caller uses the result to notify a client whose request did not
+// fit into the queue.
 func (b *Base) Holds(k protocols.RequestKey) bool { return b.pending.Get(k) != nil }
 
 // Recheck implements smr.Orderer. It does nothing, because votes never wait for a request to arrive from its client.
@@ -83,9 +84,9 @@ func (b *Base) Take(underWay func(protocols.RequestKey) bool) (batch []protocols
 
 func requestSize(r *protocols.Request) int { return len(r.Op) + len(r.Auth) }
 
-// Plain reports whether all requests of a batch have the form in which clients send them: a client ID, no Ident, and an
-// authenticator of bounded size. Without this check, an oversized request could pass for a valid request with the same
-// digest.
+// Plain reports whether all requests of a batch have the form in which clients send them: a client ID, an empty
+// Request.Ident, and an authenticator of bounded size. Without this check, an oversized request could pass for a valid
+// request with the same digest.
 func (b *Base) Plain(batch []protocols.Request) bool {
 	maxAuth := protocols.SignatureSize
 	if b.Requests == MACs {
@@ -173,8 +174,8 @@ func batchDigest(h protocols.Hasher, batch []protocols.Request, of func(*protoco
 	return h.Digest(all)
 }
 
-// pruneDone drops the queued requests that no longer need ordering. Unless the parameter all is true, it stops at the
-// first request that still needs ordering.
+// pruneDone drops the queued requests that no longer need ordering. Unless its argument is true, it stops at the first
+// request that still needs ordering.
 func (b *Base) pruneDone(all bool) {
 	b.pending.Each(func(r *protocols.Request) bool {
 		done := b.shell.Done(r.Key())

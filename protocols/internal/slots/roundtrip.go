@@ -33,8 +33,8 @@ type roundTrips struct {
 }
 
 // probe measures the round trip to one replica by timing STATUS queries. An answer does not identify its query, so a
-// lost query would look like a long delay. The time until the first answer is therefore used only once all queries are
-// answered.
+// lost query would look like a long delay. The delay of the first answer therefore counts as a sample only after all
+// queries have been answered.
 type probe struct {
 	estimate         time.Duration
 	firstAt, lastAt  protocols.Time
@@ -102,7 +102,8 @@ func (b *Base) recordProbeAnswer(from protocols.NodeID) {
 	}
 }
 
-// discardEstimate discards the estimate for a replica after an outage, whose length says nothing about the link.
+// discardEstimate discards the round-trip estimate for a replica after an outage, because the length of an outage is
+// unrelated to the link's latency.
 func (b *Base) discardEstimate(peer protocols.NodeID) {
 	if b.Member(peer) {
 		b.probes[peer] = probe{}
@@ -151,16 +152,16 @@ func (b *Base) Slow() bool { return roundTripsPerPeriod*b.roundTrip > b.Resend }
 // their retransmissions. A retransmission goes to all replicas, so the request would be verified and disseminated n
 // times instead of once.
 //
-// With Config.Relay only the leader holds the requests, and its successor needs the retransmissions. Working then
-// returns true only on a slow network.
+// If Config.Relay is set, only the leader holds the requests, so the next leader needs the retransmissions. In that
+// case the method returns true only on a slow network.
 func (b *Base) Working() bool {
 	waited := b.Env.Now().Sub(b.waitStartedAt)
 	return !b.idle && (b.Slow() || !b.Relay && waited >= b.Resend) && waited < b.RoundTimeout(0)
 }
 
-// RoundTimeout returns the round timeout after the given number of doublings. It starts at option round_timeout, or at
-// a multiple of the round trip if that is longer. The timeout is fixed if round_timeout_max does not exceed
-// round_timeout.
+// RoundTimeout returns the round timeout after the given number of doublings. The timeout starts at the option
+// "round_timeout", or at a multiple of the round trip if that is longer. The timeout is fixed if round_timeout_max does
+// not exceed round_timeout.
 func (b *Base) RoundTimeout(doublings uint64) time.Duration {
 	limit := b.MaxRoundTimeout()
 	return backoff.Doubled(min(max(b.Patience, roundTripsPerTimeout*b.roundTrip), limit), uint(min(doublings, 64)), limit)
@@ -188,8 +189,8 @@ func (b *Base) Extend(t *Timer, kind uint32, duration func() time.Duration) bool
 }
 
 // isProbablyInFlight reports whether the messages that a peer lacks are probably still in transit, so that
-// retransmitting them would be wasteful. On a slow network this is assumed until the peer has reported the same slot
-// for one round trip to that peer.
+// retransmitting them would be wasteful. On a slow network this is assumed until the peer has kept reporting the same
+// decided slot for as long as a round trip to that peer takes.
 //
 // Every replica could send missing decisions, so the replicas take turns. The replica with the next ID after the peer
 // sends first, and the following replicas send only if the peer is still behind.

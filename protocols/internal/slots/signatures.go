@@ -62,7 +62,7 @@ func Part(path string, t protocols.Tag, signer protocols.NodeID, subject protoco
 	return protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: t, Digest: subject, Proof: signature}
 }
 
-// Signed reports whether a replica has signed a subject.
+// Signed reports whether a signature is the given replica's valid signature over the given digest and message tag.
 func (b *Base) Signed(t protocols.Tag, signer protocols.NodeID, subject protocols.Digest, signature []byte) bool {
 	p := Part(b.Env.Path(), t, signer, subject, signature)
 	return b.Member(signer) && b.Env.Auth().VerifyPart(&p, 0, 0)
@@ -96,19 +96,19 @@ func (s *Signatures) hasEnoughSigners(quorum, n int) bool {
 	return Set(s.Signers).Within(n) && Set(s.Signers).Len() >= quorum
 }
 
-// Certifies reports whether a quorum has signed a subject.
+// Certifies reports whether s holds valid signatures of a quorum over the given digest and message tag.
 func (b *Base) Certifies(t protocols.Tag, subject protocols.Digest, s *Signatures) bool {
 	return AllSigned(b, t, s, b.Quorum, func(int) protocols.Digest { return subject })
 }
 
-// Reported reports whether r holds valid signatures of a quorum. The function subject maps the number that a signer
-// reported to the digest that it must have signed.
+// Reported reports whether r holds valid signatures of a quorum. The callback maps the number that a signer reported to
+// the digest that it must have signed.
 func (b *Base) Reported(t protocols.Tag, subject func(number uint64) protocols.Digest, r *Reports) bool {
 	return len(r.Numbers) == Set(r.Signers).Len() && AllSigned(b, t, &r.Signatures, b.Quorum, func(place int) protocols.Digest { return subject(r.Numbers[place]) })
 }
 
-// AllSigned reports whether the number of signers in s reaches the threshold and all signatures are valid. The function
-// subject returns the expected digest for the signature at each index.
+// AllSigned reports whether the number of signers in s reaches the threshold and all signatures are valid. The callback
+// returns the expected digest for the signature at each index.
 func AllSigned(b *Base, t protocols.Tag, s *Signatures, threshold int, subject func(place int) protocols.Digest) bool {
 	if !s.hasEnoughSigners(threshold, b.N) || !s.Listed() {
 		return false
@@ -135,7 +135,7 @@ func (r *Reports) Add(signer protocols.NodeID, number uint64, signature []byte) 
 	r.Proof, r.Numbers = append(r.Proof, signature...), append(r.Numbers, number)
 }
 
-// Ballot collects verified signatures over one subject. The zero value is empty.
+// Ballot collects verified signatures over one digest. The zero value is empty.
 type Ballot struct {
 	signers Set
 	list    []signature
@@ -172,8 +172,8 @@ func (x *Ballot) Signatures(limit int) (s Signatures) {
 	return s
 }
 
-// Reached returns the kth highest of the numbers, where k is the parameter replicas. Given one number per replica, this
-// is the highest value that at least k replicas have reached.
+// Reached returns the kth highest of the numbers, where k is the second argument. Given one number per replica, this is
+// the highest value that at least k replicas have reached.
 func Reached(numbers []uint64, replicas int) uint64 {
 	sorted := slices.Clone(numbers)
 	slices.Sort(sorted)

@@ -22,7 +22,7 @@ type catchUpState struct {
 	resyncing  bool       // messages were lost, or this replica was down
 	responders smr.Bitset // replicas that have answered since the resync started
 
-	nextCatchUp protocols.Time // when CatchUp may ask next
+	nextCatchUp protocols.Time // the earliest time at which CatchUp may send its next query
 
 	tickTimer      Timer
 	stalledPeriods uint // periods without progress
@@ -33,7 +33,7 @@ type catchUpState struct {
 // peer is the state that a replica keeps about another replica.
 type peer struct {
 	checkpoints []*tally // the peer's latest checkpoints, ascending
-	// position is the peer's position, as first reported after this replica lost its disk.
+	// position is the first progress value (Status.Position) that the peer reported after this replica lost its disk.
 	position    uint64
 	hasPosition bool
 	// When the peer was last queried, and this replica's decided slot at that time.
@@ -52,11 +52,11 @@ func (p *peer) latestCheckpoint() uint64 {
 	return p.checkpoints[len(p.checkpoints)-1].Slot
 }
 
-// maxPeriodFactor limits the interval between STATUS messages, in multiples of the option "resend". maxAnswers is the
+// maxPeriodFactor limits the interval between STATUS messages, in multiples of the option "resend". maxAnswersPerInterval is the
 // maximum number of queries answered per peer and resend interval.
 const (
-	maxPeriodFactor = 64
-	maxAnswers      = 64
+	maxPeriodFactor       = 64
+	maxAnswersPerInterval = 64
 )
 
 // Allow counts a peer's query, and reports whether the peer is within its rate limit. The size of the answers is
@@ -67,10 +67,10 @@ func (b *Base) Allow(from protocols.NodeID) bool {
 		p.queryCount, p.intervalStart = 0, now
 	}
 	p.queryCount++
-	if p.queryCount > maxAnswers {
+	if p.queryCount > maxAnswersPerInterval {
 		b.Budget.Refused(from)
 	}
-	return p.queryCount <= maxAnswers
+	return p.queryCount <= maxAnswersPerInterval
 }
 
 // startResync makes the replica send STATUS until all but f replicas have answered.
@@ -157,7 +157,8 @@ func (b *Base) askAll() {
 	}), s)
 }
 
-// Ask queries a peer that seems to be ahead: at most once per period, unless this replica has since decided a slot.
+// Ask sends STATUS to a peer that seems to be ahead: at most once per retransmission period, unless this replica has
+// since decided a slot.
 func (b *Base) Ask(of protocols.NodeID) {
 	p, now := &b.peers[of], b.Env.Now()
 	if p.asked && p.decidedWhenAsked == b.decided && now.Sub(p.askedAt) < b.basePeriod() || !b.mayProbe(of) {
@@ -167,7 +168,8 @@ func (b *Base) Ask(of protocols.NodeID) {
 	b.Env.Send(of, b.currentStatus())
 }
 
-// CatchUp queries a peer that seems to be ahead. It sends at most four queries per period, over all peers.
+// CatchUp sends STATUS to a peer that seems to be ahead. It sends at most four such queries per retransmission period,
+// summed over all peers.
 func (b *Base) CatchUp(with protocols.NodeID) {
 	if now := b.Env.Now(); now >= b.nextCatchUp {
 		b.nextCatchUp = now.Add(b.basePeriod() / 4)
@@ -222,8 +224,8 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	b.peerWaiting = b.peerWaiting || m.Urges
 	answer := b.currentStatus()
 	answer.Life, answer.Answer = m.Life, true
-	// A peer that lost its disk ignores positions reported with Learns set. The flag is also set once the epoch has
-	// ended, so that the peer cannot finish its recovery in this epoch.
+	// A peer that lost its disk ignores the position in an answer that has the flag Status.Learns. Set that flag for such
+	// a peer also once the epoch has ended, so that the peer cannot finish its recovery in this epoch.
 	answer.Learns = b.recovering || b.epochEnded && m.Learns
 	if b.stable.Slot > m.Stable && b.stable.Slot <= b.delivered {
 		answer.Marks = append(answer.Marks, b.stable)

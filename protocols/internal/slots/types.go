@@ -5,7 +5,8 @@ package slots
 import "github.com/edgebft/edgebft/protocols"
 
 // Admitting makes the host verify the signed requests in a message before the handler runs. The type mt must come from
-// kit.WithBatch, and its handler calls Base.Admitted. Use it for batches whose requests are mostly new to the receiver.
+// kit.WithBatch, and the message's handler must call Base.Admitted. Use Admitting for batches whose requests are mostly
+// new to the receiver.
 func Admitting(mt protocols.MessageType) protocols.MessageType {
 	others, requests := mt.Parts, mt.Likely
 	mt.Likely, mt.Parts = nil, func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
@@ -20,8 +21,8 @@ func Admitting(mt protocols.MessageType) protocols.MessageType {
 // Shorter returns a batch without its last request. Attacks use it to falsify a message.
 func Shorter(batch []protocols.Request) []protocols.Request { return batch[:max(len(batch)-1, 0)] }
 
-// Asking sets MessageType.Questions for message type P, which must be in the given list. The function questions derives
-// from a message the queries with which an attacker can flood the replicas.
+// Asking sets MessageType.Questions for message type P, which must be in the given list. Given a message, the callback
+// returns the queries with which an attacker can flood the replicas.
 func Asking[P protocols.WireMessage](
 	types []protocols.MessageType, questions func(m P, n int) []protocols.Question,
 ) []protocols.MessageType {
