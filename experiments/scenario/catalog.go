@@ -17,7 +17,7 @@ import (
 // App declares an application with its clients.
 type App struct {
 	Name, Doc string
-	// Classes names the operation classes that workload.mix can assign weights to.
+	// Classes lists the classes of operations to which the key workload.mix can assign weights.
 	Classes []string
 	Options []protocols.Option
 	// Zipf and Arrivals are the defaults for workload.zipf and workload.arrivals. An empty Arrivals means poisson.
@@ -43,15 +43,16 @@ type Catalog struct {
 	// Points are the failpoints of the hosts, which are available with every protocol.
 	Points []protocols.Point
 	Apps   []App
-	// Topologies and Profiles name the embedded topologies and CPU profiles.
+	// Topologies and Profiles are the names of the embedded topologies and CPU profiles.
 	Topologies, Profiles []string
-	// TopologyFiles maps a topology's name to its file, for the Topologies that package netsim/topology does not embed.
+	// TopologyFiles maps a topology's name to its file. It covers those names in Topologies that package netsim/topology
+	// does not embed.
 	TopologyFiles map[string]*File
 	// Program is the name of the running program if that program adds custom entries, and "" otherwise. No other program
 	// can run these entries.
 	Program string
-	// Explores is set if scenarios are run to find bugs rather than to measure performance. This allows schedule.kind
-	// pctcp and failpoints.
+	// Explores is set if scenarios are run to find bugs rather than to measure performance. Scenarios may then use
+	// failpoints and "schedule.kind: pctcp".
 	Explores bool
 	// Members, if not nil, are the replica ids of the running cluster that receives the load. Faults then refer to these
 	// ids instead of 0 to n-1.
@@ -61,7 +62,8 @@ type Catalog struct {
 	Files map[string]*File
 	// Topology and Profile validate a file that a scenario names. If they are nil, any content is accepted.
 	Topology, Profile func(path string, data []byte) error
-	// AddUplinks returns the topology file of a scenario that has an Uplink. If it is nil, that key is rejected.
+	// AddUplinks returns the topology file of a scenario that has an Uplink. If AddUplinks is nil, the scenario key
+	// "uplink" is rejected.
 	AddUplinks func(s *Scenario) ([]byte, error)
 	// Arrange applies a scenario's choice of sites and replica placement to its topology; see
 	// [Scenario.EffectiveTopology]. If Arrange is nil, sites are not checked.
@@ -69,8 +71,8 @@ type Catalog struct {
 	// Check, if not nil, applies the caller's own checks to a scenario that has passed all other checks. fail builds an
 	// error that points to the value at path.
 	Check func(s *Scenario, fail func(path, format string, args ...any) error) error
-	// DefaultTopology and DefaultCosts apply if the scenario omits these keys; empty means lan and none. CPU profiles
-	// that the topology names take precedence over DefaultCosts.
+	// DefaultTopology and DefaultCosts apply if the scenario omits the keys "topology" and "costs". If they are empty,
+	// the defaults are "lan" and "none". CPU profiles that the topology names take precedence over DefaultCosts.
 	DefaultTopology, DefaultCosts string
 	// TopologyModel and ProfileHash inspect the content of a topology or profile. file is nil if the content is embedded.
 	// If the functions are nil, contents are not checked.
@@ -86,7 +88,7 @@ func (c *Catalog) attacks(e *protocols.Entry) []protocols.Attack {
 	return slices.Concat(e.Attacks, e.ClientAttacks, c.Attacks)
 }
 
-// FindAttack returns the attack of that name for a protocol.
+// FindAttack returns the named attack, which is either specific to protocol e or generic.
 func (c *Catalog) FindAttack(e *protocols.Entry, name string) (*protocols.Attack, error) {
 	all := c.attacks(e)
 	names := make([]string, len(all))

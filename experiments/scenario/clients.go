@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Process is a client process that runs Count consecutive clients, starting at c<First>. A fault always affects the
-// whole process.
+// Process is a client process that runs Count consecutive clients, starting with client number First. A fault always
+// affects the whole process.
 type Process struct{ First, Count int }
 
 // ClientProcesses returns the processes that Spread divides the clients into.
@@ -22,8 +22,8 @@ func (s *Scenario) ClientProcesses() []Process {
 	return out
 }
 
-// Byzantine returns the replicas that may violate the protocol: the adversaries, and replicas that restart unaware of
-// the messages that they have signed (disk: forget).
+// Byzantine returns the replicas that may violate the protocol: the adversaries, and replicas that restart without a
+// record of the messages that they have signed (a fault with "disk: forget").
 func (s *Scenario) Byzantine() []Node {
 	var bad []Node
 	add := func(nodes []Node) {
@@ -48,8 +48,8 @@ func (s *Scenario) Byzantine() []Node {
 // convention, a protocol that can run without a durable log has an option "log" for this.
 func (s *Scenario) Volatile() bool { return s.Options.Set["log"] == "false" }
 
-// Forgetful returns the replicas that may restart without their log. It covers only replicas that a fault names by
-// number.
+// Forgetful returns the replicas that may restart without their log. It includes only replicas that a fault identifies
+// by number.
 func (s *Scenario) Forgetful() []Node {
 	var out []Node
 	for i := range s.Faults {

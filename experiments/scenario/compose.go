@@ -101,10 +101,10 @@ func InstanceNames() (names []any) {
 	return names
 }
 
-// Entry returns the protocol of a resolved scenario: a registered one, or the composition.
+// Entry returns the protocol of a resolved scenario: either a registered protocol or the scenario's composition.
 func (s *Scenario) Entry() *protocols.Entry { return s.entry }
 
-// resolveProtocol looks the protocol up, or composes it.
+// resolveProtocol looks up the scenario's protocol in the registry, or builds it from the instances in s.Compose.
 func (s *Scenario) resolveProtocol(c *Catalog) error {
 	r := c.Registry
 	if s.doc.HasKey("compose") || len(s.Compose) > 0 {

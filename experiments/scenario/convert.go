@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// convertTopology returns a self-contained topology file for the given sites of a latency table, or for a topology that
-// names rate traces.
+// convertTopology returns a self-contained topology file. If data is a latency table, the result covers the given
+// sites. Otherwise data is a topology, and the rate traces that it refers to are embedded in the result.
 func convertTopology(path string, data []byte, sites []string) ([]byte, error) {
 	if csvtable.IsTable(path) {
 		return pings.CachedTopology(path, data, sites)

@@ -30,10 +30,10 @@ const longTimeoutFactor = 64
 // every value that was derived when it was written; deriving more would change its cell id or its genesis.
 const AsRecorded = "timing=" + TimingFixed
 
-// Delays are pessimistic estimates of the time from sending a message until its receiver has made it durable.
+// Delays are pessimistic estimates of the time from sending a message until the receiver has made the message durable.
 type Delays struct {
-	// Replica is the delay between two replicas. Client is the delay between a client and a replica, and at least
-	// Replica.
+	// Replica is the delay between two replicas. Client is the delay between a client and a replica; it is never less
+	// than Replica.
 	Replica, Client time.Duration
 	// Expected is the estimated common-case performance, which is used to size the workload.
 	Expected workloads.Estimate
@@ -49,12 +49,13 @@ const (
 	livenessBoundFactor  = 16 // checks.liveness_bound
 )
 
-// Derived returns the values that Resolve derived from the topology, by their keys in a scenario file; nil if the
-// defaults were long enough.
+// Derived returns the values that Resolve derived from the topology, by their keys in a scenario file; nil if all
+// defaults already suited the topology.
 func (s *Scenario) Derived() map[string]string { return maps.Clone(s.derivedValues) }
 
 // deriveTiming adapts the scenario to the delays of its topology. It raises the timeouts that the scenario omits, and
-// lets the application choose its periods. The derived values become part of the scenario, as if they were in the file.
+// lets the application choose the ledger's periods, such as the clock tick. The derived values become part of the
+// scenario, as if they were in the file.
 func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error {
 	if s.Timing == TimingFixed || c.Delays == nil {
 		return nil
@@ -124,7 +125,8 @@ func (s *Scenario) resolveOptions(decl []protocols.Option) error {
 // maxDefaultClients bounds the default number of clients of an open load.
 const maxDefaultClients = 4096
 
-// raiseClients gives an open load enough clients for its peak rate, if each request takes up to latency.
+// raiseClients gives an open load enough clients for its peak rate, assuming that no request takes longer than the
+// given latency.
 func (s *Scenario) raiseClients(latency time.Duration) {
 	peak := int64(min(s.Workload.Rate.PerSecond(), maxDefaultClients))
 	switch s.Workload.Process.Kind {
@@ -144,8 +146,8 @@ func (s *Scenario) raiseClients(latency time.Duration) {
 }
 
 // ActiveClients estimates the number of clients that send a request within one second. In a closed loop all clients
-// count, because they start together regardless of their think time. In an open loop idle clients do not count, so that
-// they do not delay the detection of a crash.
+// count, because they start together regardless of their think time. In an open loop, idle clients do not count,
+// because a higher estimate would delay the detection of a crash.
 func (s *Scenario) ActiveClients() int64 {
 	w := &s.Workload
 	rate := w.Rate
@@ -161,7 +163,7 @@ func (s *Scenario) ActiveClients() int64 {
 	return int64(s.Clients)
 }
 
-// Assumptions about real processes.
+// Timing assumptions for runs on real processes, as opposed to simulations.
 const (
 	realStartupTime = 20 * time.Second
 	realMinLatency  = 2 * time.Millisecond
@@ -194,7 +196,8 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 		spec.Until = max(spec.Until, w.trace.Length()+max(s.Window.Cooldown, 0).Std())
 	}
 	if s.Mode != Sim || s.Placement == "controller" { // a real run, or its simulation, which needs the same workload
-		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.
+		// Ledger time already advances while real processes start. Real processes are also slower than the estimates that
+		// are computed from the links and CPU profiles.
 		spec.Until += realStartupTime
 		e.RealTime = true
 		e.MinLatency, e.Interval = max(e.MinLatency, realMinLatency), max(e.Interval, realMinInterval)

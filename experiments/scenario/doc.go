@@ -10,9 +10,9 @@
 // but not the code revision.
 //
 // Design decisions:
-//   - duration is shorthand for window.measure. The warm-up defaults to a tenth of it, at most 5 s, and the cool-down
-//     to a fiftieth, at most 2 s; both are added to the duration. Fault times count from the start of the run, warm-up
-//     included.
+//   - The key "duration" is shorthand for window.measure. The warm-up defaults to a tenth of the duration, at most 5 s,
+//     and the cool-down to a fiftieth, at most 2 s; both are added to the duration. Fault times count from the start of
+//     the run, warm-up included.
 //   - An open load needs one client for each request in flight. The default is one client for each request offered per
 //     second (64 to 4096), so that a one-second fault does not stall the generator. A closed load defaults to 16
 //     clients.
@@ -21,10 +21,11 @@
 //   - The canonical form identifies a topology or costs file by the hash of its content, never by its path.
 //   - Options equal to their default are omitted from the canonical form, so that adding an option does not change the
 //     ids of recorded cells.
-//   - loss, duplicate and reorder need an explicit transport, which determines whether the protocol sees a lost packet
-//     as a loss (datagram) or as a delay (tcp). Transport stream rejects these keys.
-//   - schedule.kind pctcp and failpoints (points) are rejected in measured runs ([Catalog].Explores).
-//   - More than f adversaries require beyond_f: true.
+//   - The keys "loss", "duplicate" and "reorder" need an explicit transport, which determines whether the protocol sees
+//     a lost packet as a loss (datagram) or as a delay (tcp). These keys are rejected with the transport "stream".
+//   - The setting "schedule.kind: pctcp" and failpoints (the key "points") are rejected in measured runs
+//     ([Catalog].Explores).
+//   - More than f adversaries require the setting "beyond_f: true".
 //
 // This package does not run scenarios: it imports no simulator, network or plotting code, so that the edge daemon can
 // import it.

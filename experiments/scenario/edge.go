@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// EdgeKey is the key of the option with which a protocol departs from its published form to save airtime.
+// EdgeKey is the key of the option with which a protocol departs from its published design in order to save radio
+// airtime.
 const EdgeKey = "options." + edge.Name
 
 // Edge reports whether the scenario enables EdgeKey. The scenario need not be resolved.
@@ -25,7 +26,8 @@ func HasEdge(e *protocols.Entry) bool {
 	return slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == edge.Name })
 }
 
-// checkEdgeOption rejects EdgeKey for a protocol without the option, and names the protocols that have it.
+// checkEdgeOption rejects EdgeKey for a protocol without the option, and lists in the error the protocols that support
+// the option.
 func (s *Scenario) checkEdgeOption(c *Catalog, e *protocols.Entry) error {
 	if _, set := s.Options.Set[edge.Name]; !set || HasEdge(e) {
 		return nil

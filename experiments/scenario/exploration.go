@@ -13,14 +13,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Rounds is the kind of schedule that has one partition for each round of the protocol.
+// Rounds is the kind of schedule that applies one network partition in each round of the protocol.
 const Rounds = "rounds"
 
 // Forks is the kind of schedule that hides the proposal or the votes of each view from some replicas. It affects only
-// protocols on package kit/blockchain.
+// protocols that are built on package kit/blockchain.
 const Forks = "forks"
 
-// CheckOnly reports whether the scenario has keys that only edgebft check supports.
+// CheckOnly reports whether the scenario has keys that only the command "edgebft check" supports.
 func (s *Scenario) CheckOnly() bool {
 	return s.Federation.hasCheckOnlyKeys() ||
 		len(s.Points) > 0 || s.Schedule.Kind == PCTCP || s.Schedule.Kind == Rounds || s.Schedule.Kind == Forks ||
@@ -60,7 +60,7 @@ func (s *Scenario) checkExploration(c *Catalog, e *protocols.Entry) error {
 	return nil
 }
 
-// MessageTypes returns the types that the protocol sends in this scenario, including those of reconfiguration.
+// MessageTypes returns the message types that the protocol sends in this scenario, including reconfiguration messages.
 func (s *Scenario) MessageTypes(e *protocols.Entry) []*protocols.MessageType {
 	if s.Membership != nil {
 		if inEpochs, err := epoch.Of(e, epoch.Founding(e.FaultModel, make([]epoch.Member, s.N), s.F, 1, nil), epoch.Options{}); err == nil {

@@ -17,7 +17,8 @@ import (
 // kind; see FaultKinds.
 type Fault struct {
 	Kind string `key:"kind" doc:"kind of fault"`
-	// At counts from the start of the run. With On it is a delay after the event.
+	// At is the fault's start time, measured from the start of the run. If On is set, At is instead the delay after the
+	// triggering event.
 	At  strict.Duration `key:"at" max:"3600000000000000" doc:"start time, relative to the start of the run or, with on, to the event"`
 	For strict.Duration `key:"for" max:"3600000000000000" doc:"duration; 0 means until the end of the run"`
 	On  *Trigger        `key:"on" doc:"event that triggers the fault, instead of a fixed time"`
@@ -60,10 +61,10 @@ type Trigger struct {
 // SetDefaults implements strict.Defaulter.
 func (t *Trigger) SetDefaults() { t.Count = 1 }
 
-// FaultKind lists the fields of a kind of fault.
+// FaultKind describes one kind of fault: the keys that it takes, and the nodes that it can affect.
 type FaultKind struct {
 	Name, Doc string
-	// Need lists the required keys. May lists the optional keys other than kind, at, for and on.
+	// Need lists the required keys. May lists the optional keys other than "kind", "at", "for" and "on".
 	Need, May []string
 	// Clients is set if the fault can affect clients.
 	Clients bool

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
-// maxOutages bounds the outages that downtime generates for all sites together.
+// maxOutages limits the number of uplink outages that the key federation.downtime generates for all sites together.
 const maxOutages = 100_000
 
 // conditionalError is an error message for a key, to be reported if applies is true.
@@ -79,7 +79,8 @@ func (s *Scenario) checkSiteNumbers(sites []int, seen map[int]bool, path string)
 	return nil
 }
 
-// checkOverrides rejects overrides that name files, because a run records only the files of top-level keys.
+// checkOverrides rejects overrides that refer to files, because a run records only the files that top-level keys refer
+// to.
 func (s *Scenario) checkOverrides(o *FederatedLedger, path string) error {
 	if isFileName("topology", o.Topology) {
 		return s.doc.Errorf(path+".topology", "only the top-level topology can be a file; see edgebft list topologies")

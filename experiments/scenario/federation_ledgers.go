@@ -71,7 +71,7 @@ func (s *Scenario) siteScenario() *Scenario {
 }
 
 // hubScenario returns the scenario of the federation's hub, before its overrides are applied. In a measured run, the
-// hub gets a load of at most one transfer per second, so that its liveness can be checked.
+// hub gets a load of at most one transfer per second, so that the hub's liveness can be checked.
 func (s *Scenario) hubScenario(c *Catalog) *Scenario {
 	l := s.siteScenario()
 	l.Faults, l.Adversaries, l.Membership = nil, nil, nil
@@ -173,7 +173,7 @@ func (s *Scenario) resolveOneCluster(c *Catalog) error {
 	return s.resolveAt(&own, l, "federation.hub")
 }
 
-// wiredSitesTopology returns a topology in which each site has the switch of topology lan.
+// wiredSitesTopology returns a topology in which each site is a switched Ethernet like the embedded topology "lan".
 func wiredSitesTopology(count int) []byte {
 	var names, places []string
 	for i := range count {

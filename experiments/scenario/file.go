@@ -31,7 +31,7 @@ func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, par
 			}
 		}
 		if own == nil && known != nil && !contains(known, name) {
-			if key == "topology" && exists(name) { // report a wrong format first
+			if key == "topology" && exists(name) { // if such a file exists, report its format errors first
 				if _, err := s.readFile(c, key, name, parse); err != nil {
 					return nil, err
 				}

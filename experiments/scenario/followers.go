@@ -21,10 +21,10 @@ const (
 	maxRelays = enrol.MaxRelays
 	// maxLeavesPerRelay is half of the 512 subscribers that a relay accepts, so a scenario never fills all relays.
 	maxLeavesPerRelay = 256
-	// rosterWarmupRounds is the length of three terms of a signed roster (the list of gossip members). Relays join PAG
-	// within that time.
+	// rosterWarmupRounds is the number of gossip rounds in three terms. A term is the lifetime of one signed roster (the
+	// list of gossip members). Relays join PAG within that time.
 	rosterWarmupRounds = 3 * 8
-	// Default round lengths of a real cluster whose network is wider than a LAN.
+	// The default and the maximum length of a gossip round in a real cluster whose network is wider than a LAN.
 	wanRound, maxAdaptiveRound = strict.Duration(enrol.DefaultRound), strict.Duration(enrol.MaxAdaptiveRound)
 )
 
@@ -32,7 +32,8 @@ const (
 // g.Nodes members are then relays, and the next g.Leaves are leaves. The scenario must be resolved.
 func (g *Gossip) Tiered() bool { return g != nil && g.Roster == rosterSigned }
 
-// resolveFollowers chooses the roster, and gives relays the defaults of a real cluster.
+// resolveFollowers chooses the kind of roster (the list of gossip members), and gives relays the defaults of a real
+// cluster.
 func (s *Scenario) resolveFollowers(c *Catalog) error {
 	g := s.Gossip
 	switch {
@@ -70,8 +71,8 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 	return s.checkFollowers()
 }
 
-// relayWarmup returns the time that relays need to join the PAG gossip. Outside a LAN, it assumes that all rounds of
-// the first term (the lifetime of a membership list) may have the maximum length.
+// relayWarmup returns the time that relays need to join the PAG gossip. Outside a LAN, it assumes that all gossip
+// rounds of the first term (the lifetime of a membership list) may have the maximum length.
 func (g *Gossip) relayWarmup() strict.Duration {
 	warmup := g.Round * (rosterWarmupRounds + 1)
 	if g.Round >= wanRound {
@@ -97,8 +98,8 @@ func (s *Scenario) applyBlockDefaults() {
 	s.Options.Set = set
 }
 
-// resolveValidatorAttack finds an attack of validators on followers. It returns nil for other attacks, including a
-// protocol's own attack of the same name.
+// resolveValidatorAttack looks up the adversary's attack among the attacks that validators can run against followers.
+// It returns nil for other attacks, including a protocol's own attack of the same name.
 func (s *Scenario) resolveValidatorAttack(c *Catalog, a *Adversary, path string) (*protocols.Attack, error) {
 	attacks, named := relay.ValidatorAttacks(nil), func(x protocols.Attack) bool { return x.Name == a.Attack }
 	i := slices.IndexFunc(attacks, named)
@@ -117,7 +118,7 @@ func (s *Scenario) resolveValidatorAttack(c *Catalog, a *Adversary, path string)
 	return &attacks[i], nil
 }
 
-// checkFollowers rejects relays and leaves that a cluster cannot have.
+// checkFollowers rejects configurations of relays and leaves that a real cluster does not support.
 func (s *Scenario) checkFollowers() error {
 	switch g := s.Gossip; {
 	case g.Way == WayLedger:

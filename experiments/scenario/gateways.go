@@ -46,7 +46,8 @@ func (s *Scenario) gatewayOptions() gateway.Options {
 	return o
 }
 
-// GatewayIDs returns the client ids of gateway i of a resolved scenario. The first id names its process.
+// GatewayIDs returns the client ids of gateway i of a resolved scenario. The first id also identifies the gateway's
+// process.
 func (s *Scenario) GatewayIDs(i int) protocols.Group {
 	o := s.gatewayOptions()
 	return o.IDs(i)

@@ -88,11 +88,11 @@ func (g *Gossip) resolve() {
 // Blocks reports whether the content is the committee's blocks rather than a stream.
 func (g *Gossip) Blocks() bool { return g != nil && g.Content == "blocks" }
 
-// Riders is the number of free riders.
+// Riders returns the number of free riders: members that receive content but do not forward it.
 func (g *Gossip) Riders() int { return int(int64(g.Nodes) * int64(g.FreeRiders) / 1_000_000) }
 
-// Ids of members count up from FirstMember. A stream has one source, and one registrar that
-// orders evictions.
+// Node ids in the gossip. The members' ids count up from FirstMember. A stream also has one source of updates, and one
+// registrar, which decides the order of the members' evictions.
 const (
 	FirstMember = protocols.FirstAgent + 1<<20
 	SourceID    = FirstMember + protocols.MaxReplicas
@@ -177,7 +177,8 @@ func (s *Scenario) Certifies() bool {
 	return e.FaultModel != protocols.Crash && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == BlockOption })
 }
 
-// Useful returns the number of rounds for which content stays useful: a block's deadline or an update's lifetime.
+// Useful returns the number of gossip rounds for which content stays useful: a block's deadline or an update's
+// lifetime.
 func (g *Gossip) Useful() int {
 	if g.Blocks() {
 		return g.Deadline
@@ -185,7 +186,7 @@ func (g *Gossip) Useful() int {
 	return g.Expiry
 }
 
-// Make generates the updates of a round. All updates are distinct.
+// Make generates the updates that the stream's source sends in a gossip round. All updates are distinct.
 func (g *Gossip) Make(round uint64) [][]byte {
 	list := make([][]byte, g.Updates)
 	for i := range list {
@@ -215,7 +216,8 @@ func (g *Gossip) warmup() strict.Duration {
 	return g.Round * strict.Duration(g.Useful()+g.Window+1)
 }
 
-// cooldown is the time until the last updates have expired and their verdicts are settled.
+// cooldown is the time until the last updates have expired and the verdicts on the members that had to forward them are
+// final.
 func (g *Gossip) cooldown() strict.Duration { return g.Round * strict.Duration(g.Useful()+3) }
 
 // checkGossip rejects settings that are not modelled or that contradict each other.
@@ -251,8 +253,8 @@ func (s *Scenario) checkGossip(c *Catalog) error {
 	return nil
 }
 
-// Measured returns the range [first, end) of measured rounds. These rounds begin in the measured window, and their
-// updates expire within the run.
+// Measured returns the range [first, end) of the gossip rounds that are measured. These rounds begin in the measured
+// window, and their updates expire within the run.
 func (g *Gossip) Measured(w Window) (first, end uint64) {
 	firstRoundFrom := func(at time.Duration) uint64 {
 		return uint64(max((at+g.Round.Std()-1)/g.Round.Std(), 1)) - 1
@@ -266,7 +268,7 @@ func (g *Gossip) Measured(w Window) (first, end uint64) {
 	return first, max(first, end)
 }
 
-// checkMember rejects members that do not exist.
+// checkMember rejects references to gossip members that do not exist.
 func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 	switch {
 	case s.Gossip == nil:
@@ -284,7 +286,7 @@ func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
 	return nil
 }
 
-// checkLeaveFault rejects a leave fault if its nodes cannot leave.
+// checkLeaveFault rejects a fault of kind "leave" if its nodes cannot leave.
 func (s *Scenario) checkLeaveFault(f *Fault) error {
 	if f.On != nil {
 		return fmt.Errorf("members leave at a fixed time; write at, and leave on out")
@@ -300,7 +302,8 @@ func (s *Scenario) checkLeaveFault(f *Fault) error {
 	return nil
 }
 
-// resolveMemberAttack finds an attack by or on the members. It returns nil for other attacks.
+// resolveMemberAttack looks up the adversary's attack among the attacks that gossip members run, or that target them.
+// It returns nil for other attacks.
 func (s *Scenario) resolveMemberAttack(c *Catalog, a *Adversary, path string) (*protocols.Attack, error) {
 	members := 0
 	for _, n := range a.Nodes {

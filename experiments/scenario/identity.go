@@ -51,14 +51,14 @@ func (s *Scenario) HashAt(modelVersion int) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// ID names the cell: the first 12 hex digits of Hash.
+// ID returns the cell id, which identifies the run and its stored result: the first 12 hex digits of Hash.
 func (s *Scenario) ID() string { return s.Hash()[:12] }
 
 // MarshalJSON encodes the scenario with units. Parsing the output gives a scenario with the same cell id.
 func (s *Scenario) MarshalJSON() ([]byte, error) { return json.Marshal(s.Text()) }
 
-// Text returns the scenario with units and in the order of the file, for JSON
-// and YAML.
+// Text returns the scenario for encoding as JSON or YAML. The values carry units, and the keys are in the order of a
+// scenario file.
 func (s *Scenario) Text() strict.Ordered {
 	o := strict.Text(*s, *Default())
 	out := o[:0]

@@ -15,13 +15,13 @@ import (
 const (
 	// CostsNone makes all CPU work free, so that only the network is modelled.
 	CostsNone = "none"
-	// CostsTopology gives each host the profile that the topology names for its
-	// place, and HostProfile where it names none.
+	// CostsTopology gives each host the CPU profile of the host's place (its location in the topology). A place without a
+	// profile gets HostProfile.
 	CostsTopology = "topology"
 )
 
-// HostProfile is the CPU profile of client hosts when CPU costs are modelled, and the default for places that name no
-// profile.
+// HostProfile is the CPU profile of client hosts when CPU costs are modelled, and the default for places in the
+// topology that specify no profile.
 const HostProfile = "server"
 
 // TopologyModel holds the properties of a topology that Resolve needs.
@@ -34,10 +34,10 @@ type TopologyModel struct {
 	Lossy bool
 	// Channels reports whether the topology has shared channels.
 	Channels bool
-	// PacketLevel reports whether a link has properties that only transport tcp simulates.
+	// PacketLevel reports whether a link has properties that only the transport "tcp" simulates.
 	PacketLevel bool
-	// Cycle is the length of the longest rate trace, or 0. Changes counts the times at which paths change, and
-	// LastChange is the last of them.
+	// Cycle is the duration of the longest recorded trace of a link's rate, or 0. Changes counts the points in time at
+	// which network paths change, and LastChange is the last such time.
 	Cycle, LastChange time.Duration
 	Changes           int
 }

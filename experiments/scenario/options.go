@@ -70,7 +70,8 @@ func (o *Options) names() []string {
 	return names
 }
 
-// resolve checks the options that were set against a declaration. path and doc locate errors.
+// resolve checks the options that were set against a declaration. The parameters doc and path give errors their
+// position in the file.
 func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path string) error {
 	values := make(map[string]int64, len(o.Set))
 	for _, name := range o.names() {
@@ -87,7 +88,7 @@ func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path st
 			return doc.Errorf(at, "%v", err)
 		}
 		values[name] = v
-		if word := formatOption(d, v); d.Kind == protocols.OptionBool && word != o.Set[name] { // FALSE is stored as false
+		if word := formatOption(d, v); d.Kind == protocols.OptionBool && word != o.Set[name] { // "FALSE" becomes "false"
 			o.Set = maps.Clone(o.Set) // a copy of the scenario may share the map
 			o.Set[name] = word
 		}

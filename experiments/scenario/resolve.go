@@ -13,11 +13,12 @@ import (
 // radio: a few radios would aggregate packets in a way that separate devices cannot.
 const defaultClientHosts, defaultRadios = 4, 64
 
-// minClientsPerRadio is the default number of clients per radio in an open loop, where each arrival needs a free client
-// on its own host.
+// minClientsPerRadio is the default number of clients per radio in an open loop, where each new request needs an idle
+// client on the host that generated the request.
 const minClientsPerRadio = 16
 
-// Resolve looks up every name, derives the values that were left out, and checks the whole. It is idempotent.
+// Resolve looks up every name, derives the values that were left out, and validates the whole scenario. It is
+// idempotent.
 func (s *Scenario) Resolve(c *Catalog) error {
 	if s.resolved {
 		return nil
@@ -91,7 +92,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 	}
 	if s.ClientHosts == 0 {
 		hosts := defaultClientHosts
-		if n := len(s.Sites); n > 0 { // the same number at each site
+		if n := len(s.Sites); n > 0 { // round up, so that all sites have the same number of hosts
 			hosts = (hosts + n - 1) / n * n
 		}
 		if radios := s.model.hasChannels && s.Placement != "controller"; radios && s.Workload.Kind == "open" {

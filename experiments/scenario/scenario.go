@@ -65,7 +65,7 @@ type Scenario struct {
 
 	Federation *Federation `key:"federation" later:"1" doc:"many sites like this one, each with its own ledger, and a hub; {} uses the defaults; simulator only"`
 
-	// Hosts, if given, has the host of each replica.
+	// Hosts, if set, holds the host number of each replica.
 	Hosts []int `key:"hosts" later:"1" doc:"host of each replica, numbered from 0 without gaps, for example [0, 0, 1, 1]; left out: by placement"`
 
 	Workload Workload `key:"workload" doc:"requests of the clients, and their times"`
@@ -177,7 +177,7 @@ type Workload struct {
 	Think       strict.Duration `key:"think" max:"3600000000000" doc:"pause of a client between an answer and its next request (closed)"`
 	Pauses      string          `key:"pauses" later:"1" enum:"constant,exponential" doc:"distribution of think times: constant (if left out), or exponential with mean think (closed)"`
 	Phases      []Phase         `key:"phases" later:"1" doc:"number of active clients over time, for example [{at: 0s, clients: 1}, {at: 5s, clients: 50}]; all clients if left out (closed)"`
-	// RequestBytes and ReplyBytes are the payload sizes of micro.
+	// RequestBytes and ReplyBytes are the payload sizes of the workload "micro".
 	RequestBytes strict.Bytes    `key:"request_bytes" max:"1048000" doc:"payload of a request (micro)"`
 	ReplyBytes   strict.Bytes    `key:"reply_bytes" max:"1048000" doc:"payload of a reply (micro)"`
 	Timeout      strict.Duration `key:"timeout" min:"1000000" max:"3600000000000" doc:"a request without a result after this counts as timed out"`
@@ -197,7 +197,8 @@ type Workload struct {
 	trace *replay.Trace
 }
 
-// Phase sets the number of active clients of a closed load from a given time. They are spread over the client hosts.
+// Phase sets the number of active clients of a closed-loop load, starting at a given time. The active clients are
+// spread over the client hosts.
 type Phase struct {
 	At      strict.Duration `key:"at" max:"3600000000000000" doc:"start of the phase, relative to the start of the run"`
 	Clients int             `key:"clients" min:"0" max:"1000000" doc:"active clients, spread evenly over the hosts"`
@@ -218,8 +219,8 @@ type Window struct {
 func (w Window) Start() time.Duration { return w.Warmup.Std() }
 
 // Spread returns the number of clients in each client process, in order of client number. Each client host runs one
-// process, and their sizes differ by at most one. A Byzantine client gets its own process and host, because an attack
-// applies to a whole process.
+// process, and the processes differ in size by at most one client. A Byzantine client gets its own process and host,
+// because an attack applies to a whole process.
 func (s *Scenario) Spread() []int {
 	byzantine := make(map[int]bool)
 	for i := range s.Adversaries {
@@ -303,7 +304,7 @@ func NewFile(path, from string, data []byte) *File {
 	return &File{Path: path, From: from, SHA256: hex.EncodeToString(sum[:]), Data: data}
 }
 
-// Default returns a scenario with every default that does not depend on others.
+// Default returns a scenario with the default values of all keys whose defaults do not depend on other keys.
 func Default() *Scenario {
 	return &Scenario{
 		Schema:    Schema,

@@ -63,7 +63,7 @@ func (s *Scenario) resolveRadios() error {
 }
 
 // needsLongWarmup reports whether a cold start would need a warm-up of many minutes. That happens with many radios,
-// because each radio runs its own sessions.
+// because each radio runs its own workload sessions (sequences of dependent requests).
 //
 // It returns false in two special cases. A scenario that sets client_hosts instead of radios must keep its cell id. The
 // simulation of a real run must use the same workload as the real run.

@@ -67,7 +67,7 @@ func (s *Scenario) checkAdaptiveWindow(c *Catalog) error {
 }
 
 // WithWindow returns a copy of a resolved scenario with the fixed window w, and with the workload sized for that
-// window. Each attempt of a run with an adaptive window uses such a copy.
+// window. A run with an adaptive window tries several fixed windows, and uses such a copy for each attempt.
 func (s *Scenario) WithWindow(c *Catalog, w Window) (*Scenario, error) {
 	fixed := *s
 	w.Precision = 0

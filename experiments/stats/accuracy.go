@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// isCalibrated reports whether a group ran on real machines that its topology and CPU profile describe. Any difference
-// between the group and its simulation is then the simulator's error.
+// isCalibrated reports whether a group ran on real machines, with a topology and a CPU profile that describe those
+// machines. Any difference between the group and its simulation is then the simulator's error.
 func (g *Group) isCalibrated() bool {
 	s := g.Scenario
 	return s.Mode == scenario.Cluster && s.Topology != "lan" && s.Topology != "real"
@@ -36,8 +36,8 @@ func errorText(e float64) string {
 	return fmt.Sprintf("%+d %%", int(math.Round(100*e)))
 }
 
-// SimulatorError describes how far the simulation of calibrated machines is from their measurements. It returns "" if
-// no such group has a simulated counterpart.
+// SimulatorError describes how much the simulated results differ from the real results on calibrated machines (see
+// isCalibrated). It returns "" if no group that ran on such machines has a simulated counterpart.
 func SimulatorError(real, simulated []*Group) string {
 	real, twin := pairWithSimulated(real, simulated)
 	if len(real) == 0 || !real[0].isCalibrated() {

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Verdict is the outcome of checking a claim.
+// Verdict is the outcome of checking a claim, which is a suite's statement about its expected results.
 type Verdict string
 
 // Verdicts.
@@ -25,7 +25,8 @@ const (
 	// Fails means that the value, including its whole confidence interval if it has one, is outside the bounds, or that a
 	// known failure no longer occurs.
 	Fails Verdict = "fails"
-	// FailsAsKnown means that the claim fails only in the suite's known cases, and by no more than recorded.
+	// FailsAsKnown means that the claim fails only in cases that the suite lists as known failures, and by no more than
+	// the listed amount.
 	FailsAsKnown Verdict = "fails as known"
 	// Open means that the confidence interval straddles a bound, or that data are missing.
 	Open Verdict = "undecided"
@@ -66,7 +67,7 @@ func CheckMetrics(s *suite.Suite) error {
 			if b.limit == nil {
 				continue
 			}
-			if _, err := limitOf(metric, ratio, *b.limit); err != nil {
+			if _, err := boundInMetricUnit(metric, ratio, *b.limit); err != nil {
 				return s.Document().Errorf(at+"."+b.key, "%v", err)
 			}
 		}
@@ -114,7 +115,7 @@ func CheckMetrics(s *suite.Suite) error {
 				return err
 			}
 			for _, v := range []strict.Bound{n.Value, cmp.Or(n.Known, n.Value)} {
-				if _, err := limitOf(metric, len(p.To) > 0, v); err != nil {
+				if _, err := boundInMetricUnit(metric, len(p.To) > 0, v); err != nil {
 					return s.Document().Errorf(at+".values", "%s: %v", n.Name, err)
 				}
 			}
@@ -131,8 +132,8 @@ func CheckMetrics(s *suite.Suite) error {
 	return nil
 }
 
-// limitOf converts a bound to the unit of its metric. A bound on a ratio has no unit.
-func limitOf(metric string, ratio bool, b strict.Bound) (float64, error) {
+// boundInMetricUnit converts a bound to the unit of its metric. A bound on a ratio has no unit.
+func boundInMetricUnit(metric string, ratio bool, b strict.Bound) (float64, error) {
 	switch {
 	case ratio:
 		v, err := b.Number()
@@ -170,8 +171,8 @@ func Evaluate(s *suite.Suite, groups []*Group) ([]ClaimVerdict, []Breach, error)
 	return claims, breaches, nil
 }
 
-// metricBySeed returns the values of a metric by seed, and their unit. m must select exactly one configuration, unless
-// the metric is PeakThroughput.
+// metricBySeed returns the values of a metric by seed, and their unit. The selection m must select exactly one
+// configuration, unless the metric is PeakThroughput.
 func metricBySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group) (map[int64]float64, string, error) {
 	sel := Distinct(Select(groups, m))
 	if len(sel) == 0 {
@@ -225,7 +226,8 @@ func matchText(m suite.Match) string {
 	return strings.Join(parts, ", ")
 }
 
-// describeSelections returns the text of the keys that two selections share, and of the remaining keys of each.
+// describeSelections describes two selections as three texts: the keys and values that they share, the rest of a, and
+// the rest of b.
 func describeSelections(a, b suite.Match) (both, left, right string) {
 	common, of, to := suite.Match{}, suite.Match{}, suite.Match{}
 	for k, v := range a {
@@ -267,8 +269,8 @@ type estimate struct {
 	text          string
 }
 
-// checkedValue measures the value or ratio that a check bounds. The value or numerator comes from the parameter
-// subjects, and the denominator from the parameter groups.
+// checkedValue computes the value or ratio that check c compares with its bounds. The value or numerator comes from the
+// parameter subjects, and the denominator from the parameter groups.
 func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (estimate, error) {
 	of, unit, err := metricBySeed(s, c.Ratio+c.Value, c.Subject(), subjects)
 	if err != nil {
@@ -314,12 +316,13 @@ func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 // for a bound that CheckMetrics rejects.
 func Bound(c suite.Check) float64 { return boundValue(c, cmp.Or(c.Min, c.Max), math.NaN()) }
 
-// boundValue returns the value of the check's bound b. If b is nil, it returns the argument absent.
+// boundValue returns the value of the check's bound b. If b is nil, it returns the fallback value in the parameter
+// absent.
 func boundValue(c suite.Check, b *strict.Bound, absent float64) float64 {
 	if b == nil {
 		return absent
 	}
-	v, err := limitOf(c.Value, c.Ratio != "", *b)
+	v, err := boundInMetricUnit(c.Value, c.Ratio != "", *b)
 	if err != nil {
 		return math.NaN()
 	}

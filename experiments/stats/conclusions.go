@@ -27,8 +27,9 @@ var resourceNames = map[string]string{
 // aggregates). Such a resource can be fully busy well below its capacity.
 func batchesUnderLoad(resource string) bool { return resource == "disk" || resource == "channel" }
 
-// Conclusions summarises a card in a few sentences: the leaders in peak rate, in latency and at the largest size, the
-// limiting factor of each row at its peak, and the effects of faults. It returns nil for a card with one row.
+// Conclusions summarises a scorecard in a few sentences: the best rows by peak rate, by latency and at the largest
+// cluster size, the limiting factor of each row at its peak, and the effects of faults. It returns nil for a card with
+// one row.
 func (c Card) Conclusions() []string {
 	if !c.Compares() || slices.ContainsFunc(c.Scores, func(s Score) bool { return s.peak == nil }) {
 		return nil
@@ -56,11 +57,11 @@ func (c Card) Conclusions() []string {
 	if c.hasUnreachedPeak() && peaks[0].medianGroup.hasDevices() {
 		subject = "At the highest measured " + c.Rate()
 	}
-	if sentence := limitsSentence(subject, peaks); sentence != "" {
+	if sentence := limitingFactorsSentence(subject, peaks); sentence != "" {
 		out = append(out, sentence)
 	}
 	if largest := c.rankBy(func(s *Score) *measurement { return s.peakAtMaxSize }); len(largest) > 0 {
-		if sentence := limitsSentence("At the largest size ("+sizesText(largest)+")", largest); sentence != "" {
+		if sentence := limitingFactorsSentence("At the largest size ("+sizesText(largest)+")", largest); sentence != "" {
 			out = append(out, sentence)
 		}
 	}
@@ -98,7 +99,7 @@ func (e rankedRow) describe(unit string) string {
 	return e.score.Of + " (" + value + ")"
 }
 
-// rankingText names the leaders and the runner-up of a list that has the best entry first.
+// rankingText names the best rows and the runner-up. list must be sorted with the best row first.
 func rankingText(list []rankedRow, unit string) string {
 	var leaders, open []string
 	next := ""
@@ -176,8 +177,8 @@ func (c Card) namesAbsentFrom(list []rankedRow, name func(*Score) string) string
 	return joinWithAnd(absent)
 }
 
-// limitsSentence describes the limiting factor of each row at its peak.
-func limitsSentence(subject string, peaks []rankedRow) string {
+// limitingFactorsSentence describes the limiting factor of each row at its peak.
+func limitingFactorsSentence(subject string, peaks []rankedRow) string {
 	type limited struct{ cause, row string }
 	var list []limited
 	for _, e := range peaks {
@@ -199,8 +200,9 @@ func limitsSentence(subject string, peaks []rankedRow) string {
 	return subject + ": " + strings.Join(parts, "; ") + "."
 }
 
-// limitingFactor describes the factor that limits a peak, and the evidence for it. Only a rerun proves a bottleneck;
-// utilisation merely shows which resource is busiest. cause is "" if neither is known.
+// limitingFactor describes the factor that limits a peak, and the evidence for it. Only a rerun with twice the capacity
+// of a resource proves that the resource is the bottleneck; utilisation merely shows which resource is busiest. cause
+// is "" if neither kind of evidence is available.
 func (m *measurement) limitingFactor() (cause, detail string) {
 	runs := slices.SortedStableFunc(slices.Values(m.medianGroup.Records), func(a, b *store.Record) int {
 		return a.Result.Validity.BottleneckPermille - b.Result.Validity.BottleneckPermille

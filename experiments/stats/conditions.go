@@ -51,8 +51,8 @@ type setup struct {
 }
 
 // splitIntoSetups splits the scenario keys of each group into two sets: the system under test, and the test conditions.
-// Tuned and derived values are dropped, because they follow from other keys. If the parameter by names an axis, that
-// axis identifies the system, and the keys in systemKeys count as conditions.
+// Tuned and derived values are dropped, because they follow from other keys. If the parameter "by" is the name of an
+// axis, that axis identifies the system, and the keys in systemKeys count as conditions.
 func splitIntoSetups(t *suite.Tuning, by string, groups []*Group) []setup {
 	derived := map[string]bool{}
 	for _, g := range groups {

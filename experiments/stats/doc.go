@@ -21,9 +21,9 @@
 //   - A run is steady if the two halves of its measurement window differ by at most 10 %, or by at most three standard
 //     deviations of a Poisson count. If conditions vary in a cycle, halves that cover different phases may differ by
 //     more. A window that is too short for the latency is never steady.
-//   - An open-loop run is saturated if its backlog grows significantly, and in both halves. The growth must exceed each
-//     of three limits: 1 % of the offered requests, ten requests, and three standard deviations of a Poisson count. The
-//     run is also saturated if more than 1 % of the requests failed or timed out.
+//   - An open-loop run is saturated if its backlog grows significantly overall, and grows in both halves of the window.
+//     The growth must exceed each of three limits: 1 % of the offered requests, ten requests, and three standard
+//     deviations of a Poisson count. The run is also saturated if more than 1 % of the requests failed or timed out.
 //
 // Two gates reject a run whose load generator sent requests too late or dropped too many of them. In the simulator, the
 // generator is late only when all clients are waiting for answers. Such a run normally had too few clients, so it

@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// crashEffect holds the worst medians among the configurations in which nodes crash during the window.
+// crashEffect summarises the configurations in which nodes crash during the measured window. Each number is the worst
+// of the configurations' medians.
 type crashEffect struct {
 	groups             []*Group
 	outageMS, timeouts float64
@@ -28,7 +29,8 @@ type degradation struct {
 	goodput, outcomes, latency float64
 }
 
-// crashesInWindow reports whether crashes are a group's only disturbance, and the window includes one.
+// crashesInWindow reports whether crashes are a group's only disturbance, and at least one crash may occur after the
+// warm-up.
 func (g *Group) crashesInWindow() bool {
 	s := g.Scenario
 	return len(s.Adversaries) == 0 &&
@@ -82,7 +84,8 @@ func (s *Score) measureFaults(row []*Group) {
 // maxIgnoringNaN returns the maximum of a and b, ignoring NaN.
 func maxIgnoringNaN(a, b float64) float64 { return -minIgnoringNaN(-a, -b) }
 
-// hasFaultRuns reports whether a row has runs with faults or attacks on its own card.
+// hasFaultRuns reports whether a row has its own runs with faults or attacks, as opposed to results that were copied
+// from another card.
 func (s *Score) hasFaultRuns() bool {
 	return s.faultRunsLoad == "" && (s.crash != nil || s.degradation != nil)
 }
@@ -176,9 +179,9 @@ func (c *crashEffect) outageText() string {
 	return display.Decimals(c.outageMS/1000, 2) + " s"
 }
 
-// disturbanceName returns a short name for the faults and attacks of the groups. If there are several kinds, the name
-// gives their number. Otherwise it is the name of the suite's variant or run or, if those only name the protocol, the
-// kind of fault.
+// disturbanceName returns a short name for the faults and attacks of the groups. If there are several kinds of fault or
+// attack, the result counts them. Otherwise the result is the name of the suite's variant or run or, if those names
+// merely repeat the protocol, the kind of fault.
 func disturbanceName(groups []*Group) string {
 	kinds := func(g *Group) string {
 		var list []string

@@ -11,7 +11,8 @@ import (
 // hasDevices reports whether the clients of a group have radios, or enter through portals or gateways.
 func (g *Group) hasDevices() bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
 
-// hasUnreachedPeak reports whether the loads of some row were too light to reach its peak.
+// hasUnreachedPeak reports whether some row ran only with loads that were too light to reach that row's peak
+// throughput.
 func (c Card) hasUnreachedPeak() bool {
 	return slices.ContainsFunc(c.Scores, func(s Score) bool { return s.LowerBound })
 }
@@ -46,8 +47,8 @@ func atMaxCommonDevices(cards ...Card) []Card {
 
 // useValueAtLoad replaces the row's peak with its throughput at the given load. The row must have a run with that load.
 //
-// The row's largest cluster may lack such a run. Its value is therefore taken from its own heaviest load, and is marked
-// as a lower bound. atCommonLoad later reports which load that was.
+// The row's largest cluster may lack such a run. That cluster's value is therefore taken from the heaviest load that it
+// ran with, and is marked as a lower bound. atCommonLoad later reports which load that was.
 func (s *Score) useValueAtLoad(load int64) {
 	groups := filter(Usable(*s.groups), (*Group).faultFree)
 	s.peak = peakOf(filter(filterSameSize(groups, s.peak.medianGroup), func(g *Group) bool { return g.load() == load }))

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Case is one configuration that a claim with for_each checks.
+// Case is the result for one configuration of a claim that has the key "for_each".
 type Case struct {
 	Group *Group
 	// Value is the ratio or the value, NaN if it is missing. Lo and Hi bound its confidence interval; without an interval
@@ -23,7 +23,8 @@ type Case struct {
 	missingReason string // why the value is missing
 }
 
-// Cases checks a claim with for_each for each configuration that it selects, in the order of the groups.
+// Cases evaluates a claim that has the key "for_each". It returns one Case per selected configuration, in the order of
+// the groups.
 func Cases(s *suite.Suite, c suite.Check, groups []*Group) []Case {
 	var cases []Case
 	for _, g := range Distinct(Select(groups, c.Subject())) {
@@ -47,7 +48,7 @@ func Cases(s *suite.Suite, c suite.Check, groups []*Group) []Case {
 	return cases
 }
 
-// maxNamedCases bounds the configurations that the sentence of a verdict lists.
+// maxNamedCases is the maximum number of configurations that are listed in the sentence of a verdict.
 const maxNamedCases = 40
 
 // evaluateEach returns the verdict on a claim with the key "for_each". The claim fails if any configuration fails, and

@@ -24,15 +24,15 @@ type Group struct {
 	Scenario *scenario.Scenario
 	Records  []*store.Record
 
-	config string // the scenario without its seed, and the model version
+	config string // the model version and the scenario, without its seed
 	// concentrators is the number of radios that the devices share, or 0 if they share none. It is the same at every load
 	// of a curve.
 	concentrators int
 }
 
 // Groups groups the repetitions of each configuration, in the order of store.Order. It omits records that no figure may
-// use: invalid records, and records with no result or an undecided window. A run that violated safety is always kept,
-// so that the violation is reported; see Usable.
+// use: invalid records, records with no result, and records whose adaptive window never became steady and precise
+// enough. A run that violated safety is always kept, so that the violation is reported; see Usable.
 func Groups(records []*store.Record) ([]*Group, error) {
 	sorted := withoutRepeatedProbes(records)
 	store.Order(sorted)
@@ -48,7 +48,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if err != nil {
 			return nil, err
 		}
-		// A cell that two variants of one run share is in two groups.
+		// If two variants of one run share a cell, that cell belongs to two groups.
 		at := [2]string{r.Manifest.Run, r.Manifest.Cell}
 		nth := strconv.Itoa(copies[at])
 		copies[at]++
@@ -99,7 +99,8 @@ func Groups(records []*store.Record) ([]*Group, error) {
 	return out, nil
 }
 
-// withoutRepeatedProbes returns a copy of the records without the probes that a search repeated with a longer window.
+// withoutRepeatedProbes returns a copy of the records. It omits each probe (a run at one load of a search) that the
+// search repeated with a longer window.
 func withoutRepeatedProbes(records []*store.Record) []*store.Record {
 	key := func(m *store.Manifest) string { return fmt.Sprint(m.Run, m.Axes, m.Seed, m.ModelVersion) }
 	probe := func(r *store.Record) bool { return r.Result != nil && isClientSearch(r.Manifest.Axes) }
@@ -114,7 +115,8 @@ func withoutRepeatedProbes(records []*store.Record) []*store.Record {
 	})
 }
 
-// isClientSearch reports whether the coordinates belong to a probe of the search clients: [auto].
+// isClientSearch reports whether the axis values belong to a run of a search over the number of clients ("clients:
+// [auto]").
 func isClientSearch(axes []scenario.Axis) bool {
 	return slices.ContainsFunc(axes, func(a scenario.Axis) bool {
 		return a.Path == "clients" && isProbe(a)

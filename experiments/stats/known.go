@@ -22,10 +22,11 @@ func worseThanKnown(value, known, target float64) bool {
 		math.Abs(value-target) > math.Abs(known-target)+knownFailureTolerance*math.Abs(known)
 }
 
-// checkKnownValues rejects known failures whose value has the wrong unit or meets the claim. at is the claim's path.
+// checkKnownValues rejects a known failure if its value has the wrong unit or satisfies the claim. The parameter "at"
+// is the claim's path in the suite file.
 func checkKnownValues(s *suite.Suite, at string, c suite.Claim) error {
 	for i, k := range c.Known {
-		v, err := limitOf(c.Check.Value, c.Check.Ratio != "", k.Value)
+		v, err := boundInMetricUnit(c.Check.Value, c.Check.Ratio != "", k.Value)
 		if err == nil && verdictOn(c.Check, estimate{lo: v, hi: v}) == Holds {
 			err = fmt.Errorf("%s is not a failure%s", k.Value, boundsText(c.Check))
 		}

@@ -175,8 +175,8 @@ func sortedKeys(set map[string]bool) []string {
 	return out
 }
 
-// pairUp pairs the groups of a and b that have equal scenarios, ignoring the keys in the parameter without. The pairs
-// are in the order of a. It returns nil if it finds no pair, or if the pairing is ambiguous.
+// pairUp pairs the groups of a and b that have equal scenarios, ignoring the keys that the parameter "without" lists.
+// The pairs are in the order of a. It returns nil if it finds no pair, or if the pairing is ambiguous.
 func pairUp(a, b []*Group, flat map[*Group]map[string]string, without []string) []Pair {
 	index := func(groups []*Group) map[string]*Group {
 		out := map[string]*Group{}

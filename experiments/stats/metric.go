@@ -161,8 +161,8 @@ var outageMetrics = []struct {
 	{Metric{Name: "after_outage", Label: "Throughput after outage", Unit: "ops/s"}, func(o *result.Outage) float64 { return o.AfterTPS.Float() }},
 }
 
-// findOutageMetric parses a name such as outage[1]. It returns false for other metrics, and unless the index is a
-// positive integer.
+// findOutageMetric parses a name such as outage[1]. It returns false if the name is not an outage metric, or if the
+// index is not a positive integer.
 func findOutageMetric(name string) (Metric, bool) {
 	kind, rest, _ := strings.Cut(name, "[")
 	number, closed := strings.CutSuffix(rest, "]")
@@ -288,7 +288,7 @@ func publishedUpload(f func(*result.UploadKbps) result.Fixed) func(*result.Resul
 }
 
 // abortRate returns the aborts per request of the first protocol in a composition, such as Quorum in Aliph. Requests
-// that an instance received after aborting are not counted.
+// that an instance of that protocol received after it had aborted are not counted.
 func abortRate(r *result.Result) (float64, bool) {
 	c := r.Contention
 	if c == nil || c.Aborts == nil || c.Requests == 0 {
@@ -353,7 +353,7 @@ func (m Metric) Limit(b strict.Bound) (float64, error) {
 	return v, nil
 }
 
-// Axis is the label with the unit.
+// Axis returns the metric's label with its unit, for the axis of a figure.
 func (m Metric) Axis() string {
 	if m.Unit == "" {
 		return m.Label

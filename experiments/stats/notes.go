@@ -66,7 +66,8 @@ func (g *Group) otherCPUPermille() int {
 	return most
 }
 
-// Footnotes explains the notes of a table of groups, and gives each warning of their runs once.
+// Footnotes returns the footnotes for a table of groups: the explanations of the rows' Notes, and each distinct warning
+// from the groups' runs.
 func Footnotes(groups []*Group) []string {
 	var out []string
 	if slices.ContainsFunc(groups, (*Group).GeneratorLimited) {

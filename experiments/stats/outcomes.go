@@ -21,7 +21,7 @@ func (s *Score) outcomeRate() string {
 	return display.Number(medianOf("outcome", s.peak.runs))
 }
 
-// outcomeLegend explains the brackets of peakTable, if it has any.
+// outcomeLegend returns the legend for the outcome rates that peakTable prints in brackets, or nil if there are none.
 func outcomeLegend(cards []Card) []string {
 	var names []string
 	for _, c := range cards {

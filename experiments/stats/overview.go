@@ -15,8 +15,8 @@ import (
 )
 
 // Overview summarises the results of a suite in one table and a list of sentences, the most important first. If the
-// first run compares systems, the table has their peaks under each of its conditions; otherwise it lists the
-// configurations. A series that is not in the table is named in a sentence.
+// suite's first run compares systems, the table shows each system's peak under each of that run's sets of conditions.
+// Otherwise the table lists the configurations. A series that is not in the table is named in a sentence.
 func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Section, sentences []string) {
 	if groups, _ = WithoutShortWindows(groups); len(groups) == 0 {
 		return Section{}, nil
@@ -57,7 +57,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 	return table, sentences
 }
 
-// inSuiteOrder sorts groups as the suite file lists their runs, workloads, topologies and systems.
+// inSuiteOrder sorts groups by run, workload, topology and system, each in the order of the suite file.
 func inSuiteOrder(s *suite.Suite, groups []*Group) []*Group {
 	ranks := map[*Group][]int{}
 	for _, g := range groups {
@@ -147,13 +147,13 @@ func peakTable(cards []Card) Section {
 	return t
 }
 
-// size returns n and f.
+// size returns the group's n and f as table cells.
 func (g *Group) size() []string {
 	return []string{strconv.Itoa(g.Scenario.N), strconv.Itoa(g.Scenario.F)}
 }
 
 // configurationTable returns a table with one row per configuration, measured at the load with the highest goodput. For
-// a gossip suite, the table shows the metrics in columns, if any, instead of goodput and latency.
+// a gossip suite, the table shows the metrics named in the parameter columns, if any, instead of goodput and latency.
 func configurationTable(groups []*Group, columns []string) Section {
 	label := func(g *Group) string { return g.labelWithout("clients", "workload.rate", "n", "f") }
 	t := Section{Title: "Medians over the seeds", Header: []string{"configuration", "n", "f"}}

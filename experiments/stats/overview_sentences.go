@@ -80,8 +80,8 @@ func scalingSentences(cards []Card) (out []string) {
 }
 
 // atCommonLoad handles a ranking in which no row has reached its peak, and all values are from the same closed-loop
-// load. It returns copies of the rows that are no longer marked as lower bounds, and the name of that load. For any
-// other ranking, it returns the list unchanged and "".
+// load. It returns copies of the rows with the lower-bound mark cleared, and the name of that load. For any other
+// ranking, it returns the list unchanged and "".
 func atCommonLoad(list []rankedRow) (exact []rankedRow, load string) {
 	for _, e := range list {
 		if !e.lowerBound || e.medianGroup.Scenario.Workload.Kind != workloads.Closed ||
@@ -133,8 +133,8 @@ func leadersText(list []rankedRow) string {
 	return joinWithAnd(tied) + " tie within noise"
 }
 
-// joinCardVerdicts computes the verdict of each card and joins the distinct verdicts into one sentence. If they differ,
-// each is followed by the titles of its cards.
+// joinCardVerdicts computes the verdict of each card and joins the distinct verdicts into one sentence. If the verdicts
+// differ, each verdict is followed by the titles of the cards that it applies to.
 func joinCardVerdicts(cards []Card, verdict func(Card) string) string {
 	_, own := splitTitles(cards)
 	var verdicts []string
@@ -180,8 +180,8 @@ func peakValues(list []rankedRow, note func(rankedRow) string) string {
 	return strings.Join(parts, ", ")
 }
 
-// hasRowOfSize reports whether the card has a row with the name, n and f of an entry.
-func (c Card) hasRowOfSize(e rankedRow) bool {
+// hasRowWithNameAndSize reports whether the card has a row with the same name, n and f as e.
+func (c Card) hasRowWithNameAndSize(e rankedRow) bool {
 	return slices.ContainsFunc(c.Scores, func(s Score) bool {
 		return s.label() == e.score.label() && bySize(s.peak.medianGroup, e.medianGroup) == 0
 	})
@@ -221,7 +221,7 @@ func (c Card) peakSentence(headline []Card) string {
 	_, own := splitTitles(append([]Card{c}, headline...))
 	list, load := atCommonLoad(c.peaks())
 	size, values := formatSizeAndPeaks(list)
-	if !slices.ContainsFunc(list, func(e rankedRow) bool { return !headline[0].hasRowOfSize(e) }) {
+	if !slices.ContainsFunc(list, func(e rankedRow) bool { return !headline[0].hasRowWithNameAndSize(e) }) {
 		values = peakValues(list, func(rankedRow) string { return "" })
 	} else if usual, _ := formatSizeAndPeaks(headline[0].peaks()); usual != size {
 		own[0] += ", " + size

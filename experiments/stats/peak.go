@@ -20,7 +20,7 @@ const (
 )
 
 // A closed loop is past its knee once its latency is queueingFactor times the lowest latency. Requests then spend 80 %
-// of their time in queues, so by Little's law the bottleneck's utilisation is about saturationPermille.
+// of their time in queues, so by Little's law the bottleneck's utilisation is about 80 % too (saturationPermille).
 const queueingFactor = 5
 
 // measurement summarises a metric over the seeds of a configuration.

@@ -51,8 +51,8 @@ type ratedRun struct {
 
 // Find returns the peak of groups that differ in their load. At and Runs are nil if the rule admits no run.
 //
-// A seed that ran only far from the peak has no information about it. A seed therefore counts only if it had its own
-// search, ran at the load of the best run, or came within the noise of that run.
+// A seed that ran only at loads far from the peak gives no information about the peak. A seed therefore counts only if
+// it had its own load search, ran at the load of the best run, or reached that run's rate to within noiseTolerance.
 func (rule PeakRule) Find(groups []*Group) *Peak {
 	groups = slices.SortedStableFunc(slices.Values(Usable(groups)), byLoad)
 	peak := &Peak{BySeed: map[int64]float64{}}

@@ -27,16 +27,16 @@ type Beside struct {
 	// numbers. The field Of names this number within the set.
 	ID, Text, Of, Unit string
 	Here, Published    float64
-	// Lo and Hi bound the median of the runs if HasCI; N is how many runs there are.
+	// Lo and Hi are the confidence interval of the runs' median, and are valid if HasCI is set. N is the number of runs.
 	Lo, Hi    float64
 	HasCI     bool
 	N         int
 	Agreement Agreement
 	// Reason explains why the numbers differ or cannot be compared, if the suite has an explanation.
 	Reason string
-	// Calibrated names the input that was fitted to the published number, if any.
+	// Calibrated is the name of the input that was fitted to the published number, if any.
 	Calibrated string
-	// Known is the deviating result that the suite file records as known, or nil.
+	// Known is the measured value that the suite file lists as a known deviation from the published number, or nil.
 	Known *float64
 }
 
@@ -93,12 +93,12 @@ func compareWithPublished(s *suite.Suite, p *suite.Published, n suite.Number, gr
 	b := Beside{ID: p.ID, Text: p.Text, Of: n.Name, Here: math.NaN(), Reason: cmp.Or(n.Reason, p.Reason)}
 	b.Calibrated = p.Calibrated
 	var err error
-	if b.Published, err = limitOf(metric, len(p.To) > 0, n.Value); err != nil {
+	if b.Published, err = boundInMetricUnit(metric, len(p.To) > 0, n.Value); err != nil {
 		return b, err
 	}
 	if n.Known != "" {
 		b.Known = new(float64)
-		if *b.Known, err = limitOf(metric, len(p.To) > 0, n.Known); err != nil {
+		if *b.Known, err = boundInMetricUnit(metric, len(p.To) > 0, n.Known); err != nil {
 			return b, err
 		}
 	}

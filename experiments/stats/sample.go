@@ -21,7 +21,7 @@ const Confidence = 0.95
 type Summary struct {
 	N      int
 	Median float64
-	// Lo and Hi bound the median if HasCI.
+	// Lo and Hi are the confidence interval of the median, and are valid if HasCI is set.
 	Lo, Hi float64
 	HasCI  bool
 }
@@ -60,7 +60,7 @@ type Comparison struct {
 	P float64
 	// Differs is set if the difference is significant at the 5 % level.
 	Differs bool
-	// Delta is ~ or the relative change of the median, for example +12.3%.
+	// Delta is the relative change of the median, for example "+12.3%", or "~" if the change is not significant.
 	Delta string
 	// TooFew is set if the samples are too small for any difference to be significant.
 	TooFew bool
@@ -89,8 +89,8 @@ func Compare(a, b []float64) Comparison {
 	return c
 }
 
-// minPValue returns the smallest possible p-value of a Mann-Whitney test with sample sizes a and b. Only two of all
-// orderings separate the samples completely.
+// minPValue returns the smallest possible p-value of a Mann-Whitney test with sample sizes a and b. That value is 2
+// divided by the number of ways to interleave the samples, because only two interleavings separate them completely.
 func minPValue(a, b int) float64 {
 	p := 2.0
 	for i := 1; i <= a; i++ {

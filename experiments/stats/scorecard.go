@@ -36,13 +36,13 @@ type Score struct {
 	Of string
 	// Replicas is the smallest cluster size. Throughput, latency and cost are measured at this size.
 	Replicas int
-	// Throughput is the peak goodput of the runs without faults, LatencyMS their lowest median latency.
+	// Throughput is the peak goodput of the runs without faults. LatencyMS is the lowest median latency of those runs.
 	Throughput, LatencyMS float64
 	// LowerBound is set if the loads did not reach the peak. MostlyBackup is set if a Backup instance served most
 	// requests at the peak.
 	LowerBound, MostlyBackup bool
-	// Scalability is the peak at size MostReplicas divided by the peak at size Replicas. If a peak was not reached, it
-	// may instead compare the two sizes at the same load.
+	// Scalability is the peak at size MostReplicas divided by the peak at size Replicas. If a peak was not reached,
+	// Scalability may instead compare the two sizes at the same load.
 	Scalability  float64
 	MostReplicas int
 	// Attacks counts the attacks for which a fault-free baseline was run. Survived counts the attacks under which every
@@ -84,9 +84,9 @@ func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Car
 // Scorecards returns one card for each set of conditions. The conditions are all scenario keys except the system, load,
 // cluster size, faults and attacks: for example the mode, topology, CPU profile, workload and site shape.
 //
-// Each row is a system: a protocol with its options and gateway settings. If by names an axis other than protocol and
-// variant, the rows are the values of that axis instead. Cards with one row are returned only if no card has more. The
-// catalog provides the fault models and may be nil.
+// Each row is a system: a protocol with its options and gateway settings. If the parameter "by" is the name of an axis
+// other than "protocol" and "variant", the rows are the values of that axis instead. Cards with one row are returned
+// only if no card has more. The catalog provides the fault models and may be nil.
 func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
 	return scorecards(c, nil, by, groups)
 }
@@ -242,7 +242,7 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 
 // setScalability divides the peak of the largest cluster by the peak of the smallest. If the largest cluster did not
 // reach its peak, that ratio may mostly reflect the choice of loads. In that case both clusters are compared at the
-// largest cluster's heaviest load, provided that the smallest cluster ran with it too.
+// largest cluster's heaviest load, provided that the smallest cluster also ran with that load.
 func (s *Score) setScalability(smallest, largest []*Group) {
 	s.MostReplicas, s.peakAtMaxSize = largest[0].Scenario.N, peakOf(largest)
 	s.Scalability = quotient(s.peakAtMaxSize.median, s.peak.median)
@@ -281,7 +281,7 @@ func safetyText(groups []*Group) string {
 	return "checks held"
 }
 
-// textOf returns a scenario as text, without its seed, name and explain keys.
+// textOf returns a scenario as text, without the keys "seed", "name" and "explain".
 func textOf(s *scenario.Scenario) string {
 	c := *s
 	c.Seed, c.Name, c.Explain = 0, "", ""

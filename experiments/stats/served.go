@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// Shares returns the median share of each kind of instance over the runs of a group, in the order of the
-// composition. It returns nil if no run has shares; see result.Result.Shares.
+// Shares returns the share of requests that each kind of instance served, as the median over the group's runs. The
+// kinds are in the order of the composition. It returns nil if no run has shares; see result.Result.Shares.
 func (g *Group) Shares() []result.InstanceShare {
 	var shares []result.InstanceShare
 	for _, r := range g.Records {
@@ -56,7 +56,7 @@ func (g *Group) servedBy() string {
 	return strings.Join(parts, ", ")
 }
 
-// formatPercent prints a share in whole per cent, and as 0 or 100 only if it is exactly that.
+// formatPercent formats a share as a whole percentage. It prints 0 % or 100 % only if the share is exactly 0 or 1.
 func formatPercent(share float64) string {
 	switch {
 	case math.IsNaN(share):
@@ -69,14 +69,15 @@ func formatPercent(share float64) string {
 	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
-// isMarketplace reports whether a group is measured by goodput: its workload has a ledger, or it rejected requests.
+// isMarketplace reports whether a group is measured by goodput: its workload has a ledger, or some run rejected
+// requests.
 func (g *Group) isMarketplace() bool {
 	app, err := g.Scenario.Application()
 	return err == nil && app.Ledger || g.anyRun(func(r *store.Record) bool { return r.Result.Rejected > 0 })
 }
 
-// OutcomeName returns the name of the metric "outcome" for the workload of a group in words, such as "auctions
-// settled", or "" if the workload defines no outcome.
+// OutcomeName describes what the metric "outcome" counts in the group's workload, such as "auctions settled". It
+// returns "" if the workload defines no outcome.
 func (g *Group) OutcomeName() string {
 	for _, r := range g.Records {
 		if o := r.Result.MainOutcome(); o != nil {

@@ -47,8 +47,8 @@ func (g *Group) Entry() string {
 	return "direct"
 }
 
-// RadioUse describes the load curve that the group belongs to: "own radios" or, for example, "up to 64 concentrators".
-// It returns "" without a Wi-Fi channel.
+// RadioUse describes how the devices use radios on the load curve that the group belongs to: "own radios" or, for
+// example, "up to 64 concentrators". It returns "" without a Wi-Fi channel.
 func (g *Group) RadioUse() string {
 	switch {
 	case g.concentrators > 0:
@@ -92,7 +92,8 @@ func (g *Group) radioAxes() []scenario.Axis {
 //
 // At a light load there are so few devices that each has its own radio, even on a curve that shares radios at heavier
 // loads. A group with such a light load copies the value from a group with a heavier load and enough radios. The
-// heavier group is looked up first in the same series, then in the same run, and then in the same site.
+// heavier group is looked up first in the same series, then in the same run, and then among the groups with the same
+// topology and site shape.
 func findConcentrators(groups []*Group) {
 	groups = filter(groups, func(g *Group) bool { return g.hasRadios() })
 	site := func(g *Group) string { return fmt.Sprint(g.Scenario.Topology, g.Entry(), g.radioAxes()) }

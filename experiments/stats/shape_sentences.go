@@ -4,8 +4,8 @@ package stats
 
 import "slices"
 
-// shapeLabels returns the caveats that the group's site cannot be deployed, or is larger than the model was validated
-// for.
+// shapeLabels returns the caveats about the group's site. A site gets a caveat if it cannot be deployed, or if it
+// exceeds the size for which the model was validated.
 func (g *Group) shapeLabels() []string {
 	_, labels := g.firstResult().ShapeFrom(g.Scenario)
 	return labels

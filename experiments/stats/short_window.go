@@ -10,14 +10,16 @@ import (
 )
 
 // isWindowTooShort reports whether a run is unusable because its window is too short. Runs with faults are exempt,
-// because few answers are a valid result there. So are gossip runs, which do not measure the replicas' answers.
+// because few answers are a valid result there. Gossip runs are exempt too, because they do not measure the replicas'
+// answers.
 func (g *Group) isWindowTooShort(r *store.Record) bool {
 	return g.faultFree() && g.Scenario.Membership == nil && g.Scenario.Gossip == nil &&
 		r.State() != result.Violated && r.Result.ShortWindow()
 }
 
-// WithoutShortWindows returns the groups without the runs whose window was too short for their latency, and the groups
-// that had such runs. Tables and claims keep these runs, so that a collapse under overload still fails its claim.
+// WithoutShortWindows drops the runs whose window was too short for their latency. It returns the groups without these
+// runs, and separately the groups that had such runs. Tables and claims keep these runs, so that a collapse under
+// overload still fails its claim.
 func WithoutShortWindows(groups []*Group) (kept, affected []*Group) {
 	for _, g := range groups {
 		if g.anyRun(g.isWindowTooShort) {

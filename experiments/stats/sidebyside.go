@@ -87,7 +87,8 @@ func describeConditions(real []*Group, twin map[*Group]*Group) string {
 	}
 	for _, label := range real[0].Records[0].Result.Labels {
 		lacks := func(g *Group) bool { return !slices.Contains(g.Records[0].Result.Labels, label) }
-		// Report only labels that all real runs have and the simulation lacks. busyMachineNote covers other processes.
+		// Report only labels that all real runs have and the simulation lacks. Skip the label about load from other
+		// processes, which busyMachineNote reports.
 		if !slices.ContainsFunc(real, lacks) && lacks(twin[real[0]]) && !strings.HasPrefix(label, "other processes") {
 			labels = append(labels, label)
 		}

@@ -308,7 +308,7 @@ func TestBoundsHaveUnits(t *testing.T) {
 			continue
 		}
 		require.NoError(t, err, c.text)
-		got, err := limitOf(s.Thresholds[0].Metric, false, *s.Thresholds[0].Max)
+		got, err := boundInMetricUnit(s.Thresholds[0].Metric, false, *s.Thresholds[0].Max)
 		require.NoError(t, err)
 		require.InDelta(t, c.want, got, 1e-9, c.text)
 	}

@@ -42,7 +42,8 @@ func tabulate(groups []*Group, columns []column) (header []string, rows [][]stri
 }
 
 // Table returns one row per group: its coordinates, the number of runs, and the medians of the standard metrics and
-// then of the metrics in columns. It panics on an unknown metric; CheckMetrics detects these beforehand.
+// then of the metrics named in the parameter columns. It panics on an unknown metric; CheckMetrics rejects unknown
+// metrics beforehand.
 func Table(groups []*Group, columns ...string) (header []string, rows [][]string) {
 	return tabulate(groups, append(coordinateColumns(groups), metricColumns(groups, columns, nil)...))
 }
@@ -80,7 +81,7 @@ func splitByWorkload(groups []*Group) [][]*Group {
 // workloadTitle names the workload and the topology of a group.
 func workloadTitle(g *Group) string { return g.Scenario.Workload.App + " on " + g.Scenario.Topology }
 
-// coordinateColumns returns the columns that tell groups apart, and the number of runs.
+// coordinateColumns returns the columns that distinguish the groups, followed by a column with the number of runs.
 func coordinateColumns(groups []*Group) []column {
 	paths := []string{"protocol", "n", "f"}
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Scenario.Edge() }) {
@@ -141,7 +142,8 @@ func redundantMetrics(groups []*Group, long bool) []string {
 }
 
 // metricColumns returns the columns of a table that follow the coordinates: the applicable standard metrics, the
-// additional metrics (the parameter further), and the notes. The parameter omit names standard metrics to leave out.
+// additional metrics in the parameter "further", and the notes. The parameter "omit" lists standard metrics to leave
+// out.
 func metricColumns(groups []*Group, further, omit []string) []column {
 	var out []column
 	add := func(metric, name string, text func(*Group) string) {
@@ -181,7 +183,8 @@ func metricColumns(groups []*Group, further, omit []string) []column {
 	return append(out, column{"notes", (*Group).Notes})
 }
 
-// Cell formats the median of a metric. If some runs lack the metric, it adds the number of runs that have it.
+// Cell formats the median of a metric for a table cell. If some runs lack the metric, the text also gives the number of
+// runs that measured it.
 func (g *Group) Cell(m Metric) string {
 	values := g.Values(m)
 	s := Summarise(values)
@@ -195,7 +198,7 @@ func (g *Group) Cell(m Metric) string {
 	return text
 }
 
-// Cell prints a median, with its interval where there is one.
+// Cell formats a median for a table cell, with its confidence interval if it has one.
 func Cell(s Summary) string {
 	if s.N == 0 {
 		return "-"

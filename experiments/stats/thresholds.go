@@ -51,7 +51,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 	for _, g := range sel {
 		for _, r := range g.Records {
 			if slices.ContainsFunc(out, func(b Breach) bool { return b.Cell == r.Manifest.Cell }) {
-				continue // reported at another position of the cell
+				continue // the cell occurs twice in the suite and is reported once
 			}
 			v, ok := m.valueIfUsable(r)
 			why := m.missingReason(r.Result)

@@ -20,7 +20,7 @@ const (
 	reasonNoBaseline   = "a comparable run without faults is missing"
 )
 
-// unrankedSentences explains why some groups appear in no ranking, with one sentence per reason. The callback shown
+// unrankedSentences explains why some groups appear in no ranking, with one sentence per reason. The callback "shown"
 // reports whether a row of a card is displayed.
 func unrankedSentences(groups []*Group, cards []Card, shown func(Card, *Score) bool) []string {
 	reasons := map[*Group]string{}

@@ -97,14 +97,14 @@ func Omitted(records []*store.Record, groups []*Group) string {
 type Absence struct {
 	// Group has the coordinates, and no records.
 	Group *Group
-	// Reason is the state of one of its runs, or "missing".
+	// Reason is the state of one of the configuration's runs, or "missing" if no run is recorded.
 	Reason string
 
 	hitCPULimit bool // a run exceeded the CPU limit
 }
 
-// Absences returns the configurations of a suite's cells that the groups lack. It compares coordinates, because the
-// identifiers of cells change with the model version.
+// Absences returns the configurations that occur in a suite's cells but are missing from the groups. It compares
+// coordinates, because the identifiers of cells change with the model version.
 func Absences(cells []*suite.Cell, records []*store.Record, groups []*Group) []Absence {
 	key := func(run string, axes []scenario.Axis) string {
 		values := map[string]string{}

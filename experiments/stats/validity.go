@@ -14,7 +14,7 @@ import (
 type Gates struct {
 	// LagNS limits the p99 of the generator's send lag. LagPermille limits that lag as a share of the median latency.
 	LagNS, LagPermille int64
-	// DroppedPPM bounds the arrivals that were never submitted.
+	// DroppedPPM limits the share of generated requests that were never submitted, in parts per million.
 	DroppedPPM int64
 	// CPUPermille bounds the utilisation of the generator's hosts.
 	CPUPermille int
@@ -23,8 +23,8 @@ type Gates struct {
 // DefaultGates limits the lag to 1 ms and to 5 % of the median latency, dropped arrivals to 0.1 %, and CPU use to 80 %.
 var DefaultGates = Gates{LagNS: 1e6, LagPermille: 50, DroppedPPM: 1000, CPUPermille: 800}
 
-// If the halves of a window cannot be compared, the window counts as steady once it is minSteadyLatencies times as long
-// as the mean latency.
+// If the two halves of a window cannot be compared, because the conditions vary in a cycle, the window counts as steady
+// once it is minSteadyLatencies times as long as the mean latency.
 const minSteadyLatencies = 10
 
 // Judge fills in Result.Steady and Result.Validity from the measurements. It keeps the reasons that the runner has
@@ -107,8 +107,8 @@ func Overload(r *result.Result, rule suite.Auto) string {
 	return ""
 }
 
-// Requests spend most of their time in queues if the mean service time is at least queuedServiceFactor times the
-// minimum.
+// Requests spend most of their time in queues if the mean service time (from sending a request to its answer) is at
+// least queuedServiceFactor times the minimum service time.
 const queuedServiceFactor = 4
 
 // isSystemBottleneck reports whether more clients would only lengthen the queues of the system under test: the busiest

@@ -13,11 +13,10 @@
 //	  model-<n>/ index.model-<n>.csv  the suite, figures and index of cells of another model version
 //	results/latest -> <suite>
 //
-// Nothing is overwritten: a re-run moves the old cell to superseded first.
-// Failed, invalid and undecided cells are results and are kept like the others.
-// index.csv holds neither wall-clock times nor host data and is ordered by
-// content, so that a sweep in the simulator gives the same bytes even if it was
-// interrupted, resumed, sharded or merged.
+// Nothing is overwritten: a re-run moves the old cell to superseded first. Failed, invalid and undecided cells are
+// results and are kept like the others. index.csv holds neither wall-clock times nor host data, and its rows are sorted
+// by their values, so that a sweep in the simulator gives the same bytes even if it was interrupted, resumed, sharded
+// or merged.
 //
 // Every read checks SHA256SUMS. A truncated or changed file is an error that
 // names the file and the fix; it is never skipped.

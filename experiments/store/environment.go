@@ -30,13 +30,13 @@ var LinkedRevision string
 // LinkedVersion may be set at build time in the same way.
 var LinkedVersion string
 
-// modulePath identifies this project's repository. It is checked before the git revision is used, because the program
-// may be started inside an unrelated repository.
+// modulePath identifies this project's repository. The repository's module path is compared with it before the git
+// revision is used, because the program may be started inside an unrelated repository.
 const modulePath = "github.com/edgebft/edgebft"
 
 // Revision identifies the code of a program.
 type Revision struct {
-	// Commit is empty if unknown. For a program that was installed as a released version it is the tag
+	// Commit is empty if unknown. For a program that was installed as a released version, Commit holds the release tag
 	// instead.
 	Commit string `json:"commit"`
 	Dirty  bool   `json:"dirty"`
@@ -82,7 +82,7 @@ type Build struct {
 	GODEBUG    string            `json:"godebug"`
 }
 
-// Host describes the machine; empty or 0 is unknown.
+// Host describes the machine. A field that is empty or 0 is unknown.
 type Host struct {
 	CPU         string `json:"cpu"`
 	Cores       int    `json:"cores"`
@@ -267,7 +267,7 @@ func discoverHost(memoryLimit int64) Host {
 	h.MinKHz, h.MaxKHz = number(firstLine(freq+"scaling_min_freq")), number(firstLine(freq+"scaling_max_freq"))
 	h.ClockSource = firstLine("/sys/devices/system/clocksource/clocksource0/current_clocksource")
 	h.CgroupCPU, h.CgroupMem = firstLine("/sys/fs/cgroup/cpu.max"), firstLine("/sys/fs/cgroup/memory.max")
-	if millicores, dir := cgroup.Own().Limit(); dir != "" { // use the format of cpu.max
+	if millicores, dir := cgroup.Own().Limit(); dir != "" { // use the format of the cgroup file cpu.max
 		h.CgroupCPU = fmt.Sprintf("%d 100000", millicores*100)
 	}
 	if memoryLimit > 0 { // a batch job's limit is in a nested cgroup, not in the root

@@ -81,7 +81,8 @@ var indexColumns = []indexColumn{
 }
 
 // trailingColumns returns the columns added in later releases. They follow the axis columns, so that the axis columns
-// keep their positions. The last columns hold the share of each instance kind and the model version.
+// keep their positions. The last columns hold the share of requests that each kind of instance served, and the model
+// version.
 func trailingColumns(sorted []*Record) []indexColumn {
 	outcome := func(f func(*result.WorkloadOutcome) any) func(*Record) string {
 		return resultField(func(r *result.Result) any {
@@ -126,7 +127,7 @@ func trailingColumns(sorted []*Record) []indexColumn {
 	}})
 }
 
-// sharedPositionsText lists the further positions of a cell in its suite.
+// sharedPositionsText lists the positions at which a cell occurs again in its suite, after its first position.
 func sharedPositionsText(r *Record) string {
 	parts := make([]string, len(r.Manifest.Shared))
 	for i, p := range r.Manifest.Shared {
@@ -287,7 +288,7 @@ func IndexBench(records []*Record) []byte {
 			v    any
 			unit string
 		}{{x.LatencyMS.P50, "p50-ms"}, {x.LatencyMS.P99, "p99-ms"}, {x.Cost.MsgsPerReq, "msgs/op"}, {x.Cost.BytesPerReq, "B-wire/op"}} {
-			if text := formatValue(m.v); text != "" { // the format has no missing values
+			if text := formatValue(m.v); text != "" { // the format cannot express a missing value
 				b.WriteString(" " + text + " " + m.unit)
 			}
 		}

@@ -16,13 +16,13 @@ import (
 
 // Leftover is a cell that a process did not finish.
 type Leftover struct {
-	// Cell is "" if the process had not yet written the manifest.
+	// Dir is the temporary directory. Cell is the cell id, or "" if the process had not yet written the manifest.
 	Dir, Cell string
 	// Host and PID identify the writing process.
 	Host string
 	PID  int
-	// Foreign is set if the process belongs to another host. Alive is set if it is still running. A foreign process
-	// cannot be checked, so it counts as alive.
+	// Foreign is set if the process belongs to another host. Alive is set if the process is still running. A foreign
+	// process cannot be checked, so it counts as alive.
 	Foreign, Alive bool
 }
 

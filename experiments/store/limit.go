@@ -4,8 +4,8 @@ package store
 
 import "time"
 
-// LimitFile exists only in a cell that a sweep stopped at its limit of CPU time, and holds that limit. Such a cell is
-// undecided and has no result.
+// LimitFile is the name of a file that exists only in a cell whose run was stopped at the CPU time limit. The file
+// holds that limit. Such a cell is undecided and has no result.
 const LimitFile = "cell_limit.txt"
 
 // Stopped reports whether the run was stopped at its limit of CPU time. r may be nil.
@@ -16,7 +16,7 @@ func (r *Record) StoppedBelow(limit time.Duration) bool {
 	if !r.Stopped() {
 		return false
 	}
-	text, _ := r.Read(LimitFile) // an unreadable limit counts as the lowest
+	text, _ := r.Read(LimitFile) // an unreadable limit counts as lower than any other
 	recorded, _ := time.ParseDuration(string(text))
 	return limit == 0 || recorded < limit
 }

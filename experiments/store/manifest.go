@@ -47,10 +47,10 @@ type Manifest struct {
 	Scenario   json.RawMessage     `json:"scenario"`
 
 	// ModelVersion is scenario.ModelVersion of the program that ran the cell, or 0 if the cell does not depend on the
-	// model. Files of version 1 lack the key; reading fills it in.
+	// model. Manifests of model version 1 lack the key; the field is filled in when they are read.
 	ModelVersion int `json:"model_version,omitempty"`
 
-	// Machines lists the machine of each replica in mode cluster. Cells of earlier releases lack the key.
+	// Machines lists the machine of each replica in the mode "cluster". Cells of earlier releases lack the key.
 	Machines []result.Machine `json:"machines,omitempty"`
 
 	// inputs are the files that the scenario names.
@@ -126,8 +126,8 @@ func ReadManifest(path string) (*Manifest, error) {
 	return m, nil
 }
 
-// Flat returns every value of the manifest as text by its path, for example
-// scenario.window.measure. Lists are one value.
+// Flat returns every value of the manifest as text, keyed by its path, for example scenario.window.measure. A list
+// counts as a single value.
 func (m *Manifest) Flat() map[string]string {
 	d := json.NewDecoder(bytes.NewReader(m.encode()))
 	d.UseNumber()

@@ -20,7 +20,7 @@ type MergeReport struct {
 	// times of simulations), or that were stopped at the CPU limit in the other store.
 	Added []string `json:"added"`
 	Same  []string `json:"same"`
-	// Conflicts are cells that both stores have, with different outcomes. Neither is touched.
+	// Conflicts are cells that both stores have, with different outcomes. Merge changes neither copy.
 	Conflicts []Conflict `json:"conflicts"`
 	// SuitesDiffer is set if the stores come from different suites. The destination keeps its own suite.
 	SuitesDiffer bool `json:"suites_differ"`
@@ -61,7 +61,7 @@ func (s *Store) mergeSuite(from *Store) (differ bool, err error) {
 	return !reflect.DeepEqual(comparableContents(ours), comparableContents(theirs)), nil
 }
 
-// comparableContents returns the parts of a suite that are compared.
+// comparableContents returns the parts of a suite that decide whether two stores come from the same suite.
 func comparableContents(x *Suite) (out suiteInputs) {
 	out.Files, out.Cells = map[string]string{suiteFile: string(x.Text)}, x.Cells
 	for name, f := range x.Files {
@@ -93,7 +93,8 @@ func Below(root string) ([]string, error) {
 }
 
 // Merge adds the cells of another store: the set union by cell id. It replaces only cells that were stopped at the CPU
-// limit, and is idempotent. If s has no suite, it copies the other store's suite, which figures need.
+// limit, and is idempotent. If s has no suite, Merge copies the other store's suite, because figures cannot be drawn
+// without it.
 func (s *Store) Merge(from *Store) (*MergeReport, error) {
 	ids, err := from.ids()
 	if err != nil {

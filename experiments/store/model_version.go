@@ -79,8 +79,8 @@ func (s *Store) hasModel(version int) bool {
 	return slices.ContainsFunc(s.Readable(), func(r *Record) bool { return r.Manifest.ModelVersion == version })
 }
 
-// ModelDir returns the result directory that shows this store's cells of another model version. It has its own suite
-// and figures, and shares the cells through a symbolic link.
+// ModelDir returns the result directory that shows this store's cells of another model version. That directory has its
+// own suite and figures, and shares the cells through a symbolic link.
 func (s *Store) ModelDir(version int) string {
 	return filepath.Join(s.Dir, "model-"+strconv.Itoa(version))
 }

@@ -60,7 +60,7 @@ func (s *Store) Begin(m *Manifest) (*Pending, error) {
 var ownTempDirs sync.Map
 
 // tmpName returns a unique name for a temporary file or directory. The name includes the PID and the host, because a
-// cell's directory exists briefly before its manifest can identify the writer.
+// cell's temporary directory is created shortly before the manifest that identifies the writer.
 func tmpName() string {
 	var r [16]byte
 	_, _ = rand.Read(r[:]) // never fails

@@ -49,7 +49,7 @@ func (r *Record) Read(name string) ([]byte, error) {
 	return readChecked(r.Dir, name, sum)
 }
 
-// Load returns load.csv.zst; nil if the cell has none.
+// Load returns the rows of the cell's file load.csv.zst; nil if the cell has none.
 func (r *Record) Load() ([]result.LoadRow, error) {
 	if !r.Has(LoadFile) {
 		return nil, nil
@@ -57,7 +57,7 @@ func (r *Record) Load() ([]result.LoadRow, error) {
 	return decodeFile(r, LoadFile, result.DecodeLoad)
 }
 
-// Timeline returns timeline.csv.zst; nil if the cell has none.
+// Timeline returns the rows of the cell's file timeline.csv.zst; nil if the cell has none.
 func (r *Record) Timeline() ([]result.ReplicaRow, error) {
 	if !r.Has(TimelineFile) {
 		return nil, nil
@@ -65,8 +65,8 @@ func (r *Record) Timeline() ([]result.ReplicaRow, error) {
 	return decodeFile(r, TimelineFile, result.DecodeTimeline)
 }
 
-// Latency returns the histograms of the measured window in latency.hlog, one per class;
-// nil if the cell has none.
+// Latency returns the histograms of the measured window in latency.hlog, one per class of operations; nil if the cell
+// has none.
 func (r *Record) Latency() ([]result.Interval, error) {
 	if !r.Has(HLogFile) {
 		return nil, nil
@@ -290,8 +290,8 @@ type CellStatus struct {
 	Record *Record
 }
 
-// Status looks up a cell. configHash is the full hash. revision identifies the current code; results of any other
-// revision are stale.
+// Status looks up a cell. configHash is the full hash of the cell's scenario (scenario.Scenario.Hash). revision
+// identifies the current code; results of any other revision are stale.
 func (s *Store) Status(id, configHash string, revision Revision) (CellStatus, error) {
 	return s.StatusIn(id, configHash, &Environment{Revision: revision})
 }

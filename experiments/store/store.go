@@ -66,7 +66,8 @@ func wrapError(err error) error {
 	return fmt.Errorf("result store: %w", err)
 }
 
-// At returns the store for a directory without creating it, unlike Open. A missing directory is an empty store.
+// At returns the store in a directory. Unlike Open, it does not create the directory. A missing directory is an empty
+// store.
 func At(dir string) *Store { return &Store{Dir: dir, Now: time.Now} }
 
 // Open opens or creates the directory of a suite.
@@ -99,7 +100,7 @@ func (s *Store) Name() string { return filepath.Base(s.Dir) }
 // CellDir is where a cell is kept.
 func (s *Store) CellDir(id string) string { return filepath.Join(s.Dir, cellsDir, id) }
 
-// ids returns the recorded cells in ascending order.
+// ids returns the ids of the recorded cells in ascending order.
 func (s *Store) ids() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(s.Dir, cellsDir))
 	if err != nil {

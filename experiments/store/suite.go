@@ -35,7 +35,7 @@ type suiteInputs struct {
 	Profile string            `json:"profile,omitempty"`
 	Files   map[string]string `json:"files"`
 	Cells   []string          `json:"cells"`
-	// ModelVersion is absent in version 1.
+	// ModelVersion is absent from the files of model version 1.
 	ModelVersion int `json:"model_version,omitempty"`
 }
 
@@ -45,8 +45,8 @@ const (
 	inputsFile = "suite.inputs.json"
 )
 
-// WriteSuite records the suite. An earlier version that differs is moved to superseded. A suite of another model
-// version is also kept in its ModelDir, with its figures and report.
+// WriteSuite records the suite. An earlier version that differs is moved to the directory superseded/. A suite of
+// another model version is also kept in its ModelDir, with its figures and report.
 func (s *Store) WriteSuite(x Suite) error {
 	x.ModelVersion = cmp.Or(x.ModelVersion, scenario.ModelVersion)
 	// An unreadable suite is superseded without being archived.

@@ -26,10 +26,11 @@ const MaxCells = 100_000
 type Cell struct {
 	// ID identifies the cell or the search.
 	ID string
-	// Scenario is resolved. For a search, its load is Auto.From or a nominal number of clients.
+	// Scenario is the cell's resolved scenario. For a search, the scenario's load is Auto.From or a nominal number of
+	// clients.
 	Scenario *scenario.Scenario
 	Axes     []scenario.Axis
-	// Run names the entry of the suite's "runs" that the cell belongs to, or is "" for the main matrix.
+	// Run is the name of the entry of the suite's "runs" that the cell belongs to, or is "" for the main matrix.
 	Run string
 	// Shared are the later positions in the suite that resolve to the same scenario. The cell runs once and
 	// belongs to all of them.
@@ -54,7 +55,7 @@ type ListCell struct {
 	ModelVersion int `key:"model_version" min:"0" doc:"model version that id belongs to, 1 if omitted; the id of an older version is replaced"`
 }
 
-// Label describes the cell by its coordinates.
+// Label describes the cell by its coordinates: its run name and axis values.
 func (c *Cell) Label() string {
 	var parts []string
 	if c.Run != "" {
@@ -131,7 +132,7 @@ func (e *expander) expand() ([]*Cell, error) {
 	return e.cells, nil
 }
 
-// keyAliases maps each scenario key that has an alternative name to that name.
+// keyAliases maps each scenario key that has an alternative name to the alternative name.
 var keyAliases = map[string]string{
 	"devices": clientsPath, clientsPath: "devices", "radios": "client_hosts", "client_hosts": "radios",
 }
@@ -148,7 +149,7 @@ type expander struct {
 	suite     *Suite
 	catalog   *scenario.Catalog
 	cells     []*Cell
-	cellsByID map[string]*Cell // by id
+	cellsByID map[string]*Cell
 	// onResolveError, if not nil, is called for each cell that cannot be resolved. Expansion then skips the cell instead
 	// of failing.
 	onResolveError func(Cell, error)
@@ -302,7 +303,8 @@ func (e *expander) expandList() ([]*Cell, error) {
 			return nil, e.suite.doc.Errorf(at+".model_version", "is %d, but this program has model version %d; run the "+
 				"program that expanded the suite", l.ModelVersion, scenario.ModelVersion)
 		}
-		// An id from an older model version cannot be checked: it hashes topologies and profiles that have since changed.
+		// An id from an older model version cannot be checked: that id includes the hashes of topologies and profiles that
+		// have since changed.
 		older := len(l.ID) == len(cell.ID) && l.ModelVersion < cell.Scenario.ModelVersion()
 		if len(e.cells) > before && !older && l.ID != "" && l.ID != cell.ID {
 			return nil, e.suite.doc.Errorf(at+".id", "the scenario is cell %s, not %s; leave id out after a change", cell.ID, l.ID)
@@ -352,7 +354,7 @@ func portalsField(s *scenario.Scenario) string {
 	return "0"
 }
 
-// Field returns the value of a scenario field that a Match can name, or "" for any other path.
+// Field returns the value of the scenario field at path if a Match can select on that field, or "" for any other path.
 func Field(path string, s *scenario.Scenario) string {
 	if f := matchableFields[path]; f != nil {
 		return f(s)
@@ -512,7 +514,7 @@ func runMatrices(runs []Run) []Matrix {
 	return out
 }
 
-// Shard is part I of a suite that is split into N parts.
+// Shard is the part with index I, counted from 0, of a suite that is split into N parts.
 type Shard struct{ I, N int }
 
 // autoShard is the --shard value that reads the shard index from the job scheduler.

@@ -24,11 +24,11 @@ type Figure struct {
 	Where Match  `key:"where" doc:"only cells that match"`
 	// Claims holds claim ids.
 	Claims []string `key:"claims" doc:"claims with for_each whose values are drawn, over the protocols (claims)"`
-	// Of holds the names of other figures.
+	// Of holds the names of the figures that become the panels of a figure of kind "grid".
 	Of []string `key:"of" later:"1" doc:"figures of the suite that become the panels (grid)"`
-	// PanelBy is an axis, or OnePanel.
+	// PanelBy is the name of the suite axis that gets one panel per value, or OnePanel.
 	PanelBy string `key:"panel_by" doc:"axis with one panel for each value; if left out, the workload and the topology where they differ; none draws one panel"`
-	// Cap is the latency cap of peak-n; 0 is no cap.
+	// Cap is the latency cap for a figure of kind "peak-n"; 0 means no cap.
 	Cap   strict.Duration `key:"cap" doc:"latency cap of peak throughput; no cap if left out"`
 	Title string          `key:"title" doc:"caption"`
 	// Published holds reference points from other publications.
@@ -56,7 +56,7 @@ type Figure struct {
 // OnePanel is the value of Figure.PanelBy that keeps all workloads and topologies in one panel.
 const OnePanel = "none"
 
-// Limit is one end of an axis.
+// Limit is the minimum or maximum of a figure's axis.
 type Limit float64
 
 // DecodeNode implements strict.NodeDecoder.
@@ -223,13 +223,13 @@ func (s *Suite) checkFigures() (map[string]bool, error) {
 	return names, s.checkGrids()
 }
 
-// ClaimsOf returns the claims that a figure of kind claims draws.
+// ClaimsOf returns the claims that are drawn in f, which is a figure of kind "claims".
 func (s *Suite) ClaimsOf(f *Figure) []Claim {
 	return slices.DeleteFunc(slices.Clone(s.Claims), func(c Claim) bool { return !slices.Contains(f.Claims, c.ID) })
 }
 
-// Restyle returns a copy of the suite with additional figures (the parameter more) and with overrides of the form
-// key=value. The overrides apply to the figure with the given name, or to all figures if name is "". Restyle also
+// Restyle returns a copy of the suite with the additional figures in the parameter "more", and with overrides of the
+// form key=value. The overrides apply to the figure with the given name, or to all figures if name is "". Restyle also
 // returns that figure's name after the overrides.
 func (s *Suite) Restyle(name string, more []Figure, overrides []string) (*Suite, string, error) {
 	doc := s.doc.Clone()

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// PartsOf returns the figures that a grid is composed of. For any other kind it returns the figure itself.
+// PartsOf returns the figures that make up a figure of kind "grid". For any other kind, it returns f itself.
 func (s *Suite) PartsOf(f *Figure) []Figure {
 	if f.Kind != "grid" {
 		return []Figure{*f}
@@ -26,7 +26,7 @@ func (s *Suite) PartsOf(f *Figure) []Figure {
 	return parts
 }
 
-// checkGrids rejects parts that are unknown, repeated, or grids themselves.
+// checkGrids rejects a grid figure if one of its parts is unknown, is repeated, or is itself a grid.
 func (s *Suite) checkGrids() error {
 	var plain []string
 	for _, f := range s.Figures {
@@ -49,7 +49,7 @@ func (s *Suite) checkGrids() error {
 }
 
 // pruneGrids updates the grid figures after an override. It drops their references to figures that were removed or
-// renamed, and deletes the grids that become empty. The parameter before holds the original figure names.
+// renamed, and deletes the grids that become empty. The parameter "before" holds the original figure names.
 func pruneGrids(doc *strict.Document, before []string) {
 	after := figureNames(doc)
 	deleteItems(child(doc.Root, "figures"), func(f *yaml.Node) bool {

@@ -36,7 +36,8 @@ func dropKnownFailures(doc *strict.Document) {
 	}
 }
 
-// checkKnownResults validates the known results. checkKeys rejects a selection with an unknown key.
+// checkKnownResults validates the suite's known failures and known unsteady cells. The callback checkKeys rejects a
+// selection with an unknown key.
 func (s *Suite) checkKnownResults(checkKeys func(path string, m Match) error) error {
 	check := func(at string, where Match, reason string) error {
 		if reason == "" {

@@ -19,7 +19,7 @@ func (s *Suite) Calibrates() bool { return s.hasTwin && s.Mode == scenario.Clust
 func (s *Suite) OnMachines(c *scenario.Catalog, machines int, topology, costs string) (*Suite, error) {
 	const origin = "--machines"
 	doc := s.doc.Clone()
-	// All real clients are behind the link of the controlling machine.
+	// All real clients run on the machine that controls the experiment, so they share its network link.
 	set := [][2]string{{"base.placement", "controller"}}
 	if topology != "" {
 		set = append(set, [2]string{"base.topology", strconv.Quote(topology)}, [2]string{"base.costs", strconv.Quote(costs)})

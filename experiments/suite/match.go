@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Match selects cells: every key must have the value, or one of the values of a list. Keys are axes, run,
-// fault_class (none, crash or byzantine), or plain fields of the scenario.
+// Match selects cells. A cell matches if, for every key, it has the given value or one of the listed values. A key is
+// an axis, "run", "fault_class" (none, crash or byzantine), or a plain field of the scenario.
 type Match map[string]string
 
 // valueSeparator joins a list of alternatives into one value of a Match.
@@ -111,8 +111,8 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 	return m, nil
 }
 
-// checkMatchValues rejects names of runs and values of axes that the suite does not have. A claim with for_each would
-// otherwise hold for fewer configurations than its author meant.
+// checkMatchValues rejects a Match that uses a run name or an axis value that the suite lacks. A claim with the key
+// "for_each" would otherwise hold for fewer configurations than its author meant.
 func (s *Suite) checkMatchValues(path string, m Match) error {
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		have := s.AxisValues(key)

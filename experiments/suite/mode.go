@@ -54,7 +54,7 @@ func (s *Suite) In(mode string) (*Suite, error) {
 }
 
 // Twin returns the simulated counterpart of a suite: the same cells in the simulator, without claims, under the name
-// TwinName. It returns nil unless In converted the suite to real processes using an entry of Modes.
+// TwinName. It returns nil unless [Suite.In] converted the suite to real processes using an entry of Modes.
 func (s *Suite) Twin(c *scenario.Catalog) (*Suite, error) {
 	if !s.hasTwin {
 		return nil, nil

@@ -9,8 +9,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// These functions edit the YAML of a suite that has been decoded, and so has the expected shape. Unlike the paths of
-// strict.Document, their keys may contain dots.
+// These functions edit the YAML of a suite that has been decoded, and so has the expected shape. They take single keys,
+// which may contain dots, whereas in the paths of strict.Document a dot separates two keys.
 
 // entries iterates over a mapping.
 func entries(m *yaml.Node) iter.Seq2[string, *yaml.Node] {

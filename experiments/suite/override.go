@@ -21,7 +21,7 @@ type override struct {
 	key, value string
 	// origin names the assignment in errors.
 	origin string
-	// isAxis is set if the value is a list of values to vary, or a search.
+	// isAxis is set if the value is a list of values to vary, or "auto", which requests a load search.
 	isAxis bool
 	// values are the key's values in the cells after the override.
 	values []string
@@ -32,8 +32,9 @@ type override struct {
 }
 
 // With returns the suite with assignments of the form key=value applied to every cell. They take precedence over the
-// base, runs, variants and axes; a list for a key that takes one value becomes an axis of every run. Figures follow the
-// new values, and claims about replaced values are dropped. The suite gets another name, and so its own results.
+// base, runs, variants and axes; if a list is assigned to a key that takes a single value, the list becomes an axis of
+// every run. Figures are updated to select the new values, and claims about replaced values are dropped. The returned
+// suite has a different name, and therefore its own result directory.
 func (s *Suite) With(assignments []string) (*Suite, error) {
 	if len(assignments) == 0 {
 		return s, nil
@@ -60,8 +61,8 @@ func (s *Suite) With(assignments []string) (*Suite, error) {
 	return out, err
 }
 
-// parseOverrides returns the last assignment to each key, sorted so that a section precedes its keys. Portals come
-// first, because the keys of gateways refine them.
+// parseOverrides returns the last assignment to each key, sorted so that a section precedes its keys. The key "portals"
+// comes first, because the keys under "gateways" refine its effect.
 func parseOverrides(assignments []string) ([]*override, error) {
 	byKey := map[string]*override{}
 	for _, assignment := range assignments {
@@ -71,7 +72,7 @@ func parseOverrides(assignments []string) ([]*override, error) {
 		}
 		byKey[o.key] = o
 	}
-	for key, other := range map[string]string{"n": "f", "f": "n"} { // either follows from the other
+	for key, other := range map[string]string{"n": "f", "f": "n"} { // each of n and f is derived from the other
 		if o := byKey[key]; o != nil && byKey[other] == nil {
 			o.displacedKeys = append(o.displacedKeys, other)
 		}
@@ -111,7 +112,7 @@ func parseOverride(assignment string) (*override, error) {
 		o.isAxis = true
 	case v.IsList():
 		_, err := scenario.FromDocument(strict.New(o.origin), o.key+"=[]")
-		o.isAxis = err != nil // otherwise the key itself takes a list, as faults does
+		o.isAxis = err != nil // otherwise the key itself takes a list, like the key "faults"
 	case v.IsMap():
 		o.isAxis = o.key == "seed"
 	case o.value == "auto" && (o.key == ratePath || o.key == "clients"):
@@ -145,7 +146,8 @@ func (o *override) replaces(path string) bool {
 // apply applies the override to the suite's base scenario, matrix and runs.
 func (o *override) apply(doc *strict.Document) error {
 	o.removeReplacedKeys(child(doc.Root, "base"), "")
-	// The document copies the value, and remembers its origin for errors.
+	// Parse the value by storing it under a temporary key. The document then also records the value's origin for error
+	// messages.
 	const scratch = "override"
 	if err := doc.Set(scratch, o.value, o.origin); err != nil {
 		return err

@@ -35,7 +35,7 @@ func (s *Suite) adaptToRadiosAndPortals(assignments []string) (adapted []string)
 // excludesPortals reports whether an assignment sets a block length or a workload that portals cannot serve.
 func excludesPortals(assignment string) bool {
 	doc := strict.New("")
-	if doc.Override(assignment) != nil { // parseOverride reports it
+	if doc.Override(assignment) != nil { // parseOverride reports the error
 		return false
 	}
 	anyValue := func(section, key string, is func(*yaml.Node) bool) bool {

@@ -26,7 +26,7 @@ func (c *Cell) SearchesClients() bool {
 func (c *Cell) At(rate strict.Rate) (*Cell, error) { return c.probe(ratePath, rate.String()) }
 
 // WithClients returns the cell that the search c runs to try n clients, on at most n hosts. If the window is adaptive,
-// w gives its minimum lengths.
+// w gives the minimum lengths of the warm-up, the measurement and the cool-down.
 func (c *Cell) WithClients(n int, w scenario.Window) (*Cell, error) {
 	set := []string{"client_hosts=" + strconv.Itoa(min(n, c.Scenario.ClientHosts))}
 	if c.Scenario.Window.Precision > 0 {

@@ -4,14 +4,15 @@ package suite
 
 import "github.com/edgebft/edgebft/internal/format/strict"
 
-// MetricKey is the value of By if the numbers are metrics of one run, not values of an axis.
+// MetricKey is the value of Published.By if the published numbers are different metrics of one run, rather than one
+// metric at different values of an axis.
 const MetricKey = "metric"
 
 // Published is a set of numbers from another publication, printed next to the suite's results. Unlike claims, they are
 // not bounds that the results must meet.
 type Published struct {
-	// ID makes the numbers a target of edgebft reproduce. Entries with the same ID belong to one published figure or
-	// table.
+	// ID makes the numbers a target of the command "edgebft reproduce". Entries with the same ID belong to one published
+	// figure or table.
 	ID     string `key:"id" doc:"name for edgebft reproduce, for example fig7a; several entries may share it"`
 	Text   string `key:"text" doc:"description of the numbers, and reasons why they are hard to compare"`
 	Source string `key:"source" doc:"where they are published, and whether they were read off a figure"`
@@ -36,7 +37,8 @@ const DefaultTolerance strict.PPM = 100_000
 // Numbers are published numbers by name, in the order of the file.
 type Numbers []Number
 
-// Number is one published number. If Reason or NotComparable is empty, the value of the enclosing Published applies.
+// Number is one published number. If Reason or NotComparable is empty, the field of the same name in the enclosing
+// Published applies.
 type Number struct {
 	Name                  string
 	Value                 strict.Bound

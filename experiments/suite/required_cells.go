@@ -18,7 +18,7 @@ func (f *Figure) FigureName() string {
 }
 
 // Needed returns a filter for the cells that the named claims, figures and published tables need. One name may match
-// several of these.
+// more than one claim, figure or table.
 func (s *Suite) Needed(names []string) (func(*Cell) bool, error) {
 	var known []string
 	var tests []func(*Cell) bool

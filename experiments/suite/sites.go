@@ -8,7 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// siteCoordinate returns the coordinate of a list of sites on an axis, such as Paris+Tokyo, or "" for any other value.
+// siteCoordinate returns the label of an axis value that is a list of sites, such as "Paris+Tokyo". It returns "" for
+// any other value.
 func siteCoordinate(key string, value *yaml.Node) string {
 	if key != "sites" && key != "replica_sites" || value.Kind != yaml.SequenceNode {
 		return ""

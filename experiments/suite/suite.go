@@ -38,7 +38,8 @@ type Suite struct {
 	Columns   []string    `key:"columns" doc:"additional metrics for the table of results, for example energy_j_per_req"`
 	Claims    []Claim     `key:"claims" doc:"claims that the results shall support"`
 	Published []Published `key:"published" doc:"published numbers, printed next to the results of the suite"`
-	// QuickCPU is the reference from which the running time of any profile or part of the suite is estimated.
+	// QuickCPU is a measured CPU time of the suite. It is the reference from which the running time of any profile or
+	// part of the suite is estimated.
 	QuickCPU   strict.Duration `key:"quick_cpu" doc:"measured CPU time of the suite with the profile quick, or without a profile if it has none"`
 	Thresholds []Threshold     `key:"thresholds" doc:"bounds that every matching cell must meet"`
 	Cells      []ListCell      `key:"cells" doc:"a list of cells as printed by sweep expand --json, instead of base and matrix"`
@@ -49,7 +50,7 @@ type Suite struct {
 
 	doc     *strict.Document
 	profile string
-	// hasTwin is set if In converted the suite to real processes using an entry of Modes; see Twin.
+	// hasTwin is set if [Suite.In] converted the suite to real processes using an entry of Modes; see Twin.
 	hasTwin bool
 	// unrestrictedSuite is the suite before OnMachines excluded the clusters that are too large.
 	unrestrictedSuite *Suite
@@ -94,10 +95,10 @@ type axisValue struct {
 // Variant is the axis whose values are named sets of overrides.
 const Variant = "variant"
 
-// The axes that may have the value auto: the loads of an open and of a closed loop.
+// The axes that may have the value "auto": the load of an open loop, and the load of a closed loop.
 const ratePath, clientsPath = "workload.rate", "clients"
 
-// standardKey returns the name under which results record a scenario key that has two names.
+// standardKey returns the canonical name of a scenario key that has an alias. Results record the key under that name.
 func standardKey(key string) string {
 	if key == "devices" {
 		return clientsPath
@@ -213,7 +214,7 @@ func (o Overrides) JSONSchema() map[string]any {
 	return map[string]any{"type": "object", "description": "values by path, for example {workload.rate: 1k/s}"}
 }
 
-// Profiles are sets of overrides of the suite file by name.
+// Profiles are named sets of overrides, which apply to the suite file.
 type Profiles struct{ byName []profile }
 
 type profile struct {
@@ -288,9 +289,9 @@ type Threshold struct {
 	Where     Match        `key:"where" doc:"only cells that match"`
 }
 
-// Auto configures the search of rate: auto. It finds the knee: the highest rate at which Metric stays at or below Cap
-// and the backlog does not grow. The search starts at From, doubles the rate until it is too high, and then bisects
-// until the interval is narrower than Precision.
+// Auto configures the search that the axis value "workload.rate: auto" requests. The search finds the knee: the highest
+// rate at which Metric stays at or below Cap and the backlog does not grow. The search starts at From, doubles the rate
+// until it is too high, and then bisects until the interval is narrower than Precision.
 type Auto struct {
 	Cap       strict.Duration `key:"cap" min:"1" doc:"latency cap"`
 	Metric    string          `key:"metric" enum:"latency_p50,latency_p95,latency_p99" doc:"metric that must stay below the cap"`
@@ -317,7 +318,7 @@ func Names() []string {
 	return names
 }
 
-// Load reads a suite: an embedded one by its name, or a file. profile may be "".
+// Load reads a suite. name is either the name of an embedded suite or the path of a file. profile may be "".
 func Load(name, profile string) (*Suite, error) {
 	var doc *strict.Document
 	var err error

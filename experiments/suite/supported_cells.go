@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// Refused is a configuration that a mode cannot run, with any seed.
+// Refused is a configuration that cannot run in some mode, regardless of the seed.
 type Refused struct {
-	// Cell is its label, without the seed.
+	// Cell is the configuration's label, without the seed.
 	Cell string
 	Why  error
 }
@@ -41,7 +41,7 @@ func (s *Suite) Possible(mode string, c *scenario.Catalog) (*Suite, []Refused, e
 		return moved, nil, nil
 	}
 	own := s
-	if moved.hasTwin { // the new mode may have added cells that s lacks, so validate moved in simulation mode instead
+	if moved.hasTwin { // the new mode may have added cells that s lacks, so validate the converted suite as a simulation
 		if own, err = moved.copyForSimulation(); err == nil {
 			own, err = own.In(scenario.Sim)
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Tuning configures the tuning of protocol options. Before edgebft sweep runs the cells, it searches for any settings
-// that are missing from Settings. Expand only applies the existing Settings.
+// Tuning configures the tuning of protocol options. Before the command "edgebft sweep" runs the cells, it searches for
+// any settings that are missing from Settings. Expand only applies the existing Settings.
 type Tuning struct {
 	Objective   string       `key:"objective" doc:"metric to optimise; goodput for a closed load and latency_p99 for an open load if left out"`
 	Constraints []Constraint `key:"constraints" doc:"bounds that take precedence over the objective"`
@@ -32,7 +32,7 @@ type Constraint struct {
 	Max    *strict.Bound `key:"max" doc:"maximum value, with its unit"`
 }
 
-// Setting holds tuned options for some cells. An option that a cell sets itself keeps its value.
+// Setting holds tuned options for some cells. If a cell sets an option explicitly, the explicit value takes precedence.
 type Setting struct {
 	Where   Match             `key:"where" doc:"cells that get the options; the first matching setting applies"`
 	Options map[string]string `key:"options" doc:"values of tunable options; none keeps the defaults"`
@@ -84,7 +84,7 @@ func (s *Suite) checkTuning(keys []string, checkMatch func(string, Match) error)
 	return checkMatch("tune.where", t.Where)
 }
 
-// tunedScenario returns the resolved scenario of a cell with its setting applied.
+// tunedScenario returns the resolved scenario of a cell with the cell's tuned Setting applied.
 func (e *expander) tunedScenario(cell *Cell) (*scenario.Scenario, error) {
 	sc, t := cell.Scenario, e.suite.Tune
 	if t == nil {

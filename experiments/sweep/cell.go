@@ -192,7 +192,7 @@ func (s *sweeper) finishCell(r CellReport, fresh bool) {
 	if r.State != result.OK {
 		line = fmt.Sprintf("cell %s (%s): %s: %s\n", r.ID, r.Label, r.State, r.Reason)
 		switch {
-		case r.Stopped: // it has no files to look at
+		case r.Stopped: // a stopped cell has no files to inspect
 		case r.Probe != "":
 			line += "  files: " + s.Store.CellDir(r.Probe) + "\n"
 		case r.Ran:

@@ -40,7 +40,7 @@ type progress struct {
 	cellsDone, cellsRun int
 	failed, invalid     int
 	pendingSearches     map[string]bool // ids of the unfinished searches
-	searchesRun         int             // searches among the cells that ran
+	searchesRun         int             // how many of the cells that ran were searches
 	running             []*runningCell  // oldest first
 	quit                chan struct{}
 	stopped             sync.WaitGroup
@@ -188,7 +188,7 @@ func (p *progress) printLine(line string) {
 // printLocked is like printLine, but the caller must hold p.mu.
 func (p *progress) printLocked(line string) {
 	if line != "" {
-		// Clear fails only where the bar is hidden; then there is nothing to clear.
+		// The call to Clear fails only if the bar is hidden; then there is nothing to clear.
 		_ = p.bar.Clear()
 		fmt.Fprint(p.w, line)
 	}
@@ -205,8 +205,8 @@ func (p *progress) finish() {
 	}
 }
 
-// NotifyInterrupt sets the flag stop on the first SIGINT or SIGTERM. A second signal kills the process as usual. The
-// returned function stops watching for signals.
+// NotifyInterrupt sets the given stop flag on the first SIGINT or SIGTERM. A second signal kills the process as usual.
+// The returned function stops watching for signals.
 func NotifyInterrupt(stop *chansync.SetOnce) (release func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, os.Interrupt, syscall.SIGTERM)

@@ -18,8 +18,7 @@ type CellReport struct {
 	State  result.State `json:"state"`
 	Reason string       `json:"reason,omitempty"`
 	Code   int          `json:"exit_code"`
-	// Ran is false if the cell was already recorded; a search ran if one of its
-	// probes did.
+	// Ran is false if the cell was already recorded; for a search, it is true if at least one probe ran.
 	Ran bool `json:"ran"`
 	// Probe is the id of the probe that determined a search's state.
 	Probe string `json:"probe,omitempty"`
@@ -45,7 +44,7 @@ type Report struct {
 	Breaches []stats.Breach
 	// Compared pairs the suite's published numbers with the measured numbers.
 	Compared []stats.Beside
-	// Cards compare the protocols of the suite, one for each set of conditions.
+	// Cards are the scorecards that compare the suite's protocols. There is one card for each set of conditions.
 	Cards []stats.Card
 	// Simulated holds the simulated twins of cells that ran on real processes; the caller of Sweep may set it.
 	Simulated []*stats.Group
@@ -56,7 +55,7 @@ type Report struct {
 	FaultNote string
 	// Halted is set if FailFast ended the sweep before all cells had run.
 	Halted bool
-	// Removed counts the unfinished cells of dead processes that were removed.
+	// Removed is the number of unfinished cells that dead processes had left behind, and that the sweep removed.
 	Removed int
 
 	// omittedNote is a note on the suite's records that are excluded from Groups.

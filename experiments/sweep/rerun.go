@@ -19,7 +19,8 @@ func Rerunnable() []store.Status {
 	}
 }
 
-// ParseRerun reads "failed,invalid"; "all" means everything.
+// ParseRerun parses a comma-separated list of statuses, such as "failed,invalid". The word "all" selects every status
+// in Rerunnable, and also "ok".
 func ParseRerun(text string) (map[store.Status]bool, error) {
 	out := map[store.Status]bool{}
 	if text == "" {

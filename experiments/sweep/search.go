@@ -17,8 +17,8 @@ import (
 )
 
 // search searches for the load at which cell c saturates. It returns the state of the search and a description of that
-// load. The callback record runs one probe or looks up its result. A probe that was stopped at the CPU limit does not
-// prove an overload, so it leaves the search undecided.
+// load. The callback "record" runs one probe (a cell at one load), or looks up the probe's stored result. A probe that
+// was stopped at the CPU limit does not prove an overload, so it leaves the search undecided.
 func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (result.State, string, error) {
 	var stopped string
 	state, text, err := searchKnee(c, func(probe *suite.Cell) (*store.Record, error) {

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Statuses returns the statuses of cells, in their order. A search counts as recorded when all its probes are.
-// Its Record is nil, unless a probe was stopped at the CPU limit.
+// Statuses returns the status of each cell, in the same order. A search counts as recorded when all its probes are
+// recorded. A search's Record is nil, unless a probe was stopped at the CPU limit.
 func Statuses(cells []*suite.Cell, st *store.Store, env *store.Environment) ([]store.CellStatus, error) {
 	return statuses(cells, lookupByID(st, env))
 }
@@ -71,8 +71,8 @@ func statuses(cells []*suite.Cell, find statusLookup) ([]store.CellStatus, error
 	return out, nil
 }
 
-// Members returns the ids of the store's records that belong to cells: each cell's own id or, for a search, the ids of
-// its probes. Any other record belongs to another profile or version of the suite.
+// Members returns the ids of the store's records that belong to the given cells: each cell's own id or, for a search,
+// the ids of its probes. Any other record belongs to another profile or version of the suite.
 func Members(cells []*suite.Cell, st *store.Store) (map[string]bool, error) {
 	positions, err := Positions(cells, st)
 	if err != nil {
@@ -138,7 +138,7 @@ type recordedCell struct {
 }
 
 // addPositions adds the suite positions of one cell, or of the probes of one search. It omits the measurements of a
-// search that was stopped at the CPU limit, because the best of them would be mistaken for the peak.
+// search that was stopped at the CPU limit, because the best of these measurements would be mistaken for the peak.
 func addPositions(positions map[string][]scenario.Position, members []recordedCell) {
 	for _, m := range members {
 		if members[len(members)-1].record.Stopped() && !m.record.Stopped() && m.record.State() != result.Violated {

@@ -19,11 +19,12 @@ import (
 )
 
 const (
-	// summaryLines leaves four lines of a 40-line screen for progress, stale results, the report's path and an error.
+	// The summary's maximum height and width. The height leaves four lines of a 40-line screen for progress, stale
+	// results, the report's path and an error.
 	summaryLines, summaryWidth = 36, 100
 	// minTableLines is the space reserved for a long table, however many sentences follow.
 	minTableLines = 18
-	// maxSentenceLines bounds one sentence, and maxCellWidth one table cell.
+	// maxSentenceLines is the maximum height of one sentence, and maxCellWidth is the maximum width of one table cell.
 	maxSentenceLines, maxCellWidth = 4, 40
 )
 
@@ -99,7 +100,7 @@ func (r *Report) verdicts() []string {
 	}
 	var notes, warnings []string
 	for _, g := range stats.Distinct(r.Groups) {
-		if !g.MostlyBackup() { // otherwise the summary's sentences already cover its instance switches
+		if !g.MostlyBackup() { // otherwise the summary already covers the group's instance switches
 			warnings = append(warnings, g.Records[0].Result.Warnings...)
 		}
 		for note := range strings.SplitSeq(g.Notes(), ", ") {
@@ -117,7 +118,8 @@ func (r *Report) verdicts() []string {
 		tally("Published numbers", published)+"--details prints all tables.")
 }
 
-// tally counts equal words, as in "Cells: 1 failed, 7 ok. ". It returns "" for no words.
+// tally counts how often each word occurs, and formats the counts as in "Cells: 1 failed, 7 ok. ". It returns "" for no
+// words.
 func tally(subject string, words []string) string {
 	if len(words) == 0 {
 		return ""
@@ -141,7 +143,7 @@ func clip(text string, width int) string {
 	return string([]rune(text)[:width-1]) + "…"
 }
 
-// wrapParagraph wraps a text into at most maxLines.
+// wrapParagraph wraps a text into at most maxLines lines.
 func wrapParagraph(text, indent string, maxLines int) []string {
 	lines := strings.Split(wrap(text, summaryWidth, indent), "\n")
 	if len(lines) > maxLines {

@@ -41,8 +41,8 @@ type Config struct {
 	Env   *store.Environment
 	// Jobs is how many cells run at once; 0 means as many as GOMAXPROCS allows.
 	Jobs int
-	// Estimate forecasts the work and the memory (bytes) of a cell; it may be nil.
-	// Cells with the most work start first, so that the last ones end together.
+	// Estimate forecasts the work and the memory (bytes) of a cell; it may be nil. Cells with the most work start first,
+	// so that the parallel jobs finish at about the same time.
 	Estimate func(*suite.Cell) (work float64, memory int64)
 	// Memory bounds the estimated memory of the running cells, in bytes; 0 is no
 	// bound. A cell that needs more runs alone.
@@ -59,17 +59,17 @@ type Config struct {
 	CellLimit time.Duration
 	// Stop is set to interrupt the sweep, for example by NotifyInterrupt.
 	Stop *chansync.SetOnce
-	// Stderr receives progress and failures; nil discards them. Terminal is set if it is a terminal. Quiet suppresses the
-	// progress, but not the failures.
+	// Stderr receives progress and failures; nil discards them. Terminal is set if Stderr is a terminal. Quiet suppresses
+	// the progress, but not the failures.
 	Stderr   io.Writer
 	Terminal bool
 	Quiet    bool
-	// Verbose reports every cell when it ends, not only those that failed.
+	// Verbose reports every cell when it ends, not only the cells that failed.
 	Verbose bool
 	// Reproduce, if not nil, returns the command line that reruns a cell with the program that the manifest describes.
 	Reproduce func(*suite.Cell, *store.Manifest) string
 	Gates     *stats.Gates
-	// Catalog gives the scorecards their fault models; it may be nil.
+	// Catalog provides the protocols' fault models for the scorecards; it may be nil.
 	Catalog *scenario.Catalog
 }
 
@@ -259,7 +259,7 @@ func (s *sweeper) runAll(cells []*suite.Cell) error {
 }
 
 // isStopping reports whether no further cell may start. It checks the stop signal as well as the context, because
-// another goroutine cancels the context only after the signal.
+// another goroutine cancels the context, slightly later than the signal is set.
 func (s *sweeper) isStopping() bool { return s.stop.IsSet() || s.ctx.Err() != nil }
 
 func isInterruption(err error) bool { return errors.Is(err, context.Canceled) }

@@ -86,7 +86,7 @@ func wrapLastColumn(header []string, rows [][]string, width int) [][]string {
 func wrap(text string, width int, indent string) string {
 	var lines []string
 	line := ""
-	// A number stays with its per cent sign, and with the numbers that follow it after a slash.
+	// Do not break a line between a number and its percent sign, or around the slash in "1 / 2".
 	for _, word := range strings.Fields(strings.NewReplacer(" %", "\x00%", " / ", "\x00/\x00").Replace(text)) {
 		switch {
 		case line == "":

@@ -22,7 +22,7 @@ type Info struct {
 	// Version is the tag of the build, or else the release number and the commit, as in v0.5.0+0123456789ab. A program
 	// of another module has that module's version, or "(devel)".
 	Version string `json:"version"`
-	// Revision is the commit, with the suffix -dirty if it was built with uncommitted changes; "" if unknown.
+	// Revision is the commit, with the suffix -dirty if the program was built with uncommitted changes; "" if unknown.
 	Revision string `json:"revision"`
 	Go       string `json:"go"`
 }

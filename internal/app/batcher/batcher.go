@@ -3,13 +3,13 @@
 // Package batcher turns the transactions of a portal into requests to the replicas, in the portal's process and in the
 // simulator. The HTTP gateway uses it with its own [Format] and senders.
 //
-// Create a [Batcher] with [New], and give it the portal's protocol clients with [Batcher.AddClient]. The collector of
-// ledger time uses [Batcher.TickClient]. Run all these nodes on one event loop. On that loop, call [Batcher.Add] for
-// each transaction that has arrived, and then [Batcher.Flush].
+// Create a [Batcher] with [New], and give it the portal's protocol clients with [Batcher.AddClient]. The node that
+// collects clock readings and submits the ticks that advance ledger time uses [Batcher.TickClient]. Run all these nodes
+// on one event loop. On that loop, call [Batcher.Add] for each transaction that has arrived, and then [Batcher.Flush].
 //
 // One event loop and one FIFO connection per replica make all replicas receive the requests in the same order, which
-// keeps Quorum from aborting. No protocol's safety depends on that order. Requests in flight may be ordered either way,
-// so the caller submits one transaction of an account at a time.
+// keeps the Quorum protocol from aborting. No protocol's safety depends on that order. Requests in flight may be
+// ordered either way, so the caller must keep at most one transaction per account in flight.
 //
 // A batcher has no timer: a transaction waits only for requests in flight, as the [Window] decides.
 package batcher
@@ -48,14 +48,14 @@ type Config struct {
 	Format *Format
 	// Unbounded disables the queue limits, for a caller that enforces its own limits.
 	Unbounded bool
-	// Instances and Forwarded set the fields of the same names in the batcher's [Window].
+	// Instances and Forwarded are copied to the fields of the same names in the batcher's [Window].
 	Instances []string
 	Forwarded bool
 	// CanBundle reports whether the ledger can execute bundles yet. While it returns false, each request carries a
 	// single operation.
 	CanBundle func() bool
-	// OnCommit, if set, is called for each committed request with its view or instance, its number of operations
-	// (excluding clock ticks), and its size in bytes.
+	// OnCommit, if set, is called for each committed request with the number of the view or instance that committed it,
+	// its number of operations (excluding clock ticks), and its size in bytes.
 	OnCommit func(view uint64, operations, size int)
 }
 
@@ -190,9 +190,9 @@ func (b *Batcher) Flush(now protocols.Time) {
 	}
 }
 
-// nextBundleSize returns the number of operations for the next request. The capacity of one bundle is divided among all
-// requests in flight. Larger requests would delay a clock tick, which skips the queue but cannot overtake a request in
-// flight.
+// nextBundleSize returns the number of operations for the next request. All requests in flight together carry about as
+// many operations as fit into one bundle. Larger requests would delay a clock tick, which skips the queue but cannot
+// overtake a request in flight.
 func (b *Batcher) nextBundleSize(now protocols.Time, senders int) int {
 	maxBatch := bundle.MaxTransactions
 	if b.window.allowsOverlap(now) {

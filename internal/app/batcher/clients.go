@@ -68,7 +68,7 @@ func (e *interceptingEnv) NewState() protocols.State { return protocols.NewState
 // tick goes into the next request of any sender.
 //
 // The ticks have no separate protocol client, because its requests would overlap with the senders' requests. A Backup
-// instance counts such overlap as contention, and would never switch back to the Quorum protocol.
+// instance counts such overlap as contention, so the replicas would never switch back to the Quorum protocol.
 func (b *Batcher) TickClient() protocols.Client { return &tickClient{batcher: b} }
 
 type tickClient struct {

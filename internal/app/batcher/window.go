@@ -21,9 +21,9 @@ const (
 )
 
 // Window is the batching policy of portals and device gateways. It tracks the requests in flight, and decides when the
-// next one leaves and how large it is. The zero value is an empty window.
+// next request is sent and how large that request is. The zero value is an empty window.
 type Window struct {
-	// Instances names the sub-protocols between which the protocol switches; see protocols.Entry.BaseInstances.
+	// Instances lists the sub-protocols between which the protocol switches; see protocols.Entry.BaseInstances.
 	Instances []string
 	// LowLatency lets small batches overlap while few transactions are in flight.
 	LowLatency bool
@@ -51,7 +51,8 @@ func (w *Window) Sent(now protocols.Time, count int) {
 	w.inFlight += count
 }
 
-// Committed records that a view or instance has committed a request.
+// Committed records that a request with count transactions was committed in the given view or, in a composition, the
+// given instance.
 func (w *Window) Committed(now, sentAt protocols.Time, count int, view uint64) {
 	w.peakInFlight = max(w.peakInFlight*15/16, w.inFlight)
 	w.inFlight -= count

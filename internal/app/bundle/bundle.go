@@ -7,7 +7,8 @@
 //
 //	"BFTMKT/bundle/v1", total size of the transactions as u32, entries
 //
-// An entry is the transaction's size as a uvarint and its bytes, or 0 and its packed form (see [Packer]).
+// An entry is either the transaction's size as a uvarint followed by its bytes, or 0 followed by the transaction's
+// packed form (see [Packer]).
 package bundle
 
 import (
@@ -86,7 +87,8 @@ func Decode(op []byte) (transactions [][]byte, ok bool) {
 	return transactions, true
 }
 
-// AppendResult appends a transaction's result to the result of its bundle, which is nil before the first transaction.
+// AppendResult appends a transaction's result to dst, the result of the whole bundle. Pass a nil dst for the first
+// transaction.
 func AppendResult(dst, result []byte) []byte {
 	if dst == nil {
 		dst = append(make([]byte, 0, 256), resultOK...)

@@ -22,9 +22,9 @@ type word = [wordSize]byte
 //
 //	shape, sender, nonce, expiry, object, rest of the payload, rest of the signatures
 //
-// The shape holds the fields that transactions of one type share. The object is the start of the payload, which is
-// usually an ID. Both are 16-byte values ("words"), and are dictionary-coded: a new word is written as 0 followed by
-// its bytes, and a repeated word as its position in the dictionary.
+// The field "shape" holds the values that transactions of one type share. The field "object" is the start of the
+// payload, which is usually an ID. Both are 16-byte values ("words"), and are dictionary-coded: a new word is written
+// as 0 followed by its bytes, and a repeated word as its position in the dictionary.
 //
 // Integers are varints. The expiry is written as the difference from the previous transaction's expiry. The first
 // signer is omitted, because it is the sender.

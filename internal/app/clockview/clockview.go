@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clockview passes a ledger's last tick to the clocks and collectors of package agents, and to monitoring.
+// Package clockview shares a ledger's last tick (the transaction that last advanced ledger time) with monitoring, and
+// with the clock agents and the collectors of clock readings in package agents.
 package clockview
 
 import (
@@ -26,7 +27,7 @@ type View struct {
 	Origin protocols.Time
 
 	position    atomic.Pointer[Position]
-	requestedAt atomic.Int64  // wall clock at the last request for a reading
+	requestedAt atomic.Int64  // wall clock at the last request for a clock reading
 	signedTick  atomic.Uint64 // number of the last tick for which a requested reading was signed
 }
 
@@ -41,15 +42,15 @@ func (v *View) Load() *Position {
 	return v.position.Load()
 }
 
-// RecordRequest records the wall-clock time at which a collector requested a reading.
+// RecordRequest records the wall-clock time at which a collector requested a clock reading.
 func (v *View) RecordRequest(now protocols.Time) { v.requestedAt.Store(int64(now)) }
 
-// RecordSigned records that the clock has signed a requested reading for a tick.
+// RecordSigned records that the clock agent has signed a requested clock reading for the given tick.
 func (v *View) RecordSigned(tick uint64) { v.signedTick.Store(tick) }
 
 // Status is the state of ledger time at one validator.
 type Status struct {
-	// OverdueMS is how long the next tick has been overdue by the validator's clock.
+	// OverdueMS is how long the next tick has been overdue, according to the validator's clock.
 	OverdueMS uint64 `json:"overdue_ms"`
 	// Requested is true if a collector has requested a reading in the last five seconds.
 	Requested bool `json:"requested"`
@@ -75,7 +76,7 @@ func (v *View) Status(now protocols.Time) *Status {
 // Observation is the information that a portal gives to its clock collector. The collector gathers the validators'
 // clock readings, and submits them as ticks that advance ledger time.
 type Observation struct {
-	// Tick and Now are the number and the reading of the last tick in the portal's verified copy of the ledger.
+	// Tick and Now are the number and the clock reading of the last tick in the portal's verified copy of the ledger.
 	Tick, Now uint64
 	// Age is the time that has passed since the last tick's clock reading (the field Now), or 0 if it is unknown. It is
 	// measured by the portal's own clock. The collector uses Age only at startup, when this portal itself may have
@@ -83,6 +84,6 @@ type Observation struct {
 	Age time.Duration
 	// Submitted counts the operations that the portal has submitted, excluding clock ticks.
 	Submitted uint64
-	// Paused is the total of the ledger's pauses in ms.
+	// Paused is the total time for which ledger time has been paused, in ms.
 	Paused uint64
 }

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// MaxName bounds a device's name.
+	// MaxName is the maximum length of a device's name, in bytes.
 	MaxName = 64
-	// MaxEntries bounds the entries of a Change.
+	// MaxEntries is the maximum number of entries in a Change.
 	MaxEntries = 1024
 
 	changePrefix = "\x00edgebft/devices/change"
@@ -30,8 +30,9 @@ type Entry struct {
 	Name string
 }
 
-// ValidName reports whether a name has 1 to MaxName ASCII letters, digits and, except at its start, ".:_-".
-// Applications can therefore put it into keys and commands without escaping.
+// ValidName reports whether a name has 1 to MaxName characters, starts with an ASCII letter or digit, and consists only
+// of ASCII letters, digits and ".:_-". Applications can therefore put a valid name into keys and commands without
+// escaping.
 func ValidName(name string) bool {
 	for i, c := range []byte(name) {
 		alphanumeric := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package device defines the operations with which devices call an application over the store. Gateways and
-// administrators encode them, and package store executes them:
+// Package device defines the operations with which devices call an application that is built on package store. Gateways
+// and administrators encode them, and package store executes them:
 //
 //	Change       enrols or revokes keys, with the approval of the cluster's administrators
 //	Request      is an operation with a device's signature and sequence number; its result is a Reply
@@ -12,9 +12,11 @@
 //
 // # Why each request executes at most once
 //
-// A request executes only if its number follows the session's, which it then replaces. A session is never deleted or
-// reset: enrolling a known key has no effect, and a revocation is permanent. For the same reason a Change needs no
-// nonce. Only a restore rolls a session back, and it assigns a new cluster id, which every signature covers.
+// A request executes only if its sequence number is one more than the number stored in the session. The session then
+// stores the request's number. A session is never deleted or reset: enrolling a known key has no effect, and a
+// revocation is permanent. For the same reason a Change needs no nonce. Only restoring a backup rolls a session back. A
+// restore assigns a new cluster id, and every signature covers the cluster id, so requests from before the restore
+// cannot be replayed.
 package device
 
 import "github.com/edgebft/edgebft/protocols"

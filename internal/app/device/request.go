@@ -24,7 +24,7 @@ const (
 // Request is a signed operation. Its encoding is requestPrefix, followed by the fields.
 type Request struct {
 	Cluster uint64
-	// Sequence numbers the requests that are signed with one key, starting at 1.
+	// Sequence is the request's sequence number. The requests that are signed with one key are numbered from 1.
 	Sequence  uint64
 	Key       Key
 	Signature [ed25519.SignatureSize]byte
@@ -53,7 +53,8 @@ func DecodeRequest(op []byte) *Request {
 	}
 }
 
-// Message returns the signed bytes. They begin with three lines of text, so that a shell can produce them.
+// Message returns the bytes that the device signs. They begin with three lines of text, so that a shell script can
+// build the message.
 func (r *Request) Message() []byte {
 	b := append(make([]byte, 0, len(requestDomain)+2*21+len(r.Op)), requestDomain...)
 	b = append(strconv.AppendUint(b, r.Cluster, 10), '\n')
@@ -61,7 +62,7 @@ func (r *Request) Message() []byte {
 	return append(b, r.Op...)
 }
 
-// Check returns the signature to verify.
+// Check returns the signature check that authenticates the request.
 func (r *Request) Check() protocols.SigCheck {
 	return protocols.SigCheck{Key: r.Key, Message: r.Message(), Signature: r.Signature[:], Cofactored: true}
 }
@@ -99,7 +100,7 @@ type Reply struct {
 	Result   []byte
 }
 
-// Encode returns the fields in order.
+// Encode returns the reply's fields, concatenated in order.
 func (r Reply) Encode() []byte {
 	b := append(make([]byte, 0, ReplyHeader+len(r.Result)), byte(r.Status))
 	return append(binary.BigEndian.AppendUint64(b, r.Sequence), r.Result...)

@@ -19,15 +19,15 @@ const (
 	sessionHeaderSize = 1 + 8 + sha256.Size + 1
 )
 
-// Session is the replicated state of a key. Its encoding is one byte of flags, Sequence, Digest, the length of Name in
-// one byte, Name and Result.
+// Session is the replicated state of one device key. Its encoding is one byte of flags, Sequence, Digest, the length of
+// Name in one byte, Name and Result.
 type Session struct {
 	Name    string
 	Revoked bool
 	// Sequence is the number of the last executed request, and Digest the SHA-256 of its operation.
 	Sequence uint64
 	Digest   [sha256.Size]byte
-	// Result is that request's result, or its SHA-256 if Hashed is set.
+	// Result is the result of the last executed request or, if Hashed is set, the SHA-256 of that result.
 	Result []byte
 	Hashed bool
 }
@@ -65,7 +65,7 @@ func (s *Session) Refusal(r *Request) Reply {
 	return reply
 }
 
-// Encode returns the session's value in the state.
+// Encode returns the session as it is stored in the replicated state.
 func (s *Session) Encode() []byte {
 	b := make([]byte, 1, sessionHeaderSize+len(s.Name)+len(s.Result))
 	if s.Revoked {

@@ -140,8 +140,8 @@ func (c *genesisBuilder) addEntries(entries []*Entry) error {
 	return nil
 }
 
-// assignAccount returns a party's entry, and assigns its account number and organisation number. If the entry is
-// missing, the error suggests a command to create it, with flags appended.
+// assignAccount returns a party's entry, and assigns the party's account number and organisation number. If the entry
+// is missing, the error suggests a command that creates it; the parameter flags is appended to that command.
 func (c *genesisBuilder) assignAccount(path, name, flags string) (e *Entry, number, organisation int64, err error) {
 	d := c.description
 	if name == "" {

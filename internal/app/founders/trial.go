@@ -43,8 +43,8 @@ func TrialWithRules(validators int, rules uint8) (*founding.File, []Party, error
 	return TrialWithBacking(validators, rules, 0)
 }
 
-// TrialWithBacking is like [TrialWithRules], but gives administrator-0 extra tokens, as many as the parameter backing
-// specifies. The hub ledger of a federation needs these tokens to back the money of its site ledgers.
+// TrialWithBacking is like [TrialWithRules], but gives extra tokens to administrator-0. The parameter "backing" is the
+// number of these tokens. The hub ledger of a federation needs these tokens to back the money of its site ledgers.
 func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.File, []Party, error) {
 	if backing > market.MaxSupply {
 		return nil, nil, fmt.Errorf("a backing of %d tokens exceeds the largest supply, %d", backing, uint64(market.MaxSupply))
@@ -58,7 +58,7 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 	}
 	d := &Description{
 		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(trialAccounts),
-		// new voters may fill a third of a panel, and three are needed for a majority
+		// New voters may fill only a third of a panel. A majority needs three of them, so the panel needs nine seats.
 		Params: founding.Params{"panel_size": 9},
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// InBackground adds background writing to a state. The state must be usable from any goroutine, but need not be safe
-// for concurrent use.
+// InBackground wraps a state so that a background goroutine can write it. The state must be usable from any goroutine,
+// but need not be safe for concurrent use.
 func InBackground(s protocols.State) protocols.BackgroundState { return &backgroundState{state: s} }
 
 type backgroundState struct {

@@ -12,7 +12,7 @@ import (
 
 const chunkSize = 1 << 20
 
-// InMemory returns an empty state in memory. It grows in chunks, so that no write copies the earlier contents.
+// InMemory returns an empty state in memory. The state grows in chunks, so that no write copies the earlier contents.
 func InMemory() protocols.BackgroundState { return InBackground(new(chunkedState)) }
 
 type chunkedState struct {

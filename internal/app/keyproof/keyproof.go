@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package keyproof defines the state root of package store and its proofs per key. It is separate so that clients can
-// verify proofs without linking the store.
+// Package keyproof defines the state root of package store and the Merkle proofs of single keys against that root. It
+// is separate so that clients can verify proofs without linking the store.
 package keyproof
 
 import (
@@ -20,7 +20,8 @@ const Table, DeviceTable = 0, 1
 
 const rootDomain = "edgebft store 1\n"
 
-// Root returns the state root. It covers the version too, so that a peer cannot alter any part of a snapshot.
+// Root returns the state root, which hashes the version as well as the Merkle tree's root, so that a peer cannot alter
+// any part of a snapshot.
 func Root(version uint64, tree merkle.Hash) protocols.Digest {
 	return sha256.Sum256(append(binary.BigEndian.AppendUint64([]byte(rootDomain), version), tree[:]...))
 }

@@ -30,7 +30,7 @@ type Header struct {
 // EncodeResult returns the result of an Operation.
 func EncodeResult(applied uint64, value []byte, p *Proof) []byte {
 	root := Root(applied, merkle.Hash(p.TreeRoot))
-	line, _ := json.Marshal(Header{applied, hex.EncodeToString(root[:]), value != nil, p}) // its types always encode
+	line, _ := json.Marshal(Header{applied, hex.EncodeToString(root[:]), value != nil, p}) // these types cannot fail
 	return slices.Concat(line, []byte("\n"), value)
 }
 

@@ -15,7 +15,8 @@ import (
 
 func (a *account) hasRole(role uint16) bool { return a.roles&role != 0 }
 
-// reduceReputation multiplies an account's reputation by RepLossThirds/3, which by default removes a third.
+// reduceReputation multiplies an account's reputation by RepLossThirds/3, which by default removes a third. It uses the
+// value that the ledger parameter RepLossThirds had at the ledger position "opened".
 func (l *Ledger) reduceReputation(acct, opened uint64) {
 	a := l.accounts[acct]
 	a.reputation = a.reputation * l.param(market.RepLossThirds, opened) / 3
@@ -63,7 +64,7 @@ func (l *Ledger) accountRekey(p *market.AccountRekey) market.Code {
 	return market.OK
 }
 
-func (l *Ledger) rekeyObject(p *market.RekeyObject) market.Code {
+func (l *Ledger) objectToRekey(p *market.RekeyObject) market.Code {
 	a := l.sender()
 	if a.pendingRekey.at == 0 || a.pendingRekey.key != p.Key {
 		return market.ErrNoRekey
@@ -73,8 +74,8 @@ func (l *Ledger) rekeyObject(p *market.RekeyObject) market.Code {
 	return market.OK
 }
 
-// applyPendingKey completes an account's pending key change, to which no objection was raised. The account keeps its
-// old key if the new key is already in use.
+// applyPendingKey completes an account's pending key change, to which the account's owner has not objected. The account
+// keeps its old key if the new key is already in use.
 func (l *Ledger) applyPendingKey(a *account) {
 	if l.accountWithKey(a.pendingRekey.key) == 0 {
 		a.key, a.keyChanged = a.pendingRekey.key, true
@@ -164,8 +165,8 @@ func (l *Ledger) stakeWithdraw(p *market.StakeWithdraw) market.Code {
 	return market.OK
 }
 
-// unbond pays out the withdrawals whose unbonding period has ended.
-func (l *Ledger) unbond(a *account) {
+// payOutUnbondedStake pays out the withdrawals whose unbonding period has ended.
+func (l *Ledger) payOutUnbondedStake(a *account) {
 	a.withdrawals = slices.DeleteFunc(a.withdrawals, func(w withdrawal) bool {
 		if w.unlockAt > l.now {
 			return false

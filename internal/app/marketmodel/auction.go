@@ -139,7 +139,7 @@ func (l *Ledger) ownerTermsApply(d *device) bool {
 
 // openOnOwnerTerms opens an auction with the access duration and reserve price that the device's owner has set. On
 // entry, a.accessDurationMS is the shortest duration that the sender accepts, and a.reservePrice is the highest reserve
-// price that it accepts.
+// price that the sender accepts.
 func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 	term, reserve, _ := l.ownerTerms(a.device, 0)
 	window, bonded := l.currentParam(market.WMin), a.mode == market.Bond
@@ -167,7 +167,8 @@ func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 	return l.startAuction(a, l.tx.Sender, l.tx.Nonce), market.OK
 }
 
-// settleDeposit divides the deposit of an auction that ends in the given phase between requester and owner.
+// settleDeposit divides an auction's deposit between the requester and the device's owner. phase is the final phase of
+// the auction.
 func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 	var refund uint64
 	if b := a.bids[a.requester]; b != nil && (b.state == market.BidWon || b.state == market.BidLost) {
@@ -416,7 +417,8 @@ func (l *Ledger) closeBidding(a *auction) {
 	l.award(a, ranking[0], price)
 }
 
-// award holds the winner's payment in escrow until the access key is delivered, and refunds all other bidders.
+// award declares the winner of an auction. It keeps the winner's payment in escrow until the access key is delivered,
+// and refunds all other bidders.
 func (l *Ledger) award(a *auction, winner, price uint64) {
 	l.refund(a, winner, market.BidWon)
 	l.refundOpenBids(a)
@@ -425,8 +427,8 @@ func (l *Ledger) award(a *auction, winner, price uint64) {
 	l.schedule(a.deadline, market.ExpireKey, a.id)
 }
 
-// requestPayment asks the highest remaining bidder to pay, and starts its payment period. If no candidate is left, the
-// auction fails.
+// requestPayment asks the highest remaining bidder to pay, and starts that bidder's payment period. If no candidate is
+// left, the auction fails.
 func (l *Ledger) requestPayment(a *auction) {
 	ranking := a.ranking()
 	if len(ranking) == 0 || a.paymentRequests >= l.param(market.Cascade, a.openPosition) {

@@ -49,7 +49,8 @@ func tariffPrice(t market.Tariff, wh, ms uint64) uint64 {
 	return max(sum.Uint64(), t.MinPrice)
 }
 
-// bill returns the cost of a stopped session, capped at maxCost, and the amount by which the tariff exceeds that cap.
+// bill returns the cost of a stopped session, capped at maxCost, and the amount by which the price under the tariff
+// exceeds that cap.
 func (s *session) bill() (cost, overrun uint64) {
 	asked := tariffPrice(s.tariff, s.stop.MeterWh-s.start.MeterWh, s.stop.Time-s.start.Time)
 	cost = min(asked, s.maxCost)

@@ -40,8 +40,8 @@ func (l *Ledger) lockedSectorMarketFunds() (sessions, orders, shipments, covers 
 	return sessions, orders, shipments, covers
 }
 
-// compareSectorMarkets returns the first difference between s and the model in the tier 2 markets: firmware, charging,
-// energy, shipments and insurance. It compares only the fields that the model tracks.
+// compareSectorMarkets returns the first difference between s and the model in the sector markets (tier 2): firmware,
+// charging, energy, shipments and insurance. It compares only the fields that the model tracks.
 func (l *Ledger) compareSectorMarkets(s *market.State) error {
 	var diff differenceRecorder
 	same := diff.checkEqual

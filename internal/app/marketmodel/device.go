@@ -25,7 +25,7 @@ type device struct {
 	minBiddingMS   uint64 // minimum bidding time in ms; 0 for the default
 	gateway        uint64
 	metadata       metadata
-	isCheckedIn    bool // checked in
+	isCheckedIn    bool
 	revoked        bool
 	auction        market.ID // the live auction, if any
 	readingCount   uint64
@@ -72,7 +72,8 @@ func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 	return market.OK
 }
 
-// addDevice adds a device. Its chain of owners starts with the maker, followed by owner if that is another account.
+// addDevice adds a device. Its chain of owners starts with the maker, followed by the given owner if the owner is not
+// the maker.
 func (l *Ledger) addDevice(key market.Key, model market.ID, owner uint64) *device {
 	oem := l.makerByModel[model]
 	d := &device{id: deriveID("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
@@ -171,7 +172,8 @@ func (l *Ledger) topicsOf(d *device) []market.ID {
 	return slices.DeleteFunc(all, func(id market.ID) bool { return l.topics[id].Device != d.id })
 }
 
-// isEncumbered reports whether a third party has access to the device until later than the device's buyer accepts.
+// isEncumbered reports whether a third party holds an access grant, for the device or one of its topics, that lasts
+// longer than the buyer is willing to accept.
 func (l *Ledger) isEncumbered(d *device, p *market.OwnershipTransfer) bool {
 	limit := max(l.now, cmp.Or(p.GrantsUntil, satAdd(l.now, l.currentParam(market.GrantTerm))))
 	for _, object := range append(l.topicsOf(d), d.id) {
@@ -184,8 +186,8 @@ func (l *Ledger) isEncumbered(d *device, p *market.OwnershipTransfer) bool {
 	return false
 }
 
-// endSellersRights is called when a device is sold. It ends the seller's access to the device and its topics, removes
-// the device's gateway, and invalidates the prices that the seller has set.
+// endSellersRights is called when a device is sold. It ends the seller's access to the device and to the device's
+// topics, removes the device's gateway, and invalidates the prices that the seller has set.
 func (l *Ledger) endSellersRights(d *device) {
 	for _, object := range append(l.topicsOf(d), d.id) {
 		if g := l.grants[grantKey{object, d.owner}]; g.end > l.now {
@@ -245,8 +247,8 @@ func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
 		return binary.BigEndian.Uint32(v.id[:]) == p.Site
 	})
 	if a := l.sender(); reserved || !a.hasRole(market.Gateway) || a.org != p.Site {
-		// The sender may not act as this site's gateway. It may still record the readings if it is the provider of the
-		// matching service, and they belong to that service's current epoch.
+		// The sender is not authorised as this site's gateway. It may still record the readings if it is the provider of
+		// the service whose ID matches the site, and if the readings belong to that service's current epoch.
 		provides, present := false, false
 		for _, v := range sortedByID(l.services) {
 			if binary.BigEndian.Uint32(v.id[:]) == p.Site && v.state == market.ServiceActive &&
@@ -290,7 +292,7 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 		all := append(l.readings[d.id], market.Reading{Seq: p.Seq, Time: p.Time, Value: p.Value, Unit: p.Unit})
 		l.readings[d.id] = all[len(all)-min(len(all), int(l.currentParam(market.ReadingsKept))):]
 	}
-	l.payClaims(p)
+	l.payTriggeredPolicies(p)
 	return market.OK
 }
 

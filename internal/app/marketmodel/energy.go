@@ -93,7 +93,7 @@ func (l *Ledger) isOperatedByOthers(number uint32) bool {
 	return len(slots) > 0 && !slices.ContainsFunc(slots, func(s *energySlot) bool { return s.operator == l.tx.Sender })
 }
 
-// collateral is the amount that a seller locks for energy.
+// collateral returns the amount that a seller must lock to offer wh watt-hours.
 func (s *energySlot) collateral(wh uint32) uint64 {
 	if s.openPosition == 0 {
 		return 0
@@ -246,8 +246,8 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 	return market.OK
 }
 
-// expireSlot handles a slot's deadline. It clears an open slot, later prunes its orders in batches, and finally deletes
-// the slot.
+// expireSlot handles a slot's deadline. At the first deadline it clears the market by matching the slot's orders. At
+// later deadlines it prunes the orders in batches, and finally deletes the slot.
 func (l *Ledger) expireSlot(s *energySlot) {
 	switch {
 	case s.state == market.SlotOpened:

@@ -9,8 +9,8 @@ const hour = 60 * minute
 // hasRulesVersion5 reports whether the ledger runs version 5 or later of the rules; see docs/reference/ledger-rules.md.
 func (l *Ledger) hasRulesVersion5() bool { return l.rules >= 5 }
 
-// zeroBeforeV5 returns value from version 5 of the rules on, and 0 under earlier versions. It is for record fields that
-// version 5 added.
+// zeroBeforeV5 returns its argument under version 5 or later of the rules, and 0 under earlier versions. It is used for
+// the fields that version 5 added to the ledger's records.
 func (l *Ledger) zeroBeforeV5(value uint64) uint64 {
 	if !l.hasRulesVersion5() {
 		return 0
@@ -26,7 +26,7 @@ func (l *Ledger) reservationCostAt(ms, position uint64) uint64 {
 	return l.zeroBeforeV5(mulDiv(ms/hour+min(ms%hour, 1), l.param(market.HoldPrice, position), 1))
 }
 
-// needsVersion5 reports whether a payload has a type or field that earlier rules cannot decode.
+// needsVersion5 reports whether a payload has a type or field that rules before version 5 cannot decode.
 func needsVersion5(p market.Payload) bool {
 	switch p := p.(type) {
 	case *market.GatewaySet, *market.DeviceClaim:

@@ -49,8 +49,8 @@ func needsFederationRules(p market.Payload) bool {
 	return false
 }
 
-// peer returns the peer with the given chain ID, or nil. It ignores peers that this ledger registered under one of its
-// own former chain IDs.
+// peer returns the peer with the given chain ID, or nil. It ignores peers that this ledger registered while the ledger
+// itself had an earlier chain ID.
 func (l *Ledger) peer(chain uint32) *peer {
 	for _, p := range l.peers {
 		if p.chain == chain && p.localChain == l.chain {
@@ -60,8 +60,8 @@ func (l *Ledger) peer(chain uint32) *peer {
 	return nil
 }
 
-// freezeFormerPeers freezes the peers that this ledger opened under an earlier chain ID. The chain ID changes only when
-// the ledger is restored from a backup.
+// freezeFormerPeers freezes the peers that this ledger registered while the ledger itself had an earlier chain ID. The
+// chain ID changes only when the ledger is restored from a backup.
 func (l *Ledger) freezeFormerPeers() {
 	for _, p := range l.peers {
 		if p.localChain != l.chain {

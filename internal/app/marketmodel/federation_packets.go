@@ -55,8 +55,8 @@ func (l *Ledger) provesByzantine(p *peer, x federation.Packet) bool {
 	return last != l.chain || satAdd(l.totalMoney(), x.Amount) > market.MaxSupply
 }
 
-// returnReasons maps the reason why the hub cannot forward a payment to the kind of the return packet.
-var returnReasons = map[market.Code]federation.Kind{
+// returnKindByReason maps the reason why the hub cannot forward a payment to the kind of packet that returns the payment.
+var returnKindByReason = map[market.Code]federation.Kind{
 	market.ErrPeerUnknown: federation.ReturnUnknownSite,
 	market.ErrPeerFrozen:  federation.ReturnFrozen,
 	market.ErrPeerBacklog: federation.ReturnBacklog,
@@ -81,7 +81,7 @@ func (l *Ledger) receivePacket(from *peer, x federation.Packet) federation.Outco
 		l.peer(x.To).send(x)
 		return federation.Forwarded
 	default:
-		x.Kind = returnReasons[onward]
+		x.Kind = returnKindByReason[onward]
 	}
 	return from.sendReturn(x, federation.Returned)
 }
@@ -98,7 +98,8 @@ func (l *Ledger) receiveReturn(from *peer, x federation.Packet) federation.Outco
 	return federation.LeftUnclaimed
 }
 
-// sendReturn sends a return packet. If the peer cannot accept it, the amount is recorded as unclaimed.
+// sendReturn sends a packet that returns a payment to the peer. If the peer cannot accept it, the amount is recorded as
+// unclaimed.
 func (p *peer) sendReturn(x federation.Packet, ifSent federation.Outcome) federation.Outcome {
 	if p.checkCanSend(x.Kind) != market.OK {
 		p.unclaimed += x.Amount

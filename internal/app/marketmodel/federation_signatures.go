@@ -44,8 +44,8 @@ func (l *Ledger) isCertified(v federation.Validators, c *smr.Certificate) bool {
 	return c.Applied > 0 && len(c.Signers) > int(v.Record.F)
 }
 
-// isHandoverSigned reports whether a quorum of a peer's validators signed the link to the next epoch. The signers must
-// be listed in ascending order.
+// isHandoverSigned reports whether a quorum of a peer's validators signed the link that hands over to the next
+// membership epoch. The signers must be listed in ascending order.
 func (l *Ledger) isHandoverSigned(v federation.Validators, link *epoch.Link) bool {
 	old, next := v.Record, link.Record.Digest(sha256Hasher{})
 	overlap := 1 // required intersection of two quorums

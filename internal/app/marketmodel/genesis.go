@@ -180,7 +180,8 @@ func (l *Ledger) Compare(s *market.State) error {
 	return cmp.Or(l.compareTerms(s), l.compareSectorMarkets(s), l.comparePeers(s))
 }
 
-// Judge is a marketplace that checks its result and state against the model after every operation.
+// Judge is a differential checker. It wraps a marketplace, and compares the marketplace's result and state with the
+// model after every operation.
 type Judge struct {
 	*market.State
 	model *Ledger

@@ -117,8 +117,8 @@ func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
 	return market.OK
 }
 
-// payClaims pays out the policies that a reading triggers.
-func (l *Ledger) payClaims(p *market.ReadingAppend) {
+// payTriggeredPolicies pays out the insurance policies whose threshold a sensor reading has reached.
+func (l *Ledger) payTriggeredPolicies(p *market.ReadingAppend) {
 	itself := l.accountWithKey(l.devices[p.Device].key)
 	for _, c := range sortedByID(l.policies) {
 		sameKey := l.tx.Sender == itself && l.devices[p.Device].rekeyPosition <= c.openPosition

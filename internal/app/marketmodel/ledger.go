@@ -6,7 +6,7 @@
 //
 // The model favours readability over speed. It has no rollback, so every rule validates everything before it changes
 // state. Derived values are not stored: escrows, for example, are sums over objects. The exception is the expiry queue,
-// because entries left over from one tick must wait for the next in order.
+// because the entries that one tick leaves unprocessed must keep their order until the next tick.
 //
 // [Judge] runs a marketplace and its model side by side.
 package marketmodel
@@ -229,7 +229,7 @@ func isSectorMarketTx(p market.Payload) bool {
 	return false
 }
 
-// checkEnvelope runs the checks that apply to all transactions, in the specified order.
+// checkEnvelope runs the checks that apply to all transactions, in the order that the specification prescribes.
 func (l *Ledger) checkEnvelope(p market.Payload) market.Code {
 	tx := l.tx
 	switch {
@@ -347,7 +347,7 @@ func (l *Ledger) hasRequiredSigners(p market.Payload) bool {
 	return slices.Equal(have, []signer{sender})
 }
 
-// signedBy reports whether an account has signed the transaction, in any role.
+// signedBy reports whether the current transaction carries the account's signature, regardless of the signer's role.
 func (l *Ledger) signedBy(acct uint64) bool {
 	for _, g := range l.tx.Signatures {
 		if g.Signer == acct {
@@ -357,7 +357,7 @@ func (l *Ledger) signedBy(acct uint64) bool {
 	return false
 }
 
-// execute applies a transaction, or returns the code for its refusal.
+// execute applies a transaction and returns OK, or rejects it and returns the error code.
 func (l *Ledger) execute(p market.Payload) market.Code {
 	switch p := p.(type) {
 	case *market.AccountOpen:
@@ -377,7 +377,7 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 	case *market.AccountRekey:
 		return l.accountRekey(p)
 	case *market.RekeyObject:
-		return l.rekeyObject(p)
+		return l.objectToRekey(p)
 	case *market.ModelPut:
 		return l.modelPut(p)
 	case *market.DeviceRegister:

@@ -24,7 +24,7 @@ func (x *seat) covers(epoch uint32) bool {
 	return x.firstEpoch <= int64(epoch) && int64(epoch) <= x.lastEpoch
 }
 
-// currentEpoch returns the current epoch, or -1 before the first epoch.
+// currentEpoch returns the service's current epoch, or -1 before the first epoch.
 func (v *service) currentEpoch() int64 {
 	if v.state == market.ServiceOpen {
 		return -1
@@ -135,8 +135,9 @@ func (l *Ledger) verdictAbstain(p *market.VerdictAbstain) market.Code {
 	return market.OK
 }
 
-// countVotes settles an epoch if a quorum has revealed the same verdict.
-func (l *Ledger) countVotes(v *service, j *verdict) bool {
+// settleIfQuorum counts the votes on a service epoch, and settles the epoch if a quorum has revealed the same verdict.
+// It reports whether the epoch was settled.
+func (l *Ledger) settleIfQuorum(v *service, j *verdict) bool {
 	for _, result := range []market.Verdict{market.Pass, market.Fail} {
 		winners := slices.DeleteFunc(j.voters(), func(acct uint64) bool { return j.votes[acct].result.verdict != result })
 		if len(winners) < j.quorum {

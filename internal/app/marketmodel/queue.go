@@ -81,7 +81,7 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 }
 
 // expire runs the action of an expiry entry that is due. A transaction that ends an object early removes the object's
-// entry from the queue, so that entry never gets here.
+// entry from the queue, so expire is never called for that entry.
 func (l *Ledger) expire(e expiry) {
 	switch e.kind {
 	case market.ExpireAuctionClose:
@@ -100,7 +100,7 @@ func (l *Ledger) expire(e expiry) {
 		if v := l.services[e.id]; v != nil {
 			l.releaseStakes(v, e.deadline)
 		} else if a := l.accounts[binary.BigEndian.Uint64(e.id[8:])]; a != nil { // else the service was pruned
-			l.unbond(a)
+			l.payOutUnbondedStake(a)
 		}
 	case market.ExpireBeaconEpoch:
 		l.endBeaconEpoch(e.deadline)

@@ -34,7 +34,7 @@ type service struct {
 	hasGivenNotice bool
 	quorum         int
 	seats          []*seat
-	// The current epoch began at epochStart. Its provider is paid for the time from paidFrom to paidUntil.
+	// The current epoch began at epochStart. The epoch's provider is paid for the time from paidFrom to paidUntil.
 	epochStart, paidFrom, paidUntil uint64
 
 	hasV7Rules                             bool // posted under version 7 of the rules
@@ -71,7 +71,7 @@ type verdict struct {
 	firstRevealer  uint64 // the first voter that revealed
 	open           bool
 	settled        bool
-	isInconclusive bool // the verifiers answered, but not with a verdict
+	isInconclusive bool // the verifiers answered, but with neither pass nor fail
 	startedLate    bool // verification started too late to penalise any party
 	quorum         int
 	cause          market.Cause
@@ -221,8 +221,8 @@ func (l *Ledger) switchProvider(v *service, acct uint64) {
 	v.provider, v.providerChangeEpoch = acct, v.epoch
 }
 
-// endOffer ends an offer. Its stake remains slashable for a waiting period, which covers the verdicts on all epochs
-// that the provider has served.
+// endOffer ends a provider's offer. The offer's stake remains slashable for a waiting period, which covers the verdicts
+// on all epochs that the provider has served.
 func (l *Ledger) endOffer(v *service, acct uint64) {
 	o := v.offers[acct]
 	wait := l.param(market.TUnbond, v.openPosition)
@@ -254,8 +254,8 @@ func (l *Ledger) releaseStakes(v *service, at uint64) {
 	}
 }
 
-// windowMS returns the length of one of a service's time windows in ms. The ledger parameter tenths gives that length
-// in tenths of the service's epoch.
+// windowMS returns the length of one of a service's time windows in ms. The argument "tenths" selects the ledger
+// parameter that holds this length, in tenths of the service's epoch.
 func (l *Ledger) windowMS(v *service, tenths market.Param) uint64 {
 	return uint64(v.terms.EpochMS) * l.param(tenths, v.openPosition) / 10
 }
@@ -609,7 +609,7 @@ func (l *Ledger) countedBallot(v *service, x *vote) ballot {
 // summed over all results and trust is set in the service's terms.
 func (l *Ledger) tally(v *service, j *verdict) bool {
 	if v.quorum > 0 {
-		return l.countVotes(v, j)
+		return l.settleIfQuorum(v, j)
 	}
 	products, total := make(map[ballot]*big.Int), big.NewInt(1)
 	var results []ballot

@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// serviceNeedsVersion6 reports whether a payload has a type or field that earlier service rules cannot decode.
+// serviceNeedsVersion6 reports whether a payload has a type or field for services that rules before version 6 cannot
+// decode.
 func serviceNeedsVersion6(p market.Payload) bool {
 	switch p := p.(type) {
 	case *market.ServiceNotice, *market.VoterEnrol, *market.VoterLeave, *market.VerdictAbstain:
@@ -104,13 +105,15 @@ func (l *Ledger) serviceNotice(p *market.ServiceNotice) market.Code {
 }
 
 // failedTooOften reports whether a provider must lose its offer. From version 7 of the rules, the limit is three unpaid
-// epochs among the last eight. Earlier rules set it at three failures in a row, and exempt the services of the genesis.
+// epochs among the last eight. Under earlier rules the limit is three failures in a row, and the services in the
+// genesis state are exempt.
 func (v *service) failedTooOften(o *offer) bool {
 	return !v.hasV7Rules && o.failures >= 3 && v.openPosition > 0 || o.countUnpaid(8) >= 3
 }
 
 // handleProviderFailure replaces a service's failed provider, but only during the first quarter of the current epoch.
-// If the provider has too little stake (the parameter short), it loses its offer even after that quarter.
+// The argument "short" is set if the provider has too little stake. Such a provider loses its offer even after that
+// quarter.
 func (l *Ledger) handleProviderFailure(v *service, o *offer, running, short bool) {
 	if short {
 		o.endEpoch = 0

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// countUnpaid returns the number of unpaid epochs among an offer's most recent epochs. The parameter last is the number
-// of epochs to examine. Before version 7 of the rules, the result is always 0.
+// countUnpaid returns the number of unpaid epochs among an offer's most recent epochs. The argument "last" is the
+// number of epochs to examine. Before version 7 of the rules, the result is always 0.
 func (o *offer) countUnpaid(last int) (n int) {
 	for _, paid := range o.paidHistory[max(len(o.paidHistory)-last, 0):] {
 		if !paid {
@@ -72,7 +72,8 @@ func (l *Ledger) bestChallenger(v *service) uint64 {
 	return v.provider
 }
 
-// requeue moves a provider to the front of the service's queue if its epoch passed, and otherwise to the back.
+// requeue moves a provider to the front of the service's queue if the provider's epoch passed verification, and
+// otherwise to the back.
 func (l *Ledger) requeue(v *service, acct uint64, result market.Verdict) {
 	o := v.offers[acct]
 	if o.paidHistory, o.queuePosition = append(o.paidHistory, result == market.Pass), 0; result == market.Pass {

@@ -43,8 +43,8 @@ func (l *Ledger) awaitsDelivery(s *shipment) bool {
 	return s != nil && s.state == market.ShipmentLocked && l.now < s.terms.Deadline
 }
 
-// isShipperUnconfirmed reports whether the escrow requires the receiving event p to name the shipper, and p fails to do
-// so.
+// isShipperUnconfirmed reports whether p, the event that records the parcel's receipt, fails to identify the shipper
+// although the escrow requires that.
 func (s *shipment) isShipperUnconfirmed(p *market.EpcisAnchor) bool {
 	return s.openPosition != 0 && s.terms.Payee == 0 && p.ReadPoint != s.shipper
 }

@@ -66,7 +66,7 @@ func (t *Tree) enqueue(table byte, key, value []byte, valueSize uint32) {
 func (t *Tree) Large() bool { return t.isLarge }
 
 // Advance starts applying the pending changes if enough have accumulated, so that the next call of Root has less to do.
-// Call it between operations.
+// Call Advance between operations.
 func (t *Tree) Advance() {
 	if t.changeCount >= minBatchChanges {
 		t.submitBatch()
@@ -85,7 +85,7 @@ func (t *Tree) submitBatch() {
 }
 
 // takeBuffer returns an empty buffer for the next batch. It reuses the oldest job's buffer if that job has finished. If
-// maxJobs jobs are pending, it first waits for the oldest.
+// maxJobs jobs are pending, it first waits for the oldest job.
 func (t *Tree) takeBuffer() []byte {
 	if len(t.jobs) > 0 {
 		oldest := t.jobs[0]
@@ -102,7 +102,7 @@ func (t *Tree) takeBuffer() []byte {
 	return make([]byte, 0, len(t.batch)+len(t.batch)/8)
 }
 
-// startJob calls the function work in a new goroutine, after all earlier jobs have finished. The goroutine exits with
+// startJob runs the given function in a new goroutine, after all earlier jobs have finished. The goroutine exits with
 // its job, so a Tree need not be closed.
 func (t *Tree) startJob(batch []byte, work func()) {
 	var previous chan struct{}

@@ -21,8 +21,8 @@ func (b *buckets) add(leaves []Leaf) {
 	}
 }
 
-// Load speeds up filling an empty tree: it builds one subtree at a time, within the CPU cache. fill may call only Set
-// and Remove. A large tree is completed in the background.
+// Load fills an empty tree quickly, by building one subtree at a time so that the work stays within the CPU cache. The
+// callback fill supplies the contents, and may call only Set and Remove. A large tree is completed in the background.
 func (t *Tree) Load(fill func()) {
 	t.drainBacklog()
 	t.loadBuckets = new(buckets)

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// Proof shows that a key has a value under a root, or that it has none.
+// Proof shows that a key has a value under a root, or that the key is absent.
 type Proof struct {
 	Count    uint64 // number of leaves in the tree
 	Siblings []Hash // from the root down
@@ -18,7 +18,7 @@ type Proof struct {
 	OtherValue Hash
 }
 
-// Prove returns the proof for path and whether it is in the tree.
+// Prove returns the proof for a path, and reports whether the tree has a leaf with that path.
 func (t *Tree) Prove(path Hash) (p Proof, present bool) {
 	t.Root()
 	p.Count = t.leafCount

@@ -14,7 +14,8 @@ type staleHash struct {
 // small enough that its stale nodes stay in the CPU cache until they are hashed.
 const subtreeDepth = 5
 
-// rehashSubtrees recomputes the stale hashes below s, one subtree at subtreeDepth at a time.
+// rehashSubtrees recomputes the stale hashes below s, finishing each subtree whose root is at subtreeDepth before it
+// starts the next.
 func (t *Tree) rehashSubtrees(s staleHash, depth int) {
 	if depth == subtreeDepth || s.ref == 0 || isLeaf(s.ref) {
 		t.rehashMarked(s)

@@ -10,7 +10,7 @@
 //
 // The root depends only on the set of leaves. A change marks the nodes above its leaf as stale, and [Tree.Root] hashes
 // each stale node once. Changes are applied in batches. In a large tree another goroutine applies them and hashes the
-// lower levels, so that Root is left with the last batch and the levels that the changes share.
+// lower levels, so that Root only has to apply the last batch and hash the upper levels, which the changed paths share.
 package merkle
 
 import (
@@ -56,7 +56,7 @@ type Leaf struct {
 }
 
 // pool stores nodes of one kind at indexes from 1. It grows in blocks, because reallocating the nodes of a large state
-// would double its memory.
+// would double the memory in use.
 type pool[T any] struct {
 	blocks      [][]T
 	nextIndex   uint32
@@ -153,7 +153,8 @@ func (t *Tree) link(parent uint32, side int, ref uint32) {
 	n.stale |= 1 << side
 }
 
-// descend follows a path and marks its nodes as stale. It returns the leaf or empty subtree at the end, and its position.
+// descend follows a path and marks its nodes as stale. It returns the leaf or empty subtree at the end of the path, and
+// that node's parent, side and depth.
 func (t *Tree) descend(path *Hash) (ref, parent uint32, side, depth int) {
 	ref, t.stale = t.root, true
 	for ref != 0 && !isLeaf(ref) {
@@ -169,8 +170,8 @@ func (t *Tree) descend(path *Hash) (ref, parent uint32, side, depth int) {
 // interleavedPaths is the number of paths that markStale follows at once.
 const interleavedPaths = 16
 
-// markStale marks the nodes above the given leaves as stale, and prefetches their hashes and leaves. It walks all paths
-// in lockstep so that their cache misses overlap. group has at most interleavedPaths leaves.
+// markStale marks the nodes above the given leaves as stale, and prefetches the hashes and leaves on their paths. It
+// walks all paths in lockstep so that their cache misses overlap. group has at most interleavedPaths leaves.
 func (t *Tree) markStale(group []Leaf) {
 	t.stale = true
 	var at [interleavedPaths]uint32
@@ -258,8 +259,8 @@ func (t *Tree) remove(path Hash) {
 		if up == 0 && isLeaf(sibling) {
 			up = sibling // a lone leaf rises to its shallowest unique depth
 		} else if up == 0 || sibling != 0 {
-			// Keep this inner node. It still has a child even if up is 0 (empty), because the removed leaf cannot have been
-			// its only child.
+			// Keep this inner node. It still has a child even if the replacement "up" is 0 (empty), because the removed leaf
+			// cannot have been its only child.
 			t.link(ancestors[depth-1], side, up)
 			t.descend(&path)
 			return

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package opbatch encodes several operations of an application over the store as one. An HTTP gateway calls [Encode],
-// the store calls [Decode] and builds a [Reply], and [Results] splits that reply. A batch authorises nothing, and has
-// the limits of a marketplace's bundle.
+// Package opbatch encodes several operations as one, for an application that is built on package store. An HTTP gateway
+// calls [Encode], the store calls [Decode] and builds a [Reply], and [Results] splits that reply. A batch authorises
+// nothing, and has the same size limits as a marketplace bundle (package bundle).
 //
 // Logs and blocks store batches, so the format cannot change. Sizes are uvarints:
 //
@@ -25,7 +25,7 @@ import (
 const (
 	reservedPrefix = "\x00edgebft/"
 	prefix         = reservedPrefix + "batch"
-	// maxSizeBytes is the length of the longest encoded size.
+	// maxSizeBytes is the maximum length of a size that is encoded as a uvarint.
 	maxSizeBytes = 3
 )
 
@@ -50,7 +50,8 @@ func Encode(ops [][]byte) []byte {
 	return b
 }
 
-// Decode returns the operations of a batch, which alias it, or nil if it is malformed or exceeds a limit.
+// Decode returns the operations of a batch, or nil if the batch is malformed or exceeds a limit. The operations alias
+// the batch's bytes.
 func Decode(batch []byte) (ops [][]byte) {
 	if !Is(batch) {
 		return nil

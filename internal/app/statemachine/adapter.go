@@ -17,7 +17,8 @@ import (
 const (
 	// reservedPrefix is the prefix of the replicas' internal operations, such as membership changes.
 	reservedPrefix = "\x00edgebft/"
-	// maxSnapshots bounds the snapshots in memory. A rollback to an evicted snapshot replays from an older one.
+	// maxSnapshots is the maximum number of snapshots in memory. A rollback to an evicted snapshot replays the log from
+	// an older snapshot.
 	maxSnapshots = 4
 	// The adapter takes a snapshot when the log since the last snapshot exceeds both maxLogBytes and the size of the
 	// state. This bounds the log if the protocol rarely asks for a root. Each log entry counts as entryOverhead bytes
@@ -94,13 +95,14 @@ func (a *adapter) latestSnapshotIndex(v uint64) int {
 	return i
 }
 
-// replay returns a new machine that was brought from a snapshot to the current version.
+// replay returns a new state machine at the current version, built by restoring the given snapshot and replaying the
+// log.
 func (a *adapter) replay(from snapshot) (Machine, error) {
 	m := a.newMachine()
 	return m, rebuild(m, from.data, a.log[a.logIndex(from.version):a.logIndex(a.version)])
 }
 
-// currentMachine returns the machine at the current version.
+// currentMachine returns the state machine at the current version.
 func (a *adapter) currentMachine() Machine {
 	if a.machine == nil || a.machineVersion != a.version {
 		a.machine = nil // frees the old state first
@@ -151,7 +153,7 @@ func (a *adapter) Panicked() bool {
 // SetRules implements workloads.Versioned.
 func (a *adapter) SetRules(rules int) { a.rules = rules }
 
-// snapshot returns the snapshot of the current version, and takes it if necessary.
+// snapshot returns the snapshot of the current version, taking a new snapshot if none exists yet.
 func (a *adapter) snapshot() snapshot {
 	i := a.latestSnapshotIndex(a.version)
 	if a.snapshots[i].version == a.version {
@@ -160,8 +162,8 @@ func (a *adapter) snapshot() snapshot {
 	defer a.meter.start()()
 	data, err := encode(a.currentMachine())
 	a.panicOnError(err)
-	// Real replicas never call Audit, so test the machine here. Exponentially growing intervals keep the cost of these
-	// tests low.
+	// Real replicas never call Audit, so test the state machine here. Exponentially growing intervals keep the cost of
+	// these tests low.
 	if a.snapshotsTaken++; bits.OnesCount64(a.snapshotsTaken) == 1 {
 		if err := a.selfTest(data); err != nil {
 			a.reportBug(err)

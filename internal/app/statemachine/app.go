@@ -32,7 +32,8 @@ func App(name string, newMachine func() Machine, generate func(*rand.Rand) []byt
 	return app
 }
 
-// Workload describes an application that runs user code and passes its bugs to onError. generate may be nil.
+// Workload returns the workload description of an application that runs user code. The application reports bugs in that
+// code through the callback onError. generate may be nil.
 func Workload(
 	name string, generate func(*rand.Rand) []byte, newApplication func(onError func(error)) protocols.Application,
 ) workloads.App {
@@ -59,7 +60,7 @@ func Workload(
 	return app
 }
 
-// generator draws the operations of one client process.
+// generator generates the random operations of one client process.
 type generator struct {
 	generate func(*rand.Rand) []byte
 	random   *rand.Rand

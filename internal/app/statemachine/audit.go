@@ -12,7 +12,8 @@ import (
 const replayRemedy = "Apply must not depend on clocks, randomness or map order, " +
 	"and Snapshot and Restore must cover the whole state"
 
-// ErrDiverged wraps the error of a self-test that the replica requested because its state diverged from its peers.
+// ErrDiverged wraps the error of a self-test that the replica requested because its state diverged from the other
+// replicas' state.
 var ErrDiverged = errors.New("probable cause of the divergence")
 
 // diagnosisSnapshots is the number of snapshots taken after a failed self-test, to find out whether Snapshot is
@@ -35,8 +36,8 @@ func (a *adapter) Audit() error {
 	return a.selfTest(data)
 }
 
-// SelfTestOn registers a flag. Whenever the flag is set, the adapter clears it and tests the machine before the next
-// operation.
+// SelfTestOn registers a flag. Whenever the flag is set, the adapter clears it and tests the state machine before the
+// next operation.
 func (a *adapter) SelfTestOn(due *atomic.Bool) { a.selfTestDue = due }
 
 func (a *adapter) selfTestIfDue() {
@@ -48,8 +49,8 @@ func (a *adapter) selfTestIfDue() {
 	}
 }
 
-// selfTest checks that new machines can reproduce data, which is the current machine's snapshot. If they cannot, the
-// error names the cause.
+// selfTest checks that new instances of the state machine can reproduce the current instance's snapshot, which is
+// passed in data. If they cannot, the error names the cause.
 func (a *adapter) selfTest(data []byte) error {
 	failure := a.checkReproducible(data)
 	if failure == nil {
@@ -65,7 +66,8 @@ func (a *adapter) selfTest(data []byte) error {
 	return failure
 }
 
-// checkReproducible builds the current state on new machines, once from its snapshot and once from the log.
+// checkReproducible rebuilds the current state in new instances of the state machine, once from the current snapshot
+// and once from the log.
 func (a *adapter) checkReproducible(data []byte) error {
 	m := a.newMachine()
 	initial, err := encode(m)

@@ -12,6 +12,7 @@
 //	Restore    stores the snapshot without decoding it
 //
 // The machine is rebuilt, by restoring a snapshot and replaying the log, only when it is needed at another version than
-// its own. This has two effects. A replica that rolls back to save a checkpoint and then repeats the same operations is
-// served from the log. And a replica rejects a forged snapshot by its root before the machine's decoder reads it.
+// its own. This has two effects. First, if a replica rolls back to save a checkpoint and then repeats the same
+// operations, their results come from the log. Second, a replica rejects a forged snapshot by its root before the
+// machine's decoder reads it.
 package statemachine

@@ -33,15 +33,15 @@ func withRules(m Machine, rules int) Machine {
 	return m
 }
 
-// Results that replace the machine's result. They are part of the replicated state and must never change. The value of
-// a panic is left out because it may differ between replicas.
+// Fixed texts that replace the result of an operation that panicked or returned too much data. They are part of the
+// replicated state and must never change. The value passed to panic is left out because it may differ between replicas.
 const (
 	panicResult     = divergence.PanicResult
 	oversizedResult = "edgebft: the result has more than 1048576 bytes"
 )
 
-// apply runs an operation on a copy of op and returns a copy of the result, so the machine may retain and change both.
-// After an error the machine may hold partial changes.
+// apply passes a copy of op to the state machine and returns a copy of the result, so the machine may retain and modify
+// both slices. After an error the machine may hold partial changes.
 func apply(m Machine, op []byte) ([]byte, error) { return call(m.Apply, "Apply", op) }
 
 func call(method func([]byte) []byte, name string, op []byte) (result []byte, err error) {

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// snapshotMagic begins a snapshot, and names the format and its version. It is followed by the application's version,
-// the length of the machine's data, and that data. Both integers are 64-bit big-endian.
+// snapshotMagic is the first bytes of a snapshot, and identifies the format and the format's version. It is followed by
+// the application's version, the length of the machine's data, and that data. Both integers are 64-bit big-endian.
 const snapshotMagic = "edgebft state machine 1\n"
 
 // snapshot is the machine's state at a version. It is immutable.
@@ -40,7 +40,8 @@ func (s snapshot) write(w io.Writer) error {
 	return err
 }
 
-// readSnapshot reads exactly one snapshot. It allocates as data arrives, whatever length the header claims.
+// readSnapshot reads exactly one snapshot. It allocates memory only as data arrives, and does not trust the length in
+// the header.
 func readSnapshot(r io.Reader) (snapshot, error) {
 	var header [len(snapshotMagic) + 16]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {

@@ -27,7 +27,7 @@ type snapshotMeter struct {
 	snapshotCount         int
 }
 
-// start begins to time a snapshot, and returns the function to call when it is complete.
+// start begins to time a snapshot, and returns the function to call when the snapshot is complete.
 func (m *snapshotMeter) start() (stop func()) {
 	if m == nil {
 		return func() {}

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// App describes an application over the store as a workload. query and generate may be nil.
+// App returns the workload description of an application that is built on the store. query and generate may be nil.
 func App(name string, apply, query Func, generate func(*rand.Rand) []byte) workloads.App {
 	return statemachine.Workload(name, generate, func(onError func(error)) protocols.Application {
 		return newApplication(apply, query, onError)
@@ -60,7 +60,7 @@ func (a *application) reportBug(err error) {
 	}
 }
 
-// updateTree updates the Merkle leaf of each key in changed, using the key's current value in the index x.
+// updateTree updates the Merkle leaf of each changed key, using the key's current value in the index x.
 func (a *application) updateTree(table byte, x *index, changed []cell) {
 	for _, c := range changed {
 		a.setLeaf(table, x.get(c.key))
@@ -78,7 +78,7 @@ func (a *application) setLeaf(table byte, c cell) {
 	}
 }
 
-// SetRules sets the result of Tx.Rules. It is configuration, so Rollback and Restore do not change it.
+// SetRules sets the value that Tx.Rules returns. That value is configuration, so Rollback and Restore do not change it.
 func (a *application) SetRules(rules int) { a.rules = rules }
 
 // Version implements protocols.Application.

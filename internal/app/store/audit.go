@@ -95,7 +95,8 @@ func (a *application) selfTestPeriodically() {
 // selfTest tests all recent operations.
 func (a *application) selfTest() error { return a.selfTestLatest(len(a.recentOps.list)) }
 
-// selfTestLatest executes up to n recent operations again on a view of the index, and compares their outcomes.
+// selfTestLatest re-executes up to n recent operations on a copy of the index, and compares the outcomes with the
+// original outcomes.
 func (a *application) selfTestLatest(n int) error {
 	view, recent := a.index.clone(), a.recentOps.list
 	if len(recent) > n {
@@ -111,8 +112,9 @@ func (a *application) selfTestLatest(n int) error {
 	return nil
 }
 
-// reexecute executes one operation again and compares the outcomes. On entry, view holds the state after the operation;
-// on success, it holds the state before. The order of the writes may vary as long as the resulting state is the same.
+// reexecute executes one operation again and compares the outcomes. On entry, the index "view" holds the state after
+// the operation; on success, it holds the state before the operation. The order of the writes may vary as long as the
+// resulting state is the same.
 func (a *application) reexecute(view *index, o operation) error {
 	after := make(map[string]cell, len(o.previousCells)) // cloning view instead would make every write copy nodes
 	for _, c := range o.previousCells {

@@ -62,8 +62,8 @@ func (a *application) precheckRequest(r *device.Request) (s device.Session, refu
 	return s, refusal
 }
 
-// executeRequest executes a device's signed request, and returns the encoded device.Reply. If the reply is larger than
-// the parameter space, it returns nil and changes nothing.
+// executeRequest executes a device's signed request, and returns the encoded device.Reply. If the reply has more bytes
+// than the parameter "space" allows, executeRequest returns nil and changes nothing.
 //
 // An operation that panics still consumes its sequence number. Otherwise a replayed copy could succeed after the device
 // was told that the request had no effect.

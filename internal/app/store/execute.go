@@ -72,8 +72,8 @@ func (e *execution) executeBatch(ops [][]byte) []byte {
 	return reply
 }
 
-// call runs the user's apply function. If the result is larger than the parameter space, it returns nil and changes
-// nothing.
+// call runs the user's apply function. If the result has more bytes than the parameter "space" allows, call returns nil
+// and changes nothing.
 func (e *execution) call(caller string, op []byte, space int) []byte {
 	if slices.Contains(e.partsToSkip, e.partIndex) {
 		return resultIfFits(space, []byte(divergence.PanicResult))
@@ -114,7 +114,7 @@ func (e *execution) retainForUndo(replaced []cell) {
 	}
 }
 
-// resultIfFits returns result, or nil if it exceeds space bytes.
+// resultIfFits returns result, or nil if its size in bytes exceeds the parameter "space".
 func resultIfFits(space int, result []byte) []byte {
 	if len(result) > space {
 		return nil

@@ -108,7 +108,7 @@ func (x *index) setPage(bound, page string) {
 	x.pages.Set(bound, page)
 }
 
-// ascend visits the pairs from start in key order, until yield returns false.
+// ascend visits the key-value pairs in key order, beginning at the key start, until yield returns false.
 func (x *index) ascend(start string, yield func(key, value string) bool) {
 	x.pages.Ascend(x.find(start).pageLowerBound, func(_, page string) bool {
 		for page != "" {

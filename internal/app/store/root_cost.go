@@ -16,11 +16,11 @@ const nodeBytes = 2 * sha256.BlockSize
 // unchargedWrites counts the writes since the last call of ChargeRoot, and the sizes of their keys and values.
 type unchargedWrites struct{ count, bytes uint64 }
 
-// ChargeRoot charges an estimate of the bytes that the tree has hashed since the last call; see wrapper.ChargeRoot. The
-// exact number depends on the timing of the goroutine that hashes large trees.
+// ChargeRoot charges simulated CPU time for an estimate of the bytes that the tree has hashed since the last call; see
+// wrapper.ChargeRoot. The exact number depends on the timing of the goroutine that hashes large trees.
 //
 // A write hashes its key and its value, whose padding is counted as one node. The paths to k of n leaves share their
-// upper levels, so each has about log2(n/k)+1 inner nodes of its own. Writes are assumed to have different keys.
+// upper levels, so each path has about log2(n/k)+1 inner nodes of its own. Writes are assumed to have different keys.
 func (a *application) ChargeRoot(auth protocols.Auth) {
 	w := a.unchargedWrites
 	if w.count == 0 {

@@ -24,7 +24,7 @@ type cell struct {
 	present    bool
 }
 
-// revert undoes writes to the index x. replaced holds the state of each written key before its write.
+// revert undoes writes to the index x. The slice "replaced" holds, for each write, the key's state before that write.
 func revert(x *index, replaced []cell) {
 	for _, c := range slices.Backward(replaced) {
 		x.set(c)

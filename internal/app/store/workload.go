@@ -74,7 +74,7 @@ func (a *application) preload(keys int) {
 	a.tree.Root() // otherwise the first checkpoint would hash the whole state
 }
 
-// putGenerator draws the operations of one client process.
+// putGenerator generates the random operations of one client process.
 type putGenerator struct {
 	keys   *arrival.Zipf
 	random *rand.PCG

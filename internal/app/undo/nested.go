@@ -10,7 +10,7 @@ type Inner interface {
 }
 
 // Around is the undo log of an application that wraps another application. Each outer operation causes zero or more
-// inner operations, which are rolled back with it. The zero value is the log at genesis.
+// inner operations, which are rolled back together with the outer operation. The zero value is the log at genesis.
 type Around[T any] struct{ log Log[outerEntry[T]] }
 
 type outerEntry[T any] struct {
@@ -21,7 +21,7 @@ type outerEntry[T any] struct {
 // Version is the number of operations of the outer application.
 func (a *Around[T]) Version() uint64 { return a.log.Version() }
 
-// Apply records an outer operation with the entry that undoes it. The parameter inside is the inner application's
+// Apply records an outer operation with the entry that undoes it. The parameter "inside" is the inner application's
 // version before the operation.
 func (a *Around[T]) Apply(inside uint64, entry T) { a.log.Apply(outerEntry[T]{inside, entry}) }
 

@@ -2,7 +2,7 @@
 
 // Package undo keeps the history that an application needs to roll back to earlier versions. It suits applications in
 // which one saved value is enough to undo an operation. It implements the semantics of Rollback, Release and Version of
-// protocols.Application. The application still hashes, restores and applies by itself.
+// protocols.Application. The application must still implement Root, Restore and Apply itself.
 package undo
 
 import "fmt"

@@ -4,23 +4,23 @@ package view
 
 import "io"
 
-// maxPlainBytes is the maximum number of plain bytes that Probe accepts outside views. Some plain bytes are expected,
-// because the decorators of an application write their own state that way.
+// maxPlainBytes is the maximum number of bytes that Probe accepts through plain Write calls, as opposed to state views.
+// Some such bytes are expected, because the wrappers around an application write their own state that way.
 const maxPlainBytes = 16 << 20
 
-// Probe reports whether an application's Snapshot method writes views (see [Writer]) rather than only bytes. If so, it
-// also returns the snapshot's approximate size. Probe does not encode the views.
+// Probe reports whether an application's Snapshot method writes state views (see [Writer]) rather than only bytes. If
+// so, it also returns the snapshot's approximate size. Probe does not encode the views.
 func Probe(snapshot func(io.Writer) error) (size int64, ok bool) {
 	var p probe
-	_ = snapshot(&p) // an error is expected: the probe aborts a large snapshot without views
+	_ = snapshot(&p) // an error is expected: the probe aborts a large snapshot that has no state views
 	return p.plainBytes + p.viewBytes, p.hasView
 }
 
 // Meter repeatedly measures the snapshots of one kind of application. The zero value is ready for use.
 type Meter struct{ noViews bool }
 
-// Size returns the approximate size of a snapshot, or fallback if the application passes no views. Such an application
-// is probed only once, because each probe encodes its state.
+// Size returns the approximate size of a snapshot, or the given fallback if the application writes no state views. Such
+// an application is probed only once, because each probe encodes its state.
 func (m *Meter) Size(snapshot func(io.Writer) error, fallback int64) int64 {
 	if !m.noViews {
 		if size, ok := Probe(snapshot); ok {

@@ -4,9 +4,9 @@ package view
 
 import "io"
 
-// Split calls the function snapshot, and splits its output at the first view. The bytes before that view go directly to
-// w, so an application without views is not buffered. Split returns the remainder, which the caller must encode or
-// discard. After an error there is no remainder.
+// Split calls the given snapshot function, and splits its output at the first state view. The bytes before that view go
+// directly to w, so an application without views is not buffered. Split returns the remainder, which the caller must
+// encode or discard. After an error there is no remainder.
 func Split(w io.Writer, snapshot func(io.Writer) error) (*Snapshot, error) {
 	s := &splitter{beforeFirstView: w}
 	if err := snapshot(s); err != nil {

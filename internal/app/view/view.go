@@ -3,17 +3,18 @@
 // Package view lets an application's Snapshot method pass on an immutable view of its state instead of encoding it, so
 // that execution continues while another goroutine writes the snapshot.
 //
-// The view travels through the io.Writer that Snapshot receives. It therefore passes every decorator of an application
-// that forwards its writer, and any other writer simply gets the bytes.
+// The view travels through the io.Writer that Snapshot receives. It therefore passes through every application wrapper
+// that forwards this writer. A writer that does not accept views simply gets the encoded bytes.
 //
-// An application that passes views also allows another goroutine to create and restore a second instance of it.
+// An application that writes views must also allow another goroutine to create and restore a second instance of the
+// application.
 package view
 
 import "io"
 
-// Encoder writes the state as it was when the view was taken. It may run on any goroutine, concurrently with all
-// methods of the application. It must be called exactly once, because that frees the view; it returns soon after a
-// write fails.
+// Encoder represents an immutable view of the state: it writes the state as it was when the view was taken. It may run
+// on any goroutine, concurrently with all methods of the application. It must be called exactly once, because the call
+// frees the view. It returns soon after a write fails.
 type Encoder = func(io.Writer) error
 
 // Bytes returns the Encoder of b, which must not be changed afterwards.
@@ -24,14 +25,14 @@ func Bytes(b []byte) Encoder {
 	}
 }
 
-// Writer is the destination of a snapshot that accepts views.
+// Writer is a destination for snapshots that accepts state views as well as bytes.
 type Writer interface {
 	io.Writer
 	// WriteView appends the output of encode, which is about size bytes.
 	WriteView(size int64, encode Encoder) error
 }
 
-// Write passes a view to w if w accepts views, and otherwise encodes it immediately.
+// Write passes a state view to w if w accepts views, and otherwise encodes the view immediately.
 func Write(w io.Writer, size int64, encode Encoder) error {
 	if v, ok := w.(Writer); ok {
 		return v.WriteView(size, encode)
@@ -39,7 +40,8 @@ func Write(w io.Writer, size int64, encode Encoder) error {
 	return encode(w)
 }
 
-// Snapshot is a Writer that collects bytes and views in their order. The zero value is empty.
+// Snapshot is a Writer that collects bytes and state views in the order in which they are written. The zero value is
+// empty.
 type Snapshot struct {
 	parts []Encoder
 	size  int64
@@ -72,7 +74,7 @@ func (s *Snapshot) Encode(w io.Writer) (err error) {
 	return err
 }
 
-// Discard frees a view without encoding all of it.
+// Discard frees a state view without encoding all of it.
 func Discard(encode Encoder) { _ = encode(closedWriter{}) }
 
 type closedWriter struct{}
