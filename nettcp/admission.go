@@ -20,7 +20,8 @@ import (
 // reuse.
 const maxReusedPartsCap = 1 << 10
 
-// admit decodes a frame, authenticates it, and adds it to the batch for its lane. An error closes the connection.
+// admit decodes a frame, authenticates it, and adds it to the batch for the lane (event loop) of its receiver. An error
+// closes the connection.
 func (c *conn) admit(b []byte, size int) error {
 	h := c.h
 	if binary.BigEndian.Uint16(b) == tagControl {
@@ -259,7 +260,7 @@ func (h *Host) verifyMACs(parts []protocols.Part, a *auth.Auth, replica bool) (v
 }
 
 // findInvalidSignatures verifies signatures, in parallel if there are many, and returns the indices of the invalid
-// ones. The result checked is false if the host stopped before all signatures were verified.
+// ones. The second result, checked, is false if the host stopped before all signatures were verified.
 func (h *Host) findInvalidSignatures(parts []protocols.Part, a *auth.Auth) (bad []int, checked bool) {
 	pieces := min(len(parts), runtime.GOMAXPROCS(0))
 	if a.Together() {

@@ -14,10 +14,10 @@ import (
 // does not weaken security: a process holds the keys of all its clients, so one MAC per client would prove no more. The
 // MAC uses the key of the first message's receiver.
 //
-// After the control frame's kind, the encoding has the sender (i32), the path length (u8), the path and the MAC. Each
-// message follows as receiver (i32), tag (u16), body size (u32) and body.
+// A bundle is sent as a control frame. After the frame's kind byte, the encoding has the sender (i32), the path length
+// (u8), the path and the MAC. Each message follows as receiver (i32), tag (u16), body size (u32) and body.
 
-// bundleType is the message type that is bound into a bundle's MAC. No real message uses its tag.
+// bundleType is the message type that is bound into a bundle's MAC. No real message type uses this type's tag.
 var bundleType = protocols.MessageType{Tag: tagControl, Name: "bundle", Seal: protocols.SealMAC}
 
 const (

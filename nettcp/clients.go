@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// ClientsSpec describes clients on one event loop, and the load that drives them.
+// ClientsSpec describes clients on one event loop, and the load generator that drives them.
 type ClientsSpec struct {
 	// First and Count define the range of client ids, which must be within the range granted to this process.
 	First protocols.NodeID
@@ -27,7 +27,7 @@ type ClientsSpec struct {
 	Outstanding int
 	// Scheme signs the operations of the accounts that the load simulates; nil means Ed25519.
 	Scheme protocols.AppScheme
-	// Seed seeds the load's random streams; 0 picks a random seed.
+	// Seed initializes the load generator's random number streams; 0 picks a random seed.
 	Seed uint64
 	// Record is called with each sample that the load records. OnComplete is called whenever a client completes an
 	// operation. Both run on the event loop.
@@ -118,8 +118,8 @@ func (p *clientPool) start(boot protocols.Boot) {
 	p.h.spawn(p.lane.run)
 }
 
-// StartLoads starts the loads that have ClientsSpec.Hold set. If the callback began is not nil, it is called with the
-// start time before any load runs.
+// StartLoads starts the load generators that have ClientsSpec.Hold set. If a callback is given, StartLoads calls it
+// with the start time before any of them runs.
 func (h *Host) StartLoads(began func(at protocols.Time)) {
 	if began != nil {
 		began(h.now())
@@ -131,15 +131,15 @@ func (h *Host) StartLoads(began func(at protocols.Time)) {
 	}
 }
 
-// queueCompletion records a completion. The load is notified after the current handler returns.
+// queueCompletion records a completion. The load generator is notified after the current handler returns.
 func (p *clientPool) queueCompletion(sub int32, c protocols.Completion) {
 	if err := p.queuedCalls.Complete(int(sub), c); err != nil {
 		p.lane.panicf("clients from %d: %v", p.spec.First, err)
 	}
 }
 
-// runQueuedCalls delivers queued completions to the load and starts queued operations. The lane calls it after every
-// handler.
+// runQueuedCalls delivers queued completions to the load generator and starts queued operations. The lane calls it
+// after every handler.
 func (p *clientPool) runQueuedCalls() { p.queuedCalls.Settle(p.onCompleted, p.invoke) }
 
 func (p *clientPool) onCompleted(client int, c protocols.Completion) {
@@ -205,8 +205,8 @@ func (p *clientPool) Record(x protocols.Sample) {
 	}
 }
 
-// Do runs f on the event loop of the pool that contains the given client, and waits for it. It returns false if the
-// host stops first.
+// Do runs f on the event loop of the pool that contains the given client, and waits until f returns. It returns false
+// if the host stops first.
 func (h *Host) Do(client protocols.NodeID, f func(env protocols.LoadEnv)) bool {
 	for _, p := range h.pools {
 		if client < p.spec.First || int(client-p.spec.First) >= p.spec.Count {

@@ -138,7 +138,7 @@ func (h *Host) serve(raw net.Conn) {
 	defer old.Stop()
 	k := p.links[c.class]
 	k.attach(c)           // closes c if the peer was revoked during the handshake
-	k.detach(c, c.read()) // read logs why the connection closed
+	k.detach(c, c.read()) // conn.read logs why the connection closed
 	c.unblockSuccessor()
 	h.unregisterConn(p, c)
 }
@@ -173,7 +173,7 @@ func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.inboundConns > 0 && p.nonce != x.nonce {
-		if x.startTime < p.startTime && !h.isGuest(m) { // skipped for guests, whose clocks may be wrong
+		if x.startUnixNano < p.startUnixNano && !h.isGuest(m) { // skipped for guests, whose clocks may be wrong
 			return nil, fmt.Sprintf("a newer process with the identity of %s is connected; every process needs its own identity", m)
 		}
 		h.logger.Warn("a newer process replaced a connected process with the same identity", "peer", m.String())
@@ -183,7 +183,7 @@ func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
 			}
 		}
 	}
-	p.nonce, p.startTime = x.nonce, x.startTime
+	p.nonce, p.startUnixNano = x.nonce, x.startUnixNano
 	p.inboundConns++
 	return p, ""
 }
@@ -250,7 +250,7 @@ type conn struct {
 	batchArrivedAt   uint32 // arrival time of the first batched request; 0 if none
 	requestKeys      []protocols.RequestKey
 
-	sentHeartbeat uint64 // the value of Host.heartbeats when the writer last sent the height
+	lastHeartbeatSent uint64 // the value of Host.heartbeats when the writer last sent the height
 }
 
 // signatureRef locates a queued signature: it holds the indices of the batch in conn.laneBatches, of the message in
@@ -274,7 +274,7 @@ func (h *Host) newUnshapedConn(t net.Conn, p *peer, class protocols.Class) *conn
 }
 
 func (h *Host) newConn(t net.Conn, p *peer, class protocols.Class) (*conn, error) {
-	s := h.newStream(t, p)
+	s := h.newShapedStream(t, p)
 	c := h.newUnshapedConn(s, p, class)
 	s.onFailure, s.framed = c.close, true
 	if !h.conns.add(c) {
@@ -330,7 +330,7 @@ func (k *link) closeConns(why error) {
 	}
 }
 
-// send writes b. It fails if the peer stops reading for Limits.Write.
+// send writes b. It fails if the peer reads nothing for longer than the timeout Limits.Write.
 func (c *conn) send(b []byte) error {
 	const piece = 256 << 10
 	for len(b) > 0 {
@@ -466,8 +466,8 @@ func (k *credit) init(frames, bytes int) {
 	k.frames, k.bytes, k.minFramesToResume = frames, bytes, frames/2
 }
 
-// take waits until some credit is available and deducts the given amounts, which may overdraw it. It returns false if
-// the connection has closed.
+// take waits until some credit is available and deducts the given amounts, even if they exceed the available credit. It
+// returns false if the connection has closed.
 func (k *credit) take(frames, bytes int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -62,8 +62,8 @@ func (h *Host) rotate(c *conn) {
 // once.
 func withJitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// requestFinalFrame asks the writer to send the final frame on c and switch to the connection next, which is nil if the
-// peer opens the successor. requestFinalFrame returns false if the link no longer uses c.
+// requestFinalFrame asks the writer to send the final frame on c and then switch to c's successor. The parameter next
+// is that successor, or nil if the peer opens it. requestFinalFrame returns false if the link no longer uses c.
 func (k *link) requestFinalFrame(c, next *conn) bool {
 	k.mu.Lock()
 	ok := k.conn == c && !k.stopped

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// tagControl is the tag of control frames, which are addressed to the host rather than to a node. It is followed by the
-// kind (u8) and the content.
+// tagControl is the tag of control frames, which are addressed to the host rather than to a node. The tag is followed
+// by the kind (u8) and the content.
 const tagControl = 0
 
 const (
@@ -35,7 +35,7 @@ func appendGap(dst []byte, lost uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendControl(dst, controlGap, 8), lost)
 }
 
-// appendStatus appends control frames that tell a peer replica this replica's watermark (durable log position) and
+// appendStatus appends the control frames that report to a peer this replica's watermark (durable log position) and
 // height (executed requests), if an update is due.
 //
 // The writer must call it after dequeuing the next messages. A message is queued only once its log records are durable,
@@ -49,8 +49,8 @@ func (k *link) appendStatus(buf []byte, c *conn) []byte {
 		buf = m.append(appendControl(buf, controlWatermark, watermarkSize))
 	}
 	if f := k.h.cfg.Height; f != nil && k.class == protocols.ClassOrder {
-		if height, beat := f(), k.h.heartbeats.Load(); height != c.sentHeight || beat != c.sentHeartbeat {
-			c.sentHeight, c.sentHeartbeat = height, beat
+		if height, beat := f(), k.h.heartbeats.Load(); height != c.sentHeight || beat != c.lastHeartbeatSent {
+			c.sentHeight, c.lastHeartbeatSent = height, beat
 			buf = binary.BigEndian.AppendUint64(appendControl(buf, controlHeight, 8), height)
 		}
 	}

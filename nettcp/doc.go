@@ -54,17 +54,18 @@
 // does not stay connected. Certificates and CAs can be replaced at run time ([Host.Renew]) and apply to new
 // connections.
 //
-// Messages dropped because a queue is full or a connection broke are counted, and the receiver is notified of the gap
-// (protocols.Lost) before any later message arrives. Order is always preserved.
+// A message is dropped if its queue is full or its connection breaks. Such losses are counted, and the receiver is
+// notified of the gap (protocols.Lost) before any later message arrives. Order is always preserved.
 //
 // # Durability
 //
 // With [Storage], the records of all lanes go to one write-ahead log (package nettcp/wal). Storage also counts the
-// process's incarnations and records whether the node has ever run: an empty directory for a node that has run means a
-// lost disk. Without storage, records are discarded and the node always starts as new.
+// process's incarnations and records whether the node has ever run: if a node that has run before finds its directory
+// empty, it has lost its disk. Without storage, records are discarded and the node always starts as new.
 //
-// A data directory belongs to one member of one cluster and to one genesis, the application's initial state. Data with
-// another owner, or an intact log from which the replica cannot recover, causes an [Unfit] error and is left unchanged.
+// A data directory belongs to one member of one cluster and to one genesis, the application's initial state. If the
+// data has another owner, or if the replica cannot recover from an intact log, the host fails with an [Unfit] error and
+// leaves the data unchanged.
 //
 // Some failures cannot be detected locally: a log that lost its tail, a directory restored from an older copy, or a
 // supposedly new node that has run before. To detect them, a replica's messages carry a watermark with its log
@@ -80,8 +81,8 @@
 //
 // # Traffic shaping
 //
-// [Host.Shape] emulates another network: outgoing traffic can be delayed, rate-limited, stalled or partitioned.
-// Decisions:
+// [Host.Shape] emulates another network: outgoing traffic can be delayed, rate-limited, stalled or partitioned. The
+// emulation follows these rules:
 //
 //   - Each process shapes its outgoing traffic, as kernel traffic control would. A link is shaped in both directions if
 //     both ends shape it. The receiver enforces its download rate by reading more slowly.

@@ -149,7 +149,8 @@ func (e *env) NewState() protocols.State {
 func (e *env) logRecord(m protocols.WireMessage, kind wal.Kind) {
 	if e.lane.h.log == nil || !e.self.IsReplica() {
 		if x, ok := m.(protocols.StateHolder); ok && x.Held() != nil {
-			// Logging a snapshot must complete it, even without a disk. An empty read has that effect.
+			// Logging a snapshot must mark it as complete (closed for writing), even without a disk. A read of zero bytes has
+			// that effect.
 			_, _ = x.Held().ReadAt(nil, 0)
 		}
 		return // clients and agents have no disk

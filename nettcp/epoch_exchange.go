@@ -110,8 +110,8 @@ func (h *Host) acceptEpochExchange(t *tls.Conn) {
 	}
 }
 
-// exchangeEpochs swaps epoch numbers with the peer. The side that is ahead then sends a proof of the later epochs.
-// Errors are ignored, because the exchange is retried periodically.
+// exchangeEpochs sends this host's epoch number and reads the peer's. The side with the higher epoch then sends a proof
+// of the later epochs. Errors are ignored, because the exchange is retried periodically.
 func (h *Host) exchangeEpochs(t *tls.Conn) {
 	defer t.Close()
 	own, other := h.cfg.Epochs.Current(), uint64(0)

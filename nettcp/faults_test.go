@@ -87,7 +87,7 @@ func (s *manualPeer) awaitClose() {
 
 func (c *cluster) helloOf(id protocols.NodeID, life int64) hello {
 	m := c.dir.Member(id)
-	return hello{versions: Speaks, class: byte(protocols.ClassClient), cluster: 7, schemaHashes: slices.Clone(c.hosts[0].schemaHashes), firstNode: m.First, nodeCount: uint32(m.Count), startTime: life, nonce: uint64(life)}
+	return hello{versions: Speaks, class: byte(protocols.ClassClient), cluster: 7, schemaHashes: slices.Clone(c.hosts[0].schemaHashes), firstNode: m.First, nodeCount: uint32(m.Count), startUnixNano: life, nonce: uint64(life)}
 }
 
 // requireServed runs the clients of a process and fails the test unless all their requests complete.
@@ -382,7 +382,7 @@ func TestFloodOfOneProcess(t *testing.T) {
 }
 
 func FuzzReadHello(f *testing.F) {
-	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemaHashes: []uint64{8, 9}, firstNode: protocols.FirstClient, nodeCount: 9, startTime: 10, nonce: 11, refusal: "no"}
+	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemaHashes: []uint64{8, 9}, firstNode: protocols.FirstClient, nodeCount: 9, startUnixNano: 10, nonce: 11, refusal: "no"}
 	f.Add(x.append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		x, former, err := readHello(bytes.NewReader(b))

@@ -14,16 +14,18 @@ import (
 
 // Follower configures a client process as a relay or a leaf. A relay is a client process that has an address in the
 // directory; a leaf only dials relays. Both exchange messages of protocols.ClassClient with relays. Relays keep a full
-// mesh, in which the higher id dials. A leaf dials a relay when it has a message for that relay, and closes the
-// connection after 10 s without traffic. Messages for an unreachable relay are dropped.
+// mesh of connections, each of which is dialled by the relay with the higher id. A leaf dials a relay when it has a
+// message for that relay, and closes the connection after 10 s without traffic. Messages for an unreachable relay are
+// dropped.
 type Follower struct {
 	// Leaf marks a process that accepts no connections and sends no messages to replicas. A leaf authenticates relays
 	// only by their keys in the directory, and ignores certificate dates, so it needs no clock. The directory must list
 	// the leaf itself.
 	Leaf bool
-	// Guest, if set, decides whether a relay admits a client that has a certificate from the cluster's CA but is not in
-	// the directory. The error is sent to the client. Guest is called for each connection, and by Host.SetClients for
-	// each connected guest. It must be safe for concurrent use and must not call the Host.
+	// Guest, if set, decides whether a relay admits a guest: a client that has a certificate from the cluster's CA but is
+	// not in the directory. If Guest returns an error, the client is refused and receives that error. Guest is called for
+	// each connection, and by Host.SetClients for each connected guest. It must be safe for concurrent use and must not
+	// call the Host.
 	//
 	// A guest can send only messages with protocols.SealNone, and only to the relay's first node.
 	Guest func(id protocols.NodeID) error

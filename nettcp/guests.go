@@ -24,8 +24,8 @@ type peerLimits struct {
 }
 
 // limitsOf returns the memory limits for a peer. Both ends of a connection between a leaf and a relay use lower limits.
-// The relay does so because it serves hundreds of leaves, which send at most one operation per frame. The leaf does so
-// because it has little memory.
+// The relay needs them because it serves hundreds of leaves, which send at most one operation per frame. The leaf needs
+// them because it has little memory.
 func (h *Host) limitsOf(m *Member) peerLimits {
 	l := peerLimits{h.limits.Queue, protocols.MaxFrame, h.limits.CreditFrames, h.limits.CreditBytes, readBufferSize}
 	switch {

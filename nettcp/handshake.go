@@ -66,7 +66,7 @@ type hello struct {
 	class         byte
 	firstNode     protocols.NodeID
 	nodeCount     uint32
-	startTime     int64
+	startUnixNano int64
 	nonce         uint64
 	// receiverWatermark is the latest position of the receiver's log that the sender has stored.
 	receiverWatermark watermark
@@ -96,7 +96,7 @@ func (x *hello) append(dst []byte) []byte {
 	b = append(b, x.class)
 	b = binary.BigEndian.AppendUint32(b, uint32(x.firstNode))
 	b = binary.BigEndian.AppendUint32(b, x.nodeCount)
-	b = binary.BigEndian.AppendUint64(b, uint64(x.startTime))
+	b = binary.BigEndian.AppendUint64(b, uint64(x.startUnixNano))
 	b = binary.BigEndian.AppendUint64(b, x.nonce)
 	b = x.receiverWatermark.append(b)
 	b = append(b, byte(len(x.schemaHashes)))
@@ -122,8 +122,8 @@ func (x *hello) append(dst []byte) []byte {
 	return append(dst, b...)
 }
 
-// helloFixedSize is the size in bytes of the fixed fields of a hello's body, which end with the number of schema
-// hashes.
+// helloFixedSize is the size in bytes of the fixed fields of a hello's body, up to and including the field that holds
+// the number of schema hashes.
 const helloFixedSize = 2 + 2 + 8 + 8 + 8 + protocols.DigestSize + 1 + 4 + 4 + 8 + 8 + watermarkSize + 1
 
 var errTruncatedHello = errors.New("truncated handshake")
@@ -139,7 +139,7 @@ func parseHello(b []byte) (x hello, err error) {
 	x.genesis = protocols.Digest(b)
 	b = b[protocols.DigestSize:]
 	x.class, x.firstNode, x.nodeCount = b[0], protocols.NodeID(u32(b[1:])), u32(b[5:])
-	x.startTime, x.nonce = int64(u64(b[9:])), u64(b[17:])
+	x.startUnixNano, x.nonce = int64(u64(b[9:])), u64(b[17:])
 	b = b[25:]
 	x.receiverWatermark = parseWatermark(b)
 	n := int(b[watermarkSize])
@@ -161,8 +161,8 @@ func parseHello(b []byte) (x hello, err error) {
 	return x, nil
 }
 
-// schemaHash returns a hash of all message types of a version, which must match at both ends of a connection. It hashes
-// the encoding of each empty message to capture the number and types of its fields.
+// schemaHash returns a hash of all message types of a version, which must match at both ends of a connection. For each
+// type, it hashes the encoding of an empty message, which captures the number and types of the fields.
 func schemaHash(t *protocols.MessageTable, version uint16) uint64 {
 	f := fnv.New64a()
 	for _, mt := range t.Types() {
@@ -179,7 +179,7 @@ func schemaHash(t *protocols.MessageTable, version uint16) uint64 {
 func (h *Host) helloFor(to *peer, class byte) hello {
 	x := hello{
 		versions: h.versions, member: uint64(h.self.First), cluster: h.cfg.Directory.Cluster, class: class,
-		firstNode: h.self.First, nodeCount: uint32(h.self.Count), startTime: h.createdAt.UnixNano(), nonce: h.nonce, schemaHashes: h.schemaHashes,
+		firstNode: h.self.First, nodeCount: uint32(h.self.Count), startUnixNano: h.createdAt.UnixNano(), nonce: h.nonce, schemaHashes: h.schemaHashes,
 		supportsFinalFrame: !h.cfg.legacyHello, supportsBundles: !h.cfg.legacyHello,
 	}
 	if st := h.cfg.Storage; st != nil {
@@ -266,8 +266,8 @@ func readHello(r io.Reader) (x hello, legacy bool, err error) {
 var errRefused = errors.New("refuses this process")
 
 // dialHandshake performs the dialling side of the handshake and requests a traffic class or a stream. It returns the
-// TLS connection and the peer's hello. The parameter replaces is true if the new connection succeeds an open
-// connection.
+// TLS connection and the peer's hello. The last parameter is true if the new connection will replace a connection that
+// is still open.
 func (h *Host) dialHandshake(ctx context.Context, raw net.Conn, p *peer, class byte, replaces bool) (net.Conn, *hello, error) {
 	var proven *Member
 	t := tls.Client(sockets.Direct(raw), h.tlsConfig(func(m *Member) { proven = m }))
@@ -278,7 +278,7 @@ func (h *Host) dialHandshake(ctx context.Context, raw net.Conn, p *peer, class b
 		return fail(err)
 	}
 	if proven.First != p.member.First || h.isGuest(proven) {
-		p.membership.CompareAndSwap(peerDeparted, peerRemoved) // stop dialling: a new member has its address
+		p.membership.CompareAndSwap(peerDeparted, peerRemoved) // if p has left, stop dialling: its address was reused
 		return fail(fmt.Errorf("%s answers at the address of %s", proven, p.member))
 	}
 	deadline, _ := ctx.Deadline()

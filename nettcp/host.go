@@ -75,7 +75,7 @@ func (l Limits) withDefaults() Limits {
 
 // Config configures a Host.
 type Config struct {
-	// Directory of the cluster and Identity of this process. Required.
+	// Directory lists the cluster's members, and Identity holds this process's credentials. Both are required.
 	Directory *Directory
 	Identity  *Identity
 	// Table holds the message types of the protocol. Required.
@@ -94,8 +94,9 @@ type Config struct {
 	// Storage holds a replica's write-ahead log. If it is nil, nothing is persisted.
 	Storage *Storage
 	// Confirm is the number of peers that must report their watermark for this replica before the replica participates. A
-	// watermark is the last log position that the replica announced, so it reveals lost records. These peers and the
-	// replica together should form a quorum. With 0, the local log is trusted.
+	// watermark is the last log position that the replica announced to a peer. If it lies beyond the end of the local
+	// log, the replica has lost records. These peers and the replica together should form a quorum. With 0, the local log
+	// is trusted.
 	Confirm int
 	// Height, if set, returns the number of requests that the replica has executed. The host reports it to peers about
 	// once a second.
@@ -103,7 +104,7 @@ type Config struct {
 	// Damaged, if set, is called when stored data is lost or corrupt. The kind is "log" if the replica starts without
 	// its log, and "running" if corruption is found while the log is in use.
 	Damaged func(kind string)
-	// Begins, if set, is called before the replica starts with its boot kind: fresh, recovered or wiped.
+	// Begins, if set, is called before the replica starts. Its argument is the boot kind: fresh, recovered or wiped.
 	Begins func(protocols.BootKind)
 	// Speaks is the range of wire protocol versions to offer; zero means the range of this release.
 	Speaks Versions
@@ -111,10 +112,10 @@ type Config struct {
 	Limits Limits
 	// Clock is the wall clock; nil means the system clock.
 	Clock func() time.Time
-	// Since and Back adjust the time at which certificates are validated. Since is a time known to be in the past, such
-	// as the build time; the host uses it if the wall clock shows an earlier time. Back is then subtracted, so that
-	// recently expired certificates still pass. The result is never earlier than the start of this process's own
-	// certificate.
+	// Since and Back adjust the time at which certificates are validated. The field Since is a time known to be in the
+	// past, such as the build time; the host uses it if the wall clock shows an earlier time. The duration Back is then
+	// subtracted, so that recently expired certificates still pass. The result is never earlier than the start of this
+	// process's own certificate.
 	Since time.Time
 	Back  time.Duration
 	// Logger receives the host's logs; nil means slog.Default.
@@ -189,7 +190,7 @@ type Host struct {
 	startupPhase    int                           // guarded by mu
 	mu              sync.RWMutex
 	clients         map[protocols.NodeID]*peer // connected client processes, by first id
-	clientList      []*peer                    // the values of the map clients
+	clientList      []*peer                    // the same peers as in the field clients, as a slice
 	departedPeers   []*peer                    // departed replicas that are still dialled, oldest first
 
 	localLinks [protocols.NumClasses]*link // see localLink; guarded by mu
@@ -275,7 +276,7 @@ func New(cfg Config) (*Host, error) {
 	return h, nil
 }
 
-// now is the monotonic time of the host.
+// now returns the monotonic time of the host.
 func (h *Host) now() protocols.Time {
 	if c := h.cfg.Control; c != nil {
 		return c.Now()
@@ -435,8 +436,8 @@ func (h *Host) usesClass(c protocols.Class) bool {
 	return false
 }
 
-// shouldDial reports whether this side opens the connections to replica m. Clients always dial; between two replicas,
-// the higher id dials.
+// shouldDial reports whether this side opens the connections to replica m. Clients always dial; of two replicas, the
+// replica with the higher id dials.
 func (h *Host) shouldDial(m *Member) bool { return !h.self.First.IsReplica() || h.self.First > m.First }
 
 func (h *Host) spawn(f func()) {
@@ -471,11 +472,12 @@ func (h *Host) ConnectedOf(replicas protocols.Group) int {
 }
 
 // watermarkSyncSeconds is the interval at which the host persists its peers' watermarks if the replica is native, that
-// is, manages its own log. Normally the watermarks are written together with the replica's records. A native replica
-// writes no records to the host's log, so a timer is needed instead.
+// is, manages its own log. Normally the watermarks are written together with the replica's log records. A native
+// replica writes no records to the host's log, so a timer is needed instead.
 const watermarkSyncSeconds = 60
 
-// flushPeriodically flushes the log every second, so that lazy records eventually become durable.
+// flushPeriodically flushes the log every second, so that records of the kind wal.Lazy, which trigger no sync,
+// eventually become durable.
 func (h *Host) flushPeriodically() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()

@@ -26,12 +26,13 @@ import (
 // serverName is the DNS name in every node certificate. Nodes are identified by their keys, not by host names.
 const serverName = "edgebft"
 
-// Member is a process of a cluster: a replica, or the clients of a range of ids.
+// Member is a process of a cluster. It runs either one replica, or the clients in a range of ids.
 type Member struct {
 	// First and Count define the process's range of node ids. Count is 1 for a replica.
 	First protocols.NodeID
 	Count int
-	// Address where a replica listens, host:port. Clients have none, unless other clients connect to them (Host.Reach).
+	// Address is the host:port at which the process listens. A client process has no address, unless other clients
+	// connect to it (Host.Reach).
 	Address string
 	// TLS is the Ed25519 public key in the process's certificates.
 	TLS [32]byte
@@ -76,9 +77,9 @@ type Directory struct {
 	Authority *x509.Certificate
 	// Authorities are additional trusted CAs, used during a CA rotation.
 	Authorities []*x509.Certificate
-	// Replicas 0..n-1, in order.
+	// Replicas lists the replicas in the order of their ids, from 0 to n-1.
 	Replicas []Member
-	// Clients are the granted ranges of client ids, in ascending order.
+	// Clients lists the client processes, each with the range of ids granted to it, in ascending order.
 	Clients []Member
 }
 
@@ -180,8 +181,8 @@ type Identity struct {
 	// Certificate certifies the TLS key that is derived from Seed.
 	Certificate tls.Certificate
 	// Dir stores the incarnation counter of a client process, which keeps a restarted process from reusing request
-	// timestamps. Only one process can use the directory at a time. If Dir is empty, the incarnation comes from the
-	// wall clock; the clock must then never be set back, and two processes must not use the identity at the same time.
+	// timestamps. Only one process can use Dir at a time. If Dir is empty, the incarnation comes from the wall clock; the
+	// clock must then never be set back, and two processes must not use the identity at the same time.
 	Dir string
 }
 

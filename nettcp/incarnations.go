@@ -31,7 +31,8 @@ const (
 	incarnationUnit       = 250 * time.Millisecond
 	offsetsPerMicrosecond = 1 << 12
 	// maxClockIncarnation is the highest incarnation derived from the clock, reached in 2057. Higher numbers are
-	// reserved, so that the stored counter can still increase after a clock was decades ahead.
+	// reserved, so that the stored counter can still increase even if it was once set from a clock that was decades
+	// ahead.
 	maxClockIncarnation = math.MaxUint32 - 1<<24
 )
 
@@ -44,8 +45,9 @@ func incarnationAt(at time.Time) protocols.Boot {
 	}
 }
 
-// nextIncarnation starts and stores a new incarnation of the clients in dir. It is higher than all earlier incarnations
-// stored there, regardless of the clock. No other process can start an incarnation until the returned lock is closed.
+// nextIncarnation starts and stores a new incarnation of the clients in dir. Its number is higher than those of all
+// earlier incarnations stored there, regardless of the clock. No other process can start an incarnation until the
+// returned lock is closed.
 func nextIncarnation(dir string, now time.Time) (boot protocols.Boot, lock *os.File, err error) {
 	boot = incarnationAt(now)
 	if lock, err = disk.Lock(filepath.Join(dir, lockFile)); errors.Is(err, disk.ErrLocked) {

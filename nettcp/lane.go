@@ -35,7 +35,7 @@ const itemsPerTurn = 64
 type itemKind uint8
 
 const (
-	itemMessage itemKind = iota // from another node, or from this one to itself
+	itemMessage itemKind = iota // a message from another node, or from this node to itself
 	itemLocal                   // posted by a lane of this node, or a notification from the host
 	itemCall                    // a function that the host runs on the lane
 )
@@ -166,7 +166,7 @@ func (l *lane) takeItems() bool {
 	return any
 }
 
-// run handles items and timers until the lane is ended.
+// run handles items and timers until the lane is stopped.
 func (l *lane) run() {
 	alarm := newLaneTimer(l.pool != nil)
 	defer alarm.close()

@@ -218,7 +218,7 @@ func (k *link) countPossibleLoss(old *conn) {
 
 var errReplaced = errors.New("the peer opened a newer connection")
 
-// detach removes a closed connection from the link and returns its successor, or nil.
+// detach removes a closed connection from the link. It returns the connection that replaces the closed one, or nil.
 func (k *link) detach(c *conn, why error) *conn {
 	k.mu.Lock()
 	next, had := c.successor, k.conn == c
@@ -334,7 +334,7 @@ func (k *link) writeLoop() {
 			buf = nil
 		}
 		if err != nil {
-			// It is unknown how much arrived, so report all these messages to the peer as lost.
+			// It is unknown how much of the failed write arrived, so report all these messages to the peer as lost.
 			k.mu.Lock()
 			// detach adds one more loss, because earlier writes may not have arrived either
 			k.unreportedLosses += uint64(len(taken))
@@ -356,7 +356,7 @@ func (k *link) logLoss(lost uint64) {
 	}
 }
 
-// peer holds the links to another process and that process's status.
+// peer represents another process. It holds that process's status and this host's links to it.
 type peer struct {
 	member  *Member
 	shaping *shapedPath
@@ -366,11 +366,11 @@ type peer struct {
 	local           bool // the peer is this process
 	isDialledClient bool // the peer is a client process that this side dials; guarded by Host.mu
 
-	mu           sync.Mutex
-	nonce        uint64 // random number that identifies the peer's current incarnation
-	startTime    int64
-	inboundConns int // number of open inbound connections
-	waiting
+	mu            sync.Mutex
+	nonce         uint64 // random number that identifies the peer's current incarnation
+	startUnixNano int64
+	inboundConns  int // number of open inbound connections
+	blockedConnCancels
 
 	membership atomic.Int32 // peerActive, peerDeparted or peerRemoved
 
@@ -523,8 +523,8 @@ func (h *Host) dialLoop(p *peer, class protocols.Class) {
 	}
 }
 
-// connect opens one connection and performs the handshake. The parameter replaces is true if the new connection
-// succeeds an open connection.
+// connect opens one connection and performs the handshake. The last parameter is true if the new connection will
+// replace a connection that is still open.
 func (h *Host) connect(p *peer, class protocols.Class, replaces bool) (*conn, error) {
 	if p.shaping.isPartitioned() {
 		return nil, errPartitioned

@@ -8,9 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// loadTimer wakes the load of a client pool at precise times. The Go runtime rounds an idle process's sleep up to a
-// whole millisecond, which is longer than a request takes. With Go's timers, an open-loop load would send late and
-// count the delay as latency.
+// loadTimer wakes the load generator of a client pool at precise times. The Go runtime rounds an idle process's sleep
+// up to a whole millisecond, which is longer than a request takes. With Go's timers, an open-loop load generator would
+// send late and count the delay as latency.
 type loadTimer struct {
 	pool  *clientPool
 	timer *preciseTimer
@@ -20,7 +20,7 @@ type loadTimer struct {
 	closed bool // the timer is closed
 }
 
-// newLoadTimer returns nil if the pool has no load, a Controller schedules the timers, or the system has no
+// newLoadTimer returns nil if the pool has no load generator, a Controller schedules the timers, or the system has no
 // high-resolution timer.
 func (p *clientPool) newLoadTimer() *loadTimer {
 	if p.spec.Load == nil || p.lane.control != nil {
@@ -47,7 +47,7 @@ func (p *clientPool) newLoadTimer() *loadTimer {
 	return m
 }
 
-// wakeAt schedules the load's wake-up for time t, replacing any previous wake-up.
+// wakeAt schedules the load generator's wake-up for time t, replacing any previous wake-up.
 func (m *loadTimer) wakeAt(t protocols.Time) {
 	m.due = max(t, 1)
 	m.mu.Lock()

@@ -14,11 +14,11 @@ import (
 type Readings struct {
 	// Peers are the other replicas.
 	Peers []Peer
-	// Requests is the time from the first receipt of a request until its reply could be sent. It is sampled under high
-	// load.
+	// Requests is the histogram of the time from the first arrival of a request until its reply could be sent. Under high
+	// load, only a sample of the requests is measured.
 	Requests Durations
-	// Syncs is the duration of log file syncs, and Written the number of bytes written to log files. A native replica
-	// writes most of its log itself, and those writes are not counted.
+	// Syncs is the histogram of the durations of log file syncs, and Written the number of bytes written to log files. A
+	// native replica writes most of its log itself, and those writes are not counted.
 	Syncs   Durations
 	Written uint64
 	// Pending is the number of requests awaiting execution, sampled within the last second. The field Counts is true if

@@ -15,7 +15,7 @@ import (
 // While a host runs, replicas can join and can change their addresses and keys (protocols.PeerEnv). These updates
 // override the directory. A replica that has left the cluster can still connect, to ask for the current membership.
 // Clients stop dialling such a departed replica. Replicas keep dialling the last few departed replicas at a low rate,
-// because a replica that was powered off at the time has no other way to learn that it was removed.
+// because a replica that was powered off during its removal has no other way to learn that it was removed.
 
 // memberUpdates holds the entries that override the directory, indexed by replica id. A nil entry means that the
 // directory applies.

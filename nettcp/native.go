@@ -21,7 +21,8 @@ import (
 // protocol's own wire format instead of this package's frames.
 const classStream = 0xff
 
-// nativeDir is the subdirectory of Storage.Dir that a native protocol uses.
+// nativeDir is the subdirectory of Storage.Dir for a native protocol, which is a protocol that manages its own log and
+// connections.
 const nativeDir = "native"
 
 // streamBacklog is the number of streams that may wait to be accepted. Further streams are refused.
@@ -36,7 +37,8 @@ type nativeStreamSet struct {
 	onStop   []func()
 }
 
-// logPosition holds the end of a native replica's log, both at startup and currently.
+// logPosition holds the position at which a native replica's log ended at startup, and the position at which it ends
+// now.
 type logPosition struct {
 	generation, endAtStart uint64
 	currentEnd             atomic.Uint64
@@ -62,7 +64,7 @@ func (e *env) Native() protocols.NativeHost {
 	return &nativeHost{h, e.lane}
 }
 
-// nativeStreams returns the streams of the host, nil if it has none.
+// nativeStreams returns the host's set of native streams, or nil if no node has called Native.
 func (h *Host) nativeStreams() *nativeStreamSet {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -72,7 +74,7 @@ func (h *Host) nativeStreams() *nativeStreamSet {
 // nativeStream is a connection that carries a native protocol's own wire format. It is closed if the path to its peer
 // is partitioned.
 type nativeStream struct {
-	*stream
+	*shapedStream
 	h         *Host
 	closeOnce sync.Once
 	// registered is set once the stream is in Host.conns. Before that, Close must not call conns.remove, because the call
@@ -91,15 +93,15 @@ func (s *nativeStream) Close() (err error) {
 		if s.registered.Load() {
 			s.h.conns.remove(s)
 		}
-		err = s.stream.Close()
+		err = s.shapedStream.Close()
 		close(s.closedCh)
 	})
 	return err
 }
 
-// newNativeStream wraps a connection that has completed the handshake in a stream.
+// newNativeStream creates a nativeStream from a connection that has completed the handshake.
 func (h *Host) newNativeStream(t net.Conn, p *peer) (*nativeStream, error) {
-	s := &nativeStream{stream: h.newStream(t, p), h: h, closedCh: make(chan struct{})}
+	s := &nativeStream{shapedStream: h.newShapedStream(t, p), h: h, closedCh: make(chan struct{})}
 	s.onFailure = func(error) { _ = s.Close() } // the next read or write reports the failure
 	if !h.conns.add(s) {
 		return nil, errStopping

@@ -37,9 +37,9 @@ func (s *pendingConns) remove(c net.Conn) {
 	delete(s.conns, c)
 }
 
-// waiting holds the channels that cancel a peer's connections while they are blocked in Host.blockConnUntil. It has one
-// entry per traffic class, and a last entry for native streams.
-type waiting [protocols.NumClasses + 1]chan struct{}
+// blockedConnCancels holds the channels that cancel a peer's connections while they are blocked in Host.blockConnUntil.
+// It has one entry per traffic class, and a final entry for native streams.
+type blockedConnCancels [protocols.NumClasses + 1]chan struct{}
 
 // blockConnUntilLogConfirmed blocks a connection until enough peers have confirmed that the host's log is complete. It
 // returns false if the connection must be closed.
@@ -54,10 +54,10 @@ func (h *Host) blockConnUntil(p *peer, class protocols.Class, until <-chan struc
 	i := min(class, protocols.NumClasses)
 	gone := make(chan struct{})
 	p.mu.Lock()
-	if older := p.waiting[i]; older != nil {
+	if older := p.blockedConnCancels[i]; older != nil {
 		close(older)
 	}
-	p.waiting[i] = gone
+	p.blockedConnCancels[i] = gone
 	p.mu.Unlock()
 	held := false
 	select {
@@ -69,8 +69,8 @@ func (h *Host) blockConnUntil(p *peer, class protocols.Class, until <-chan struc
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.waiting[i] == gone {
-		p.waiting[i] = nil
+	if p.blockedConnCancels[i] == gone {
+		p.blockedConnCancels[i] = nil
 	}
 	return held
 }

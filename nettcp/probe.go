@@ -20,7 +20,7 @@ func (h *Host) Probe(answered, written func()) {
 			if written == nil {
 				return
 			}
-			// A lane's post to itself is delivered once its earlier records are durable.
+			// An item that a lane sends to itself is delivered only after the lane's earlier log records are durable.
 			l.dispatchOrHold(output{lane: l, localItem: item{kind: itemCall, call: func() {
 				if logs.Add(-1) == 0 {
 					written()

@@ -16,7 +16,7 @@ const minQueueDelay = time.Millisecond
 type writeHistory struct {
 	firstQueuedAt protocols.Time // when the first frame in the queue was added
 	writing       bool
-	recentBatches [32]writtenBatch // ring buffer; the newest batch is still being written if the field writing is true
+	recentBatches [32]writtenBatch // ring buffer; while "writing" is true, the newest batch is still being written
 	batchCount    uint
 }
 

@@ -16,8 +16,8 @@ import (
 // until the outputs of its execution may be sent. The measurement is invisible to the protocol.
 //
 // Each arriving request is hashed to a slot in a lock-free table. If the slot is occupied, the request is not measured;
-// this choice is independent of the request's own latency. A slot can be reused after slotExpiry, because some requests
-// are never executed.
+// that does not bias the histogram, because it is independent of the request's own latency. A slot can be reused after
+// slotExpiry, because some requests are never executed.
 type requestTimes struct {
 	slots     [1 << slotIndexBits]atomic.Uint64 // a request's fingerprint and arrival time; 0 if free
 	latencies histogram
@@ -33,7 +33,7 @@ const (
 
 // executedRequest is a request whose reply waits for a log record to become durable.
 type executedRequest struct {
-	arrivedAt uint32 // in µs; see micros
+	arrivedAt uint32 // in µs; see toMicros
 	lsn       uint64
 }
 

@@ -25,8 +25,8 @@ type Shape struct {
 	// Up and Down are the rates of the access link in bit/s, shared by all connections; 0 means unlimited. TLS, TCP and
 	// IP headers are not counted.
 	Up, Down int64
-	// Paths holds the paths to other processes, keyed by any node of the process. Other paths are not shaped.
-	// It may include replicas that join later.
+	// Paths holds the paths to other processes, keyed by any node of the process. The map may include replicas that join
+	// later. Paths that it does not list are not shaped.
 	Paths map[protocols.NodeID]Path
 }
 
@@ -43,11 +43,11 @@ type Path struct {
 	IndependentJitter bool
 	// Rate in bit/s, shared by the traffic classes; 0 is unlimited.
 	Rate int64
-	// Stall holds back all outgoing messages until it is cleared. Messages are dropped only if the link's queue is
+	// Stall holds back all outgoing messages for as long as it is true. Messages are dropped only if the link's queue is
 	// full, and the receiver is notified of the gap.
 	Stall bool
 	// Cut partitions the two processes: it closes their connections in both directions and prevents new ones. Messages
-	// sent in the meantime are lost, and the receiver is notified after reconnecting. Setting it on one side is enough.
+	// sent in the meantime are lost, and the receiver is notified after reconnecting. Setting Cut on one side is enough.
 	Cut bool
 }
 
@@ -116,7 +116,7 @@ func (w *rateLimiter) reserve(n int, at protocols.Time) protocols.Time {
 }
 
 // setRate sets the rate and reports whether it changed. A change cancels all reservations, which must then be made
-// again; see stream.reschedule.
+// again; see shapedStream.reschedule.
 func (w *rateLimiter) setRate(rate int64) bool {
 	if w.rate.Swap(rate) == rate {
 		return false
@@ -149,12 +149,12 @@ type shaper struct {
 	changeMu sync.Mutex // serializes calls of Host.Shape
 
 	mu         sync.Mutex
-	streams    map[*stream]struct{}
+	streams    map[*shapedStream]struct{}
 	nextChange chan struct{} // closed when the shaping next changes
 }
 
 func (s *shaper) init(d *Directory, self *Member) {
-	s.paths, s.streams, s.nextChange = make(map[protocols.NodeID]*shapedPath), make(map[*stream]struct{}), make(chan struct{})
+	s.paths, s.streams, s.nextChange = make(map[protocols.NodeID]*shapedPath), make(map[*shapedStream]struct{}), make(chan struct{})
 	s.paths[protocols.Nobody] = newShapedPath() // the path that all guests share
 	for _, list := range [][]Member{d.Replicas, d.Clients} {
 		for i := range list {
@@ -187,8 +187,8 @@ func (s *shaper) changeSignal() <-chan struct{} {
 // errPartitioned is the error for a connection that is closed or refused because its path is partitioned.
 var errPartitioned = errors.New("the path is blocked by an injected partition")
 
-// Shape replaces the process's traffic shaping and may be called at any time. Data in flight arrives no later than if
-// it were sent now, so a faster path also speeds up delayed data. On error, nothing changes.
+// Shape replaces the process's traffic shaping and may be called at any time. If a path becomes faster, the data that
+// is already in flight on it also speeds up: it arrives no later than if it were sent now. On error, nothing changes.
 func (h *Host) Shape(s Shape) error {
 	if s.Up < 0 || s.Down < 0 {
 		return fmt.Errorf("nettcp: rates of %d bit/s up and %d bit/s down; give positive ones, or 0 for unlimited", s.Up, s.Down)
@@ -284,13 +284,13 @@ func (k *link) setPartitioned(cut bool) {
 	}
 }
 
-// stream is a connection with traffic shaping. Only one goroutine at a time, the link's writer, calls Write.
+// shapedStream is a connection with traffic shaping. Only one goroutine at a time, the link's writer, calls Write.
 //
 // Without shaping, Write and Read call the underlying connection after a cheap atomic check. With shaping, Write copies
 // the data and computes its due time, and writeLoop writes it at that time, in order. Write blocks until the rate
 // limiters have almost finished with the data. Excess data therefore stays in the link's queue, where messages can
 // still be combined into larger writes.
-type stream struct {
+type shapedStream struct {
 	net.Conn
 	h         *Host
 	shaping   *shapedPath
@@ -321,8 +321,8 @@ type chunk struct {
 	data           []byte
 }
 
-// maxWriteAhead is how long before the end of its data's emulated transmission Write may return. The caller can then
-// write again in time to keep the emulated link busy.
+// maxWriteAhead bounds how early shapedStream.Write returns: at most this long before the emulated transmission of its
+// data ends. The caller can then write again in time to keep the emulated link busy.
 const maxWriteAhead = 5 * time.Millisecond
 
 // Rate-limited data is split into chunks that take about chunkDuration to transmit. The chunk size is at least
@@ -332,8 +332,8 @@ const (
 	minChunkBytes = 1448
 )
 
-func (h *Host) newStream(c net.Conn, p *peer) *stream {
-	s := &stream{Conn: c, h: h, shaping: p.shaping, done: make(chan struct{})}
+func (h *Host) newShapedStream(c net.Conn, p *peer) *shapedStream {
+	s := &shapedStream{Conn: c, h: h, shaping: p.shaping, done: make(chan struct{})}
 	s.hasSpace.L = &s.mu
 	s.alarm.init()
 	s.readAlarm.init()
@@ -345,7 +345,7 @@ func (h *Host) newStream(c net.Conn, p *peer) *stream {
 
 // SetWriteDeadline implements net.Conn. The deadline does not apply to shaped data, for which writeLoop sets its own
 // deadline at the time of writing.
-func (s *stream) SetWriteDeadline(t time.Time) error {
+func (s *shapedStream) SetWriteDeadline(t time.Time) error {
 	if s.shapingActive.Load() {
 		return nil
 	}
@@ -353,7 +353,7 @@ func (s *stream) SetWriteDeadline(t time.Time) error {
 }
 
 // Write implements net.Conn.
-func (s *stream) Write(b []byte) (int, error) {
+func (s *shapedStream) Write(b []byte) (int, error) {
 	if s.shaping.path.Load() == nil && !s.shapingActive.Load() {
 		return s.Conn.Write(b)
 	}
@@ -397,9 +397,9 @@ func (s *stream) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// schedule queues b as chunks and returns the departure time of the last byte. A message never arrives before an
-// earlier message.
-func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Time {
+// schedule splits b into chunks, queues them, and returns the departure time of the last byte. A message never arrives
+// before an earlier message.
+func (s *shapedStream) schedule(b []byte, path *Path, now protocols.Time) protocols.Time {
 	s.bytesInFlight += len(b)
 	if path == nil {
 		s.messageBytesLeft = 0
@@ -433,7 +433,7 @@ func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Ti
 // reschedule updates the arrival times of delayed data after the shaping has changed. No chunk arrives later than it
 // would if it were sent now. If rateChanged is true, the departure times of unsent chunks are recomputed at the new
 // rate.
-func (s *stream) reschedule(now protocols.Time, rateChanged bool) {
+func (s *shapedStream) reschedule(now protocols.Time, rateChanged bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path := s.shaping.path.Load()
@@ -466,7 +466,7 @@ func firstFrameSize(b []byte) int {
 }
 
 // writeLoop writes chunks as they become due, until the stream is closed.
-func (s *stream) writeLoop() {
+func (s *shapedStream) writeLoop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
@@ -503,7 +503,7 @@ func (s *stream) writeLoop() {
 
 // takeDueChunks dequeues the first chunk, which must be due, and merges further due chunks into it up to
 // targetWriteBytes bytes.
-func (s *stream) takeDueChunks(path *Path) []byte {
+func (s *shapedStream) takeDueChunks(path *Path) []byte {
 	now, n, size := s.h.elapsed(), 1, len(s.chunks[0].data)
 	for n < len(s.chunks) && (path == nil || s.chunks[n].due <= now) && size+len(s.chunks[n].data) <= targetWriteBytes {
 		size += len(s.chunks[n].data)
@@ -537,7 +537,7 @@ func (h *Host) explainWriteError(err error) error {
 const minReadSleep = 50 * time.Microsecond
 
 // Read implements net.Conn.
-func (s *stream) Read(b []byte) (int, error) {
+func (s *shapedStream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
 	if rate := s.h.shaper.down.rate.Load(); n > 0 && rate > 0 {
 		end := s.h.shaper.down.reserve(n, s.h.elapsed())
@@ -559,7 +559,7 @@ func (s *stream) Read(b []byte) (int, error) {
 }
 
 // Close implements net.Conn. Data in flight is lost.
-func (s *stream) Close() error {
+func (s *shapedStream) Close() error {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()

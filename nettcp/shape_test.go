@@ -25,7 +25,7 @@ import (
 )
 
 // newShapedStreams returns a host, one stream from it for each given node, and the remote ends of those streams.
-func newShapedStreams(t require.TestingT, cleanup func(func()), dir *cluster, to ...protocols.NodeID) (*Host, []*stream, []net.Conn) {
+func newShapedStreams(t require.TestingT, cleanup func(func()), dir *cluster, to ...protocols.NodeID) (*Host, []*shapedStream, []net.Conn) {
 	cfg := dir.hostConfig(0)
 	cfg.Limits.Flight = 256 << 10
 	h, err := New(cfg)
@@ -33,7 +33,7 @@ func newShapedStreams(t require.TestingT, cleanup func(func()), dir *cluster, to
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer ln.Close()
-	var streams []*stream
+	var streams []*shapedStream
 	var ends []net.Conn
 	cleanup(h.goroutines.Wait)
 	for _, id := range to {
@@ -41,7 +41,7 @@ func newShapedStreams(t require.TestingT, cleanup func(func()), dir *cluster, to
 		require.NoError(t, err)
 		b, err := ln.Accept()
 		require.NoError(t, err)
-		s := h.newStream(a, &peer{shaping: h.shaper.paths[id]})
+		s := h.newShapedStream(a, &peer{shaping: h.shaper.paths[id]})
 		s.onFailure = func(error) { _ = s.Close() } // the remote end is already closed
 		cleanup(func() {
 			_ = s.Close() // may already be closed
@@ -203,7 +203,7 @@ func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 	declared := top.Paths[0][0]
 	path := &Path{Delay: time.Duration(declared.Floor), Jitter: declared.Jitter}
 	for _, period := range []time.Duration{time.Second, 20 * time.Millisecond, 2 * time.Millisecond} {
-		s := &stream{h: new(Host), shaping: &shapedPath{seed: 1}}
+		s := &shapedStream{h: new(Host), shaping: &shapedPath{seed: 1}}
 		delays := make([]time.Duration, 1_000_000)
 		for i := range delays {
 			now := protocols.Time(i) * protocols.Time(period)
@@ -217,7 +217,7 @@ func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 }
 
 // dueTimes returns the arrival times of the chunks in flight.
-func dueTimes(s *stream) (out []protocols.Time) {
+func dueTimes(s *shapedStream) (out []protocols.Time) {
 	for _, x := range s.chunks {
 		out = append(out, x.due)
 	}
@@ -529,7 +529,7 @@ func TestPartitionLossIsReportedAsGap(t *testing.T) {
 	k := c.hosts[0].replicaPeers()[3].links[protocols.ClassOrder]
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	require.True(t, k.conn.net.(*stream).framed, "the stream must be framed, so that each message has its own delay")
+	require.True(t, k.conn.net.(*shapedStream).framed, "the stream must be framed, so that each message has its own delay")
 }
 
 // BenchmarkShapedDelay reports by how much the actual delay exceeds the configured delay.

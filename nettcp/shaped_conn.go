@@ -16,16 +16,16 @@ func (h *Host) ShapeConn(c net.Conn, to protocols.NodeID) net.Conn {
 	if m := h.member(to); m != nil {
 		first = m.First
 	}
-	s := h.newStream(c, &peer{shaping: h.shaper.pathTo(first)})
+	s := h.newShapedStream(c, &peer{shaping: h.shaper.pathTo(first)})
 	s.onFailure = func(error) { _ = s.Close() } // the next read or write reports the failure
 	return shapedConn{s}
 }
 
-type shapedConn struct{ *stream }
+type shapedConn struct{ *shapedStream }
 
 func (c shapedConn) Write(b []byte) (int, error) {
 	if c.shaping.isPartitioned() {
 		return 0, errPartitioned
 	}
-	return c.stream.Write(b)
+	return c.shapedStream.Write(b)
 }

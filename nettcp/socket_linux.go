@@ -34,7 +34,7 @@ func unsentBytes(c net.Conn) int {
 
 // tcpInfo returns the kernel's statistics of a connection, or nil.
 func tcpInfo(c net.Conn) *unix.TCPInfo {
-	if s, ok := c.(*stream); ok {
+	if s, ok := c.(*shapedStream); ok {
 		c = s.Conn
 	}
 	if t, ok := c.(*tls.Conn); ok {

@@ -40,8 +40,8 @@ func (c *counters) newOpCounter() auth.Charge {
 // Stats is a snapshot of a host's counters.
 type Stats struct {
 	FramesIn, FramesOut, BytesIn, BytesOut [protocols.NumClasses]uint64
-	// BadSeal counts messages that failed admission, BadFrame counts connections closed because of a malformed frame,
-	// and Refused counts rejected connections.
+	// BadSeal counts messages that failed authentication, BadFrame counts connections closed because of a malformed
+	// frame, and Refused counts rejected connections.
 	BadSeal, BadFrame, Refused uint64
 	// Dropped counts messages lost to a full queue or a broken connection, NoRoute counts messages for nodes that are
 	// not connected, and Gaps counts losses reported by peers.

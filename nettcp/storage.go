@@ -23,7 +23,7 @@ type Storage struct {
 	Dir string
 	// Log sets the sync policy and the size limits of the log.
 	Log wal.Options
-	// Genesis is the root of the application's initial state, which all replicas share. Stored data with a different
+	// Genesis is the root hash of the application's initial state, which all replicas share. Stored data with a different
 	// genesis is rejected. Zero disables the check.
 	Genesis protocols.Digest
 }
@@ -36,13 +36,13 @@ const (
 	incarnationFile  = "lives"
 	lockFile         = "lock"
 	logDir           = "log"
-	// diskLostFile marks a node that lost its disk and has made no record durable since. If the node is killed in that
-	// state, it boots as wiped again. The file may contain the minimum number of the next incarnation.
+	// diskLostFile marks a node that lost its disk and has not made any log record durable since then. If the node is
+	// killed in that state, it boots as wiped again. The file may contain the minimum number of the next incarnation.
 	diskLostFile = "lost"
 )
 
-// Prepare initializes the directory for a node that has never run. Without it, an empty directory is treated as a lost
-// disk.
+// Prepare initializes the directory for a node that has never run. If Prepare was not called, an empty directory is
+// treated as a lost disk.
 func (s *Storage) Prepare() error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return err

@@ -17,10 +17,11 @@ import (
 )
 
 // A replica cannot detect locally that its log lost its tail, that its directory is an old copy, or that it has run
-// before despite a directory that now looks new. Its peers can, because its messages carry a watermark with its log
-// position. Each peer stores the latest watermark in its own log, ahead of any record that depends on those messages,
-// and reports it when the replica reconnects. The replica sends no messages until Config.Confirm peers have reported. A
-// watermark includes a MAC from the replica that created it, so a peer cannot forge one.
+// before despite a directory that now looks new. Its peers can detect these cases, because the replica's messages carry
+// a watermark with the replica's log position. Each peer stores the latest watermark in its own log, ahead of any
+// record that depends on those messages, and reports it when the replica reconnects. The replica sends no messages
+// until Config.Confirm peers have reported. A watermark includes a MAC from the replica that created it, so a peer
+// cannot forge one.
 
 // watermark is an authenticated position in a replica's log.
 type watermark struct {
@@ -60,7 +61,7 @@ type watermarks struct {
 	mu          sync.Mutex
 	mac         hash.Hash
 	peers       []watermark // indexed by replica; the zero value means none
-	dirty       bool        // the field peers has changed since it was last written to the log
+	dirty       bool        // the slice "peers" has changed since it was last written to the log
 }
 
 func (x *watermarks) init(cluster uint64, seed [32]byte) {
@@ -247,8 +248,8 @@ func (x *watermarkReports) add(id protocols.NodeID) {
 }
 
 // confirmLog waits until the log is known to be complete, and then allows the process to send messages. The log is
-// complete if the replica has started from it, enough peers have reported their watermarks, and no watermark is beyond
-// its end.
+// complete if the replica has replayed it and started, enough peers have reported their watermarks, and no watermark is
+// beyond the log's end.
 func (h *Host) confirmLog() {
 	for _, wait := range []<-chan struct{}{h.replicaStarted, h.watermarkReports.enoughReported} {
 		select {

@@ -21,21 +21,21 @@ type (
 	Device = agent.Device
 	// Buyer holds the settings shared by all agents that buy readings.
 	Buyer = agent.Buyer
-	// Access buys time-limited access to readings at the owner's price.
+	// Access is an agent that buys time-limited access to readings at the owner's price.
 	Access = agent.Access
-	// Auction bids for the readings of devices.
+	// Auction is an agent that bids for the readings of devices.
 	Auction = agent.Auction
-	// Service requests a device's readings from the provider with the best offer.
+	// Service is an agent that requests a device's readings from the provider with the best offer.
 	Service = agent.Service
-	// Provider delivers the data of a Service. Epoch describes what a provider earned or lost in one epoch (billing
-	// period) of the service.
+	// Provider delivers the data that a Service requests. Epoch describes what a provider earned or lost in one epoch
+	// (billing period) of the service.
 	Provider = agent.Provider
 	Epoch    = agent.Epoch
 	// Auditor measures a provider's uptime.
 	Auditor = agent.Auditor
 	// Registrar opens accounts for applicants with an invitation.
 	Registrar = agent.Registrar
-	// Bought describes the access that a Buyer has purchased.
+	// Bought describes the access to a device's readings that a Buyer has purchased.
 	Bought = agent.Bought
 )
 
@@ -50,7 +50,7 @@ type (
 	Hardware = agent.Hardware
 	// Opening opens an account for a meter, a device or an operator.
 	Opening = agent.Opening
-	// Charger bills for a charging station. Car is the vehicle at a simulated station.
+	// Charger handles the billing of a charging station. Car is the vehicle at a simulated station.
 	Charger = agent.Charger
 	Car     = agent.Car
 	// Driver reserves and pays for charging sessions. Charging is the state of a session.
@@ -60,8 +60,8 @@ type (
 	Slots    = agent.Slots
 	Meter    = agent.Meter
 	Schedule = agent.Schedule
-	// Escrow locks the payment for a parcel. Carrier records the hashes of the parcel's tracking events in the ledger,
-	// and Trip simulates tracking events.
+	// Escrow is an agent that locks the payment for a parcel. Carrier records the hashes of the parcel's tracking events
+	// in the ledger, and Trip simulates tracking events.
 	Escrow  = agent.Escrow
 	Carrier = agent.Carrier
 	Trip    = agent.Trip

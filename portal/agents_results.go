@@ -5,7 +5,7 @@ package portal
 import "github.com/edgebft/edgebft/portal/internal/agent"
 
 type (
-	// ParcelOrder describes an Escrow that was locked.
+	// ParcelOrder describes a payment that an Escrow has locked for a parcel.
 	ParcelOrder = agent.ParcelOrder
 	// EventResult is the outcome of one parcel tracking event that was passed to a Carrier.
 	EventResult = agent.EventResult

@@ -16,8 +16,8 @@ type ClockOptions struct {
 	// Dir is the directory of a portal that is not running. Catalog resolves protocol names.
 	Dir     string
 	Catalog *scenario.Catalog
-	// Patience is how long ledger time may stall before this process takes over (5 s). Portals with higher numbers wait
-	// longer, so that only one takes over at a time.
+	// Patience is how long ledger time may stall before this process takes over (5 s). Portals with a higher index in the
+	// cluster wait longer, so that only one takes over at a time.
 	Patience time.Duration
 	Logger   *slog.Logger
 	// Works, if set, is called with true when this process starts to advance ledger time, and with false when it stops.
@@ -27,7 +27,7 @@ type ClockOptions struct {
 
 // Clock advances ledger time by collecting the validators' clock readings, until ctx is done. Use it if the
 // marketplace's portals do not advance the time themselves (Options.Reserve). If several processes run Clock, one is
-// active, and a standby takes over when it stops.
+// active, and a standby takes over when the active process stops.
 func Clock(ctx context.Context, o ClockOptions) error {
 	if o.Patience == 0 {
 		o.Patience = 5 * time.Second

@@ -11,7 +11,8 @@ import (
 // Difference is a record that two portals disagree about.
 type Difference = client.Difference
 
-// Lists names the lists that Compare accepts. Compare returns ErrNoList for any other name.
+// Lists holds the names of the record lists, such as "devices", that Compare accepts. Compare returns ErrNoList for any
+// other name.
 var (
 	Lists     = client.Lists
 	ErrNoList = client.ErrNoList

@@ -30,7 +30,7 @@ func (p *process) watchConsensus(ctx context.Context) {
 	var cluster *deploy.Cluster
 	var opened time.Time
 	go runEverySecond(ctx, func() {
-		if time.Since(opened) > 30*time.Second { // members and addresses may change
+		if time.Since(opened) > 30*time.Second { // reread the cluster's files: members and addresses may change
 			opened = time.Now()
 			if c, err := deploy.Open(p.cluster.Dir, p.Catalog); err == nil {
 				cluster = c

@@ -23,8 +23,8 @@
 //
 // # Persistent state
 //
-// The file ledger in the portal's directory holds the copy and recent receipts. It is written every minute and at
-// shutdown. After a crash the portal loads it and fetches the later blocks. If the file is corrupt or missing, the
-// portal recovers by a certified state transfer from a validator. The file epochs records reconfigurations, because all
-// validators named in the cluster's files may have left by the next start.
+// The file "ledger" in the portal's directory holds the copy of the ledger and recent receipts. It is written every
+// minute and at shutdown. After a crash the portal loads it and fetches the later blocks. If the file is corrupt or
+// missing, the portal recovers by a certified state transfer from a validator. The file "epochs" stores the cluster's
+// reconfigurations, because all validators named in the cluster's files may have left by the next start.
 package portal

@@ -19,7 +19,8 @@ const BackgroundHeader = "Edgebft-Background"
 // idleAfter is the time without visitors after which a portal is idle.
 const idleAfter = time.Minute
 
-// visitors tracks HTTP requests to detect when the portal is idle. An idle portal may send clock ticks less often.
+// visitors tracks HTTP requests to detect when the portal is idle. An idle portal may send clock ticks, which advance
+// ledger time, less often.
 type visitors struct {
 	mu           sync.Mutex
 	openRequests int

@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/broker"
 )
 
-// brokerKeyFile holds the broker's private key. It must stay with the portal, because device descriptions name the
-// public key, and no other key can decrypt the buyers' credentials.
+// brokerKeyFile holds the broker's private key. The file must not be lost or replaced, because device descriptions
+// contain the matching public key, and no other key can decrypt the buyers' credentials.
 const brokerKeyFile = "broker.key"
 
 // ErrInClear reports that the Mosquitto administrator's password would be sent over the network unencrypted.

@@ -14,11 +14,12 @@ import (
 
 func init() { cluster.ServePortal = serveScenario }
 
-// unlimitedRate is a rate limit that no load reaches. The normal limits per address and account would throttle a load
-// generator, which has one address and drives few accounts at full speed.
+// unlimitedRate is a rate limit that no load generator reaches. The normal limits per address and account would
+// throttle a load generator, which has one address and drives few accounts at full speed.
 const unlimitedRate = 1e9
 
-// serveScenario is like [Serve], but runs the portal of a scenario, which has no broker and no rate limits.
+// serveScenario is like [Serve], but runs a portal for an experiment's scenario. Such a portal has no broker and no
+// rate limits.
 func serveScenario(ctx context.Context, s *cluster.ScenarioPortal) error {
 	return (&process{scenario: *s, Options: Options{
 		Dir: s.Dir, Catalog: s.Catalog, Logger: s.Logger, Reads: unlimitedRate, Writes: unlimitedRate, SaveEvery: time.Minute,

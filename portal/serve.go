@@ -62,7 +62,7 @@ type Options struct {
 	// Reserve, if true, keeps this portal from advancing ledger time. Another process must then advance it.
 	Reserve bool
 	// Follow, if set, is the HTTP address of a leaf or relay. The portal then takes its blocks from that follower,
-	// verifies them, submits transactions through it and dials no validator. It implies Reserve.
+	// verifies them, submits transactions through the follower, and dials no validator. Follow implies Reserve.
 	Follow *url.URL
 	// Peers are the base URLs of other portals, from which this portal copies missing device descriptions.
 	Peers []*url.URL
@@ -71,8 +71,8 @@ type Options struct {
 	// connections to the hub.
 	Hubs  []*url.URL
 	HubCA string
-	// Reads limits the reads per second and client address (100), Writes the writes per second and account (20), and
-	// Streams the open event streams per client address (4).
+	// Reads is the maximum number of reads per second from one client address (100). Writes is the maximum number of
+	// writes per second by one account (20). Streams is the maximum number of open event streams per client address (4).
 	Reads, Writes float64
 	Streams       int
 	// SaveEvery is the time between two saves of the ledger's changes (1 min). The portal saves sooner if many changes
@@ -88,7 +88,7 @@ type Options struct {
 	// AccountName, if set, returns the display name of an account that the genesis does not name, or "".
 	AccountName func(account uint64) string
 	// SampleDevice, if set, returns the certificate file and private key of an unregistered device, or a nil certificate.
-	// The page gives both to any visitor, so it suits only demos.
+	// The web page gives both to any visitor, so set SampleDevice only in demos.
 	SampleDevice func() (certificate []byte, key [32]byte)
 	// SetValidator, if set, lets every visitor of the operator's page stop and restart validators. Use it only in demos.
 	SetValidator func(ctx context.Context, validator int, running bool) error
@@ -310,8 +310,8 @@ func (p *process) catchUp(ctx context.Context) {
 const catchUpTimeout = 10 * time.Second
 
 // serveIfStateConfirmed responds with status 503 while the callback returns an error, and otherwise serves the pages.
-// The callback reports whether the portal's copy of the ledger is confirmed to be current. An unconfirmed copy could
-// have been forged with the keys of former validators.
+// The callback returns an error until the portal's copy of the ledger is confirmed to be current. An unconfirmed copy
+// could have been forged with the keys of former validators.
 func serveIfStateConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := confirmed(); err != nil {
@@ -391,7 +391,7 @@ func (p *process) serveMetrics(w http.ResponseWriter, _ *http.Request) {
 	exchange.WriteMetrics(w, new(p.uplink.Federation()))
 }
 
-// close stops the components that start created, and saves the ledger.
+// close stops the components that process.start created, and saves the ledger.
 func (p *process) close() error {
 	var errs []error
 	if p.server != nil {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// errCancelled stops the work on a state that has been released, or whose log is closing.
+// errCancelled stops the background work on a State (a snapshot) that has been released, or whose log is closing.
 var errCancelled = errors.New("wal: the state is no longer needed")
 
 // WriteInBackground implements protocols.BackgroundState.
@@ -98,7 +98,8 @@ func (w backgroundAccess) Write(b []byte) (written int, err error) {
 // handled. Without the pause, requests would run only when Go preempts the snapshot encoder.
 const chunkPause = 10 * time.Millisecond
 
-// pauseAfterChunk returns chunkPause if there is one core and the node has logged a record since the last call.
+// pauseAfterChunk returns chunkPause if there is one core and the node has logged a record since the last pause.
+// Otherwise it returns 0.
 func (s *State) pauseAfterChunk(cores int) time.Duration {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// Bodies of at least minExternalBodyBytes bytes, which are service snapshots, are stored in separate files, so that
-// they are not rewritten with the records around them. Such a file is a sequence of chunks, each preceded by its
+// Record bodies of at least minExternalBodyBytes bytes, in practice service snapshots, are stored in separate files, so
+// that they are not rewritten with the records around them. Such a file is a sequence of chunks, each preceded by its
 // CRC-32C. The log record holds the file's number, the body's size, and the checksum of the chunk checksums.
 const (
 	minExternalBodyBytes = 1 << 20
@@ -26,7 +26,7 @@ type pendingBody struct {
 	fileNumber uint64
 	data       []byte
 	refOffset  int    // offset of the encoded fileRef in the group's buffer
-	state      *State // if set, the field data is unused: the file is written, but not yet synced
+	state      *State // if set, "data" is unused: the state's file is written, but not yet synced
 }
 
 // fileRef identifies the file that holds a record's external body or state.

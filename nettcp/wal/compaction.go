@@ -37,7 +37,8 @@ func (l *Log) removeDeadFiles(gone []segment, bodies []uint64) {
 }
 
 // rewriteOldRecords copies live records to the tail of the log, so that old segments can be removed. It does so only if
-// the log has too many dead bytes. The copies all join the next group, so they become durable atomically.
+// too many of the log's bytes belong to dead (superseded) records. The copies are all written in the next group commit,
+// so they become durable atomically.
 func (l *Log) rewriteOldRecords() {
 	total, alive := l.totalBytes(), l.liveIndex.liveBytes
 	if total-alive <= l.opt.Garbage+4*alive || l.closing || len(l.segments) < 2 {

@@ -6,20 +6,20 @@
 //
 // All lanes and instances share one sequence of records. A single goroutine writes them with group commit: records
 // accumulate while it waits for the disk, and the next write stores them as one group with one sync. A lazy record
-// triggers no sync and becomes durable with the next one. Bodies of a megabyte or more are stored in separate files. So
-// are service snapshots, which are written in chunks ([Log.NewState]) before a record refers to them.
+// triggers no sync, and becomes durable with the next sync. Bodies of a megabyte or more are stored in separate files.
+// So are service snapshots, which are written in chunks ([Log.NewState]) before a record refers to them.
 //
 // A Compact record supersedes the earlier records of its owner (a lane and a path), which become dead. The oldest
-// segments are removed once they hold only dead records. An idle owner would pin those segments forever. Therefore,
-// when dead bytes outweigh live bytes, its live records are rewritten at the tail in one atomic group, after a marker
-// that invalidates the older copies.
+// segments are removed once they hold only dead records. The live records of an idle owner would keep an old segment
+// from ever being removed. Therefore, when dead bytes outweigh live bytes, that owner's live records are rewritten at
+// the tail in one atomic group, after a marker that invalidates the older copies.
 //
 // # Corruption detection
 //
 // Groups form a checksum chain, and each group names the segments that were needed when it was written. Recovery
 // therefore detects corrupt, missing, misplaced or stale data anywhere except at the tail: a corrupt last group looks
-// like a torn write, and a truncated log looks like a shorter one. The node's peers detect these cases, because they
-// store a watermark of its log. If no peer has a watermark beyond [Recovery].Whole, nothing is missing.
+// like a torn write, and a truncated log looks like a log with fewer records. The node's peers detect these cases,
+// because they store a watermark of its log. If no peer has a watermark beyond [Recovery].Whole, nothing is missing.
 //
 // Corruption means that the node may have lost records of its votes. Open then moves the entire log aside, under a name
 // that marks it as damaged, and sets Recovery.Damaged. The caller must start as a node that lost its disk

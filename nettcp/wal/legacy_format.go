@@ -91,8 +91,8 @@ func (l *Log) readLegacyLog() (*Recovery, error) {
 	}
 	first, last := all[0].index, all[len(all)-1].index
 	// Drop the kindIncarnationStart records: buildRecovery would discard everything before them, which is wrong for
-	// format 1. They still count in First and Last, which show that the node has run. A protocol that manages its own log
-	// writes no other records here.
+	// format 1. They still count in Recovery.First and Recovery.Last, which show that the node has run. That matters for
+	// a protocol that manages its own log, because it leaves no other records in this log.
 	rec, err := l.buildRecovery(slices.DeleteFunc(all, func(r indexedRecord) bool { return r.Kind == kindIncarnationStart }))
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func readLegacySegment(data []byte, s legacySegment) (list []indexedRecord, whol
 }
 
 // readLegacyGroup reads the entries from the given offset to the next commit frame. That frame's checksum covers the
-// bytes from offset sumFrom on. The result end is the offset after the last well-formed frame.
+// bytes from offset sumFrom on. The second result is the offset after the last well-formed frame.
 func readLegacyGroup(data []byte, at, sumFrom int) (list []indexedRecord, end int, ok bool) {
 	for at+legacyFrameSize <= len(data) {
 		kind, n := data[at], int(binary.LittleEndian.Uint32(data[at+4:]))

@@ -92,7 +92,7 @@ func (a *liveIndex) refersTo(body uint64) bool {
 	return false
 }
 
-// minIndex returns the index of the first live record, or limit if that is lower.
+// minIndex returns the lower of limit and the index of the first live record.
 func (a *liveIndex) minIndex(limit uint64) uint64 {
 	for _, o := range a.owners {
 		if len(o.refs) > 0 {
@@ -102,7 +102,7 @@ func (a *liveIndex) minIndex(limit uint64) uint64 {
 	return limit
 }
 
-// sortedOwners returns the owners by lane and path.
+// sortedOwners returns the owners, sorted by lane and path.
 func (a *liveIndex) sortedOwners() []owner {
 	keys := make([]owner, 0, len(a.owners))
 	for k := range a.owners {

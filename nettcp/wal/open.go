@@ -21,13 +21,13 @@ const (
 	// 1 read this file first, and refuse to start if it holds downgradeGuardText.
 	currentFile = "current"
 	// downgradeGuardText is written to currentFile, instead of a directory number, once the log has the current format.
-	// It keeps older releases from starting; see recover.
+	// It keeps older releases from starting; see Log.recover.
 	downgradeGuardText = "a later release wrote this log: start that one, and leave this file as it is\n"
 )
 
 // Recovery is the result of reading the log in Open.
 type Recovery struct {
-	// Records in the order they were logged, after compaction.
+	// Records holds the records that compaction has not superseded, in the order in which they were logged.
 	Records []Record
 	// First and Last are the first and last index of the log, or 0 if it is empty.
 	First, Last uint64
@@ -193,7 +193,7 @@ func (l *Log) buildRecovery(all []indexedRecord) (*Recovery, error) {
 // readLiveSegments returns the segments that hold live records, and verifies that they form an unbroken chain.
 func (l *Log) readLiveSegments(list []uint64) ([]segmentContent, error) {
 	var out []segmentContent
-	var trailing segmentContent // the earliest segment after the last one that holds records
+	var trailing segmentContent // the first of the empty segments at the end of the log
 	front := uint64(0)
 	for i := len(list) - 1; i >= 0 && (len(out) == 0 || list[i] >= front); i-- {
 		data, err := readFile(fileName(l.dir, list[i], segmentSuffix))

@@ -29,8 +29,8 @@ const (
 	numKinds
 )
 
-// Flags in a record's kind. flagExternalBody marks a body that is stored in a separate file, and flagAttachedState a
-// record with a State. fileFlags is the mask of both.
+// Flags in a record's kind. flagExternalBody marks a body that is stored in a separate file, and flagAttachedState
+// marks a record with a State. fileFlags is the mask of both.
 const (
 	flagExternalBody  = 0x80
 	flagAttachedState = 0x40

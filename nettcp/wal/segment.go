@@ -25,9 +25,9 @@ import (
 //	         then zeros up to a multiple of 8 bytes
 //
 // A group's checksum is a CRC-32C of the salt and the rest of the group. Only the writer has the salt, so a record's
-// body cannot forge a group. The previous checksum links the groups into a chain, which a missing or stale group
-// breaks. Each group also names the first segment that was still needed; a missing segment from there on is
-// corruption.
+// body cannot forge a group. Each group stores the checksum of the previous group, so the groups form a chain that a
+// missing or stale group breaks. Each group also names the oldest segment that recovery still needs; if that segment or
+// a later one is missing, the log is corrupt.
 const (
 	segmentMagic      = "EBFLOG"
 	segmentVersion    = 2
@@ -116,7 +116,7 @@ func (e *LaterError) Error() string {
 	return e.what + "; start the release that wrote it, or a later one"
 }
 
-// group holds the records of one group commit (one write and one sync) and the fields of their header.
+// group holds the records of one group commit (one write and one sync) and the fields of the group's header.
 type group struct {
 	firstIndex         uint64 // number of its first record
 	count              uint32
@@ -201,7 +201,8 @@ func readSegment(data []byte, number uint64) segmentContent {
 	return c
 }
 
-// leadingZeros counts the zero bytes at the start of b. The unused part of a segment has megabytes of them.
+// leadingZeros counts the zero bytes at the start of b. It must be fast, because the unused part of a segment consists
+// of megabytes of zeros.
 func leadingZeros(b []byte) int {
 	var zeros [512]byte
 	rest := b

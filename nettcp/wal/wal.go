@@ -34,8 +34,9 @@ type Options struct {
 	Policy Policy
 	// Segment is the size of a segment in bytes, allocated in advance; 8 MiB by default.
 	Segment int
-	// Garbage is the number of dead bytes at which live records are rewritten to free the oldest segments; 64 MiB by
-	// default. The log's size is at most Garbage plus four times the live bytes plus two segments.
+	// Garbage is an allowance of dead (superseded) bytes; 64 MiB by default. Once the dead bytes exceed Garbage plus four
+	// times the live bytes, live records are rewritten to free the oldest segments. The log's files can hold up to two
+	// segments more than the live bytes and this threshold together.
 	Garbage int64
 	// Pending limits the bytes waiting to be written; 64 MiB by default. Above the limit, [Log.Full] returns true.
 	Pending int
@@ -44,16 +45,18 @@ type Options struct {
 	// Failed is called once with the error after which no more records become durable.
 	Failed func(error)
 
-	// Owner identifies the writer, for use by Check. It is stored when a log is created or confirmed. At most 4096
-	// bytes.
+	// Owner identifies the node that owns the log, so that the callback Check can reject another node's log. It is stored
+	// when the log is created, and by [Log.Confirm]. It has at most 4096 bytes.
 	Owner []byte
 	// Life is the minimum number of the new incarnation.
 	Life uint64
-	// Birth is the generation number for a new log. It must be greater than that of every log that the owner has lost.
+	// Birth is the generation number for a new log. It must be greater than the generation number of every log that the
+	// owner has lost.
 	Birth uint64
 	// Lost, if set, makes Open treat the log as corrupt even if it appears intact. The error gives the reason.
 	Lost error
-	// Check is called with the recovered contents before anything is written. Open returns its error.
+	// Check is called with the recovered contents before anything is written. If Check returns an error, Open fails with
+	// that error.
 	Check func(*Recovery) error
 	// Beside is called for each group commit and returns metadata to store with the group. It returns the complete
 	// metadata, or nil if the metadata is unchanged. It must not call methods of the log.
@@ -274,8 +277,8 @@ func (l *Log) Syncs() uint64 {
 	return l.syncs
 }
 
-// Size returns the bytes of all written and pending records, and of the live ones. Bodies stored in separate files are
-// not counted.
+// Size returns two sizes in bytes: the total of all written and pending records, and the total of the live records.
+// Bodies stored in separate files are not counted.
 func (l *Log) Size() (total, alive int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -290,8 +293,9 @@ func (l *Log) totalBytes() int64 {
 	return total
 }
 
-// Confirm durably marks the log as complete. Call it once no peer has a watermark (a stored position of this log)
-// beyond the log's end. Until then, a truncated log cannot be distinguished from a complete one; see Recovery.Whole.
+// Confirm durably marks the log as complete. Call it after checking that no peer has a watermark (a stored position of
+// this log) beyond the log's end. Until then, a truncated log cannot be distinguished from a complete one; see
+// Recovery.Whole.
 func (l *Log) Confirm() error {
 	l.mu.Lock()
 	b := logIdentity{generation: l.generation, knownEndIndex: knownEndConfirmed, incarnation: l.incarnation, owner: l.opt.Owner}
@@ -464,7 +468,8 @@ func (l *Log) appendMetadata() {
 	}
 }
 
-// markDurable accounts for a group that has become durable, and returns the segments that are no longer needed.
+// markDurable updates the log's state after a group has become durable, and returns the segments that are no longer
+// needed.
 func (l *Log) markDurable(b *batch) (gone []segment) {
 	l.durableIndex = b.firstIndex + uint64(b.count) - 1
 	l.syncs++

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// writer writes groups into segments. It belongs to one goroutine.
+// writer writes groups of records into segment files. It belongs to one goroutine.
 type writer struct {
 	dir         string
 	disk        disk.Disk

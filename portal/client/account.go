@@ -63,7 +63,8 @@ type Receipt struct {
 }
 
 const (
-	// maxValidity is the longest ledger time for which a transaction is valid, so that a withheld transaction expires.
+	// maxValidity is the longest period, in ledger time, for which a transaction is valid, so that a withheld transaction
+	// expires.
 	maxValidity = time.Minute
 	// validityJitter bounds the random amount by which each transaction's validity is shortened.
 	validityJitter = 30 * time.Second
@@ -102,8 +103,8 @@ func (a *Account) nextExpiry() uint64 {
 	return a.ledgerTime + uint64((time.Since(a.refreshedAt) + maxValidity).Milliseconds()) - rand.Uint64N(uint64(validityJitter.Milliseconds()))
 }
 
-// refresh fetches the minimum fee and the ledger time. The local estimate of that time falls behind while the machine
-// is suspended.
+// refresh fetches the minimum fee and the ledger time. The time is refetched because the local estimate of it falls
+// behind while the machine is suspended.
 func (a *Account) refresh(ctx context.Context) error {
 	s, err := a.client.Status(ctx)
 	if err != nil {
@@ -130,9 +131,9 @@ func (a *Account) checkFee() error {
 	return nil
 }
 
-// Sign builds and signs the account's next transaction for Client.Post. It is valid for at most a minute. To learn the
-// outcome after a crash, persist the bytes before sending them: when resent, they execute only once and return the same
-// result.
+// Sign builds and signs the account's next transaction for Client.Post. The transaction is valid for at most a minute.
+// To learn the outcome after a crash, persist the bytes before sending them: when resent, they execute only once and
+// return the same result.
 func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -195,9 +196,9 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 			a.wallet.Nonce = refusal.NextNonce - 1
 		}
 		if c := market.Code(refusal.Code); (c == market.ErrExpired || c == market.ErrFee) && !refreshed {
-			// Retry with the current fee and ledger time. There is one exception when responses are verified: if the fee has
-			// not risen, the sender merely could not afford it. The rejected transaction can then still execute later, so
-			// signing a second one could pay twice.
+			// Retry with the current fee and ledger time. There is one exception, which applies if the client verifies
+			// responses. If the fee has not risen, ErrFee means only that the sender could not afford the fee. The rejected
+			// transaction can then still execute later, so signing a second transaction could pay twice.
 			if refreshed = a.refresh(ctx) == nil; refreshed && (!proved || c == market.ErrExpired || a.wallet.Fee > fee) {
 				continue
 			}

@@ -18,11 +18,12 @@ import (
 type ReadingOffer struct {
 	// Payee is the device's own account, Price is per reading, and SettleMS is the settlement period.
 	Payee, Price, SettleMS uint64 `json:",string"`
-	// Owner is the account that a new channel pays. It is 0 before rules version 6, where channels pay Payee.
+	// Owner is the account that receives the payments of a new channel. It is 0 before version 6 of the ledger's rules;
+	// under those earlier rules, channels pay Payee.
 	Owner uint64 `json:",string"`
 }
 
-// ReadingOffer returns the offer of a device that is connected to this portal, or accepts direct connections.
+// ReadingOffer returns the offer of a device that is connected to this portal, or that accepts direct connections.
 func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingOffer, err error) {
 	err = c.Get(ctx, fmt.Sprintf("/v1/devices/%x/offer", device), &o)
 	if hasStatus(err, http.StatusNotFound) {
@@ -72,7 +73,8 @@ type ChannelRecord struct {
 	// Until is the ledger time at which a settling channel closes. Paid is the payee's share of a closed channel.
 	Until, Paid uint64 `json:",string"`
 	// Price is the price of a reading when the channel was opened. Owner is the device's owner, who receives the payment.
-	// Claimed is the amount of the device's pending claim. All three exist since rules version 6.
+	// Claimed is the amount that the device has claimed but that is not paid out yet. All three exist since rules version
+	// 6.
 	Price, Owner, Claimed uint64 `json:",string"`
 	// PayerKey is the public key, in hex, that opened the channel. It is empty or zero if that key was the original key
 	// of the payer's account.
@@ -207,7 +209,7 @@ func (c *Channel) refresh(ctx context.Context) error {
 	return c.account.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", c.ID), &c.ChannelRecord)
 }
 
-// Last fetches the latest sale at no cost. Its Count is 0 if there was none.
+// Last fetches the channel's latest sale, and pays nothing. Sale.Count is 0 if nothing has been sold yet.
 func (c *Channel) Last(ctx context.Context) (Sale, error) { return c.sendPromise(ctx, "promises", 0) }
 
 // Pay buys one new reading. It retries until ctx ends while the portal, the device or a new reading is unavailable.
@@ -276,8 +278,8 @@ func (c *Channel) nextPromiseAmount(ctx context.Context) (uint64, error) {
 
 var errReplyMismatch = errors.New("the device's reply does not match your promises; close the channel")
 
-// sendPromise signs and sends a promise for the total cum. If the device reports a higher total, the reply must include
-// the payer's own signature for that total.
+// sendPromise signs and sends a promise for a cumulative amount (the parameter cum). If the device reports a higher
+// total, the reply must include the payer's own signature for that total.
 func (c *Channel) sendPromise(ctx context.Context, route string, cum uint64) (Sale, error) {
 	w := &c.account.wallet
 	p := market.SignPromise(w.Scheme, w.Seed, c.chain, c.ID, cum)
@@ -301,8 +303,9 @@ func (c *Channel) sendPromise(ctx context.Context, route string, cum uint64) (Sa
 }
 
 // Close asks the device to claim its payment, which refunds the rest of the deposit at once. If the device does not
-// claim, or lacks its owner's key, the settlement period starts instead. At the end of that period, the ledger refunds
-// the unclaimed part of the deposit. After Close, State shows whether the channel is closed or settling.
+// claim the payment, or lacks its owner's key, the channel's settlement period starts instead. At the end of that
+// period, the ledger refunds the unclaimed part of the deposit. After Close, State shows whether the channel is closed
+// or settling.
 func (c *Channel) Close(ctx context.Context) error {
 	request, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()

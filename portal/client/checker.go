@@ -15,10 +15,12 @@ import (
 )
 
 // Checker is a light client: it accepts only records certified by f+1 validators. A portal can still serve stale state;
-// to detect this, compare Applied between two portals or over time. The Checker follows reconfigurations from its
-// initial validators to the current ones, and then rejects certificates from earlier epochs.
+// to detect this, compare the number of applied transactions, which each read returns, between two portals or over
+// time. The Checker follows reconfigurations from its initial validators to the current ones, and then rejects
+// certificates from earlier epochs.
 type Checker struct {
-	// Cluster is the cluster ID and Validators are the signature verification keys (verify), as in cluster.yaml.
+	// Cluster is the cluster ID, and Validators holds the validators' signature verification keys. Both are in
+	// cluster.yaml, where each key is in a field named "verify".
 	Cluster    uint64
 	Validators [][32]byte
 	// Faults is the number of Byzantine validators to tolerate: f in the genesis. Zero selects the largest value that
@@ -55,7 +57,7 @@ func (k *Checker) Device(ctx context.Context, c *Client, id market.ID) (d market
 	return d, applied, err
 }
 
-// Grant reads the access of an account to a device or topic.
+// Grant reads an account's access grant for a device or topic.
 func (k *Checker) Grant(ctx context.Context, c *Client, object market.ID, account uint64) (g market.Grant, applied uint64, err error) {
 	applied, err = k.read(ctx, c, fmt.Sprintf("/v1/grants/%x/%d?proof=1", object, account), market.NewQuery(market.QueryGrant|market.QueryProof, object, account), &g)
 	return g, applied, err

@@ -7,8 +7,9 @@
 //	receipt, err := alice.Send(ctx, &market.Transfer{To: 13, Amount: 250})
 //
 // Transactions are signed locally, so private keys never leave the process. Send retries until the transaction is in a
-// certified block; retries never execute it twice. Events streams ledger events. Checker verifies records against the
-// validators' signatures, without trusting the portal. Channel buys single readings with off-ledger promises.
+// certified block; retries never execute it twice. [Client.Events] streams ledger events. Checker verifies records
+// against the validators' signatures, without trusting the portal. Channel buys single readings with off-ledger
+// promises.
 package client
 
 import (

@@ -19,12 +19,13 @@ type Difference struct {
 	// Kind and ID identify the record, for example "device" and the device ID.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
-	// First and Second are the records, in JSON. One is nil if that portal leaves it out.
+	// First and Second are the records, in JSON. A field is nil if its portal does not list the record.
 	First  json.RawMessage `json:"first"`
 	Second json.RawMessage `json:"second"`
 }
 
-// Lists names the lists that Compare accepts. A name may be followed by filters: "devices?class=1&maxPrice=500".
+// Lists holds the names of the record lists that Compare accepts. A name may be followed by filters:
+// "devices?class=1&maxPrice=500".
 var Lists = []string{"devices", "models", "services", "auctions"}
 
 // ErrNoList is returned by Compare for a name that is not in Lists.
@@ -148,8 +149,9 @@ func (c *Client) countRecords(ctx context.Context, list string) (uint64, error) 
 	return map[string]uint64{"device": totals.Devices, "model": totals.Models, "service": totals.Services, "auction": totals.Auctions}[kindOf(list)], err
 }
 
-// fetchList reads all pages of a list. It waits until the portal has reached the ledger height in the parameter
-// applied. otherCount is the number of records that the other portal reports, and limits how many records are accepted.
+// fetchList reads all pages of a list. It waits until the portal has reached the given ledger height (the parameter
+// "applied"). otherCount is the number of records that the other portal reports, and limits how many records are
+// accepted.
 func (c *Client) fetchList(ctx context.Context, list string, applied, otherCount uint64) (l listing, err error) {
 	until := time.Now().Add(maxCompareLag)
 	path := fmt.Sprintf("/v1/%s?limit=%d", list, maxPageItems)

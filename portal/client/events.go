@@ -38,9 +38,10 @@ const Resync = "resync"
 const maxLineSize = 1 << 20
 
 // Events streams events until ctx ends or the caller stops iterating. query is a filter, such as
-// "type=auctionAwarded&account=13". after is the ID of the last event seen, the Applied value of a response, or "" for
-// new events only. Events reconnects after a broken connection without missing events. Any other failure ends the
-// sequence with an error. Events have no proofs: read the record before you act on one.
+// "type=auctionAwarded&account=13". The parameter "after" is the ID of the last event seen, the Applied value of a
+// response, or "" for new events only. Events reconnects after a broken connection without missing events. Any other
+// failure ends the sequence with an error. Events have no proofs: before acting on an event, read the record that it
+// concerns.
 func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for {

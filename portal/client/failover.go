@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// probeInterval is the time between two health checks of the portal in use, while the client has requests.
+	// probeInterval is the time between two health checks of the portal in use, while the client is sending requests.
 	probeInterval = time.Second
 	probeTimeout  = 2 * time.Second
 	// maxLagMS is the lag of ledger time above which a portal may have lost its connection to the validators.
@@ -31,9 +31,9 @@ const (
 // another portal responds.
 type portalSelector struct {
 	urls []string
-	// provedLedger is set once a portal has returned a validators' certificate. Before that, requests fail with
-	// identificationErr if it is set. It is set while the portals serve different ledgers, or while a portal rate-limits
-	// the client.
+	// provedLedger is set once a portal has returned a certificate from the validators. Until then, requests fail with
+	// identificationErr, unless that error is nil. identificationErr is set while the portals serve different ledgers, or
+	// while a portal rate-limits the client.
 	provedLedger      atomic.Pointer[provedLedger]
 	identificationErr atomic.Pointer[Problem]
 
@@ -45,7 +45,7 @@ type portalSelector struct {
 
 	mu         sync.Mutex
 	currentURL string
-	maxHeight  uint64 // the highest ledger height seen; a portal below it would miss confirmed transactions
+	maxHeight  uint64 // the highest ledger height seen; a portal at a lower height lacks confirmed transactions
 }
 
 // health is the part of a portal's status that failover needs.

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxCatchUpDelay is how long a correct portal may take to report what another portal has reported.
+	// maxCatchUpDelay is how long a correct portal may take to catch up with a state that another portal has already
+	// reported.
 	maxCatchUpDelay = maxLagMS*time.Millisecond + probeTimeout
 	// requestTimeout bounds one request to a portal. It must exceed 10 seconds, which is how long a portal waits before
 	// it reports a transaction as pending.
@@ -68,8 +69,8 @@ func askAll[T any](ctx context.Context, peers []*Client, request func(context.Co
 	return responses
 }
 
-// firstSuccess sends a request to all portals and returns the first successful result. The function request must verify
-// the response before it reports success.
+// firstSuccess sends a request to all portals and returns the first successful result. The callback that sends the
+// request must verify the response before it reports success.
 //
 // If a portal responds "not found" and no other portal succeeds within maxCatchUpDelay, that error is returned. All
 // other failures are returned as temporary.

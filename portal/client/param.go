@@ -15,12 +15,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// approvalWindow is how long administrators have to sign one change, by ledger time.
+// approvalWindow is the period, in ledger time, within which the administrators must sign a parameter change.
 const approvalWindow = 7 * 24 * time.Hour
 
-// Approve signs a parameter change as an administrator. The parameter signed is the result of the previous
-// administrator's call, or nil for the first administrator. The first administrator is the transaction's sender, and
-// must not send other transactions meanwhile. Client.Post fails with market.ErrCoSignature until a quorum has signed.
+// Approve signs a parameter change as an administrator. The last argument is the partly signed transaction from the
+// previous administrator's call, or nil for the first administrator. The first administrator is the transaction's
+// sender, and must not send other transactions meanwhile. Client.Post fails with market.ErrCoSignature until a quorum
+// has signed.
 func (a *Account) Approve(ctx context.Context, change market.ParamSet, signed []byte) (op []byte, err error) {
 	return a.CoSign(ctx, &change, signed)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// identity identifies a ledger. It includes the hash of the genesis file, and so also determines the initial
+// identity identifies a ledger. An identity includes the hash of the genesis file, and so also determines the initial
 // validators.
 type identity struct {
 	chain   uint32
@@ -230,8 +230,8 @@ func (l *provedLedger) fetchClock(ctx context.Context, peer *Client) (progress, 
 	return progress{height, clock.Now, height}, nil
 }
 
-// hasReached reports whether a certificate confirms that the ledger has reached the given height. It asks peer for a
-// newer certificate if necessary. After it returns true, all reads reflect at least that height.
+// hasReached reports whether a certificate confirms that the ledger has reached the given height. It asks the given
+// portal for a newer certificate if necessary. After it returns true, all reads reflect at least that height.
 func (l *provedLedger) hasReached(ctx context.Context, peer *Client, height uint64) bool {
 	if height > l.progress().heightOfTime {
 		_, _ = l.fetchClock(ctx, peer)

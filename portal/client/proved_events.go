@@ -27,7 +27,8 @@ type eventComparison struct {
 }
 
 // compareEvents streams events from all portals, cross-checks them (see eventComparison), and passes them to yield. It
-// returns true if the stream must be restarted, because the ledger was replaced and the caller wants more events.
+// returns true if the stream must be restarted, which is the case if the ledger was replaced and the caller still wants
+// events.
 func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, after string, yield func(Event, error) bool,
 ) bool {
 	ctx, cancel := c.watchLedger(ctx, l)

@@ -79,8 +79,8 @@ func (l *provedLedger) mergeParams(responses []response[paramsBody]) ([]byte, er
 			merged.Applied, merged.Position = r.value.Applied, r.value.Position
 		}
 		for name, value := range r.value.Params {
-			// Skip names and numbers that are not spelled canonically. Such an entry would escape the comparison, yet
-			// encoding/json could decode it into the field of a real parameter.
+			// Skip names and numbers that are not spelled canonically. Such an entry would not be compared with the other
+			// portals' entries, yet encoding/json could decode it into the field of a real parameter.
 			if n, _ := strconv.ParseUint(value, 10, 64); strconv.FormatUint(n, 10) != value ||
 				!paramNamePattern.MatchString(name) {
 				continue

@@ -127,8 +127,8 @@ func (r *recordEndpoint) parseKey(path string) (key []any, fields string) {
 	return key, fields
 }
 
-// findKeyHolder looks up an account or a device by its key. The index has no proof, so findKeyHolder verifies the
-// record that the index points to.
+// findKeyHolder looks up an account or a device by its key. The portal's answer to that lookup has no proof, so
+// findKeyHolder reads the named record with a proof, and checks that the record has the key.
 func (l *provedLedger) findKeyHolder(ctx context.Context, path string, key market.Key) ([]byte, error) {
 	return firstSuccess(ctx, l.portals, func(ctx context.Context, peer *Client) ([]byte, error) {
 		var hint struct{ Account, Device string }

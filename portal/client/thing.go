@@ -27,8 +27,8 @@ func (c *Client) Thing(ctx context.Context, h market.Hash) ([]byte, error) {
 	return b, err
 }
 
-// PutThing stores a description and returns its hash for the ledger. model is the device's model, or zero if the device
-// is already registered.
+// PutThing stores a description and returns its hash for the ledger. The parameter model is the device's model, or zero
+// if the device is already registered.
 func (c *Client) PutThing(ctx context.Context, description []byte, model market.ID) (market.Hash, error) {
 	h := market.Hash(sha256.Sum256(description))
 	query := ""

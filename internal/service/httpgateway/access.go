@@ -28,7 +28,7 @@ type accessPolicy struct {
 	devicesOnly bool
 }
 
-func newAccess(o *Options) (*accessPolicy, error) {
+func newAccessPolicy(o *Options) (*accessPolicy, error) {
 	host, port, err := net.SplitHostPort(o.Listen)
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
 		return nil, fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8470", o.Listen)
@@ -37,7 +37,7 @@ func newAccess(o *Options) (*accessPolicy, error) {
 		return nil, fmt.Errorf("--listen %q is not a loopback address; "+
 			"to serve other machines, set --tls-certificate and --tls-key, and for unsigned operations --token-file", o.Listen)
 	}
-	if strings.EqualFold(host, "localhost") { // independent of the resolver
+	if strings.EqualFold(host, "localhost") { // listen on loopback, whatever the DNS resolver returns for this name
 		host = "127.0.0.1"
 	}
 	a := &accessPolicy{address: net.JoinHostPort(host, port), devicesOnly: !httpserver.IsLoopback(host) && o.TokenFile == ""}

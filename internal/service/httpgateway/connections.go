@@ -11,9 +11,10 @@ import (
 	"sync"
 )
 
-// connections limits the number of a server's connections by closing the oldest. If new connections had to wait
-// instead, an attacker or a large fleet of idle devices could lock out other devices by holding all connections.
-type connections struct {
+// connectionLimiter limits the number of a server's connections by closing an old connection whenever a new connection
+// exceeds the limit. If new connections had to wait instead, an attacker or a large fleet of idle devices could lock
+// out other devices by holding all connections.
+type connectionLimiter struct {
 	limit int
 
 	mu  sync.Mutex
@@ -30,13 +31,13 @@ type connection struct {
 
 type connectionKey struct{}
 
-func newConnections(limit int) *connections {
-	return &connections{limit: limit, all: make(map[net.Conn]*connection)}
+func newConnectionLimiter(limit int) *connectionLimiter {
+	return &connectionLimiter{limit: limit, all: make(map[net.Conn]*connection)}
 }
 
-func (t *connections) attachTo(s *http.Server) { s.ConnContext, s.ConnState = t.add, t.onState }
+func (t *connectionLimiter) attachTo(s *http.Server) { s.ConnContext, s.ConnState = t.add, t.onState }
 
-func (t *connections) add(ctx context.Context, conn net.Conn) context.Context {
+func (t *connectionLimiter) add(ctx context.Context, conn net.Conn) context.Context {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := &connection{Conn: conn}
@@ -48,8 +49,9 @@ func (t *connections) add(ctx context.Context, conn net.Conn) context.Context {
 }
 
 // evict closes one connection. It prefers the oldest idle connection, unless unauthenticated connections take up more
-// than a quarter of the limit. That share gives new devices time to authenticate.
-func (t *connections) evict() {
+// than a quarter of the limit. In that case it closes the oldest unauthenticated connection. Allowing them a quarter of
+// the limit gives new devices time to authenticate.
+func (t *connectionLimiter) evict() {
 	oldest := t.idle.Front()
 	if oldest == nil || t.anonymous.Len() > t.limit/4 {
 		oldest = t.anonymous.Front()
@@ -64,7 +66,7 @@ func (t *connections) evict() {
 	_ = conn.Close()
 }
 
-func (t *connections) removeFromLists(c *connection) {
+func (t *connectionLimiter) removeFromLists(c *connection) {
 	if c.listElement != nil {
 		t.anonymous.Remove(c.listElement) // Remove does nothing if the element is in the other list
 		t.idle.Remove(c.listElement)
@@ -73,7 +75,7 @@ func (t *connections) removeFromLists(c *connection) {
 }
 
 // protectFromEviction keeps the connection of an authenticated request open until its response is written.
-func (t *connections) protectFromEviction(r *http.Request) {
+func (t *connectionLimiter) protectFromEviction(r *http.Request) {
 	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -81,7 +83,7 @@ func (t *connections) protectFromEviction(r *http.Request) {
 	}
 }
 
-func (t *connections) onState(conn net.Conn, state http.ConnState) {
+func (t *connectionLimiter) onState(conn net.Conn, state http.ConnState) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch c := t.all[conn]; {

@@ -22,20 +22,20 @@ const (
 )
 
 type handler struct {
-	access       *accessPolicy
-	link         *link
-	deduplicator deduplicator
-	timeout      time.Duration
-	clusterID    uint64
-	limits       *limits
-	connections  *connections
-	verifier     verifier
+	access            *accessPolicy
+	link              *link
+	deduplicator      deduplicator
+	timeout           time.Duration
+	clusterID         uint64
+	limits            *limits
+	connectionLimiter *connectionLimiter
+	verifier          verifier
 }
 
 func newHandler(a *accessPolicy, l *link, cluster uint64) *handler {
 	return &handler{
 		access: a, link: l, deduplicator: deduplicator{link: l}, timeout: l.options.Timeout, clusterID: cluster,
-		limits: newLimits(l.options.MaxRequests), connections: newConnections(maxConnections),
+		limits: newLimits(l.options.MaxRequests), connectionLimiter: newConnectionLimiter(maxConnections),
 	}
 }
 
@@ -83,7 +83,7 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer h.limits.releaseSlot()
-	h.connections.protectFromEviction(r)
+	h.connectionLimiter.protectFromEviction(r)
 	if r.ContentLength < 0 || r.ContentLength > maxSmallBody {
 		waiting, cancel := context.WithTimeout(r.Context(), h.timeout)
 		defer cancel()

@@ -99,11 +99,11 @@ func TestRemoteAccessNeedsTLSAndToken(t *testing.T) {
 		{Options{Listen: "localhost:8470", TokenFile: file(nil)}, "16 to 1024"},
 		{Options{Listen: "localhost:8470", CertificateFile: key, KeyFile: cert}, "cannot load"},
 	} {
-		_, err := newAccess(&c.options)
+		_, err := newAccessPolicy(&c.options)
 		require.ErrorContains(t, err, c.want)
 	}
 
-	tokenless, err := newAccess(&Options{Listen: "[::]:8470", CertificateFile: cert, KeyFile: key})
+	tokenless, err := newAccessPolicy(&Options{Listen: "[::]:8470", CertificateFile: cert, KeyFile: key})
 	require.NoError(t, err)
 	for path, allowed := range map[string]bool{invokePath: false, devicePath: true, readyPath: true} {
 		err := tokenless.check(httptest.NewRequest(http.MethodPost, "https://localhost"+path, nil))
@@ -111,7 +111,7 @@ func TestRemoteAccessNeedsTLSAndToken(t *testing.T) {
 	}
 
 	o := &Options{Listen: ":8470", CertificateFile: cert, KeyFile: key, TokenFile: token, Logger: slog.Default()}
-	a, err := newAccess(o)
+	a, err := newAccessPolicy(o)
 	require.NoError(t, err)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

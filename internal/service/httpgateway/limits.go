@@ -21,8 +21,8 @@ const (
 	// maxRequestsPerDevice limits the concurrent requests of one device, so that copies of one valid request cannot
 	// take all request slots. It is 2 so that a retry can overlap with a request on a broken connection.
 	maxRequestsPerDevice = 2
-	// If more than refusalsPerSecond signed requests are refused, further refusals are delayed by refusalDelay. The
-	// delay stalls the sender's connection.
+	// If the gateway refuses signed requests at a rate above refusalsPerSecond, it delays each further refusal by
+	// refusalDelay. The delay stalls the sender's connection.
 	refusalsPerSecond, refusalDelay = 100, 5 * time.Second
 )
 
@@ -90,8 +90,8 @@ func (l *limits) quotaKeyOf(r *device.Request) deviceQuotaKey {
 	return deviceQuotaKey{r.Key, newSequence}
 }
 
-// acquireDeviceSlot takes a slot for a request with a valid signature. Requests whose sequence number has already been
-// used get at most half of the slots.
+// acquireDeviceSlot acquires a request slot for a device request whose signature is valid. Requests whose sequence
+// number has already been used get at most half of the slots.
 func (l *limits) acquireDeviceSlot(r *device.Request) (deviceQuotaKey, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

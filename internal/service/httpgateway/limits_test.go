@@ -103,7 +103,7 @@ func (c *closeRecorder) Close() error {
 }
 
 func TestAnonymousConnectionsCannotLockOutDevices(t *testing.T) {
-	table := newConnections(8)
+	table := newConnectionLimiter(8)
 	connect := func(authenticated bool, state http.ConnState) *closeRecorder {
 		c := new(closeRecorder)
 		if ctx := table.add(t.Context(), c); authenticated {

@@ -53,7 +53,7 @@ func newPipeline(instances []string, senders int, canBatch func() bool, send tra
 	for range senders {
 		var s *batcher.Sender
 		s = p.batcher.AddSender(func(op []byte) {
-			request := markSent(op, s.Batch())
+			request := markSentAndBuildRequest(op, s.Batch())
 			go func() {
 				c, err := send(request)
 				p.mu.Lock()
@@ -67,7 +67,7 @@ func newPipeline(instances []string, senders int, canBatch func() bool, send tra
 
 func (p *pipeline) now() protocols.Time { return protocols.Time(time.Since(p.start)) }
 
-func markSent(op []byte, batch []batcher.Submission) keystore.Request {
+func markSentAndBuildRequest(op []byte, batch []batcher.Submission) keystore.Request {
 	request := keystore.Request{Op: op, Count: len(batch)}
 	for i, s := range batch {
 		o := s.Tag.(*operation)

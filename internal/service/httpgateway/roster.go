@@ -50,8 +50,8 @@ func (r *roster) add(entries []device.Entry) {
 	}
 }
 
-// supportsDevices reports whether the cluster is known to support devices, and therefore batches. It does not block,
-// but may start reading the roster in the background.
+// supportsDevices reports whether the cluster is known to support devices, in which case it can also execute batches.
+// It does not block, but may start reading the roster in the background.
 func (r *roster) supportsDevices() bool {
 	if !r.readRequested.Load() && r.checkVersion() == nil && !r.readRequested.Swap(true) {
 		r.refresh.start()

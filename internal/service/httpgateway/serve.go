@@ -67,7 +67,7 @@ func (o *Options) checkLimits() error {
 
 // Serve runs a gateway until ctx is done or its key store fails.
 func Serve(ctx context.Context, o Options) (err error) {
-	access, err := newAccess(&o)
+	access, err := newAccessPolicy(&o)
 	if err = errors.Join(err, o.checkLimits()); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
@@ -137,7 +137,7 @@ func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handle
 		scheme, listener = "https", tls.NewListener(listener, h.access.tls)
 	}
 	server := httpserver.New(h)
-	h.connections.attachTo(server)
+	h.connectionLimiter.attachTo(server)
 	server.ErrorLog = slog.NewLogLogger(o.Logger.Handler(), slog.LevelInfo)
 	defer server.Close()
 	stopped := make(chan error, 1)

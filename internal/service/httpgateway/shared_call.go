@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// sharedCall lets many callers share the runs of a function, one run at a time. Unlike with singleflight, a caller
-// never joins a run that has already begun, so it never gets a stale outcome.
+// sharedCall coalesces concurrent calls of a function: all waiting callers share its next run, and runs never overlap.
+// Unlike with singleflight, a caller never joins a run that has already begun, so it never gets a stale outcome.
 type sharedCall struct {
 	run func() error
 	// pause is the minimum time between two runs.

@@ -29,7 +29,7 @@ func (h *handler) invokeSigned(w http.ResponseWriter, r *http.Request) error {
 		h.limits.delayRefusal(ctx)
 		return err
 	}
-	h.connections.protectFromEviction(r)
+	h.connectionLimiter.protectFromEviction(r)
 	result, err := h.link.invoke(ctx, &operation{op: request.Encode()})
 	reply := device.DecodeReply(result)
 	defer h.limits.releaseDeviceSlot(slot, reply.Sequence)
@@ -98,7 +98,7 @@ func (h *handler) refusalError(w http.ResponseWriter, r *device.Request, reply d
 }
 
 func readSigned(w http.ResponseWriter, r *http.Request) (*device.Request, error) {
-	if r.Header["Idempotency-Key"] != nil { // ignoring it would make a retry with a new number look safe
+	if r.Header["Idempotency-Key"] != nil { // ignoring the header would make a retry with a new sequence number look safe
 		return nil, httpserver.BadRequest.With("the sequence number identifies a signed request; omit Idempotency-Key")
 	}
 	var request device.Request

@@ -87,8 +87,8 @@ func (s *Store) writeRoot(r checkpointRoot) error {
 	return s.file.Sync()
 }
 
-// savePending appends the changes to the pending requests since the last checkpoint to the pending queue. If most of
-// that queue is obsolete, it rewrites the whole queue instead.
+// savePending updates the pending queue: it appends a change for each request that has begun or finished since the last
+// checkpoint. If most of that queue is obsolete, it rewrites the whole queue instead.
 func (s *Store) savePending() {
 	q, live := &s.queues[pendingQueue], uint64(0)
 	for id, r := range s.pendingAtCheckpoint {

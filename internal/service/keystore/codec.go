@@ -27,7 +27,8 @@ func checksum(seed uint32, data []byte) uint32 {
 	return crc32.Update(seed, crc32.MakeTable(crc32.Castagnoli), data)
 }
 
-// appendChecksum appends a checksum that depends on an offset, so that misplaced or outdated data is invalid.
+// appendChecksum appends a checksum that also covers the offset at which the data is stored, so that misplaced or
+// outdated data fails verification.
 func appendChecksum(data []byte, offset uint64) []byte {
 	return bigEndian.AppendUint32(data, checksum(uint32(offset^offset>>32), data))
 }
@@ -40,7 +41,7 @@ func hasValidChecksum(data []byte, offset uint64) bool {
 // change records a call of Begin or Finish. For Finish, only the ID of the request is set.
 type change struct {
 	Request
-	evictedUpTo uint64 // the entries before this offset were evicted earlier
+	evictedUpTo uint64 // the entry queue had been evicted up to this offset before the call
 	isFinish    bool
 	outcomes    []Outcome
 	finishedAt  int64 // Unix nanoseconds

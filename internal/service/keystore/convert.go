@@ -31,7 +31,8 @@ func (o opener) emptyContent() storeContent {
 }
 
 // filterForRestore filters a store for a cluster that was restored from a backup. It keeps the keys whose operations
-// are in the backup. It drops the others, because their effects are lost and a retry must execute them.
+// are in the backup. It drops the other keys, because the effects of their operations are lost and a retry must execute
+// those operations again.
 func (c storeContent) filterForRestore(from *cluster.Predecessor) storeContent {
 	c.pending = slices.DeleteFunc(c.pending, func(r Request) bool { return !from.Covers(r.ID) })
 	all := c.eachEntry
@@ -40,7 +41,7 @@ func (c storeContent) filterForRestore(from *cluster.Predecessor) storeContent {
 			switch hasID := e.id.Timestamp != 0; {
 			case hasID && !from.Covers(e.id):
 				return nil
-			case !hasID && !time.Unix(0, e.finishedAt).Before(from.CompleteUntil): // unknown whether the backup has it
+			case !hasID && !time.Unix(0, e.finishedAt).Before(from.CompleteUntil): // the backup may lack the operation
 				e.Result, e.Lost = nil, true
 			}
 			return visit(e)
@@ -64,7 +65,7 @@ func (o opener) convert(c storeContent) (s *Store, err error) {
 		return nil, err
 	}
 	defer os.Remove(temp)
-	if err := writeStub(temp, header{version, o.Cluster, o.Client}); err != nil {
+	if err := writeStub(temp, header{formatVersion, o.Cluster, o.Client}); err != nil {
 		return nil, err
 	}
 	f, err := disk.Lock(temp)

@@ -11,8 +11,8 @@ import (
 
 const (
 	// keyOverhead is the number of bytes that each key counts against Config.MaxBytes, in addition to its entry. It
-	// accounts for the index, and thus bounds the memory that many short keys need. Including this overhead, a key
-	// still counts for fewer bytes than in format 1.
+	// accounts for the index, and thus bounds the memory that many short keys need. Even with this overhead, a key counts
+	// for fewer bytes than it did in file format 1.
 	keyOverhead = 41
 	// maxSearchedEntries bounds the entries that one call of isExpired reads.
 	maxSearchedEntries = 1024
@@ -55,8 +55,8 @@ func (s *Store) evictIfFull(now time.Time) (evicted bool, err error) {
 }
 
 // isExpired reports whether the oldest entry may be evicted. An entry that a wrong clock has dated in the future would
-// block all eviction until that date. Such an entry therefore uses the time of the next entry that is not in the
-// future.
+// block all eviction until that date. The age of such an entry is therefore taken from the next entry that is not dated
+// in the future.
 func (s *Store) isExpired(oldest entry, now time.Time) (bool, error) {
 	at, q := oldest.finishedAt, &s.queues[entryQueue]
 	if at <= now.UnixNano() || s.expirySearchOffset < q.Start || s.expirySearchOffset == q.End {

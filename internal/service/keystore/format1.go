@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-const version = 2
+const formatVersion = 2
 
 // Format 1 is a bbolt database with these buckets and JSON values.
 var (
@@ -100,11 +100,11 @@ func (o opener) readFormat1(tx *bbolt.Tx) (storeContent, error) {
 	}
 	var h header
 	switch b := tx.Bucket(headerBucket); {
-	case b == nil || json.Unmarshal(b.Get(headerBucket), &h) != nil || h.Version == version:
+	case b == nil || json.Unmarshal(b.Get(headerBucket), &h) != nil || h.Version == formatVersion:
 		return storeContent{}, corruptionErrorf("invalid header")
 	case h.Version != 1:
 		return storeContent{}, exit.Errorf(exit.Usage,
-			"it has version %d, but this program reads version %d: use a newer release", h.Version, version)
+			"it has version %d, but this program reads version %d: use a newer release", h.Version, formatVersion)
 	}
 	c := storeContent{cluster: h.Cluster, client: h.Client, eachEntry: func(visit func(entry) error) error {
 		return catchCorruption(func() error { return eachFinished(tx, visit) })

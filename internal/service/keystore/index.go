@@ -37,7 +37,7 @@ func (x *index) bucket(hash uint64) *[]uint64 { return &x[hash%uint64(len(x))] }
 
 func (x *index) add(hash, offset uint64) {
 	b := x.bucket(hash)
-	if n := len(*b); n == cap(*b) { // append would leave up to half of the memory unused
+	if n := len(*b); n == cap(*b) { // grow by an eighth, because append's doubling could waste half of the memory
 		*b = append(slices.Grow([]uint64(nil), n+n/8+1), *b...)
 	}
 	*b = append(*b, hash>>bucketBits<<offsetBits|offset&offsetMask)

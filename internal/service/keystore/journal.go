@@ -15,7 +15,7 @@ import (
 const payloadSize = sectorSize - 8 - 4 - 4 - crc32.Size
 
 // journal is a fixed region of the file that logs changes. Each checkpoint begins a new generation, which overwrites
-// the region from its start. Each record starts in a new sector, with its length.
+// the region from its start. Each record starts in a new sector and is prefixed with its length.
 //
 // Unused sectors have valid checksums too. A write that is lost in a power cut therefore shows as a sector of an older
 // generation. An invalid sector means corruption, even in the last record.
@@ -69,7 +69,7 @@ func (j *journal) read() (records [][]byte, err error) {
 		d := decoder{rest: region[at : at+sectorSize]}
 		valid := hasValidChecksum(d.rest, journalOffset+at)
 		switch generation, number, synced := d.int64(), d.uint32(), d.uint32(); {
-		case !valid && ended: // the sector is unused
+		case !valid && ended: // the sector is past the last record, so its corruption is harmless
 		case !valid:
 			return nil, corruptionErrorf("invalid sector at %d", journalOffset+at)
 		case generation > j.generation, generation == j.generation && synced > next:

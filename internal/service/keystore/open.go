@@ -24,8 +24,8 @@ const DefaultMiB = 2048
 // Config configures Open.
 type Config struct {
 	Path string
-	// Cluster and Client identify the client identity that owns the store. The stored request timestamps are valid only
-	// for that identity.
+	// Cluster and Client identify the cluster and the client that own the store. The stored request timestamps are valid
+	// only for that client of that cluster.
 	Cluster, Client int64
 	// From, if set, describes the cluster from which this cluster was restored. Open then also accepts and converts the
 	// store that the same client had in the old cluster.
@@ -78,7 +78,7 @@ func (o opener) lockAndLoad() (*Store, error) {
 	}
 	if current, err := os.Stat(o.Path); err != nil {
 		return nil, err
-	} else if !os.SameFile(info, current) { // another process has just converted it
+	} else if !os.SameFile(info, current) { // another process has just converted and replaced the file
 		return nil, ErrLocked
 	}
 	if info.Size() == 0 {

@@ -144,7 +144,8 @@ func (q *queue) scan(visit func([]byte)) error {
 	return nil
 }
 
-// flush writes the tail, and returns the blocks that the queue no longer needs. Earlier copies of q stay readable.
+// flush writes the buffered bytes (q.tail) to the file, and returns the blocks that the queue no longer needs. Copies
+// of q that were made before the call stay readable.
 func (q *queue) flush() (unused []uint32, err error) {
 	for len(q.tail) > 0 {
 		at := q.End - uint64(len(q.tail))

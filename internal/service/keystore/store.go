@@ -37,8 +37,8 @@ type Key struct {
 	Position int
 }
 
-// Outcome is what became of the operation of a pending key. If NotExecuted is set, the key is deleted and may be passed
-// to Begin again.
+// Outcome is the final state of the operation that belongs to a pending key. If NotExecuted is set, the key is deleted
+// and may be passed to Begin again.
 type Outcome struct {
 	Result            []byte
 	Lost, NotExecuted bool
@@ -119,8 +119,8 @@ func (s *Store) Begin(r Request) error {
 	return s.awaitSync()
 }
 
-// Finish atomically ends a pending request with one outcome per key. The change survives a process crash as soon as
-// Finish returns. It survives a power cut only after the next Begin, Sync or Close.
+// Finish atomically completes a pending request, and stores one outcome for each of its keys. The change survives a
+// process crash as soon as Finish returns. It survives a power cut only after the next Begin, Sync or Close.
 func (s *Store) Finish(id protocols.RequestKey, outcomes []Outcome, now time.Time) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()

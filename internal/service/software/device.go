@@ -2,8 +2,8 @@
 
 // Package software publishes and fetches firmware, and sells device features, through a marketplace's portals.
 //
-// Devices and buyers read only single records, which the client proves if it has several portals. Errors that a retry
-// cannot fix have the exit code exit.Usage.
+// Devices and buyers read only single ledger records, never lists. If several portals are configured, the portal client
+// verifies a proof for each record. Errors that a retry cannot fix have the exit code exit.Usage.
 package software
 
 import (

@@ -32,7 +32,7 @@ func (d *Device) Feature(ctx context.Context, number uint16) (Feature, error) {
 // Expiry returns the ledger time from which the feature is locked.
 func (f Feature) Expiry() uint64 { return min(f.Until, f.Granted) }
 
-// Unlocked reports whether the maker has granted the feature and the owner has left it on.
+// Unlocked reports whether the maker has granted the feature and the owner has not switched it off.
 func (f Feature) Unlocked() bool { return f.Now < f.Expiry() }
 
 // String describes the state.
@@ -48,8 +48,8 @@ func (f Feature) String() string {
 	return "locked: the owner has switched it off"
 }
 
-// formatRemainingTime formats the remaining time as a duration, because the calendar date of a ledger time cannot be
-// proved.
+// formatRemainingTime formats the remaining time as a duration, not as a date, because a client cannot verify which
+// calendar date a ledger time corresponds to.
 func formatRemainingTime(now, until uint64) string {
 	const dayMS = 24 * 60 * 60 * 1000
 	switch left := until - now; {

@@ -29,7 +29,7 @@ func (d *Device) Latest(ctx context.Context) (Release, error) {
 	return latestRelease(ctx, d.portal, d.Model)
 }
 
-// Installed returns the release that the device last confirmed.
+// Installed returns the release that the device last reported as installed; see [Device.Confirm].
 func (d *Device) Installed(ctx context.Context) (Release, error) {
 	return getOptional[Release](ctx, d.portal, fmt.Sprintf("/v1/devices/%x/firmware", d.ID))
 }
@@ -96,9 +96,9 @@ func (p Publication) store(image Image) error {
 		func(w io.Writer) error { return image.copyVerified(w, f) })
 }
 
-// Fetch returns the latest release, and downloads its image to the given file if it is newer than the installed
-// version. source is the URL or path of a Publication's directory, and need not be trusted. The file never holds
-// unverified data.
+// Fetch returns the latest release, and downloads its image to the given file if the release is newer than the
+// installed version. source is the URL or path of a Publication's directory, and need not be trusted. The file never
+// holds unverified data.
 func (d *Device) Fetch(ctx context.Context, source, file string, installed uint32) (Release, error) {
 	r, err := d.Latest(ctx)
 	if err != nil || r.Version <= installed {

@@ -80,7 +80,7 @@ func (m Image) download(ctx context.Context, w io.Writer, source string) error {
 	return err
 }
 
-// watchdog restarts its timer at each write.
+// watchdog is an io.Writer that detects a stalled download: each write restarts its timer.
 type watchdog struct{ timer *time.Timer }
 
 // Write implements io.Writer.

@@ -24,9 +24,9 @@ const (
 // Offer is a manufacturer's (maker's) signed offer to unlock a device feature for a price. The device's owner accepts
 // it by adding a signature, and sending the resulting market.FeatureUnlock transaction.
 //
-// A signature covers the sender's nonce, so the maker signs one variant for each of the owner's next noncesPerOffer
-// nonces. That is safe for the maker, because all variants grant the same expiry. The owner signs only the variant that
-// it sends.
+// A signature covers the sender's nonce, so the maker signs one variant of the transaction for each of the owner's next
+// noncesPerOffer nonces. That is safe for the maker, because all variants grant the same expiry. The owner signs only
+// the variant that it sends.
 type Offer struct {
 	Format  string `json:"format"`
 	Chain   uint32 `json:"chain"`

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// partyAccount returns the account of a private key, and checks that it has the expected number. role, "maker" or
-// "owner", is used in the error. It fails if the device is revoked.
+// partyAccount returns the account of a private key, and checks that the account has the expected account number. The
+// parameter role is "maker" or "owner", and appears in the error. partyAccount fails if the device is revoked.
 func (d *Device) partyAccount(ctx context.Context, key [32]byte, role string, number uint64) (*client.Account, error) {
 	if d.Revoked {
 		return nil, usageErrorf("device %x is revoked, so its features cannot be sold", d.ID)
@@ -30,8 +30,8 @@ func (o *Offer) Buy(ctx context.Context, portal *client.Client, ownerKey [32]byt
 	if err != nil {
 		return 0, err
 	}
-	// The nonce is read before the feature. An earlier attempt is then either visible in the feature, or has the same
-	// nonce as this attempt, so the owner never pays twice.
+	// Read the owner's nonce before the feature's state. An earlier attempt to buy is then either visible in that state,
+	// or has the same nonce as this attempt, so the owner never pays twice.
 	next, err := o.nextTransaction(ctx, d, ownerKey)
 	if err != nil {
 		return 0, err

@@ -19,7 +19,8 @@ type AtomicOptions struct {
 	// TempName names the temporary file, in the target's directory. The default is the target's name plus ".tmp", so
 	// the next write reuses a file left by a crash. Concurrent writers of one target need distinct names.
 	TempName string
-	// NoSync skips both syncs, for files that are regenerated after a power failure.
+	// NoSync skips the syncs of the file and of its directory. It is for files that are regenerated after a power
+	// failure.
 	NoSync bool
 }
 
@@ -33,7 +34,7 @@ func WriteAtomic(path string, o AtomicOptions, write func(io.Writer) error) erro
 func writeAtomic(path string, o AtomicOptions, write func(io.Writer) error, sync func(*os.File) error) error {
 	dir, name := filepath.Split(path)
 	temp, perm := dir+cmp.Or(o.TempName, name+".tmp"), cmp.Or(o.Perm, 0o600)
-	// owner-writable, for reuse after a crash
+	// Keep the temporary file writable by its owner, so that the next call can reuse it after a crash.
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, perm|0o200)
 	if err != nil {
 		return err

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package disk is the file system interface that durable logs use. The interface is narrow, so that a failure drill or
-// a test can substitute a disk that loses unsynced data, is full or fails to sync. For files other than logs,
+// a test can substitute a disk that loses unsynced data, is full, or fails to sync. For files other than logs,
 // [WriteAtomic] provides atomic replacement.
 package disk
 

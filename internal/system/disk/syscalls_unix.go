@@ -28,8 +28,8 @@ func Rename(from, to string) error { return os.Rename(from, to) }
 // Full reports whether an error means that the disk or the user's quota is full.
 func Full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// Space returns the available and the total bytes of a path's file system. As in df, both numbers exclude reserved
-// blocks, which could otherwise make a half-empty disk seem almost full.
+// Space returns the available and the total bytes of a path's file system. As in df, both numbers exclude the file
+// system's reserved blocks. Counting those blocks as used could make a half-empty disk seem almost full.
 func Space(path string) (free, size uint64, err error) {
 	var s syscall.Statfs_t
 	err = syscall.Statfs(path, &s)

@@ -33,8 +33,8 @@ func ReadDir(dir string) ([]fs.DirEntry, error) {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return IsMetadata(e.Name()) }), err
 }
 
-// Glob returns the paths in dir that match a pattern, without those that IsMetadata reports. Unlike in filepath.Glob,
-// characters such as "[" have no special meaning in dir.
+// Glob returns the paths in dir that match a pattern, except the paths for which [IsMetadata] is true. Unlike in
+// filepath.Glob, characters such as "[" have no special meaning in dir.
 func Glob(dir, pattern string) ([]string, error) {
 	paths, err := fs.Glob(os.DirFS(filepath.Clean(dir)), pattern)
 	for i, name := range paths {

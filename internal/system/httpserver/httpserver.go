@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package httpserver creates HTTP servers that close the connections of slow and idle clients. It also has the
-// request guards and error responses of the APIs that submit operations.
+// Package httpserver creates HTTP servers that close the connections of slow and idle clients. It also provides the
+// request checks and the error responses for the HTTP APIs through which callers submit operations.
 package httpserver
 
 import (
@@ -13,7 +13,7 @@ import (
 const ReadTimeout = 15 * time.Second
 
 // New returns a server that limits the time to read a request, including a body that the handler ignores. It does not
-// limit the duration of a response, so event streams and profiles continue.
+// limit the duration of a response, so long responses such as event streams and pprof profiles are not cut off.
 func New(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler: h, MaxHeaderBytes: 16 << 10,

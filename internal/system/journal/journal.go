@@ -68,7 +68,7 @@ func (j *Files) read(name string, add func(record)) error {
 	case err != nil && !disk.Unreadable(err):
 		return err
 	}
-	hasRecords := false // a valid record proves the version, even if the header is corrupt
+	hasRecords := false // a record's CRC covers the header, so a valid record proves the format version
 	intact := decode(data, func(r record) {
 		hasRecords = true
 		add(r)

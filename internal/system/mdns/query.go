@@ -35,7 +35,7 @@ func queryAllInterfaces(name dnsmessage.Name) []netip.Addr {
 // through the interface of its source address, even without a route.
 func sourceAddresses() (list []net.IP) {
 	const wanted, unwanted = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
-	interfaces, _ := net.Interfaces() // on error, only the name server is asked
+	interfaces, _ := net.Interfaces() // on error, the lookup uses only unicast DNS
 	for _, link := range interfaces {
 		if link.Flags&(wanted|unwanted) != wanted {
 			continue

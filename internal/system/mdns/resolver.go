@@ -30,7 +30,8 @@ func Install() {
 // Answered reports whether a multicast responder answered the last lookup of host.
 func Answered(host string) bool { return sharedCache.wasAnswered(strings.TrimSuffix(host, ".") + ".") }
 
-// dial is a net.Resolver.Dial. The resolver calls it once per query, for names that are not in /etc/hosts.
+// dial is the Dial function of a net.Resolver. The resolver calls it once per query, for names that are not in
+// /etc/hosts.
 func (c *cache) dial(ctx context.Context, network, server string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, server)
 	if network != "udp" {

@@ -16,9 +16,10 @@ import (
 // interface. Dial tries the real route first, because any local process can call Claim.
 const hairpinTimeout = time.Second
 
-// claimName returns the name of the Unix socket whose existence marks an address as registered with [Claim]. The name
-// is in Linux's abstract namespace, so the socket is visible to sandboxed services, and disappears with its process.
-func claimName(address string) string {
+// markerSocketName returns the name of the Unix socket whose existence marks an address as registered with [Claim]. The
+// name is in Linux's abstract namespace, so the socket is visible to sandboxed services, and disappears with its
+// process.
+func markerSocketName(address string) string {
 	return fmt.Sprintf("@edgebft-%x", sha256.Sum256([]byte(address)))
 }
 
@@ -29,7 +30,7 @@ func Claim(ln net.Listener, address string) net.Listener {
 	if runtime.GOOS != "linux" {
 		return ln
 	}
-	claim, err := net.ListenPacket("unixgram", claimName(address))
+	claim, err := net.ListenPacket("unixgram", markerSocketName(address))
 	if err != nil {
 		return ln // without the registration, local processes need a router with hairpin NAT
 	}
@@ -51,7 +52,7 @@ func isClaimed(address string) bool {
 	if runtime.GOOS != "linux" {
 		return false
 	}
-	conn, err := net.Dial("unixgram", claimName(address))
+	conn, err := net.Dial("unixgram", markerSocketName(address))
 	return err == nil && conn.Close() == nil
 }
 

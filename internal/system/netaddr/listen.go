@@ -93,8 +93,8 @@ func (l *namedListener) watchAddress(ctx context.Context) {
 	}
 }
 
-// rebind moves the listener to one of the given addresses that belongs to this machine. It prefers IPv4, as net.Listen
-// does, and among equals the current address. On error, the listener is unchanged.
+// rebind moves the listener to one of the given addresses that belongs to this machine. It prefers IPv4 to IPv6, as
+// net.Listen does. Within an address family, it prefers the current address. On error, the listener is unchanged.
 func (l *namedListener) rebind(ctx context.Context, addresses []net.IPAddr) (failure error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

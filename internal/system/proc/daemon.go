@@ -3,8 +3,9 @@
 // Package proc hides how operating systems start, identify and signal processes.
 //
 // A daemon outlives the command that starts it, so later commands find it through a pid file. The system may have
-// reused that id. Where /proc exists, the process's arguments identify it. Elsewhere a lock on the pid file does: the
-// daemon inherits the locked descriptor, and the kernel releases the lock when the daemon exits.
+// reused the PID in that file for another process. Where /proc exists, the daemon is recognised by its arguments.
+// Elsewhere it is recognised by a lock on the pid file: the daemon inherits the locked descriptor, and the kernel
+// releases the lock when the daemon exits.
 package proc
 
 import (
@@ -99,7 +100,7 @@ func (d Daemon) Exited() bool {
 		return true
 	}
 	args, err := readProcFS(d.PID, "cmdline")
-	return err != nil || len(args) > 0 && !d.Matches(args) // an exiting process loses its arguments before its files
+	return err != nil || len(args) > 0 && !d.Matches(args) // args is empty while an exiting process still has open files
 }
 
 func (d Daemon) holdsLock() bool {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package remotesh passes POSIX shell scripts through an unknown login shell, and separates their output from the
-// output of login scripts.
+// Package remotesh runs POSIX shell scripts on a remote machine, whichever login shell that machine uses. It separates
+// their output from the output of login scripts.
 package remotesh
 
 import (
@@ -76,7 +76,7 @@ func (b *Buffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// String returns the script's Output.
+// String returns the script's own output, without the output of login scripts; see [Output].
 func (b *Buffer) String() string { return Output(b.text.String()) }
 
 // SkipLogin discards the output of login scripts from r. It stops before the first byte of the script's own output, or

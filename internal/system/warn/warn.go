@@ -25,7 +25,7 @@ func To(ctx context.Context, out io.Writer) context.Context {
 	return context.WithValue(ctx, sinkKey{}, &sink{out: out, lastPrintedAt: map[string]time.Time{}})
 }
 
-// Printf prints a warning, at most once a minute for each format. The format must be a constant.
+// Printf prints a warning, at most once a minute for each format string. The format string must be a constant.
 func Printf(ctx context.Context, format string, args ...any) {
 	s, ok := ctx.Value(sinkKey{}).(*sink)
 	if !ok {

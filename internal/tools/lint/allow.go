@@ -10,13 +10,13 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// allowPrefix starts a comment that silences findings of a pass.
+// allowPrefix starts an "allow comment", which silences findings of an analysis pass.
 const allowPrefix = "//lint:allow "
 
-// minReasonWords is the minimum number of words in the reason of an allow comment.
+// minReasonWords is the minimum number of words in the reason that a "lint:allow" comment must give.
 const minReasonWords = 3
 
-// allowComment is one allow comment and the source range that it covers.
+// allowComment is one "lint:allow" comment and the source range that it covers.
 type allowComment struct {
 	at         token.Pos
 	start, end token.Pos // covered range; unused if line is set
@@ -24,7 +24,7 @@ type allowComment struct {
 	used       bool
 }
 
-// reporter reports findings, except those that an allow comment covers.
+// reporter reports findings, except the findings that a "lint:allow" comment covers.
 type reporter struct {
 	pass                *analysis.Pass
 	rule                string
@@ -75,7 +75,7 @@ func (r *reporter) collectAllowComments(f *ast.File) {
 	}
 }
 
-// reportf reports a finding at pos unless it is allowed there.
+// reportf reports a finding at pos, unless a "lint:allow" comment covers that position.
 func (r *reporter) reportf(pos token.Pos, format string, args ...any) {
 	p := r.pass.Fset.Position(pos)
 	for _, a := range r.allowCommentsByFile[r.pass.Fset.File(pos).Name()] {
@@ -88,7 +88,7 @@ func (r *reporter) reportf(pos token.Pos, format string, args ...any) {
 	r.pass.Reportf(pos, format, args...)
 }
 
-// reportUnused reports the comments that silenced nothing.
+// reportUnused reports the "lint:allow" comments that silenced no finding.
 func (r *reporter) reportUnused(files []*ast.File) {
 	for _, f := range files {
 		for _, a := range r.allowCommentsByFile[r.pass.Fset.File(f.FileStart).Name()] {

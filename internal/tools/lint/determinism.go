@@ -126,7 +126,7 @@ func (c *checker) checkCall(n *ast.CallExpr) {
 	c.floats.checkConversion(c, n)
 }
 
-// mapIterator returns the function if e calls maps.Keys, maps.Values or maps.All.
+// mapIterator returns the called function if e is a call of maps.Keys, maps.Values or maps.All, and otherwise nil.
 func (c *checker) mapIterator(e ast.Expr) *types.Func {
 	call, ok := ast.Unparen(e).(*ast.CallExpr)
 	if !ok {

@@ -28,10 +28,11 @@
 // above the package clause it covers the whole file. A comment without a reason, or one that silences nothing, is
 // itself a finding.
 //
-// Not detected, and left to review and to the comparison of trace hashes: a sort whose order leaves ties to chance
-// (sort.Slice and slices.SortFunc with a comparison that is not a total order), ordering by address through unsafe, a
-// callback handed to maps.DeleteFunc, and nondeterminism that another package hides behind a function. Purity is
-// analysed inside one package; a call into another one counts as pure only if it is listed in purity.go.
+// Not detected, and left to review and to the comparison of trace hashes: a sort that leaves the order of ties
+// unspecified (sort.Slice and slices.SortFunc with a comparison that is not a total order), ordering by address through
+// unsafe, a callback handed to maps.DeleteFunc, and nondeterminism that another package hides behind a function. Purity
+// is analysed inside one package; a call into another package counts as pure only if purity.go lists the function or
+// its package.
 //
 // # layering
 //

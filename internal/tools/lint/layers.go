@@ -25,7 +25,7 @@ var Layering = &analysis.Analyzer{
 	},
 }
 
-// layer lists the imports that the packages under root may have, besides the standard library and each other.
+// layer lists what the packages under root may import, besides the standard library and each other.
 type layer struct {
 	root string
 	// allowedImports lists packages of this module: "x" means only package x, and "x/..." also its subpackages.
@@ -40,7 +40,8 @@ const msgp = "github.com/tinylib/msgp"
 
 // layers is the table of import rules. A package belongs to the layer with the longest root that contains it. The root
 // "x/..." contains the subpackages of x, but not x itself. The protocols, the simulator's kernel and the workload
-// models are the core of this project, so they rely on the standard library and generated codecs.
+// models are the core of this project, so their external dependencies are limited to the standard library and the
+// library of the generated codecs.
 var layers = []layer{
 	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
 	{"protocols/...", baseImports, []string{msgp}}, // a protocol without an entry of its own

@@ -9,7 +9,7 @@ import (
 	"go/types"
 )
 
-// effect is a change made by a loop's body that outlives the iteration.
+// effect is a change that a loop's body makes to state that outlives the iteration.
 type effect struct {
 	target ast.Expr // the changed variable or field
 	op     string   // class of the operator; effects of one class commute
@@ -25,7 +25,8 @@ type loop struct {
 	stmt      *ast.RangeStmt
 	key       types.Object
 	localVars map[types.Object]bool // declared inside the loop
-	// breakableDepth counts the breakable statements between the loop and the current statement.
+	// breakableDepth counts the statements inside the loop, such as a nested for or switch, that enclose the current
+	// statement and that a "break" would exit instead of the loop.
 	breakableDepth        int
 	block                 ast.Node
 	effects               []effect
@@ -328,7 +329,7 @@ func (l *loop) checkSingleAssign(s ast.Stmt, x, e ast.Expr) bool {
 	return l.fail(s, "assigns a value that depends on the iteration to %s", name)
 }
 
-// checkAccumulation examines x op= e.
+// checkAccumulation checks a compound assignment to x, such as "x += e".
 func (l *loop) checkAccumulation(s ast.Stmt, x ast.Expr, class string) bool {
 	if l.isLoopLocalVar(x) {
 		return true
@@ -492,7 +493,7 @@ func (l *loop) isIntegerOrString(x ast.Expr) bool {
 	return ok && b.Info()&(types.IsInteger|types.IsString) != 0
 }
 
-// builtinArgs returns the arguments of a call of the builtin function, or nil.
+// builtinArgs returns the arguments of e if e calls the builtin function with the given name, and otherwise nil.
 func (l *loop) builtinArgs(e ast.Expr, name string) []ast.Expr {
 	call, ok := ast.Unparen(e).(*ast.CallExpr)
 	if !ok {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// effectLevel classifies the effects of evaluating an expression. Higher is worse.
+// effectLevel classifies the effects of evaluating an expression. A higher level is less pure.
 type effectLevel int
 
 const (

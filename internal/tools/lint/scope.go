@@ -15,12 +15,11 @@ const Module = "github.com/edgebft/edgebft"
 // deterministicTrees lists the package trees whose code affects a simulated run.
 var deterministicTrees = []string{"abstract", "internal/federation", "internal/app/batcher", "internal/app/bundle", "internal/app/clockview", "internal/app/device", "internal/app/opbatch", "internal/app/merkle", "internal/consensus/backoff", "internal/consensus/divergence", "internal/consensus/budget", "internal/follow", "internal/measure/jitter", "internal/measure/portalsim", "internal/consensus/probe", "internal/consensus/stealth", "internal/consensus/zoo", "netsim", "pag", "protocols", "rbft", "workloads", "xpaxos"}
 
-// nativeTrees lists the exceptions inside those trees: protocols that have their own goroutines and clocks
+// nativeTrees lists the exceptions inside deterministicTrees: protocols that have their own goroutines and clocks
 // (protocols.Native), and so cannot run in the simulator.
 var nativeTrees = []string{"protocols/raft/native"}
 
-// Deterministic reports whether the package with this import path is under the
-// determinism rule.
+// Deterministic reports whether the package with this import path is checked by the [Determinism] pass.
 func Deterministic(path string) bool {
 	rel, ok := relativePath(path)
 	if !ok {

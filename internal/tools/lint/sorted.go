@@ -17,8 +17,8 @@ var sorters = map[string]bool{
 	"slices.Sort": true, "slices.SortFunc": true, "slices.SortStableFunc": true,
 }
 
-// checkSortedAfter returns "" if the function sorts the slice x between pos and the slice's next use. Otherwise it
-// returns a description of the problem.
+// checkSortedAfter returns "" if the enclosing function sorts the slice x between pos and the slice's next use.
+// Otherwise it returns a description of the problem.
 func (c *checker) checkSortedAfter(x ast.Expr, pos token.Pos) string {
 	name := types.ExprString(x)
 	body := c.enclosingBody()

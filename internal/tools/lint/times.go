@@ -113,8 +113,8 @@ func (t *floatChecker) checkFields(c *checker, spec *ast.TypeSpec) {
 	}
 }
 
-// checkConversion checks conversions between floats and times, also through integers,
-// and the methods of time.Duration that return floats.
+// checkConversion reports conversions between floats and times, including conversions by way of an integer type. It
+// also reports calls of the methods of time.Duration that return floats.
 func (t *floatChecker) checkConversion(c *checker, call *ast.CallExpr) {
 	if fn := callee(c.info, call); fn != nil {
 		switch fn.FullName() {
@@ -198,8 +198,8 @@ func isFloat(t types.Type) bool {
 	return false
 }
 
-// holdsFloat reports whether a value of type t contains floats, also in structs that
-// are unnamed or declared in pkg, and behind pointers to these.
+// holdsFloat reports whether a value of type t contains floats. It follows pointers and looks inside containers and
+// structs, but not inside named types from packages other than pkg.
 func holdsFloat(t types.Type, pkg *types.Package, inside []types.Type) bool {
 	if isFloat(t) {
 		return true

@@ -23,10 +23,10 @@ import (
 	"github.com/edgebft/edgebft/internal/tools/mutants/toggle"
 )
 
-// seedsPerJob is the number of schedules in one run of edgebft check.
+// seedsPerJob is the number of fault schedules, one per seed, in one run of "edgebft check".
 const seedsPerJob = 50
 
-// job is one test, or one range of seeds of one protocol.
+// job is a command that may kill a mutant: one test, or "edgebft check" on one range of seeds of one protocol.
 type job struct {
 	name, dir string
 	command   []string

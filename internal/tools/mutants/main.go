@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command mutants measures the tests and edgebft check by mutation testing; make mutants runs it. It changes one rule of
-// a protocol at a time and reports whether the tests of the rule's package, or a short check, fail. sites.go defines the
-// rules.
+// Command mutants uses mutation testing to measure how many bugs the tests and "edgebft check" detect. Run it with
+// "make mutants". It changes one rule of a protocol at a time, such as a signature check or a quorum comparison. It
+// then reports whether the tests of the rule's package, or a short run of "edgebft check", fail. sites.go defines the
+// kinds of rule.
 //
 // The sources stay unchanged. All selected mutants are compiled into one binary through go build -overlay, and an
 // environment variable activates one of them. A first run of each test, without a mutant, records which mutants would
 // have changed a decision in it. Only those tests are repeated for a mutant.
 //
-// Each package lists its known survivors in testdata/survivors.txt. The command exits with code 1 if a survivor is new,
-// or if a known survivor is killed or no longer exists.
+// Each package lists its known survivors, the mutants that no test detects, in testdata/survivors.txt. The command
+// exits with code 1 if a survivor is new, or if a known survivor is killed or no longer exists.
 package main
 
 import (
@@ -27,7 +28,7 @@ import (
 	"syscall"
 )
 
-// defaultPackages are the protocols, the layers that they share, and the followers.
+// defaultPackages are the packages to mutate by default: the protocols, the layers that they share, and the followers.
 var defaultPackages = []string{
 	"./abstract/...", "./rbft", "./xpaxos", "./protocols/internal/...", "./protocols/aardvark", "./protocols/bullshark",
 	"./protocols/epoch", "./protocols/hotstuff", "./protocols/pbft", "./protocols/prime", "./protocols/raft",

@@ -120,7 +120,8 @@ func literalOmitsField(e ast.Expr, field string) bool {
 	})
 }
 
-// clearsField reports whether a function assigns nil or a literal to a field, as it does to exclude a signature.
+// clearsField reports whether a function assigns nil or a literal to a field, as a digest function does to exclude a
+// signature from the digest.
 func clearsField(fn *ast.FuncDecl, field string) bool {
 	for n := range ast.Preorder(fn.Body) {
 		if a, ok := n.(*ast.AssignStmt); ok && len(a.Lhs) == len(a.Rhs) {

@@ -16,14 +16,14 @@ const (
 	// survivorsFile lists the known survivors of a package: the key of a mutant on one line, and the reason on the
 	// following lines, indented.
 	survivorsFile = "testdata/survivors.txt"
-	// untestedPrefix begins the reason of a survivor that shows a gap in the package's quick tests. All other known
-	// survivors are harmless.
+	// untestedPrefix begins a survivor's reason if the mutant survives because of a gap in the package's quick tests. All
+	// other known survivors are harmless.
 	untestedPrefix = "Untested: "
 	unexplained    = "SURVIVED"
 )
 
-// readSurvivorReasons attaches the reasons to the known survivors. An entry without a mutant or without a reason is an
-// error.
+// readSurvivorReasons reads each package's survivorsFile, and stores the reason of each entry in the mutant that the
+// entry names. An entry without a mutant or without a reason is an error.
 func readSurvivorReasons(root string, all []*mutant) error {
 	for i, first := range all {
 		if i > 0 && all[i-1].dir == first.dir {
@@ -60,9 +60,10 @@ type result struct {
 
 func (r result) isUntested() bool { return strings.HasPrefix(r.survivalReason, untestedPrefix) }
 
-// hasObsoleteEntry reports whether a known survivor was killed, which makes its entry obsolete. An "Untested" entry
-// stays valid if the killer is another package's test or a check schedule, because every change of the generator draws
-// different schedules.
+// hasObsoleteEntry reports whether a known survivor was killed, which makes its entry in survivorsFile obsolete. An
+// "Untested" entry stays valid if the mutant was killed by another package's test or by a fault schedule of "edgebft
+// check". A kill by a schedule is not reliable, because every change to the schedule generator yields different
+// schedules.
 func (r result) hasObsoleteEntry() bool {
 	if r.isUntested() && (r.killedByCheck || r.ranOtherPackageTests) {
 		return false

@@ -20,8 +20,8 @@ import (
 
 // Kinds of mutant.
 const (
-	// A rejection is a condition that depends on a message and whose branch only leaves the function or the loop
-	// iteration. Each operand of || is a rejection of its own. The mutant makes it false.
+	// A rejection is a condition that depends on a message and whose branch does nothing but exit the function or the
+	// loop iteration. Each operand of || is a rejection of its own. The mutant makes the condition false.
 	rejection = "reject"
 	// A verification is a call that checks a signature or certificate, or that reads the results of the host's signature
 	// checks. The mutant makes the call return true.
@@ -30,7 +30,8 @@ const (
 	quorumComparison = "quorum"
 	// A durable write is a call that logs a record before messages are sent. The mutant skips it.
 	durableWrite = "log"
-	// An omission replaces one input of a digest by its zero value, so that no MAC or signature over the digest binds it.
+	// An omission replaces one input of a digest by its zero value, so that a MAC or signature over the digest no longer
+	// covers that input.
 	omission = "omit"
 	// A boundary comparison is any other inequality of integers. The mutant exchanges < and <=, or > and >=. Loop
 	// conditions, comparisons with 0 and comparisons of times, which would change by a nanosecond, are not mutated.
@@ -257,8 +258,8 @@ func (f *finder) hasBasicType(e ast.Expr, class types.BasicInfo) bool {
 	return ok && t.Info()&class != 0
 }
 
-// exitsEarly reports whether a branch only leaves its function or loop iteration, possibly after one call or increment
-// that reports the rejection.
+// exitsEarly reports whether a branch does nothing but exit its function or loop iteration, possibly after one call or
+// increment that reports the rejection.
 func exitsEarly(body []ast.Stmt) bool {
 	if len(body) == 0 || len(body) > 2 {
 		return false
@@ -301,7 +302,7 @@ func isThreshold(e ast.Expr) bool {
 	return thresholdName.MatchString(lastIdentifier(e))
 }
 
-// lastIdentifier returns c for the expression a.b.c.
+// lastIdentifier returns the last name in a selector expression, such as "c" for a.b.c.
 func lastIdentifier(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:

@@ -26,7 +26,8 @@ var ownFiles = regexp.MustCompile(`^(internal/cli/module/.*|(` + strings.Join([]
 	"abstract/(chain|quorum|zlight)", "internal/(consensus/edge|format/canonical(/strict)?)",
 }, "|") + `)/[^/]*)$`)
 
-// unusualNotices lists, by module, the notices that noticeName does not match or that are outside linked directories.
+// unusualNotices lists, by module, the notices that noticeName does not match or that are outside the directories of
+// the packages linked into the binaries.
 var unusualNotices = map[string][]string{
 	"github.com/eclipse/paho.mqtt.golang": {"edl-v10", "epl-v20"},
 	"github.com/golang/freetype":          {"licenses/ftl.txt", "licenses/gpl.txt"},
@@ -128,7 +129,7 @@ func (n notices) addPackage(p *linkedPackage) error {
 
 // addDir adds the notices in a directory of a module, and reports whether there are any.
 func (n notices) addDir(m *module, dir string) (found bool) {
-	entries, _ := os.ReadDir(filepath.Join(m.Dir, dir)) // go list has just read it
+	entries, _ := os.ReadDir(filepath.Join(m.Dir, dir)) // no error is expected: "go list" has just read this directory
 	for _, e := range entries {
 		if !e.IsDir() && noticeName.MatchString(e.Name()) {
 			n[path.Join(m.Path, dir, e.Name())], found = filepath.Join(m.Dir, dir, e.Name()), true

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package checkqueue groups the application signatures that wait for verification into batches.
+// Package checkqueue queues application signatures for verification, and groups them into batches.
 //
 // A host calls Add for each protocols.Env.Check. A free worker calls Take, verifies the batch and calls Finish. No
 // signature is delayed to fill a batch: batches grow only while the workers are busy.

@@ -133,7 +133,7 @@ func (h *AccountHolder) Rekey(ctx context.Context, next [32]byte) (uint64, error
 	switch {
 	case rejectedWith(err, market.ErrEncoding):
 		err = errors.New("replacing a key needs rules version 2: ask the administrators to upgrade the ledger")
-	// ErrSignature may mean success: once the key is replaced, a resent copy of the transaction fails with that error.
+	// ErrSignature may mean success: once the key is replaced, a resent copy of the transaction fails with ErrSignature.
 	case rejectedWith(err, market.ErrSignature), err != nil && ctx.Err() != nil:
 		err = errors.New("the outcome is unknown: keep both key files and rerun the command")
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// readingAccumulator summarises the readings that one anchor transaction covers. The ledger stores the root of an RFC
-// 6962 Merkle tree whose leaves are the published messages, in order. Only the right edge of the tree is kept in
-// memory.
+// readingAccumulator summarises the readings for one anchor: a transaction that commits to the readings that a provider
+// has published. The ledger stores the root of an RFC 6962 Merkle tree whose leaves are the published messages, in
+// order. Only the right edge of the tree is kept in memory.
 type readingAccumulator struct {
 	count        uint32
 	sum          float64

@@ -18,22 +18,22 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Auction bids for the readings of devices, with the same amount for each device. The bids are sealed: their hashes are
-// committed first, and the amounts are revealed after bidding has closed.
+// Auction is an agent that bids for the readings of devices, with the same amount for each device. The bids are sealed:
+// their hashes are committed first, and the amounts are revealed after bidding has closed.
 type Auction struct {
 	Buyer
-	// Devices lists the devices to bid for. Where adds the devices that match a query, such as
+	// Devices lists the devices to bid for. The field Where adds the devices that match a query, such as
 	// class=1&bbox=47.3,8.4,47.5,8.7. If both are empty, Run only resumes the stored bids.
 	Devices []market.ID
 	Where   string
-	// Bid is the price offered for each device. Most is the amount locked for each device until its auction ends; locking
-	// more than Bid hides the actual bid. If Most is lower than Bid, Bid is locked.
+	// Bid is the price offered for each device. The field Most is the amount locked for each device until its auction
+	// ends; locking more than Bid hides the actual bid. If Most is lower than Bid, Bid is locked.
 	Bid, Most uint64
 	// Term is the minimum duration of access; 0 means the full duration that the owner offers. Commit and Reveal are the
 	// durations of the two phases of a new auction. Both are raised to the minimum that the owner and the ledger require.
 	Term, Commit, Reveal time.Duration
-	// Bond opens new auctions in bond mode: bidders lock the reserve price as a bond and the winner pays afterwards.
-	// A winner who does not pay in time forfeits the bond, and the win passes to the next bidder.
+	// Bond, if true, opens new auctions in bond mode: bidders lock the reserve price as a bond and the winner pays
+	// afterwards. A winner who does not pay in time forfeits the bond, and the win passes to the next bidder.
 	Bond bool
 	// Bids is the file that stores the pending bids.
 	Bids string
@@ -220,7 +220,8 @@ func (b *bidder) groupByRequest(plans []bidPlan) (groups [][]bidPlan) {
 	return groups
 }
 
-// openAuctions opens an auction for each plan, with a bidding time of window ms. It records failures in the plans.
+// openAuctions opens an auction for each plan, with the given bidding time (window) in ms. It records failures in the
+// plans.
 func (b *bidder) openAuctions(ctx context.Context, window uint64, plans []bidPlan) {
 	if window > uint64(b.config.Commit.Milliseconds()) {
 		b.Logger.Warn("--commit is raised to "+periodText(window)+" to cover the owner's minimum", "devices", len(plans))
@@ -235,7 +236,7 @@ func (b *bidder) openAuctions(ctx context.Context, window uint64, plans []bidPla
 		request.Mode, request.Bond, request.PayMS = market.Bond, plans[0].reservePrice, b.paymentWindowMS()
 	}
 	for _, p := range plans {
-		request.MaxPrice = max(request.MaxPrice, p.reservePrice) // the request is public, so it omits the bid
+		request.MaxPrice = max(request.MaxPrice, p.reservePrice) // not the bid, because the request is public
 		request.Devices = append(request.Devices, p.device)
 	}
 	var now status
@@ -253,7 +254,8 @@ func (b *bidder) openAuctions(ctx context.Context, window uint64, plans []bidPla
 	}
 }
 
-// batchError returns the reason why a request opened no auction on its i-th device, or nil.
+// batchError returns the reason why a batch request failed to open an auction for its i-th device, or nil if that
+// auction was opened.
 func batchError(r *client.Receipt, i int) error {
 	var result map[string]any
 	if codes, _ := r.Result["devices"].([]any); i < len(codes) {
@@ -265,8 +267,8 @@ func batchError(r *client.Receipt, i int) error {
 	return nil
 }
 
-// liveAuction returns a device's running auction; Phase is empty if none is running. It reads individual records
-// because they have proofs, unlike lists.
+// liveAuction returns a device's running auction; Phase is empty if none is running. It reads individual ledger records
+// instead of the list of auctions, because lists have no proofs.
 func liveAuction(ctx context.Context, c *client.Client, device market.ID) (a auction, applied uint64, err error) {
 	var d struct {
 		LiveAuction id
@@ -420,7 +422,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 			return err
 		}
 		if missed {
-			if x.Fine != 0 { // files from older releases do not store the fine
+			if x.Fine != 0 { // bid files from older releases do not store the fine
 				log = log.With("fine", x.Fine)
 			}
 			log.Warn(fmt.Sprintf("the bid was not revealed in time: the fine is %g %% of the lock, and the rest is refunded; "+

@@ -23,7 +23,7 @@ func (b *bidder) paymentWindowMS() uint32 {
 	return uint32(min(2*b.revealWindowMS(), math.MaxUint32))
 }
 
-// payWinningBid pays the bid if it is this account's turn.
+// payWinningBid pays the amount of the bid if it is this account's turn to pay.
 func (b *bidder) payWinningBid(ctx context.Context, x bid, a *auction) error {
 	if a.Candidate != b.account.Number {
 		b.Logger.Info("waiting: the win passes on if a higher bidder does not pay", "device", fmt.Sprintf("%x", x.Device))
@@ -40,8 +40,8 @@ func (b *bidder) payWinningBid(ctx context.Context, x bid, a *auction) error {
 	return err
 }
 
-// settleBond checks whether a revealed bid has forfeited its bond by not being paid. If so, it reports the loss and
-// deletes the bid.
+// settleBond checks whether this account has forfeited the bond of a revealed bid, by winning and then not paying. If
+// so, settleBond reports the loss and deletes the bid.
 func (b *bidder) settleBond(ctx context.Context, x bid, a *auction) (forfeited bool, err error) {
 	if a.Mode != bondMode || a.Position == 0 {
 		return false, nil

@@ -39,11 +39,11 @@ func (r *auctionRules) fine(lock uint64) uint64 {
 	return lock/10_000*r.fineBps + lock%10_000*r.fineBps/10_000
 }
 
-// bidPlan is a bid that has passed the checks.
+// bidPlan is a bid that bidder.plan has checked and that is yet to be placed.
 type bidPlan struct {
 	device market.ID
-	// accessDurationMS is the duration of access in ms. biddingWindowMS is the bidding time of a new auction, or 0 if one
-	// is running.
+	// accessDurationMS is the duration of access in ms. biddingWindowMS is the bidding time of the auction to open, or 0
+	// if an auction is already running.
 	accessDurationMS, biddingWindowMS uint64
 	reservePrice                      uint64
 	// budget is the part of the balance that is set aside for the bid.
@@ -85,7 +85,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 		return p, errors.New("the owner does not offer the device at auction")
 	default:
 		p.biddingWindowMS = uint64(max(1, b.config.Commit.Milliseconds()))
-		if b.rules.version < 2 { // in these rules, the price does not depend on the duration of access
+		if b.rules.version < 2 { // in those versions, the price does not depend on the duration of access
 			a.Term = p.accessDurationMS
 			break
 		}
@@ -117,7 +117,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 	return p, err
 }
 
-// loadFunds reads the balance, less what the stored bids may still have to pay.
+// loadFunds sets freeFunds to the account's balance, minus the amounts that may still be due for the stored bids.
 func (b *bidder) loadFunds(ctx context.Context) error {
 	var own struct {
 		Balance uint64 `json:",string"`
@@ -164,8 +164,8 @@ func (b *bidder) deposit(window uint64) uint64 {
 	return prorate(1, b.auctionLengthMS(window)+biddingWindowMarginMS, hour) * b.rules.holdPrice
 }
 
-// checkBiddingWindow rejects an owner's minimum bidding time that costs much more time or money than the user asked
-// for.
+// checkBiddingWindow returns an error if the minimum bidding time that a device's owner requires would cost much more
+// time or money than the user asked for.
 func (b *bidder) checkBiddingWindow(window uint64) error {
 	asked := uint64(b.config.Commit.Milliseconds())
 	switch deposit := b.deposit(window); {
@@ -197,7 +197,8 @@ func (b *bidder) checkAuctionDuration(a *auction) error {
 	return nil
 }
 
-// checkAuction returns an error if the bid cannot win the auction, or if the auction sells less than term ms of access.
+// checkAuction returns an error if the bid cannot win the auction, or if the auction sells a shorter access than the
+// given term, in ms.
 func (b *bidder) checkAuction(a *auction, term uint64) error {
 	switch {
 	case a.Phase != "commit" || a.Kind == "english":

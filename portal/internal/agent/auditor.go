@@ -19,8 +19,8 @@ import (
 )
 
 // Auditor measures the uptime of a device's live readings, for the services that the device's owner or buyers post. The
-// ledger pays or slashes providers based on the auditor's reports. The auditor's account must not belong to a client's
-// or provider's organisation.
+// ledger pays or slashes providers based on the auditor's reports. The auditor's account must not belong to the same
+// organisation as a service's client or provider.
 type Auditor struct {
 	// Portal is the portal's URL, and Key is the private key of the auditor's account.
 	Portal string
@@ -52,7 +52,7 @@ type auditor struct {
 	listeningSince uint64
 	lastDevice     device // the device's latest ledger record
 	// brokerHeartbeat detects stalls of the broker, and processHeartbeat detects stalls of this process only. Both are
-	// nil with a custom Clock. Their stalls up to stallsCopiedAt have been added to the tally.
+	// nil with a custom Clock. The stalls that they recorded up to the time stallsCopiedAt have been added to the tally.
 	brokerHeartbeat, processHeartbeat *heartbeat
 	stallsCopiedAt                    uint64
 	broker                            brokerInfo
@@ -137,7 +137,7 @@ func (w *auditor) checkIndependent(ctx context.Context, party uint64, what strin
 }
 
 // noteDevice stores the device's latest ledger record. If the description or the owner has changed, or the broker
-// lookup failed, noteDevice also excludes the current gap in the readings from the downtime.
+// lookup failed, noteDevice also ensures that the current gap in the readings does not count as downtime.
 func (w *auditor) noteDevice(d device, lookupErr error) {
 	w.mu.Lock()
 	changed := w.lastDevice.Owner != 0 && (d.TDHash != w.lastDevice.TDHash || d.Owner != w.lastDevice.Owner)
@@ -215,8 +215,9 @@ func (w *auditor) setListening(now bool) {
 // deadConnectionMS is how long a connection may be dead before the MQTT client's pings detect it.
 const deadConnectionMS = 60_000
 
-// discardRecentSilence removes the silence before a lost connection from the observed time. The connection may have
-// failed well before the failure was detected, and the provider must not be penalised for that period.
+// discardRecentSilence is called when the connection is lost. It marks the preceding period without readings as
+// unobserved. The connection may have failed well before the failure was detected, and the provider must not be
+// penalised for that period.
 func (w *auditor) discardRecentSilence() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -235,7 +236,8 @@ func (w *auditor) save() error {
 	return disk.Replace(w.Counts, text)
 }
 
-// updateTally adds the observed time and the stalls since its last call to the tally.
+// updateTally brings the tally up to date: it adds the observed time and the stalls that have accumulated since the
+// previous call.
 func (w *auditor) updateTally() {
 	var ofProcess, ofBroker []span
 	at := w.Clock()
@@ -264,7 +266,7 @@ func (w *auditor) updateTally() {
 }
 
 // adjustTime refreshes the estimate of ledger time. The estimate may jump backwards, so the tally is updated both
-// before and after.
+// before and after the refresh.
 func (w *auditor) adjustTime(ctx context.Context) {
 	count := func() {
 		w.mu.Lock()
@@ -276,7 +278,7 @@ func (w *auditor) adjustTime(ctx context.Context) {
 	count()
 }
 
-// follow reports on the epochs in order, each as soon as it has ended.
+// follow sends a report for each epoch of the given services, in order, as soon as the epoch has ended.
 func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (err error) {
 	if len(list) == 0 {
 		w.log.Info("no active service uses this auditor for these readings; waiting for one",
@@ -342,7 +344,8 @@ func (w *auditor) nextServiceToReport(list []service) (next *service, at uint64)
 // epochStart returns the ledger time at which an epoch starts.
 func (s *service) epochStart(epoch uint32) uint64 { return s.Start + uint64(epoch)*uint64(s.EpochMS) }
 
-// pruneTally deletes the measurements that no unreported epoch needs, and updates the tally's list of services.
+// pruneTally deletes the measurements that are not needed for any future report, and updates the tally's list of
+// services.
 func (w *auditor) pruneTally(list []service) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -14,7 +14,8 @@ import (
 // sensor's broker. The owner can therefore fake stalls, disconnect the auditor, or move and hide the broker.
 //
 // The auditor evaluates an epoch twice: once with these interruptions counted as downtime, and once without them. The
-// owner is paid only if the first evaluation passes, and is slashed only if the second fails too.
+// owner is paid only if the first evaluation passes, and the owner's stake is slashed only if the second evaluation
+// fails too.
 
 // recordExcusedStalls extends tally.Running to the present, and adds to tally.Excused the stalls that the sensor's
 // owner cannot have caused. The last two parameters are the stalls of this process and of the broker, in ledger time.
@@ -38,14 +39,14 @@ func (w *auditor) recordExcusedStalls(now uint64, ofProcess, ofBroker []span) {
 	}
 }
 
-// measureHiredSensor is like tally.measure, but for a hired sensor. The result doubtful is true if the verdict depends
-// on periods in which the owner may have blocked the auditor's access to the readings.
+// measureHiredSensor is like tally.measure, but for a hired sensor. The third result, doubtful, is true if the verdict
+// depends on periods in which the owner may have blocked the auditor's access to the readings.
 func (t *tally) measureHiredSensor(s *service, provider uint64) (upMS uint64, ok, doubtful bool) {
 	x := t.Services[fmt.Sprintf("%x", s.Service)]
 	if len(x.Handovers) == 0 {
 		return 0, false, false
 	}
-	passes := func(up uint64) bool { return up*fullQuality >= uint64(s.EpochMS)*uint64(s.UptimeBps) }
+	passes := func(up uint64) bool { return up*fullQualityBps >= uint64(s.EpochMS)*uint64(s.UptimeBps) }
 	// Start measuring a little later, because the broker admits the auditor only once the provider is active.
 	admitted := s.epochStart(x.Handovers[0].Epoch) + min(reconnectGraceMS, uint64(s.EpochMS/4))
 	strict := tally{Up: t.Up, Watched: t.Running, Stalls: t.Excused}
@@ -56,8 +57,8 @@ func (t *tally) measureHiredSensor(s *service, provider uint64) (upMS uint64, ok
 	return upMS, ok, !ok || passes(upMS)
 }
 
-// abstain reports that the auditor cannot judge the epoch. The provider is then not paid for the epoch, and loses only
-// the service's fine.
+// abstain reports that the auditor cannot give a verdict on the epoch. The provider is then not paid for the epoch, and
+// loses only the service's fine.
 func (w *auditor) abstain(ctx context.Context, log *slog.Logger, s *service, reason string) error {
 	log.Warn("reporting the provider as unreachable: " + reason)
 	w.skippedEpochs[market.ID(s.Service)] = s.Judged

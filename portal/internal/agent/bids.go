@@ -45,7 +45,7 @@ func (b *bidStore) add(auction, device market.ID, amount uint64) error {
 	return b.write()
 }
 
-// find returns the bid in an auction.
+// find returns the account's bid in the given auction.
 func (b *bidStore) find(auction market.ID) (x bid, ok bool) {
 	i := slices.IndexFunc(b.list, func(x bid) bool { return market.ID(x.Auction) == auction })
 	if i < 0 {
@@ -54,7 +54,7 @@ func (b *bidStore) find(auction market.ID) (x bid, ok bool) {
 	return b.list[i], true
 }
 
-// drop deletes the bid in an auction that has ended.
+// drop deletes the account's bid in an auction that has ended.
 func (b *bidStore) drop(auction market.ID) error {
 	b.list = slices.DeleteFunc(b.list, func(x bid) bool { return market.ID(x.Auction) == auction })
 	return b.write()

@@ -23,12 +23,13 @@ const (
 	// maxStoredCharges bounds the stored charging transactions. At the limit, the oldest charge that needs no further
 	// ledger transaction is evicted. If none qualifies, the event is rejected and the station must keep it.
 	maxStoredCharges = 256
-	// tokenLookupTimeout is how long a station waits while its token's reservation is looked up at the portal.
+	// tokenLookupTimeout is how long a station waits while the bridge asks the portal for the reservation that belongs to
+	// a driver's token.
 	tokenLookupTimeout = 5 * time.Second
 	// chargeRetryInterval is how often unfinished charges are rechecked while the station sends no events.
 	chargeRetryInterval = 10 * time.Second
-	// expiryMarginMS is how long before a reservation expires the bridge stops waiting for the station's first event. The
-	// bridge then starts the session in the ledger without that event.
+	// expiryMarginMS limits the wait for the station's first event: the bridge stops waiting this long before the
+	// reservation expires. It then starts the session in the ledger without that event.
 	expiryMarginMS = 60_000
 )
 
@@ -61,8 +62,8 @@ func (b *bridge) sessions(ctx context.Context) (list []session, _ error) {
 	return list, nil
 }
 
-// token returns the token of a session. If none can be derived from the driver's key, it returns the empty string,
-// which is never accepted.
+// token returns the token that a session's driver must present at the station. If no token can be derived from the
+// driver's key, it returns the empty string, which is never accepted.
 func (b *bridge) token(ctx context.Context, s *session) (string, error) {
 	driver, err := b.account(ctx, s.Driver)
 	if err != nil {
@@ -224,7 +225,8 @@ func (b *bridge) bindToSession(ctx context.Context, c *charge) error {
 	return b.charges.write()
 }
 
-// isReservationUsed reports whether a transaction has used a reservation. The caller holds b.mu.
+// isReservationUsed reports whether one of the station's charges (OCPP transactions) has used a reservation. The caller
+// holds b.mu.
 func (b *bridge) isReservationUsed(session id) bool {
 	return slices.ContainsFunc(b.charges.list, func(c *charge) bool { return c.Session == session && !c.isAbandoned() })
 }
@@ -259,8 +261,8 @@ func (b *bridge) report(ctx context.Context) error {
 	}
 }
 
-// syncToLedger submits a charge's missing transactions. It derives them from the session's state in the ledger, so none
-// is lost or sent twice after a crash.
+// syncToLedger submits the ledger transactions that a charge still needs. It derives them from the session's state in
+// the ledger, so none is lost or sent twice after a crash.
 func (b *bridge) syncToLedger(ctx context.Context, c *charge) error {
 	for {
 		x := b.copyOf(c)
@@ -312,8 +314,8 @@ func (b *bridge) nextTransaction(ctx context.Context, c *charge, s *session) (ma
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// Wait for an offline station during the first three quarters of the dispute window. The last quarter is a reserve
-	// for an outage of this process.
+	// Wait for an offline station during the first three quarters of the dispute window. The last quarter is a safety
+	// margin, in case this process has an outage.
 	if c.Done || !c.Over && left > max(window/4, min(expiryMarginMS, longest/2)) {
 		return nil, nil
 	}
@@ -328,7 +330,7 @@ func (b *bridge) nextTransaction(ctx context.Context, c *charge, s *session) (ma
 }
 
 // buildStartIfDue returns the transaction that starts the charging session, or nil if it is too early to send it. The
-// parameter left is the time until the reservation expires, in ms.
+// last parameter is the time until the reservation expires, in ms.
 //
 // The start may be sent without a meter reading. Some stations report the initial reading only in their last event,
 // long after the reservation has expired.

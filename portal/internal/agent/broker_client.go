@@ -43,7 +43,8 @@ type brokerClient struct {
 // currentTime estimates the current ledger time. It excludes an ongoing outage, during which ledger time stands still.
 func (s *status) currentTime() uint64 { return s.Time + s.Behind - s.Stalled }
 
-// clockResyncDuration is how long all programs take to set their clocks back after an outage.
+// clockResyncDuration is how long it takes, after an outage, until all agents have corrected their estimates of ledger
+// time.
 const clockResyncDuration = 5 * time.Second
 
 // isClockSteady reports whether this program's estimate of ledger time is comparable with the estimates of other
@@ -93,10 +94,10 @@ func (s *brokerClient) fetchStatus(ctx context.Context) (x status, err error) {
 	return x, err
 }
 
-// adjustClock updates the estimate of ledger time from a portal's response. The parameters sent and received are the
-// local times of the request and the response. adjustClock makes the smallest correction that is consistent with the
-// reported time. A slow response would otherwise shift the estimate by its whole delay, and make punctual frames look
-// late.
+// adjustClock updates the estimate of ledger time from a portal's response. The last two parameters are the local times
+// at which the request was sent and the response was received. adjustClock makes the smallest correction that is
+// consistent with the reported time. A slow response would otherwise shift the estimate by its whole delay, and make
+// punctual frames look late.
 func (s *brokerClient) adjustClock(reported uint64, sent, received time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,15 +167,15 @@ func (s *brokerClient) connect(ctx context.Context, edit ...func(*paho.ClientOpt
 	return c, nil
 }
 
-// readingsPerMinute is the number of simulated readings in each published mean.
+// readingsPerMinute is the number of simulated readings that are averaged into each published one-minute mean.
 const readingsPerMinute = 120
 
 // During its first minute, a simulated device also publishes its mean so far: at reading firstPreviewReading, and then
 // every readingsPerPreview readings.
 const firstPreviewReading, readingsPerPreview = 2, 20
 
-// publish publishes each reading and the mean of each minute, until ctx ends. paced means that the readings are equally
-// spaced. If accept is set, only the readings for which it returns true are published.
+// publish publishes each reading and the mean of each minute, until ctx ends. The parameter paced is true if the
+// readings are equally spaced. If accept is set, only the readings for which it returns true are published.
 func (s *brokerClient) publish(ctx context.Context, c paho.Client, readings <-chan float64, paced bool, accept func(float64) bool) {
 	live, free := feed.Topic(s.device, feed.Live), feed.Topic(s.device, feed.Minute)
 	var last []float64 // paced readings are equally spaced, so they need no weights

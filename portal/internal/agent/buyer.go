@@ -33,14 +33,14 @@ type Buyer struct {
 	AllowSilent bool
 }
 
-// Bought is access to the live readings of a device.
+// Bought describes purchased access to the live readings of a device.
 type Bought struct {
 	Device market.ID
 	// Broker, User, Password and Topic are the connection details, which work with any MQTT client.
 	Broker, User, Password, Topic string
 	// Until is the end of the access, in ms of ledger time.
 	Until uint64
-	// Unit of the readings, as the seller describes it; it may be empty.
+	// Unit is the unit of the readings, as the seller describes it. It may be empty.
 	Unit string
 }
 
@@ -77,18 +77,18 @@ func (s *buyerSession) close() error {
 	return s.csv.close()
 }
 
-// Access buys access to a device's readings for a period of time.
+// Access is an agent that buys access to a device's readings for a period of time.
 type Access struct {
 	Buyer
 	Device market.ID
-	// For is the duration to buy, rounded up to the units that the device sells. 0 buys nothing and resumes reading with
-	// an earlier purchase.
+	// The field For is the duration of access to buy, rounded up to the units that the device sells. 0 buys nothing and
+	// resumes reading with an earlier purchase.
 	For time.Duration
 	// Most is the maximum total price. 0 accepts the current price.
 	Most uint64
 }
 
-// Run buys, and reads until the access ends.
+// Run buys the access, and then receives the device's readings until the access ends.
 func (a *Access) Run(ctx context.Context) error {
 	s, err := a.openSession(ctx)
 	if err != nil {

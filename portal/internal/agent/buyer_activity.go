@@ -17,7 +17,7 @@ const (
 	maxSilenceMS     = 20 * 60_000
 )
 
-// checkActivity returns an error if a device seems to be off.
+// checkActivity returns an error if a device seems to be switched off, because it has stopped publishing.
 func (s *buyerSession) checkActivity(ctx context.Context, device market.ID) error {
 	var a struct {
 		Heard    bool
@@ -44,9 +44,9 @@ func (s *buyerSession) checkActivity(ctx context.Context, device market.ID) erro
 	return nil
 }
 
-// checkPurchaseAddsAccess rejects a purchase of ms milliseconds that would add no access time. An account can hold two
-// concurrent grants for one device: a purchase on its topic, and an auction win on the device itself. The parameter
-// object identifies the grant to extend, and the parameter other identifies the second grant.
+// checkPurchaseAddsAccess returns an error if buying the given duration, in ms, would add no access time. An account
+// can hold two concurrent grants for one device: a purchase on its topic, and an auction win on the device itself. The
+// parameter object identifies the grant to extend, and the parameter "other" identifies the second grant.
 func (s *buyerSession) checkPurchaseAddsAccess(ctx context.Context, object, other market.ID, ms uint64) error {
 	covered, err := s.accessEnd(ctx, other)
 	if isNotFound(err) {

@@ -17,7 +17,8 @@ import (
 // Purchases retrieves all unexpired access grants of an account, whichever client bought or won them. It pays nothing.
 type Purchases struct{ Buyer }
 
-// Run calls Ready for each device and, with Save, reads until the last access ends.
+// Run calls Ready for each device that the account can access. If Save is set, Run then saves the readings until the
+// last access ends.
 func (p *Purchases) Run(ctx context.Context) (err error) {
 	s, err := p.openSession(ctx)
 	if err != nil {
@@ -99,7 +100,7 @@ func (s *buyerSession) openLongestGrant(ctx context.Context, device market.ID) (
 	return object, b, err
 }
 
-// openGrant returns the connection details of a grant. The web page makes the same choices in credentials.js.
+// openGrant returns the connection details of a grant. The web page implements the same logic in credentials.js.
 func (s *buyerSession) openGrant(ctx context.Context, device market.ID, g grant) (Bought, error) {
 	d, at, err := locateDevice(ctx, s.client, device)
 	if err != nil {

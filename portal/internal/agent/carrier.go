@@ -17,14 +17,15 @@ import (
 // packs, ships, measures or receives parcels.
 type Carrier struct {
 	User
-	// To is the account that shipped parcels go to. If it is 0, they go to the consignee of their escrow.
+	// To is the account to which parcels are shipped. If it is 0, each parcel goes to the consignee named in its escrow.
 	To uint64
-	// Sensor, if not 0, is an account that may report the temperatures of new parcels in addition to their custodian.
+	// Sensor, if not 0, is an account that, like the custodian, may report the temperatures of newly created parcels.
 	Sensor uint64
 	// Payees lists the shippers that may be paid when this account receives a parcel. [Carrier.Anchor] requires the list
 	// if the parcel's escrow names no payee.
 	Payees []uint64
-	// Told, if set, is called with the result of each event as text, and OnEvent with the same result as a value.
+	// Told, if set, is called with the result of each event as text. OnEvent, if set, is called with the same result as
+	// an EventResult.
 	Told    func(string)
 	OnEvent func(EventResult)
 }
@@ -127,7 +128,7 @@ func (c *Carrier) openSession(ctx context.Context, explicit bool) (*carrierSessi
 }
 
 // Anchor checks all events against the ledger, and sends them only if none would be rejected. Events that the ledger
-// already has are not sent again, so a second call completes an interrupted one.
+// already has are not sent again, so a second call completes an interrupted call.
 func (c *Carrier) Anchor(ctx context.Context, list Events) error {
 	w, err := c.openSession(ctx, false)
 	if err != nil {

@@ -46,7 +46,7 @@ func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *
 }
 
 // senderFor returns the account that should claim a channel's payments. That is the device's owner if the ledger's
-// rules allow it, and otherwise the device's own account. The result final is true if a claim by that account always
+// rules allow it, and otherwise the device's own account. The second result is true if a claim by that account always
 // closes the channel.
 func (x claimants) senderFor(ctx context.Context, c *client.Client, r client.ChannelRecord,
 ) (sender *client.Account, final bool, err error) {
@@ -82,7 +82,8 @@ func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promis
 	return err == nil, err
 }
 
-// claimDueChannels claims the channels that are settling, spent or abandoned, and prunes closed channels.
+// claimDueChannels claims the payments in the channels that are settling, spent or abandoned, and prunes closed
+// channels.
 func (s *seller) claimDueChannels(ctx context.Context, now time.Time) (failures error) {
 	s.mu.Lock()
 	channels := maps.Clone(s.channels)
@@ -107,7 +108,8 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	}
 	fee := s.account.Fee()
 	s.mu.Lock()
-	// Do not claim while a call is running. The next pass claims the channel, including the payment for that call.
+	// Do not claim while a paid HTTP call is running. The next pass claims all of the channel's payments, including the
+	// payment for that call.
 	if c.call != nil || s.channels[id] != c {
 		defer s.mu.Unlock()
 		if c.closing = c.closing || r.State != "open"; c.closing && c.call != nil {
@@ -156,8 +158,8 @@ func markClosed(promises string, channel market.ID, log *slog.Logger) {
 	}
 }
 
-// isWorthClaiming reports whether the channel has a promise that covers the transaction fee. If the device claimed
-// smaller promises, payers could drain its account through fees.
+// isWorthClaiming reports whether the channel has a promise that is worth at least the fee for claiming it. If the
+// device claimed smaller promises, payers could drain its account through fees.
 func (c *sellerChannel) isWorthClaiming(fee uint32) bool {
 	return c.Sig != market.Sig{} && c.Cum >= uint64(fee)
 }
@@ -206,13 +208,13 @@ type ChannelClaims struct {
 	Promises string
 	// Channel selects one channel. Zero selects all.
 	Channel market.ID
-	// OnClosed, if set, is called with each channel that Run claims. After a claim with the device's key, the channel may
-	// still be in its settlement period.
+	// OnClosed, if set, is called with each channel whose payments Run claims. After a claim with the device's key, the
+	// channel may still be in its settlement period.
 	OnClosed func(market.ID, client.ChannelRecord)
 	Logger   *slog.Logger
 }
 
-// Run claims the selected channels. It continues after a failed claim, and returns all failures.
+// Run claims the payments in the selected channels. It continues after a failed claim, and returns all failures.
 func (x *ChannelClaims) Run(ctx context.Context) (failures error) {
 	c := client.New(x.Portal)
 	payee, err := c.Account(ctx, x.Key)

@@ -66,8 +66,8 @@ func (c *sellerChannel) reply(sold bool) relay.Reply {
 	return relay.Reply{Sold: sold, Promise: c.Append(nil), Count: c.Count, Time: c.Time, Value: c.Value}
 }
 
-// sell exchanges a verified promise for a reading that the channel has not bought yet. It stores the promise before it
-// releases the reading, and discards the promise if no reading arrives.
+// sell exchanges a verified promise for a reading that has not been sold through this channel yet. It stores the
+// promise before it releases the reading, and discards the promise if no reading arrives.
 func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -171,7 +171,8 @@ func (s *seller) start(ctx context.Context, group *errgroup.Group, e endpoint) {
 	}
 }
 
-// run claims payments and serves the requests that the portal relays. seller.connect must have succeeded first.
+// run claims the payments from the ledger, and serves the requests that the portal relays. seller.connect must have
+// succeeded first.
 func (s *seller) run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -211,7 +212,7 @@ func (s *seller) evictUnused(id market.ID) {
 	}
 }
 
-// channel returns the state of a verified promise's channel. The caller holds mu.
+// channel returns the state of the channel to which a verified promise belongs. The caller holds mu.
 func (s *seller) channel(p market.Promise) *sellerChannel {
 	c := s.channelWithID(p.Channel)
 	if c.Cum == 0 && p.Cum == 0 { // claiming a promise of 0 refunds an unused channel

@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// confirmTerms checks the channel terms that the relaying portal attached to a promise. With several portals, it also
-// compares the terms with the ledger. With one portal that would prove nothing, because both would come from the same
-// source.
+// confirmTerms checks the channel terms that the relaying portal attached to a promise. If the device uses several
+// portals, confirmTerms also compares the terms with the ledger. With one portal that would prove nothing, because both
+// would come from the same source.
 func (s *seller) confirmTerms(ctx context.Context, p market.Promise, q *relay.Request) *relay.Refusal {
 	if !q.Close {
 		if problem := (direct.Problem{}); errors.As(s.ledgerView.CheckPeriod(ctx, q.SettleMS), &problem) {

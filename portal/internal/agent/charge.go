@@ -19,7 +19,7 @@ type charge struct {
 	Transaction string
 	Connector   int `json:",omitempty"`
 	// Token is the last token that was presented, and TokenSeq is the seqNo of its event. Status is the result of
-	// checking the token against the ledger's reservations; it is empty until they could be read.
+	// checking the token against the ledger's reservations; it is empty until the reservations have been read.
 	Token    string      `json:",omitempty"`
 	TokenSeq int32       `json:",omitempty"`
 	Status   ocpp.Status `json:",omitempty"`
@@ -47,7 +47,8 @@ type charge struct {
 	// if the session's stop went to the ledger before the station's last event had arrived.
 	Unmetered, Incomplete bool `json:",omitempty"`
 
-	// Record is set once the stop transaction has been built, and Done once the ledger needs no further transaction.
+	// Record holds the charge record, and is set once the stop transaction has been built. Done is set once the ledger
+	// needs no further transaction.
 	Record string `json:",omitempty"`
 	Done   bool
 }
@@ -60,7 +61,7 @@ type meterReading struct {
 
 func (c *charge) hasSession() bool { return c.Session != id{} }
 
-// applyEvent adds an event, with its readings.
+// applyEvent updates the charge with an event of the station and that event's meter readings.
 func (c *charge) applyEvent(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
 	if c.Record != "" || c.Done {
 		c.Over = c.Over || e.Type == ocpp.Ended
@@ -137,7 +138,7 @@ func (c *charge) buildStart() *market.SessionStart {
 	return p
 }
 
-// energyWh returns the Wh between the first and the last reading.
+// energyWh returns the energy in Wh that was delivered between the first and the last meter reading.
 func (c *charge) energyWh() uint64 {
 	if c.First == nil || c.Last == nil {
 		return 0
@@ -155,13 +156,13 @@ func (c *charge) exceedsDeposit(at time.Time) bool {
 }
 
 // isUnfunded reports whether the transaction is still running at the given time although its session cannot pay for
-// more.
+// further charging.
 func (c *charge) isUnfunded(at time.Time) bool {
 	return c.hasSession() && !c.Over && (c.Done || c.Record != "" || c.exceedsDeposit(at))
 }
 
-// buildStop sets c.Record and builds the transaction that stops the session. The parameter longest is the maximum
-// duration of a session.
+// buildStop sets c.Record and builds the transaction that stops the session. The last parameter is the maximum duration
+// of a session.
 //
 // The ledger rejects a session that is too long, or whose meter or clock ran backwards. The station would then be paid
 // nothing, so the transaction has clamped values. c.Record keeps the station's original values.

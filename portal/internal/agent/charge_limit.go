@@ -24,8 +24,8 @@ func (c *charge) mustStop(now time.Time) bool {
 	return c.isUnfunded(at)
 }
 
-// stopUnpaidCharges asks the station to stop unpaid transactions until ctx ends. It works while the portal is down. A
-// request is repeated if the station did not respond or has delivered more energy since.
+// stopUnpaidCharges runs until ctx ends, and asks the station to stop any unpaid transaction. It works even while the
+// portal is down. A request is repeated if the station did not respond or has delivered more energy since.
 func (b *bridge) stopUnpaidCharges(ctx context.Context) error {
 	answered := make(map[string]uint64)
 	for {

@@ -23,7 +23,7 @@ type Charger struct {
 	// Portal is the portal's URL.
 	Portal string
 	// Hardware identifies the station. Without the owner's private key, the station needs its own account and must
-	// already be on offer.
+	// already be offered in the marketplace.
 	Hardware
 	// Tariff, if set, is recorded in the ledger unless the ledger already has it. Its revision is ignored.
 	Tariff *market.Tariff
@@ -33,7 +33,7 @@ type Charger struct {
 	// files for TLS.
 	Listen, Name, Password      string
 	Certificate, CertificateKey string
-	// Charges is the file that stores the transactions that the station has reported.
+	// Charges is the path of the file that stores the OCPP transactions that the station has reported.
 	Charges string
 	// Car, if set, enables a simulated station, which charges this car for each reservation.
 	Car *Car
@@ -41,8 +41,8 @@ type Charger struct {
 	Logger *slog.Logger
 	// Ready, if set, is called with the station's OCPP URL once drivers can reserve.
 	Ready func(url string)
-	// Stopped, if set, is called with the charge record of each stop that the ledger accepts. The record is a line of
-	// JSON, whose SHA-256 is stored in the session.
+	// Stopped, if set, is called with the charge record whenever the ledger accepts the stop of a session. The record is
+	// a line of JSON, whose SHA-256 is stored in the session.
 	Stopped func(record string)
 }
 

@@ -17,8 +17,8 @@ import (
 )
 
 // deliverKeys sends an access key to each winner of an auction on the device, until ctx ends. It keeps no state,
-// because the ledger records which keys are due. Each key is random, so that none can be derived from a copy of the
-// device's key.
+// because the ledger records which keys are due. Each key is random, so that an attacker with a copy of the device's
+// private key cannot derive the access keys.
 func (p *deviceRunner) deliverKeys(ctx context.Context) error {
 	sender := p.owner
 	if sender == nil {
@@ -53,8 +53,8 @@ func (p *deviceRunner) deliverKeys(ctx context.Context) error {
 }
 
 // deliverKeysOnAwards delivers the keys that are due, and then a key for each award event. It returns when events may
-// have been missed, and at the latest after awardPollInterval: a portal allows few event streams per address, and a
-// household may have more devices than that.
+// have been missed, and at the latest after awardPollInterval. The caller then polls again. Events alone are not
+// enough, because a portal allows few event streams per address, and a household may have more devices than that.
 func (p *deviceRunner) deliverKeysOnAwards(ctx context.Context, sender *client.Account) error {
 	applied, err := p.deliverKeyIfAwarded(ctx, sender)
 	if err != nil {

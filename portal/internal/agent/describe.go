@@ -22,7 +22,7 @@ type brokerInfo struct {
 
 type jsonObject = map[string]any
 
-// label holds the parts of a description that do not depend on the broker. Empty fields have defaults.
+// label holds the parts of a device's description that do not depend on the broker. Empty fields have defaults.
 type label struct {
 	title, quantity, unit string
 	source                string // sourceSimulated, sourceRelayed, or empty if unknown
@@ -33,7 +33,8 @@ const (
 	sourceRelayed   = "relayed"
 )
 
-// parseLabel extracts the label from any description, or returns an empty label.
+// parseLabel extracts the label from a device's description, whether generated or hand-written, or returns an empty
+// label.
 func parseLabel(description []byte) label {
 	var d struct {
 		Title      string
@@ -64,7 +65,8 @@ func describeWithoutReadings(chain uint32, device market.ID, title string) ([]by
 	})
 }
 
-// parseBroker finds the broker of the live readings in any description.
+// parseBroker returns the broker that a device's description, whether generated or hand-written, names for the live
+// readings.
 func parseBroker(description []byte, device market.ID) (p brokerInfo, err error) {
 	var d struct {
 		SecurityDefinitions map[string]struct {

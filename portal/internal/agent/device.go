@@ -42,11 +42,11 @@ type Device struct {
 	// Hour is the price of an hour of live readings, and Least is the minimum price at auction. 0 keeps the value in the
 	// ledger.
 	Hour, Least uint64
-	// Term is the duration of access that an auction sells, and Window (since rules version 5) the minimum bidding
+	// Term is the duration of access that an auction sells, and Window (since rules version 5) is the minimum bidding
 	// time of an auction that another account opens. 0 keeps the current value.
 	Term, Window time.Duration
 	// Gateway, if set, is the account that may append readings on behalf of the device. A value of 0 removes the current
-	// gateway. It needs rules version 5.
+	// gateway. Gateway needs rules version 5.
 	Gateway *uint64
 	// Quantity and Unit describe the readings. Empty values keep the current ones, initially "Power" and "W".
 	Quantity, Unit string
@@ -78,7 +78,7 @@ type Device struct {
 	awardPollInterval time.Duration
 }
 
-// hour is an hour in ms. Devices sell access in this unit.
+// hour is an hour in ms. Devices sell access by the hour.
 const hour = 3_600_000
 
 // deviceRunner is the state of a running Device.
@@ -167,7 +167,7 @@ func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 	return p.publish(ctx, readings)
 }
 
-// registerAndConnect registers the device and connects its seller.
+// registerAndConnect registers the device, and connects its payment-channel seller to the portal.
 func (p *deviceRunner) registerAndConnect(ctx context.Context) error {
 	if err := p.syncToLedger(ctx); err != nil || p.seller == nil {
 		return err

@@ -54,7 +54,7 @@ func (d *DeviceCertificate) check(ctx context.Context, c *client.Client, device 
 			market.DeviceID(d.key), market.DeviceID(device))
 	}
 	if rules, err := fetchParam(ctx, c, market.RulesVersion); err != nil || rules < ownerTermsRulesVersion {
-		return cmp.Or(err, errOwnerTerms("device certificates", rules))
+		return cmp.Or(err, ownerTermsVersionError("device certificates", rules))
 	}
 	var model struct {
 		OEM uint64 `json:",string"`

@@ -43,8 +43,8 @@ func (p *deviceRunner) description(stored []byte) ([]byte, error) {
 	return p.endpoint.listing.ApplyTo(td)
 }
 
-// serviceDescription returns the description of a device that sells only calls. It leaves a hand-written description
-// unchanged.
+// serviceDescription returns the description of a device that sells only HTTP calls. It leaves a hand-written
+// description unchanged.
 func (p *deviceRunner) serviceDescription(stored []byte) ([]byte, error) {
 	title := parseLabel(stored).title
 	if generated, _ := describeWithoutReadings(p.chain, p.device, title); stored != nil && !bytes.Equal(generated, stored) {
@@ -98,7 +98,8 @@ func (p *deviceRunner) updateDescription(ctx context.Context, record *device) er
 		p.Logger.Warn("replacing a description that this portal lacks; set --title, --quantity and --unit again")
 	}
 	h, err := p.client.PutThing(ctx, td, p.Model)
-	// If the ledger already has this hash, only the portal lacked the description, and no transaction is needed.
+	// If the ledger already has this hash, the description was merely missing from the portal, and no transaction is
+	// needed.
 	if err != nil || h == market.Hash(record.TDHash) {
 		return err
 	}

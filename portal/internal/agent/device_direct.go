@@ -32,8 +32,8 @@ type endpoint struct {
 
 func (d *Device) tradesDirectly() bool { return d.Listen != "" || d.Upstream != "" }
 
-// callsDir returns the directory for the journals of paid calls and the cached ledger records. It is next to the given
-// promise file.
+// callsDir returns the directory for the journals of paid calls and the cached ledger records. The directory is next to
+// the given promise file.
 func callsDir(promises string) string { return strings.TrimSuffix(promises, ".promises") + ".calls" }
 
 // Check returns an error if the settings for direct trade are invalid.
@@ -97,7 +97,8 @@ func (p *deviceRunner) advertisedAddress() string {
 	return net.JoinHostPort(host, port)
 }
 
-// ownAddress returns this machine's address on the route to a portal, or its first address if the portal is local.
+// ownAddress returns this machine's address on the route to a portal, or this machine's first address if the portal is
+// local.
 func ownAddress(portal string) string {
 	if u, err := url.Parse(portal); err == nil {
 		if c, err := net.Dial("udp", net.JoinHostPort(u.Hostname(), "9")); err == nil { // dialling UDP sends no packet

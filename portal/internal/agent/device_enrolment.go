@@ -17,7 +17,7 @@ import (
 func (h *Hardware) Enrol(ctx context.Context, portal string, registrar [32]byte, log *slog.Logger) (market.ID, error) {
 	h.Maker, h.Owner = cmp.Or(h.Maker, &registrar), cmp.Or(h.Owner, &registrar)
 	c := client.New(portal)
-	// fail now; later requests would silently retry a wrong URL
+	// Check the portal's URL now, because the later requests would silently keep retrying a wrong URL.
 	if err := c.Get(ctx, "/v1/status", new(status)); err != nil {
 		return market.ID{}, err
 	}

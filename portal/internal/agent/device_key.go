@@ -34,7 +34,7 @@ func deviceWithKey(ctx context.Context, c *client.Client, seed [32]byte) (market
 	return first, err
 }
 
-// identify looks the device up by its key, so that ID is correct even after a key replacement.
+// identify looks the device up by its key, so that [Hardware.ID] is correct even after a key replacement.
 func (h *Hardware) identify(ctx context.Context, c *client.Client) error {
 	id, err := deviceWithKey(ctx, c, h.Key)
 	if err == nil && id != h.ID() {

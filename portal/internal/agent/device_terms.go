@@ -67,7 +67,7 @@ func (p *deviceRunner) checkTerms(ctx context.Context) error {
 	case err != nil:
 		return err
 	case rules < ownerTermsRulesVersion:
-		return errOwnerTerms("--min-bidding and --gateway", rules)
+		return ownerTermsVersionError("--min-bidding and --gateway", rules)
 	case p.Window != 0 && uint64(p.Window.Milliseconds()) >= limit:
 		return fmt.Errorf("--min-bidding %v would prevent all auctions: use less than %s", p.Window, periodText(limit))
 	case p.Gateway == nil || *p.Gateway == 0:
@@ -77,7 +77,7 @@ func (p *deviceRunner) checkTerms(ctx context.Context) error {
 	return err
 }
 
-func errOwnerTerms(flags string, rules uint64) error {
+func ownerTermsVersionError(flags string, rules uint64) error {
 	return fmt.Errorf("%s need rules version %d, but the ledger has version %d: omit them, "+
 		"or ask the administrators to raise rules_version", flags, ownerTermsRulesVersion, rules)
 }
@@ -161,7 +161,7 @@ func (p *deviceRunner) logTerms(ctx context.Context, d ownerTerms, t liveTerms) 
 	return nil
 }
 
-// prorate returns amount*ms/unitMS, rounded up and saturated.
+// prorate returns amount*ms/unitMS, rounded up. The result saturates on overflow.
 func prorate(amount, ms, unitMS uint64) uint64 {
 	high, low := bits.Mul64(amount, ms)
 	low, carry := bits.Add64(low, unitMS-1, 0)

@@ -21,8 +21,8 @@ type Charging struct {
 	State, Token string
 	Tariff       market.Tariff
 	Locked       uint64
-	// Wh and Took are the energy and duration that the station reported, and Cost is their price. They are set once the
-	// session has stopped.
+	// Wh is the energy and Took is the duration that the station reported. Cost is the price of the session. They are set
+	// once the session has stopped.
 	Wh, Cost uint64
 	Took     time.Duration
 	// NoShowFee is what the driver pays, or has paid, if the reservation expires unused.
@@ -83,7 +83,7 @@ func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8
 }
 
 // checkChargeDeposit rejects a deposit that does not cover the cheapest session, or the no-show fee for a reservation
-// of ms milliseconds.
+// of the given length in ms.
 func (v *portalSession) checkChargeDeposit(ctx context.Context, t market.Tariff, deposit, ms uint64) error {
 	if least := t.Price(0, 0); deposit < least {
 		return fmt.Errorf("a maximum payment of %d is below the station's minimum of %d: raise --max", deposit, least)
@@ -138,8 +138,8 @@ func (v *portalSession) sessionOf(ctx context.Context, x market.ID, driver uint6
 	return s, err
 }
 
-// Pay waits until the station has reported the stop, and confirms it. The station is then paid, and the rest of the
-// locked amount is refunded at once.
+// Pay waits until the station has reported the end of the session, and then confirms that report. The station is then
+// paid, and the rest of the locked amount is refunded at once.
 func (d *Driver) Pay(ctx context.Context, x market.ID) (c Charging, _ error) {
 	v, a, err := d.login(ctx)
 	if err != nil {
@@ -154,7 +154,7 @@ func (d *Driver) Pay(ctx context.Context, x market.ID) (c Charging, _ error) {
 	if err == nil && s.State == sessionStopped {
 		_, err = a.Send(ctx, &market.SessionStop{Session: x, MeterWh: s.StopWh, Time: s.StopTime, RecordHash: market.Hash(s.RecordHash)})
 	}
-	// ErrSessionState means that the session has closed by itself meanwhile
+	// ErrSessionState means that the ledger has closed the session in the meantime.
 	if err != nil && !rejectedWith(err, market.ErrSessionState) {
 		return c, err
 	}

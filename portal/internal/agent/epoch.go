@@ -16,8 +16,8 @@ type Epoch struct {
 	Verdict market.Verdict
 	// Uptime is the measured uptime and Wanted is the required uptime, both in 1/10,000.
 	Uptime, Wanted uint16
-	// Earned is the price paid, and Lost is the slashed stake. Bonus is set if the ledger also paid out some slashed
-	// stake.
+	// Earned is the price paid, and Lost is the slashed stake. Bonus is set if the ledger also paid the provider a bonus,
+	// which comes from slashed stake.
 	Earned, Lost uint64
 	Bonus        bool
 	// Balance and Reputation (0 to 10,000) are the provider's values after the epoch.
@@ -72,7 +72,7 @@ func (e Epoch) reason() string {
 	return e.measurement()
 }
 
-// measurement describes the basis of a Pass or Fail.
+// measurement describes the measurement on which a verdict of Pass or Fail is based.
 func (e Epoch) measurement() string {
 	subject, measured, vote := "uptime", formatPercent(e.Uptime), "accepted"
 	if e.Verdict == market.Fail {

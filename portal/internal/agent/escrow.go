@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Escrow locks the price of a parcel for its buyer until the parcel arrives.
+// Escrow acts for the buyer of a parcel: it locks the payment until the parcel arrives.
 type Escrow struct {
 	User
 	// Parcel is the parcel's name in EPCIS events. Consignee is the receiving account; the default is the buyer.
 	Parcel    string
 	Consignee uint64
 	Amount    uint64
-	// Within is the delivery period. When it expires, the price is refunded.
+	// Within is the time allowed for delivery. If the parcel has not arrived by then, the price is refunded.
 	Within time.Duration
 	// Celsius is the maximum temperature. If a higher temperature is reported, the buyer keeps Penalty percent of the
 	// price.
@@ -31,12 +31,12 @@ type Escrow struct {
 	Payee uint64
 }
 
-// ParcelOrder describes an escrow that was locked.
+// ParcelOrder describes a payment that an Escrow has locked for a parcel.
 type ParcelOrder struct {
 	Parcel market.ID
 	// Payee is the only account that the escrow can pay, or 0 if the ledger has recorded none.
 	Payee uint64
-	// Deposit is locked in addition to the price. Delivery refunds it, up to the amount paid.
+	// Deposit is locked in addition to the price. The deposit is refunded on delivery, up to the amount paid.
 	Deposit  uint64
 	Deadline time.Time
 	// Warning is a message for the buyer. It explains which accounts can be paid if Payee is 0, and points out a parcel

@@ -78,7 +78,7 @@ func (x *frameStream) follow(ctx context.Context, p *party) {
 	})
 }
 
-// noteDevice starts the grace time if the camera has a new description or owner.
+// noteDevice starts the provider's grace period (graceUntil) if the camera has a new description or owner.
 func (x *frameStream) noteDevice(d *device) {
 	x.update(func() {
 		if x.owner != 0 && (d.TDHash != x.descriptionHash || d.Owner != x.owner) {

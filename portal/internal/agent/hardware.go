@@ -35,12 +35,13 @@ type Hardware struct {
 	rekeyedID market.ID // set by identify
 }
 
-// ID returns the device's ID. If Key has replaced the device's first key, the ID is valid only once the device runs.
+// ID returns the device's ID. If Key has replaced the device's original key, the result is correct only after the
+// running device has looked up its ID in the ledger.
 func (h *Hardware) ID() market.ID {
 	return cmp.Or(h.rekeyedID, market.DeviceID(auth.RealApp().Public(h.Key)))
 }
 
-// ensureRegistered registers the device if necessary, with the description that describe returns. It returns the
+// ensureRegistered registers the device if necessary, with the description that the callback returns. It returns the
 // device's record, and the owner's account if Owner is set.
 func (h *Hardware) ensureRegistered(ctx context.Context, c *client.Client, log *slog.Logger, describe func() ([]byte, error)) (record device, owner *client.Account, err error) {
 	if h.Owner != nil {

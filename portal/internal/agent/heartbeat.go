@@ -41,8 +41,8 @@ type heartbeat struct {
 	stalls     []span
 }
 
-// newHeartbeat returns a heartbeat in which the program's first reconnectGraceMS count as a stall. The broker and the
-// providers may have restarted together with this program.
+// newHeartbeat returns a heartbeat that records the first reconnectGraceMS after the program's start as a stall. The
+// broker and the providers may have restarted together with this program.
 func newHeartbeat(elapsed func() uint64) *heartbeat {
 	return &heartbeat{elapsedMS: elapsed, lastBeatAt: elapsed(), stalls: []span{{0, reconnectGraceMS}}}
 }
@@ -84,8 +84,8 @@ func (h *heartbeat) watchProcess(ctx context.Context) {
 }
 
 // watchBroker records a heartbeat after each round trip to a broker, until ctx ends. It uses a separate connection, so
-// that no provider's messages can queue ahead of it. Each round trip is a subscription, because the broker authorises
-// subscriptions against the ledger just as it authorises frames.
+// that its round trips cannot queue behind a provider's messages. Each round trip is a subscription request, because
+// the broker authorises subscriptions against the ledger just as it authorises frames.
 func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...func(*paho.ClientOptions)) {
 	broker, err := brokerURL(address)
 	if err != nil {

@@ -20,14 +20,14 @@ type Cover struct {
 	// State is open, closing, paidOut or closed.
 	State            string
 	Insurer, Insured uint64 `json:",string"`
-	// The policy pays Sum if Device reports a reading of at least Threshold in Unit.
+	// The policy pays out the amount Sum if Device reports a reading of at least Threshold in Unit.
 	Device           string
 	Unit             uint16
 	Threshold        int64  `json:",string"`
 	Sum, MinutePrice uint64 `json:",string"`
 	// Gateway is the account whose readings count in addition to those of the device, or 0.
 	Gateway uint64 `json:",string"`
-	// Left is the remaining prepaid time.
+	// Left is the remaining time for which the premium is prepaid.
 	Left time.Duration `json:"-"`
 }
 
@@ -57,7 +57,7 @@ func (u *Covers) Pay(ctx context.Context, cover market.ID, minutes uint32) (Cove
 	if err == nil {
 		err = u.checkGateway(ctx, c.Device, c.Gateway)
 	}
-	if err != nil && !isNotFound(err) { // the ledger rejects an unknown policy with its own code
+	if err != nil && !isNotFound(err) { // for an unknown policy, let the ledger return its error code
 		return Cover{}, err
 	}
 	return u.send(ctx, &market.CoverPay{Cover: cover, Minutes: minutes}, cover)
@@ -123,8 +123,8 @@ func (u *Covers) Show(ctx context.Context, cover market.ID) (Cover, error) {
 	return x.Cover, err
 }
 
-// Report appends a reading to the ledger, which pays out the policies that the reading triggers. Key must belong to a
-// device that has an account. Report returns the reading's sequence number.
+// Report appends a reading to the ledger. The ledger then pays out the policies that the reading triggers. Key must
+// belong to a device that has an account. Report returns the reading's sequence number.
 func (u *Covers) Report(ctx context.Context, value int64, unit uint16) (uint64, error) {
 	v, a, err := u.login(ctx)
 	if err != nil {

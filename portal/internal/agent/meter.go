@@ -43,7 +43,7 @@ type EnergyTrade struct {
 	Event string `json:"event"`
 	Side  string `json:"side"`
 	Slot  uint64 `json:"slot,string"`
-	// Wh is the energy ordered, or in a report the energy traded.
+	// Wh is the energy ordered if Event is "order", and the energy traded if Event is "report".
 	Wh uint32 `json:"wh"`
 	// The following fields are set for an order: the limit price per kWh, and the collateral that a seller locks.
 	Price      uint32 `json:"price,omitempty"`
@@ -250,8 +250,8 @@ func (h *household) canAffordCollateral(ctx context.Context, collateral uint64) 
 	return true, nil
 }
 
-// report submits how much of the traded energy was metered. The household settles any further energy with its grid
-// supplier.
+// report submits the meter's report for a slot: how much of the traded energy was actually metered. The household
+// settles any further energy with its grid supplier.
 func (h *household) report(ctx context.Context, slot uint64) error {
 	o, err := h.fetchOrder(ctx, slot)
 	if err != nil || o.Metered || o == (order{}) {

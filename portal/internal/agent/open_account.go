@@ -13,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Roles that the programs require, named as in genesis.yaml.
+// Account roles that the agents require, named as in genesis.yaml.
 const (
 	roleMeter    = "meter"
 	roleOperator = "market_operator"
 )
 
-// role is an account role with its names in a genesis file and in the HTTP API.
+// role is an account role. It has one name in a genesis file, and another in the HTTP API.
 type role struct {
 	name, apiName string
 	bit           uint16

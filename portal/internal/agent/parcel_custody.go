@@ -22,9 +22,9 @@ type custody struct {
 	// history lists the input events that concern this parcel. eventIndex is the index of the event being processed.
 	history    []*epcis.Event
 	eventIndex int
-	// These two indexes into history keep a rerun from sending old events that the first run skipped. indexAfterShipping
-	// points just past the last shipping event that the ledger already has. custodyStartIndex points to the first event
-	// of the current custodian.
+	// These two indexes into history prevent a second run from sending old events that the first run skipped.
+	// indexAfterShipping points just past the last shipping event that the ledger already has. custodyStartIndex points
+	// to the first event of the current custodian.
 	indexAfterShipping, custodyStartIndex int
 	anchoredHashes                        map[market.Hash]bool
 	// skipAllReason, if set, is the reason why all events of the parcel are skipped.
@@ -68,8 +68,8 @@ func (c *custody) commission(e *epcis.Event, s *parcelStep) error {
 	return c.setContents(&s.anchor)
 }
 
-// setContents sets the parcel's contents in the transaction. The ledger accepts the contents only once, so they combine
-// all packing events up to the next shipping.
+// setContents sets the parcel's contents in the transaction. The ledger accepts the contents only once, so setContents
+// combines the items of all packing events up to the next shipping event.
 func (c *custody) setContents(a *market.EpcisAnchor) (err error) {
 	a.EpcCount, a.EpcRoot, err = epcis.Packed(c.history[c.eventIndex:])
 	c.EpcCount, c.EpcRoot = a.EpcCount, hash(a.EpcRoot)
@@ -99,7 +99,7 @@ func (c *custody) pack(e *epcis.Event, s *parcelStep) error {
 }
 
 // checkSeller returns an error if the parcel has not been shipped yet and its escrow pays another account. After the
-// first shipping, other accounts may forward the parcel.
+// first shipping event, other accounts may forward the parcel.
 func (c *custody) checkSeller() error {
 	if payee := c.escrow.Payee; c.hasLiveEscrow && c.escrow.Shipper == 0 && payee != 0 && payee != c.ownAccount.Number {
 		return fmt.Errorf("the escrow pays account %d, not %d: use that account's key, or ask the buyer to order "+
@@ -195,10 +195,10 @@ func (c *custody) checkShipper() error {
 	return nil
 }
 
-// holdsShippingDocument reports whether the consignee has a shipping document for this parcel that is anchored in the
-// ledger and names the shipper. The ledger stores only the document's hash, so the consignee must have received the
-// document from the seller. The hash alone does not identify the seller, because another account can copy it from a
-// pending transaction.
+// holdsShippingDocument reports whether the consignee has a shipping document for this parcel that names the shipper
+// and whose hash is anchored in the ledger. The ledger stores only the document's hash, so the consignee must have
+// received the document from the seller. The hash alone does not identify the seller, because another account can copy
+// it from a pending transaction.
 func (c *custody) holdsShippingDocument() bool {
 	shipper := epcis.AccountURI(c.Chain, c.escrow.Shipper)
 	files, _ := os.ReadDir(c.documentDir) // ignore errors: an unreadable document counts as absent
@@ -219,7 +219,7 @@ func (c *custody) holdsShippingDocument() bool {
 }
 
 // matchContents reports whether the items that an event lists are consistent with the parcel's recorded contents. It
-// clears the item list in the transaction a, unless the ledger would accept that list.
+// clears the item list in the given transaction, unless the ledger would accept that list.
 func (c *custody) matchContents(e *epcis.Event, a *market.EpcisAnchor) bool {
 	listed := a.EpcCount != 0 && c.EpcCount != 0
 	if listed && e.Lists(market.Hash(c.EpcRoot)) {

@@ -57,7 +57,7 @@ func (v *portalSession) shipment(ctx context.Context, parcel market.ID) (s shipm
 
 // findParcel reads a parcel, given one or more equivalent names for it. The parcel may be stored under the canonical ID
 // that all names share, or under an ID derived from the literal text of one name. findParcel uses the canonical ID
-// unless another record is more relevant to the account in the parameter party.
+// unless another record is more relevant to the given account (party); see parcel.relevance.
 func (v *portalSession) findParcel(ctx context.Context, party uint64, names ...string) (best parcel, err error) {
 	if best.id, err = epcis.ParcelID(names[0]); err != nil {
 		return best, err
@@ -101,7 +101,8 @@ func (p *parcel) relevance(party uint64) int {
 	return 0
 }
 
-// checkNamedAccount returns an error if a flag names an account that does not exist. 0 names no account.
+// checkNamedAccount returns an error if a command-line flag names an account that does not exist. The number 0 means
+// that the flag names no account.
 func (v *portalSession) checkNamedAccount(ctx context.Context, flag string, number uint64) error {
 	if number == 0 {
 		return nil

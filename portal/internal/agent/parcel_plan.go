@@ -25,8 +25,8 @@ type parcelStep struct {
 // eventSkip is an error that causes one event to be skipped. The other events of the file are still processed.
 type eventSkip struct {
 	reason string
-	// suggestsUserError is set if the skip suggests a wrong key or a missing flag. The skip becomes an error if all other
-	// events are skipped too.
+	// suggestsUserError is set if the skip suggests a wrong key or a missing flag. Such a skip is reported as an error if
+	// all other events are skipped too.
 	suggestsUserError bool
 }
 
@@ -144,8 +144,8 @@ func (c *custody) loadEvents(ctx context.Context) error {
 	return err
 }
 
-// impliedCommissioningHash returns the event hash for the commissioning that is added when a new parcel's first event
-// is a shipping.
+// impliedCommissioningHash returns the hash of an implied commissioning event. Such an event is added if the first
+// event of a new parcel is a shipping event.
 func impliedCommissioningHash(shipping market.Hash) market.Hash {
 	return sha256.Sum256(append(shipping[:], "commissioning"...))
 }

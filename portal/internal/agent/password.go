@@ -24,8 +24,8 @@ func (s *status) hostsBroker(at brokerInfo) bool {
 	return s.Broker.Address != "" && s.Broker.Key == at.key
 }
 
-// locateBroker returns the broker with the address to dial. For the portal's own broker, the address that the portal
-// advertises replaces the address from the seller's description.
+// locateBroker returns the given broker, with its address set to the address to dial. For the portal's own broker, the
+// address that the portal advertises replaces the address from the seller's description.
 func (s *status) locateBroker(at brokerInfo) brokerInfo {
 	if s.hostsBroker(at) {
 		at.address = s.Broker.Address
@@ -90,7 +90,7 @@ func (s *buyerSession) credential(ctx context.Context, topic market.ID, at broke
 }
 
 // secretOf returns the secret for logging in under a grant. It prefers the access key won at auction, which is valid
-// only for that seller's grant. Otherwise it returns the account's password.
+// only for the grant from that auction's seller. Otherwise it returns the account's password.
 func (s *buyerSession) secretOf(ctx context.Context, g grant, at brokerInfo) (seal.Secret, error) {
 	if g.Purchase {
 		return s.password(at)

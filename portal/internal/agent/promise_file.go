@@ -23,7 +23,7 @@ const (
 	promiseHeader   = "edgebft promises 1\n"
 )
 
-// soldReading is the largest promise of a channel and the reading that it bought.
+// soldReading holds a channel's largest payment promise, and the reading that this promise paid for.
 type soldReading struct {
 	market.Promise
 	Count, Time uint64

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Provider makes offers for services, and delivers a device's readings or frames when it is selected. Each offer locks
-// a stake, part of which is slashed for a failed epoch.
+// Provider makes offers for services. When the ledger selects its offer, it delivers a device's readings or frames.
+// Each offer locks a stake, part of which is slashed for a failed epoch.
 //
 // Provider serves the services that the device's owner posts. If its account owns the device, it also serves:
 //   - Services that request any camera in the device's district, if the device is a camera.
@@ -31,7 +31,7 @@ type Provider struct {
 	Device market.ID
 	// Price is the price of an epoch, and Stake is the stake for each service. If Stake is 0, the provider stakes the
 	// amount that the client requires, up to ten times the price; the cap limits the loss to a client that colludes with
-	// an auditor. Missing stake is deposited from the balance.
+	// an auditor. If the account has too little free stake, the provider deposits the difference from its balance.
 	Price, Stake uint64
 	// Auditor, if not 0, restricts new offers to services that name this auditor.
 	Auditor uint64
@@ -51,10 +51,11 @@ type Provider struct {
 	// of each epoch.
 	Ready  func()
 	Judged func(Epoch)
-	// MaxStake limits the stake that all offers of the account lock; 0 means five times the limit for one service.
+	// MaxStake limits the total stake that is locked in the account's offers; 0 means five times the limit for one
+	// service.
 	MaxStake uint64
-	// The provider declines services that require a shorter delay or interval, or a higher uptime (in 1/10,000).
-	// The defaults are 500 ms, 500 ms and 99 %.
+	// The provider declines services that require a delay below MinDelay, an interval below MinInterval, or an uptime
+	// above MaxUptime (in 1/10,000). The defaults are 500 ms, 500 ms and 99 %.
 	MinDelay, MinInterval time.Duration
 	MaxUptime             uint16
 	// PricePer, if set, is the duration of service that Price pays for. If it is 0, Price pays for one epoch, with one
@@ -62,7 +63,7 @@ type Provider struct {
 	PricePer time.Duration
 }
 
-const refreshPeriod = 10 * time.Second
+const offerRefreshInterval = 10 * time.Second
 
 // publishTimeout bounds the wait for a broker to accept a message. Without it, an unresponsive broker could delay the
 // switch to a new broker beyond reconnectGraceMS.
@@ -81,14 +82,15 @@ type provider struct {
 	offerSentOrEnded map[id]bool
 	// retries holds the services in which an offer ended because its epochs went unpaid.
 	retries map[id]offerRetry
-	// auditors caches the auditor of each service in which an offer has lost stake.
+	// auditors caches the auditor of each service in which this provider has lost stake.
 	auditors map[id]uint64
-	// awaitsStakeUnlock is set if an offer waits for stake that is about to unlock.
+	// awaitsStakeUnlock is set if the provider has postponed an offer until some locked stake unlocks, which will happen
+	// shortly.
 	awaitsStakeUnlock bool
 	// otherCameraServices holds the services in which the account offers another camera.
 	otherCameraServices map[market.ID]bool
-	// sensorArrivals records when the account's own sensor published. payHistory records which epochs were paid. The
-	// provider uses both to decide whether to offer the sensor for a service.
+	// sensorArrivals records when the readings of the account's own sensor arrived. payHistory records which epochs were
+	// paid. The provider uses both to decide whether to offer the sensor for a service.
 	sensorArrivals arrivalTimes
 	payHistory     epochPayHistory
 
@@ -112,8 +114,8 @@ type providedService struct {
 	gapDetector
 }
 
-// Run makes offers, publishes and anchors until ctx ends. It keeps no local state, because the ledger stores the
-// offers.
+// Run makes offers, publishes data, and anchors the published readings in the ledger, until ctx ends. It keeps no local
+// state, because the ledger stores the offers.
 func (p *Provider) Run(ctx context.Context) (err error) {
 	if p.Pause == 0 {
 		p.Pause = 500 * time.Millisecond
@@ -237,7 +239,7 @@ func (w *provider) follow(ctx context.Context) error {
 			"device", fmt.Sprintf("%x", w.device), "owner", w.deviceOwner)
 	}
 	events := w.serviceEvents(ctx, applied)
-	refreshTicker := time.NewTicker(refreshPeriod) // no event announces unlocked stake or a suspension
+	refreshTicker := time.NewTicker(offerRefreshInterval) // poll, as no event announces unlocked stake or a suspension
 	defer refreshTicker.Stop()
 	for {
 		if w.awaitsStakeUnlock {
@@ -263,7 +265,7 @@ func (w *provider) follow(ctx context.Context) error {
 				}
 			}
 		case <-refreshTicker.C:
-			refreshTicker.Reset(refreshPeriod)
+			refreshTicker.Reset(offerRefreshInterval)
 			if _, err := w.refreshOffers(ctx); err != nil {
 				return ignoreCancellation(ctx, err)
 			}

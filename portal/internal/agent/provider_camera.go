@@ -36,7 +36,7 @@ func (w *provider) capture(ctx context.Context) ([]byte, uint64, error) {
 	return img, now - min(now, uint64(max(0, time.Since(at).Milliseconds()))), err
 }
 
-// CheckCamera takes a frame from Camera, and returns an error if that would not meet Resolution.
+// CheckCamera captures one frame from Camera, and returns an error if that frame does not meet Resolution.
 func (p *Provider) CheckCamera(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("no new frame in a minute; "+newImageRemedy))
 	defer cancel()
@@ -67,7 +67,7 @@ func (w *provider) publishFrames(ctx context.Context, c paho.Client) {
 	_ = w.sendFrames(ctx, func(topic string, part []byte) { c.Publish(topic, 0, false, part) })
 }
 
-// sendFrames publishes each new frame for all services that are due, until ctx ends.
+// sendFrames publishes each new frame for all services that are due for a frame, until ctx ends.
 func (w *provider) sendFrames(ctx context.Context, publish func(topic string, part []byte)) error {
 	sent, failing := make(map[market.ID]time.Time), false
 	return repeatEvery(ctx, 100*time.Millisecond, func() error {
@@ -111,7 +111,7 @@ func (w *provider) shortestInterval() time.Duration {
 }
 
 // servicesNeedingFrame returns the services whose last frame was sent at least half an interval ago. The other half of
-// the interval is left for the capture. The parameter sent maps each service to the time of its last frame;
+// the interval is left for the capture. The parameter "sent" maps each service to the time of its last frame;
 // servicesNeedingFrame deletes the entries of services that this account no longer provides.
 func (w *provider) servicesNeedingFrame(sent map[market.ID]time.Time, now time.Time) (due []market.ID) {
 	w.mu.Lock()

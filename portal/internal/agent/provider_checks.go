@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// checkSettings runs before the first offer. It rejects an invalid auditor, and simulated data for a real device. It
-// also determines for which services a sensor's owner makes offers.
+// checkSettings runs before the first offer. It rejects an invalid auditor, and refuses to offer simulated data for a
+// real device. It also determines for which services a sensor's owner makes offers.
 func (w *provider) checkSettings(ctx context.Context) error {
 	if w.MaxStake != 0 && w.Stake > w.MaxStake {
 		return fmt.Errorf("--stake %d exceeds --max-stake %d, so no offer is possible", w.Stake, w.MaxStake)
@@ -35,7 +35,7 @@ func (w *provider) checkSettings(ctx context.Context) error {
 		}
 	}
 	ownSensor := w.Resolution == 0 && w.deviceOwner == w.account.Number &&
-		needRulesVersion(ctx, w.client, namedDeviceRulesVersion, "") == nil
+		requireRulesVersion(ctx, w.client, namedDeviceRulesVersion, "") == nil
 	if w.deviceForHire = ownSensor; w.namedServicesOnly && (w.From != "" || w.Save != "") {
 		return errors.New("omit --from and --save: without the role provider, you offer what the device publishes")
 	}

@@ -16,17 +16,17 @@ const (
 	// maxUntrustedEpochMS is the longest epoch that a sensor's owner accepts. The limit does not apply if
 	// Provider.Auditor names a trusted auditor.
 	maxUntrustedEpochMS = hour
-	// offerPauseFactor determines how long an auditor's services get no new offers after unpaid epochs. The pause is the
-	// unpaid time multiplied by this factor.
+	// offerPauseFactor determines how long the provider pauses its offers for an auditor's services after unpaid epochs.
+	// The pause is the unpaid time multiplied by this factor.
 	offerPauseFactor = 16
-	// minPaidToUnpaidRatio exempts an auditor whose services mostly pay. The provider does not pause its offers if the
-	// paid time is at least this multiple of the unpaid time. The ledger uses the same ratio to decide whether to keep an
-	// existing offer.
+	// minPaidToUnpaidRatio exempts an auditor from that pause in offers if most epochs under that auditor were paid. The
+	// provider does not pause its offers if the paid time is at least this multiple of the unpaid time. The ledger uses
+	// the same ratio to decide whether to keep an existing offer.
 	minPaidToUnpaidRatio = 3
 )
 
-// servedTime records the paid and unpaid time that the account has served in one service. It counts only epochs that
-// have a verdict.
+// servedTime records how long the account has provided one service, split into paid and unpaid time. It counts only
+// epochs that have a verdict.
 type servedTime struct {
 	auditor, paidMS uint64
 	unpaidSpans     []span

@@ -85,7 +85,8 @@ func (w *provider) updateProvidedServices(list []service, offers map[id]offer) {
 // gains little by not paying.
 type offerRetry struct {
 	dueEpoch, pauseEpochs uint64
-	// announced is true if the retry was logged. If no offer follows, the reason must then be logged too.
+	// announced is true if the planned retry was logged. If the provider then makes no offer after all, it must log the
+	// reason too.
 	announced bool
 }
 

@@ -10,7 +10,7 @@ import (
 
 const (
 	// minArrivals is the number of readings that a sensor's owner must observe before making offers. The observation must
-	// also last at least refreshPeriod.
+	// also last at least offerRefreshInterval.
 	minArrivals = 4
 	// Arrival times are kept for arrivalWindowMS. The latest minRetainedArrivals entries are kept regardless of their
 	// age.
@@ -39,11 +39,11 @@ func (a *arrivalTimes) add() {
 func (a *arrivalTimes) hasEnoughSamples() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.times) >= minArrivals && a.elapsedMS() >= uint64(refreshPeriod.Milliseconds())
+	return len(a.times) >= minArrivals && a.elapsedMS() >= uint64(offerRefreshInterval.Milliseconds())
 }
 
-// declineReason returns why the sensor's readings are too irregular for a service, or "". It tolerates only half as
-// much lateness and downtime as the auditor does. Without this margin, a client could choose terms that the sensor
+// declineReason returns why the sensor's readings are too irregular for a service, or "". The check tolerates only half
+// as much lateness and downtime as the auditor does. Without this margin, a client could choose terms that the sensor
 // barely meets.
 func (a *arrivalTimes) declineReason(s *service) string {
 	a.mu.Lock()
@@ -57,7 +57,7 @@ func (a *arrivalTimes) declineReason(s *service) string {
 		longest, last = max(longest, at-last), at
 	}
 	switch silence := a.elapsedMS() - last; {
-	case 2*down*fullQuality > (last-a.times[0])*uint64(fullQuality-s.UptimeBps):
+	case 2*down*fullQualityBps > (last-a.times[0])*uint64(fullQualityBps-s.UptimeBps):
 		return fmt.Sprintf("the sensor does not keep the required interval reliably enough for an uptime of %s: "+
 			"its readings were up to %s apart", formatPercent(s.UptimeBps), periodText(longest))
 	case silence > limit:
@@ -69,7 +69,7 @@ func (a *arrivalTimes) declineReason(s *service) string {
 // measureSensor records the readings that the device itself publishes, until ctx ends.
 func (w *provider) measureSensor(ctx context.Context) error {
 	w.log.Info(fmt.Sprintf("measuring the sensor; offers for its uptime begin after %v and %d readings",
-		refreshPeriod, minArrivals))
+		offerRefreshInterval, minArrivals))
 	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at brokerInfo) {
 		w.receiveReadings(ctx, fmt.Sprintf("%x", w.device), w.device, at, func(string) { w.sensorArrivals.add() })
 	})

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// read announces the purchased access to the user, and then saves the device's readings.
+// read reports the purchased access to the user, and then saves the device's readings.
 func (s *buyerSession) read(ctx context.Context, object market.ID, b Bought) error {
 	s.announce(b)
 	return s.save(ctx, object, b)

@@ -40,11 +40,11 @@ type (
 	status struct {
 		Chain   uint32
 		Applied uint64 `json:",string"`
-		// Time is ledger time, and Behind is its lag behind the portal's clock, both in ms.
+		// Time is ledger time, and Behind is how far ledger time lags behind the portal's clock, both in ms.
 		Time   uint64 `json:",string"`
 		Behind uint64 `json:",string"`
 		// Ledger time does not count outages. Stalled is the part of Behind that is due to an ongoing outage. Paused is the
-		// total time that past outages have left out.
+		// total duration of past outages, which ledger time has omitted.
 		Stalled, Paused uint64 `json:",string"`
 		// Origin is the wall-clock time of ledger time 0. Ledger time stands still during an outage, so each outage moves
 		// Origin forward.

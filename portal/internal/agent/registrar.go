@@ -27,7 +27,7 @@ type Registrar struct {
 	Ready func()
 
 	// signingTimeout is how long the registrar waits for a newcomer's signature before it serves the next newcomer
-	// (default: 5 s). The draft may still be signed afterwards.
+	// (default: 5 s). The newcomer may still sign the draft transaction afterwards.
 	signingTimeout time.Duration
 }
 
@@ -142,8 +142,8 @@ func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, s
 		return d.refuse(ctx, key, err.Error())
 	}
 	// Create the draft transaction, which fixes its nonce, before checking whether another key has used this invitation.
-	// If another key opens an account after the check, its transaction uses the same nonce and invalidates this draft. An
-	// invitation therefore never opens two accounts.
+	// If another key opens an account after the check, the transaction that opens that account uses the same nonce, and
+	// so invalidates this draft. An invitation therefore never opens two accounts.
 	draft, err := d.ownAccount.Draft(ctx, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519})
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, s
 }
 
 // awaitAccount waits until a newcomer has an account, or until signingTimeout. It polls, because a portal allows few
-// event streams per address and devices need them.
+// event streams per address, and devices need those streams.
 func (d *registrarRunner) awaitAccount(ctx context.Context, key hash) error {
 	timeout := time.After(d.signingTimeout)
 	poll := time.NewTicker(50 * time.Millisecond)

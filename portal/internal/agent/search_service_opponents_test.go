@@ -164,7 +164,7 @@ func (g *serviceOpponents) offer(id market.ID, s *market.Service) {
 	g.send(n, &market.ProviderOffer{
 		Service: id, Price: g.drawValue(10, 0, 1, 5, s.PriceMax),
 		Stake: max(old.Stake, s.MinStake) + g.drawValue(14, 0, 0, 2),
-		Q:     uint16(g.drawValue(14, fullQuality)), TTLEpochs: uint32(g.drawValue(4, 1, 99, 99)), Device: g.cameras[n],
+		Q:     uint16(g.drawValue(14, fullQualityBps)), TTLEpochs: uint32(g.drawValue(4, 1, 99, 99)), Device: g.cameras[n],
 	})
 }
 
@@ -220,7 +220,7 @@ func (g *serviceOpponents) sendVerdicts(id market.ID, s *market.Service) {
 		case g.IntN(g.outlierOneIn) == 0:
 			g.send(voter, abstention)
 		default:
-			q := uint16(g.drawValue(16, uint64(good)*fullQuality))
+			q := uint16(g.drawValue(16, uint64(good)*fullQualityBps))
 			g.ballots[seat] = &market.VerdictReveal{Service: id, Epoch: s.Judged, Verdict: verdict, QBucket: q}
 			seal := market.VoteSeal(id, s.Judged, voter, verdict, q, market.Hash{}, market.Hash{})
 			g.send(voter, &market.VerdictCommit{Service: id, Epoch: s.Judged, Seal: seal})

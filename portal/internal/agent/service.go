@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Service requests readings or camera frames. Providers make offers, verifiers measure, and the ledger pays by epoch.
+// Service is an agent that posts a request for readings or camera frames. Providers make offers for the request,
+// verifiers measure the delivery, and the ledger pays the provider for each epoch (billing period).
 type Service struct {
 	// Portal is the portal's URL, and Key is the private key of the client's account.
 	Portal string
@@ -30,12 +31,13 @@ type Service struct {
 	Uptime uint16
 	Epoch  time.Duration
 	Epochs uint32
-	// Auditor (since rules version 5) is the only account that may report; 0 selects the oldest eligible auditor.
+	// Auditor (since rules version 5) is the only account that may report the provider's uptime; 0 selects the oldest
+	// eligible auditor.
 	Auditor uint64
 	// Interval (since rules version 5) is the agreed time between two readings; 0 leaves it to Auditor.Slot.
 	Interval time.Duration
-	// IntervalOptional applies if the ledger's rules version does not support Interval. If it is set, Interval is ignored
-	// instead of causing an error.
+	// IntervalOptional applies if the ledger's rules version does not support Interval. If IntervalOptional is true,
+	// Interval is then ignored instead of causing an error.
 	IntervalOptional bool
 	// Resolution, if set, requests camera frames of at least this height instead of readings. Only such a service can
 	// limit the Delay of a frame, or have a Mechanism other than the default, Uptime.
@@ -44,7 +46,7 @@ type Service struct {
 	Mechanism  market.Mechanism
 	// District, if set, is the area in which a hired camera must be.
 	District market.BBox
-	// Quorum (since rules version 6) is the minimum number of equal votes for a verdict; 0 is the ledger's default.
+	// Quorum (since rules version 6) is the minimum number of matching votes for a verdict; 0 is the ledger's default.
 	Quorum uint8
 }
 
@@ -96,7 +98,7 @@ func (s *Service) checkAuditTerms(ctx context.Context, c *client.Client, owner u
 		return 0, fmt.Errorf("invalid interval %v: must be at least 1ms", s.Interval)
 	case rules >= ownerTermsRulesVersion:
 	case s.Auditor != 0 || s.Interval != 0 && !s.IntervalOptional:
-		return 0, errOwnerTerms("--auditor and --interval", rules)
+		return 0, ownerTermsVersionError("--auditor and --interval", rules)
 	default:
 		return 0, nil
 	}
@@ -119,14 +121,14 @@ func (s *Service) checkAuditTerms(ctx context.Context, c *client.Client, owner u
 func (s *Service) hiresAnyCamera() bool { return s.Device == market.ID{} }
 
 // checkDevice checks that the client may post a service for s.Device. If the client does not own the device, or names
-// none, the ledger's rules version must support such a service. The result foreign is true if the device belongs to
+// none, the ledger's rules version must support such a service. The boolean result is true if the device belongs to
 // another account.
 func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64) (foreign bool, err error) {
 	if s.hiresAnyCamera() && s.Resolution == 0 {
 		return false, errors.New("a service needs a device for readings, or a resolution to hire a camera")
 	}
 	if s.hiresAnyCamera() {
-		return false, needHiringRules(ctx, c, "a service without a device")
+		return false, requireHiringRules(ctx, c, "a service without a device")
 	}
 	d, err := deviceOf(ctx, c, s.Device)
 	if err != nil || d.Owner == self {
@@ -135,11 +137,11 @@ func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64
 	if d.Revoked {
 		return true, fmt.Errorf("device %x was revoked, so its owner cannot offer it", s.Device)
 	}
-	return true, needRulesVersion(ctx, c, namedDeviceRulesVersion,
+	return true, requireRulesVersion(ctx, c, namedDeviceRulesVersion,
 		fmt.Sprintf("device %x belongs to account %d, and a service for another owner's device", s.Device, d.Owner))
 }
 
-// Post asks for the service, locks the money for all epochs, and returns the service's id.
+// Post records the request for the service in the ledger, locks the money for all epochs, and returns the service's id.
 func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if ms := s.Epoch.Milliseconds(); ms < 1 || ms > 1<<32-1 {
 		return id, fmt.Errorf("invalid epoch length %v: must be 1 ms to 49 days", s.Epoch)

@@ -19,7 +19,7 @@ import (
 const (
 	// devicePollInterval is the time between two checks whether a device has moved to another broker or was revoked.
 	devicePollInterval = 2 * time.Second
-	// standbyPollInterval is the time between two requests for the broker of a portal that is not in use.
+	// standbyPollInterval is how often a standby portal, which is a portal not currently in use, is asked for its broker.
 	standbyPollInterval = 10 * time.Second
 )
 
@@ -50,8 +50,8 @@ func (b *brokerDirectory) add(portal *status, inUse bool) {
 	}
 }
 
-// locate returns the broker with the address to dial. If one of the program's portals advertises the broker, the
-// advertised address replaces the address from the device's description.
+// locate returns the given broker, with its address set to the address to dial. If one of the program's portals
+// advertises the broker, the advertised address replaces the address from the device's description.
 func (b *brokerDirectory) locate(at brokerInfo) brokerInfo {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -113,10 +113,10 @@ func describedBroker(ctx context.Context, c *client.Client, source market.ID, de
 	return parseBroker(td, source)
 }
 
-// followBroker passes a device's broker to the callback in the parameter use, and restarts that callback whenever the
-// broker changes, until ctx ends. All parties of a service use followBroker, so that they connect to the same broker.
-// While a new description is missing or invalid, the previous broker stays in use. onPoll, if set, receives the result
-// of each check.
+// followBroker passes a device's broker to the callback "use", and restarts that callback whenever the broker changes,
+// until ctx ends. All parties of a service use followBroker, so that they connect to the same broker. While a new
+// description is missing or invalid, the previous broker stays in use. onPoll, if set, receives the result of each
+// check.
 func (p *party) followBroker(
 	ctx context.Context, source market.ID, onPoll func(device, error), use func(context.Context, brokerInfo),
 ) {

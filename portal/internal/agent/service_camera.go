@@ -31,11 +31,11 @@ const (
 	hiringRulesVersion = 6
 )
 
-func needHiringRules(ctx context.Context, c *client.Client, what string) error {
-	return needRulesVersion(ctx, c, hiringRulesVersion, what)
+func requireHiringRules(ctx context.Context, c *client.Client, what string) error {
+	return requireRulesVersion(ctx, c, hiringRulesVersion, what)
 }
 
-func needRulesVersion(ctx context.Context, c *client.Client, version uint64, what string) error {
+func requireRulesVersion(ctx context.Context, c *client.Client, version uint64, what string) error {
 	rules, err := fetchParam(ctx, c, market.RulesVersion)
 	if err == nil && rules < version {
 		err = fmt.Errorf("%s needs rules version %d, but the ledger has version %d: ask its administrators to raise it",
@@ -46,7 +46,7 @@ func needRulesVersion(ctx context.Context, c *client.Client, version uint64, wha
 
 // reportableCause returns cause, or NoCause if the ledger's rules version does not support causes.
 func (p *party) reportableCause(ctx context.Context, cause market.Cause) market.Cause {
-	if cause != market.NoCause && needHiringRules(ctx, p.client, "a cause") != nil {
+	if cause != market.NoCause && requireHiringRules(ctx, p.client, "a cause") != nil {
 		return market.NoCause
 	}
 	return cause
@@ -59,7 +59,7 @@ func checkResolution(lines uint16) error {
 	return nil
 }
 
-// Check returns an error if no program could verify the requirements.
+// Check returns an error if no verifier could check the service's requirements.
 func (s *Service) Check() error {
 	switch {
 	case s.District != market.BBox{} && !s.hiresAnyCamera():
@@ -89,7 +89,8 @@ func (s *Service) Check() error {
 	return checkResolution(s.Resolution)
 }
 
-// warnOfEmptyDistrict detects a mistyped district, such as one with latitude and longitude swapped.
+// warnOfEmptyDistrict warns if no device is registered in a district. The district is then probably mistyped, for
+// example with latitude and longitude swapped.
 func warnOfEmptyDistrict(ctx context.Context, c *client.Client, b market.BBox) {
 	if b == (market.BBox{}) {
 		return
@@ -117,7 +118,7 @@ func (s *Service) addCameraTerms(ctx context.Context, c *client.Client, p *marke
 	if rules >= hiringRulesVersion {
 		p.Hire, p.Resolution, p.District, p.Quorum = s.hiresAnyCamera(), s.Resolution, s.District, s.Quorum
 	} else if s.Quorum != 0 {
-		return needHiringRules(ctx, c, "--quorum")
+		return requireHiringRules(ctx, c, "--quorum")
 	}
 	if s.Delay != 0 && rules < 2 {
 		return errors.New("reports have no delay under rules version 1: omit --delay")

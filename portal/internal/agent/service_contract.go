@@ -18,7 +18,7 @@ type ServiceContract struct {
 	User
 	Service market.ID
 	Logger  *slog.Logger
-	// Watch calls the callbacks that are set, one at a time. An error ends Watch.
+	// Watch calls the following callbacks, if they are set, one at a time. If a callback returns an error, Watch ends.
 	OnFrame   func(ServiceFrame) error
 	OnVerdict func(ServiceVerdict) error
 	OnReading func(ServiceReading) error
@@ -47,7 +47,7 @@ type ServiceFrame struct {
 	Delay      time.Duration
 }
 
-// ServiceVerdict is the outcome of an epoch. Provider is 0 if the epoch had none.
+// ServiceVerdict is the outcome of an epoch. Provider is 0 if the epoch had no provider.
 type ServiceVerdict struct {
 	Epoch                   uint32
 	Verdict                 market.Verdict
@@ -65,7 +65,7 @@ type ServiceStatus struct {
 	// that must enrol before a provider is selected.
 	Offers, Voters, Quorum int
 	Notice                 bool
-	// Verdicts are those that the ledger still stores, oldest first.
+	// Verdicts holds the verdicts that the ledger still stores, oldest first.
 	Verdicts []ServiceVerdict
 	// Device is set if the service names another owner's device.
 	Device market.ID
@@ -190,7 +190,7 @@ func (c *ServiceContract) Leave(ctx context.Context) (time.Duration, error) {
 
 // giveNotice sends a termination notice for the service, and then rereads the service.
 func (c *ServiceContract) giveNotice(ctx context.Context, p *party, s *service) error {
-	if err := needHiringRules(ctx, p.client, "a notice"); err != nil {
+	if err := requireHiringRules(ctx, p.client, "a notice"); err != nil {
 		return err
 	}
 	if _, err := p.account.Send(ctx, &market.ServiceNotice{Service: c.Service}); err != nil {

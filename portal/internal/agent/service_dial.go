@@ -34,7 +34,7 @@ func mayDial(ip netip.Addr, allowPrivate bool) bool {
 	return ip.IsGlobalUnicast() && !thisNetworkPrefix.Contains(ip) && (allowPrivate || !private)
 }
 
-// allPrivate reports whether the hosts of the non-empty URLs resolve, and have no public address.
+// allPrivate reports whether the host of every non-empty URL can be resolved and has no public IP address.
 func allPrivate(ctx context.Context, urls ...string) bool {
 	for _, text := range urls {
 		if text == "" {
@@ -52,7 +52,8 @@ func allPrivate(ctx context.Context, urls ...string) bool {
 	return true
 }
 
-// checkAddress is a net.Dialer.ControlContext. It sees the resolved address, so DNS rebinding cannot bypass it.
+// checkAddress is the ControlContext function of a net.Dialer. It checks the resolved IP address, so DNS rebinding
+// cannot bypass it.
 func (p *party) checkAddress(ctx context.Context, _, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil || mayDial(to.Addr(), false) {

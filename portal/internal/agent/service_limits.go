@@ -17,12 +17,12 @@ const (
 	defaultMinDelay      = 500 * time.Millisecond
 	defaultMinInterval   = 500 * time.Millisecond
 	defaultMaxUptime     = 9900
-	// maxOffers bounds a provider's load from services that require no stake.
+	// maxOffers is the maximum number of offers per provider. It bounds the load from services that require no stake.
 	maxOffers = 64
 	// maxExpectedBadSamplesBps limits a provider's risk in a service that is verified by sampling. It is the highest
 	// acceptable expected number of bad samples per epoch, in units of 1/10,000. The default sample size and uptime give
 	// exactly this value.
-	maxExpectedBadSamplesBps = sampleSize * (fullQuality - defaultMaxUptime)
+	maxExpectedBadSamplesBps = sampleSize * (fullQualityBps - defaultMaxUptime)
 	// finesCoveredByStake is the number of fines that an offer's stake should cover, even if the client requires less
 	// stake.
 	finesCoveredByStake = 5
@@ -57,7 +57,7 @@ func (s *service) delayDeclineReason(limit time.Duration) string {
 	return fmt.Sprintf("the required delay of %v is below --min-delay %v", delay, limit)
 }
 
-// maxServiceStake is the most that the provider stakes for one service.
+// maxServiceStake returns the maximum amount that the provider stakes for one service.
 func (p *Provider) maxServiceStake() uint64 { return cmp.Or(p.Stake, saturatingMul(p.Price, 10)) }
 
 // stakeLimit returns the maximum stake for a service. It is like maxServiceStake, but has a lower default for epochs
@@ -79,7 +79,8 @@ func (p *Provider) stakeFor(s *service) uint64 {
 	return max(p.Stake, s.MinStake, min(s.fines(finesCoveredByStake), p.stakeLimit(s)))
 }
 
-// fines returns the total fine for n epochs. The fine for one epoch is HoldRate per started hour.
+// fines returns the total fine for n epochs. The fine for one epoch is HoldRate times the epoch's length in hours,
+// rounded up to whole hours.
 func (s *service) fines(n uint64) uint64 {
 	return saturatingMul(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricingUnitMS))
 }
@@ -105,7 +106,7 @@ func (p *Provider) declineReason(s *service) string {
 		return fmt.Sprintf("the client requires a higher stake, %d; --stake allows %d", s.MinStake, p.stakeLimit(s))
 	case s.PriceMax < p.priceFor(s):
 		return fmt.Sprintf("the client's maximum price is too low: %d, for an epoch that costs %d", s.PriceMax, p.priceFor(s))
-	case s.mechanism() == market.Sampling && uint64(s.SampleK)*uint64(fullQuality-uptime) > maxExpectedBadSamplesBps &&
+	case s.mechanism() == market.Sampling && uint64(s.SampleK)*uint64(fullQualityBps-uptime) > maxExpectedBadSamplesBps &&
 		s.SampleK > sampleSize:
 		return fmt.Sprintf("%d samples per epoch require more than --max-uptime %s", s.SampleK, formatPercent(uptime))
 	case cmp.Or(s.IntervalMS, defaultSlotMS) < uint64(interval.Milliseconds()):
@@ -146,8 +147,8 @@ func (o *offer) stakeLostOrAtRisk() uint64 {
 }
 
 // auditorDeclineReason returns a reason to distrust the auditor of a stranger's service, or "". The provider distrusts
-// an auditor whose recent slashes exceed a fifth of the provider's total stake limit. Without this check, one hostile
-// auditor could use up the limit and leave no stake for other services.
+// an auditor that has recently slashed more than a fifth of the provider's total stake limit. Without this check, one
+// hostile auditor could use up the limit and leave no stake for other services.
 func (w *provider) auditorDeclineReason(ctx context.Context, s *service, offers map[id]offer) (reason string, err error) {
 	var lost uint64
 	for key, o := range offers {

@@ -23,11 +23,11 @@ import (
 
 const (
 	// listTimeout is the time within which a correct portal responds. If a portal takes longer than maxWaitForFreshList,
-	// its previous response is used.
+	// the party uses that portal's previous response.
 	listTimeout         = 2 * time.Second
 	maxWaitForFreshList = 250 * time.Millisecond
-	// maxDisprovedEntries is the number of disproved entries after which the rest of a portal's list is ignored.
-	// maxListEntries bounds the number of entries that are read from one portal.
+	// maxDisprovedEntries is the number of list entries that proofs may show to be false before the rest of that portal's
+	// list is ignored. maxListEntries bounds the number of entries that are read from one portal.
 	maxDisprovedEntries = 8
 	maxListEntries      = 1 << 14
 )
@@ -55,7 +55,7 @@ type listAnswer[T any] struct {
 	refreshPending bool // a newer request is under way
 }
 
-// refresh asks all portals that have answered their previous request, and returns the latest answers.
+// refresh requests the list from every portal that has answered the previous request, and returns the latest answers.
 func (l *listCache[T]) refresh(ctx context.Context, portals []*client.Client, path string) []listAnswer[T] {
 	wait := maxWaitForFreshList
 	if l.mu.Lock(); l.answers == nil {

@@ -35,10 +35,11 @@ type party struct {
 	// auditsHiredSensor makes the party also follow the services that hire the device as a sensor, whoever owns the
 	// device.
 	auditsHiredSensor bool
-	// followsAfterDeviceSale, if set, reports whether to keep following a service after its client has sold the device.
+	// followsAfterDeviceSale, if set, reports whether to keep following a service after the service's client has sold the
+	// device.
 	followsAfterDeviceSale func(*service) bool
-	// usesForeignDevices is set if other accounts choose the devices that this party connects to, and therefore also the
-	// brokers.
+	// usesForeignDevices is set if other accounts choose the devices that this party connects to. Those accounts then
+	// also choose the brokers.
 	usesForeignDevices bool
 	portals            []*client.Client // one for each portal in the user's list
 	listCaches         sync.Map         // maps each API path to its listCache
@@ -134,8 +135,8 @@ func (s *service) isOnRoster(voter uint64) bool {
 // hasNextEpoch reports whether another epoch will begin.
 func (s *service) hasNextEpoch() bool { return s.State == "open" || s.Epochs-s.Epoch > 1 }
 
-// newParty finds the account, which must have the role if one is given, and checks the device. The device's owner
-// needs no provider role.
+// newParty looks up the account of the given key, and checks the device. If a role is given, the account must have that
+// role. The device's owner needs no provider role.
 func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, role string, log *slog.Logger) (*party, error) {
 	p := &party{brokerClient: brokerClient{client: client.New(portal), log: log, device: id, key: key}}
 	for url := range strings.SplitSeq(portal, ",") {
@@ -161,7 +162,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 		if p.namedServicesOnly = role == "provider" && d.Owner == p.account.Number; !p.namedServicesOnly {
 			return nil, errors.New(lacks)
 		}
-		err = needRulesVersion(ctx, p.client, namedDeviceRulesVersion, lacks+"; an owner's offer without it")
+		err = requireRulesVersion(ctx, p.client, namedDeviceRulesVersion, lacks+"; an owner's offer without it")
 	}
 	// Check the broker only if a role was given. A voter must be able to reveal votes and abstain without a broker.
 	if err == nil && role != "" {
@@ -232,7 +233,7 @@ func (p *party) matches(s *service, d *device) bool {
 	switch self := p.account.Number; {
 	case s.Device != id(p.device) && (p.namedServicesOnly || s.Device != id{}):
 		return false
-	// any account can post a service, so only services that the owner has accepted are measured
+	// Any account can post a service, so measure only the services that the device's owner has accepted.
 	case s.Hire && p.auditsHiredSensor:
 		return s.hiresSensor() && s.State == "active"
 	case s.Hire:

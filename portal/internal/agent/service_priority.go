@@ -14,7 +14,8 @@ import (
 
 // This file decides which services get the limited stake of a provider or voter. Any account can post services that
 // never start, which would tie up that stake. At its stake limit, a provider or voter therefore withdraws from waiting
-// services in favour of the service that can start first. It never leaves a service in which it is working.
+// services in favour of the service that can start first. A provider or voter never leaves a service in which it is
+// currently working.
 
 // maxStakeUnlockWaitMS is the longest time that a provider waits for the stake of an ended offer to unlock. If the
 // stake unlocks later, the provider withdraws another offer instead.
@@ -116,7 +117,7 @@ func (w *verifier) sortByVoterUrgency(ctx context.Context, list []service) {
 func (w *verifier) voterNeededAt(s *service) uint64 { return w.candidates[s.Service].voterNeededAt }
 
 // leaveLeastUrgentService makes room for enrolling in service s. It withdraws the voter from the service that needs
-// voters last. It does nothing unless s needs voters sooner than that service.
+// voters least urgently. It does nothing unless s needs voters sooner than that service.
 func (w *verifier) leaveLeastUrgentService(ctx context.Context, s *service, chosen []service) error {
 	last := s
 	for i := range chosen {

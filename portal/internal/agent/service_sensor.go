@@ -15,10 +15,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// namedDeviceRulesVersion is the rules version in which a service can name another owner's device.
+// namedDeviceRulesVersion is the first rules version in which a service can name another owner's device.
 const namedDeviceRulesVersion = 7
 
-// hiresSensor reports whether the service demands a device's readings from its owner.
+// hiresSensor reports whether the service requests a device's readings from that device's owner.
 func (s *service) hiresSensor() bool {
 	return feed.HiresSensor(&market.Service{
 		Device: market.ID(s.Device), Resolution: s.Resolution, SpecHash: market.Hash(s.SpecHash),

@@ -82,5 +82,5 @@ func deriveToken(own [32]byte, other hash, session id) (string, error) {
 	return hex.EncodeToString(mac.Sum(nil)[:tokenBytes]), nil
 }
 
-// tokenBytes gives a token of 20 hex digits, which is short enough to type.
+// tokenBytes is the length of a driver's token. It yields 20 hex digits, which are few enough to type.
 const tokenBytes = 10

@@ -21,8 +21,8 @@ type Schedule struct {
 	Pause time.Duration
 }
 
-// maxSlotLength bounds both the length of a slot and how long before its start the slot closes for orders (gate
-// closure). The bound is needed because meters must report within a day of gate closure.
+// maxSlotLength bounds two durations: the length of a slot, and the time from the slot's closing for orders (gate
+// closure) to its start. The bound is needed because meters must report within a day of gate closure.
 const maxSlotLength = 6 * time.Hour
 
 // Check validates the slot length.
@@ -55,9 +55,9 @@ func (v *portalSession) fetchSlot(ctx context.Context, in uint32, number uint64)
 type Slots struct {
 	User
 	Schedule
-	// Gate is how long before its start a slot stops accepting orders.
+	// Gate is the time between the moment at which a slot stops accepting orders and the slot's start.
 	Gate time.Duration
-	// Floor and Cap bound the prices per kWh.
+	// Floor and Cap are the minimum and maximum price per kWh.
 	Floor, Cap uint32
 
 	Logger *slog.Logger
@@ -109,7 +109,7 @@ func (s *Slots) open(ctx context.Context, v *portalSession, a *client.Account, n
 		x.Gate = uint64(slotStart(number).Add(-s.Gate).UnixMilli() - v.Origin.UnixMilli())
 		_, err = a.Send(ctx, &market.SlotOpen{Market: s.Market, Slot: number, Gate: x.Gate, Floor: s.Floor, Cap: s.Cap})
 	}
-	if rejectedWith(err, market.ErrRole) { // Run has checked the role, so the market must have another operator
+	if rejectedWith(err, market.ErrRole) { // Run has checked the role, so the market belongs to another operator
 		return fmt.Errorf("market %d belongs to another operator: choose an unused number with --market", s.Market)
 	}
 	if err == nil && s.Opened != nil {

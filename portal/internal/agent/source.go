@@ -57,7 +57,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 	})
 	o.SetOnConnectHandler(func(c paho.Client) {
 		t := c.Subscribe(topic, 0, func(_ paho.Client, m paho.Message) {
-			if m.Retained() { // brokers set the flag only on messages from before the subscription
+			if m.Retained() { // brokers mark only messages from before the subscription as retained
 				log.Info("ignoring a retained message of unknown age", "topic", m.Topic())
 				return
 			}
@@ -88,7 +88,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 func parseSource(text string) (broker *url.URL, topic string, field []string, err error) {
 	u, err := url.Parse(text)
 	if err != nil {
-		// The parser's error would quote the password.
+		// Do not return the parser's error, because it would quote the password.
 		return nil, "", nil, errors.New("the source is not a valid URL; use mqtt://USER:PASSWORD@HOST:1883/TOPIC, " +
 			"and percent-encode special characters")
 	}

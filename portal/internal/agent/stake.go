@@ -24,7 +24,8 @@ type StakeStatus struct {
 	Offered, Unbonding []LockedStake
 }
 
-// LockedStake is an amount that is locked until a time. Until is zero while an offer stands.
+// LockedStake is an amount that is locked until a time. Until is zero while the offer that locks the amount has not
+// ended.
 type LockedStake struct {
 	Service market.ID
 	Amount  uint64
@@ -109,7 +110,7 @@ func (s *Staker) Withdraw(ctx context.Context, amount uint64) error {
 	return err
 }
 
-// announceUnlock logs when the stake of an offer that has ended becomes free.
+// announceUnlock logs the time at which the stake of an ended offer will unlock.
 func (w *provider) announceUnlock(ctx context.Context, object string) {
 	v := &portalSession{client: w.client}
 	var l LockedStake

@@ -9,7 +9,8 @@ import (
 // maxAverageAge is the maximum age of the last reading. Beyond that age, no more averages are published.
 const maxAverageAge = 10 * time.Minute
 
-// timeAverage computes time-weighted means. A reading holds until the next one, also across periods.
+// timeAverage computes time-weighted means. A reading's value applies until the next reading arrives, even if an
+// averaging period ends in between.
 type timeAverage struct {
 	value      float64
 	receivedAt time.Time // when value arrived

@@ -73,7 +73,7 @@ func (t *Trip) Ship(ctx context.Context) error {
 	return err
 }
 
-// dryRun checks some steps and the temperature reports against the ledger without sending them.
+// dryRun checks the given steps and the temperature reports against the ledger without sending them.
 func (t *Trip) dryRun(ctx context.Context, w *carrierSession, steps []market.BizStep) error {
 	var list Events
 	for i, celsius := range append(make([]float64, len(steps)), t.Celsius...) {
@@ -92,7 +92,7 @@ func (t *Trip) dryRun(ctx context.Context, w *carrierSession, steps []market.Biz
 }
 
 // Receive confirms that the parcel has arrived, which pays its shipper. If neither the order nor Payees names a payee,
-// the directory Save must contain the shipper's shipping document.
+// the directory named by Save must contain the shipper's shipping document.
 func (t *Trip) Receive(ctx context.Context) error {
 	if err := t.Check(); err != nil {
 		return err

@@ -28,7 +28,8 @@ type tally struct {
 	// sorted and have no overlaps.
 	Up      []span `json:"up"`
 	Watched []span `json:"watched"`
-	// Stalls are the times in which the broker or the auditor stalled. Readings that are missing then do not count.
+	// Stalls are the times in which the broker or the auditor stalled. Readings that are missing during a stall do not
+	// count as downtime.
 	Stalls []span `json:"stalls,omitempty"`
 	// Running and Excused are used instead of Watched and Stalls if the provider is the sensor's owner. Running holds the
 	// periods in which the auditor ran. Excused holds the interruptions that the owner cannot have caused.
@@ -117,8 +118,8 @@ func trimSpans(list []span) []span {
 	return list
 }
 
-// uptime evaluates the interval [from, to). The result watched is the time in ms that the auditor observed, and up is
-// the part of that time with readings.
+// uptime evaluates the interval [from, to). The result "watched" is the time in ms that the auditor observed, and "up"
+// is the part of that time with readings.
 func (t *tally) uptime(from, to uint64) (up, watched uint64) {
 	for _, w := range t.Watched {
 		w = span{max(w[0], from), min(w[1], to)}
@@ -149,7 +150,8 @@ func (t *tally) prune(before uint64) {
 	over := func(s span) bool { return s[1] < before }
 	t.Up, t.Watched = slices.DeleteFunc(t.Up, over), slices.DeleteFunc(t.Watched, over)
 	t.Running = slices.DeleteFunc(t.Running, over)
-	// Keep stalls for longer. A gap in the readings may begin before the cutoff, and evaluating it needs all its stalls.
+	// Keep stalls for longer. A gap in the readings may begin before the cutoff, and all stalls within that gap are
+	// needed to evaluate it.
 	for _, x := range t.Services {
 		before -= min(before, maxGap(x.IntervalMS))
 	}

@@ -30,7 +30,8 @@ type handover struct {
 	At       uint64 `json:"at"`
 }
 
-// track adds new services and changes of provider to the tally. It deletes the entries that only settled epochs needed.
+// track records new services and provider changes in the tally. It deletes the entries that were needed only for epochs
+// that are now settled.
 func (t *tally) track(list []service, now uint64) {
 	tracked := make(map[string]*serviceTally)
 	for i := range list {
@@ -97,13 +98,13 @@ func (t *tally) measureUptimeSince(s *service, x *serviceTally, start uint64) (u
 }
 
 // downtime returns the provider's downtime and the observed time within w, a period in which the auditor listened
-// without interruption. Time before the parameter from is ignored.
+// without interruption. Any time before "from" is ignored.
 //
 // The first reading is due one interval after the start of w. If w ends before a reading has arrived or is overdue,
 // both results are 0. A stall between two readings is subtracted both from the gap and from the observed time.
 func (x *serviceTally) downtime(w span, from uint64, stalls []span) (down, observed uint64) {
 	observed = span{max(w[0], from), w[1]}.length()
-	// gap accounts for the time between two readings, and reports whether the second was overdue.
+	// gap accounts for the time between two readings, and reports whether the second reading was overdue.
 	gap := func(g span) bool {
 		if g.length() <= maxGap(x.IntervalMS) {
 			return false

@@ -17,7 +17,8 @@ import (
 // ErrTier is returned if a ledger does not enable the tier 2 markets: charging, energy, parcels and insurance.
 var ErrTier = errors.New("charging, energy, parcels and insurance are not enabled on this ledger: they need rules version 4 and the parameter tier set to 2")
 
-// User identifies the account that performs a single operation, such as one in the tier 2 markets.
+// User identifies the account that performs a single operation, such as a token transfer or a reservation at a charging
+// station.
 type User struct {
 	// Portal is the portal's URL, and Key is the account's private key.
 	Portal string
@@ -38,8 +39,8 @@ func (v *portalSession) checkTier(ctx context.Context) error {
 	return err
 }
 
-// connectPortal connects for an interactive command: it fails if the portal does not respond. The ledger must support
-// tier 2.
+// connectPortal connects for an interactive command: it fails if the portal does not respond. The ledger must enable
+// the tier 2 markets; see ErrTier.
 func connectPortal(ctx context.Context, portal string) (*portalSession, error) {
 	v := &portalSession{client: client.New(portal)}
 	if err := v.client.Get(ctx, "/v1/status", &v.status); err != nil {
@@ -57,7 +58,7 @@ func awaitPortal(ctx context.Context, portal string, log *slog.Logger) (v *porta
 	return v, v.checkTier(ctx)
 }
 
-// Tier2 returns ErrTier unless a portal's ledger supports the tier 2 markets.
+// Tier2 returns ErrTier unless a portal's ledger enables the tier 2 markets: charging, energy, parcels and insurance.
 func Tier2(ctx context.Context, portal string) error {
 	_, err := connectPortal(ctx, portal)
 	return err

@@ -15,8 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Verifier measures the resolution, delay and uptime of camera services, and reports on each epoch. An account with
-// the auditor role reports uptime, samples and attested results; one with the voter role enrols and votes.
+// Verifier measures the resolution, delay and uptime of camera services, and reports on each epoch. An account with the
+// auditor role submits uptime reports, sampling reports and attested verdicts. An account with the voter role enrols in
+// services and votes.
 type Verifier struct {
 	User
 	// Device, if set, restricts the verifier to the services that the device's owner posts for this device.
@@ -30,14 +31,15 @@ type Verifier struct {
 	Logger *slog.Logger
 	// OnReport, if set, is called for each report or revealed vote that the ledger accepts.
 	OnReport func(Verification)
-	// MaxStake limits the total stake that enrolment bonds and votes lock. If it is 0, the limit is enough for five
-	// services.
+	// MaxStake limits the total stake that is locked in enrolment bonds and votes. If it is 0, the limit is enough for
+	// five services.
 	MaxStake uint64
 	// MinFee is the lowest acceptable fee per epoch. A voter also declines services that require a frame delay below
 	// MinDelay (default: 500 ms).
 	MinFee   uint64
 	MinDelay time.Duration
-	// KeepSeats keeps a voter enrolled when Run returns. The voter may then lose its bonds, unless it restarts at once.
+	// KeepSeats keeps a voter enrolled when Run returns. The voter may then lose its bonds, unless the program is
+	// restarted at once.
 	KeepSeats bool
 }
 
@@ -63,10 +65,10 @@ const (
 type verifier struct {
 	*Verifier
 	*party
-	mechanisms []market.Mechanism
-	brokerKey  [32]byte
-	records    *persistentList[observation]
-	savedAt    uint64
+	mechanisms   []market.Mechanism
+	teeBrokerKey [32]byte
+	records      *persistentList[observation]
+	savedAt      uint64
 
 	candidates  map[id]*candidateService
 	assignments map[id]*assignment
@@ -115,7 +117,7 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 		return nil, errors.New("the verifier needs a file for its measurements: set --state")
 	}
 	w = &verifier{
-		Verifier: v, brokerKey: v.Key, assignments: make(map[id]*assignment),
+		Verifier: v, teeBrokerKey: v.Key, assignments: make(map[id]*assignment),
 		brokers: make(map[brokerInfo]*brokerWatch),
 	}
 	w.spawn = func(ctx context.Context, run func(context.Context)) context.CancelFunc {
@@ -146,8 +148,8 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 func (w *verifier) chooseMechanisms(ctx context.Context) error {
 	broker := w.accountRecord
 	if w.TEEBroker != nil {
-		w.brokerKey = *w.TEEBroker
-		a, err := w.client.Account(ctx, w.brokerKey)
+		w.teeBrokerKey = *w.TEEBroker
+		a, err := w.client.Account(ctx, w.teeBrokerKey)
 		if err == nil {
 			broker, err = w.readAccount(ctx, a.Number)
 		}
@@ -184,7 +186,7 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 	return err
 }
 
-// step probes each service once, and reports on the epochs that have ended.
+// step probes each service once, and sends reports for the epochs that have ended.
 func (w *verifier) step(ctx context.Context) error {
 	list, err := w.discover(ctx)
 	if w.idle = len(list) == 0; err == nil {

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// maxAssignments bounds the services that one verifier measures.
+	// maxAssignments is the maximum number of services that one verifier measures.
 	maxAssignments = 64
 	// enrolRetryMS is the delay before a rejected enrolment is retried. Each attempt costs a fee.
 	enrolRetryMS = 60_000
-	// maxRevealWait is the longest time that a stopping voter waits for a reveal window.
+	// maxRevealWait is the longest time that a voter waits during shutdown for the window in which it can reveal a vote.
 	maxRevealWait = 15 * time.Second
 )
 
@@ -292,7 +292,8 @@ func (w *verifier) trackBrokers(ctx context.Context) {
 		}
 	}
 	for at, b := range w.brokers {
-		// Stop no heartbeat while a stream is still looking up its broker, because the stream may need this broker.
+		// Keep all heartbeats running while a stream is still looking up its broker, because the stream may need this
+		// broker.
 		if !used[at] && !used[brokerInfo{}] {
 			b.stop()
 			delete(w.brokers, at)

@@ -15,7 +15,8 @@ const (
 	// maxObservedMSPerProbe is the maximum time that a single probe adds to the observed time of an epoch.
 	maxObservedMSPerProbe = 3 * probeIntervalMS
 	// floodMessagesPerMS is a message rate far above what any service needs. A provider that exceeds this rate may itself
-	// be causing stalls. For the next floodPenaltyMS, stalls therefore do not excuse its missing or late frames.
+	// be causing stalls. For the next floodPenaltyMS, stalls therefore do not excuse that provider's missing or late
+	// frames.
 	floodMessagesPerMS = 2
 	floodPenaltyMS     = 10_000
 )
@@ -24,7 +25,7 @@ const (
 type assignment struct {
 	stream *frameStream // nil until a camera is known
 	// provider is the active provider, and selectedAt is when this verifier saw it become active. selectionEpoch is the
-	// epoch in which it became active. The epoch shows whether the same provider was selected again.
+	// epoch in which it became active. A change of selectionEpoch shows that the same provider was selected again.
 	provider, selectedAt uint64
 	selectionEpoch       uint32
 	// lastValidProbeAt is the time of the last probe that was not discarded.
@@ -78,7 +79,7 @@ func (w *verifier) trustsBroker(s *service, x *streamState) bool {
 // excuseFor determines whether a stall explains why a probe's frame is missing or late. A stall can explain a delay
 // only up to the stall's own length.
 func (w *verifier) excuseFor(s *service, x *streamState, p probe) stallExcuse {
-	if !w.isClockSteady() { // ledger time stands still, so the parties' clocks differ
+	if !w.isClockSteady() { // around an outage, the parties' estimates of ledger time differ
 		return provenStall
 	}
 	if p.frame != nil && p.frame.Captured > p.frame.Arrived {
@@ -161,8 +162,8 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	a.lastValidProbeAt = now
 }
 
-// currentObservation returns the observation for the running epoch, and creates it if necessary. The parameter selected
-// is the ledger time at which the verifier saw the provider become active.
+// currentObservation returns the observation for the running epoch, and creates it if necessary. The last parameter is
+// the ledger time at which the verifier saw the provider become active.
 func (w *verifier) currentObservation(s *service, a *assignment, selected uint64) *observation {
 	i := slices.IndexFunc(w.records.list, func(o observation) bool {
 		return o.Service == s.Service && o.Epoch == s.Epoch && o.Provider == s.Active

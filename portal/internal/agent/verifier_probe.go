@@ -19,8 +19,8 @@ type Findings struct {
 	Late          uint64 `json:"late"`
 	// DelayMS is the longest delay of a good frame.
 	DelayMS uint16 `json:"delayMs"`
-	// Invalid counts the probes in Missing whose frame was not an image. Doubtful counts the probes in Missing and Late
-	// that coincided with a stall of a broker that the provider chose.
+	// Invalid is the subset of the count Missing for which the frame was not an image. Doubtful is the subset of the
+	// counts Missing and Late that coincided with a stall of a broker that the provider chose.
 	Invalid  uint64 `json:"invalid,omitempty"`
 	Doubtful uint64 `json:"doubtful,omitempty"`
 }
@@ -52,8 +52,8 @@ func (f *Findings) cause() market.Cause {
 	return market.CauseMissing
 }
 
-// frameDelay returns the absolute difference between arrival and capture time, so that postdating a frame gains
-// nothing.
+// frameDelay returns the absolute difference between arrival and capture time, so that a provider gains nothing by
+// postdating a frame.
 func frameDelay(f *feed.Frame) uint64 { return max(f.Arrived, f.Captured) - min(f.Arrived, f.Captured) }
 
 func isLate(f *feed.Frame, maxDelay uint16) bool {

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	fullQuality = 10_000
+	fullQualityBps = 10_000
 	// maxDoubtfulEpochs applies if the provider chose the broker. It is the number of consecutive epochs that may go
 	// without a verdict because that broker stalled. Further stalls count against the provider.
 	maxDoubtfulEpochs = 2
 )
 
-// These are the reasons for a missing verdict that the provider itself can cause.
+// These are the reasons for giving no verdict that the provider itself can bring about.
 const (
 	reasonNoUsableBroker = "this verifier's portal lacks the camera's description, or that names a local or private broker"
 	reasonStalled        = "the broker that the provider chose has stalled"
@@ -44,8 +44,8 @@ func (w *verifier) verdictOn(ctx context.Context, o *observation) (j openVerdict
 	return j, err
 }
 
-// reportIfEpochEnded reports on an observation once its epoch has ended. The result done is true if the observation can
-// be deleted.
+// reportIfEpochEnded reports on an observation once its epoch has ended. The boolean result is true if the observation
+// can be deleted.
 func (w *verifier) reportIfEpochEnded(ctx context.Context, s *service, o *observation, now uint64) (done bool, err error) {
 	m := s.mechanism()
 	if o.Epoch >= s.Epoch || m == market.Uptime && o.Epoch > s.Judged { // uptime reports must be in order
@@ -99,7 +99,7 @@ func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observ
 	case !s.Hire && (d.Revoked || d.Owner != s.Client):
 		return "the provider cannot publish, because the device was sold or revoked", nil
 	// If the device was revoked, the epoch is still paid, provided that all probes until then were good.
-	case d.Revoked && f.Good > 0 && f.scaleGoodShare(fullQuality) == fullQuality:
+	case d.Revoked && f.Good > 0 && f.scaleGoodShare(fullQualityBps) == fullQualityBps:
 	case !o.isConclusive():
 		return "valid probes cover less than half of the provider's turn", nil
 	}
@@ -136,7 +136,8 @@ func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observ
 	return "", nil
 }
 
-// abstain sends an abstention for the epoch that has just ended, if this voter is on its panel but has not voted.
+// abstain sends an abstention for the epoch that has just ended, if this voter is on that epoch's panel of voters but
+// has not voted.
 func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
 	due := observation{Service: s.Service, Epoch: s.Epoch - 1}
 	voted := func(o observation) bool { return o.Service == due.Service && o.Epoch == due.Epoch && o.Sealed }
@@ -165,7 +166,7 @@ func (w *verifier) commitEnd(ctx context.Context, s *service, epoch uint32) (uin
 }
 
 func (s *service) verdictFor(f Findings) market.Verdict {
-	if f.scaleGoodShare(fullQuality) < uint64(s.UptimeBps) {
+	if f.scaleGoodShare(fullQualityBps) < uint64(s.UptimeBps) {
 		return market.Fail
 	}
 	return market.Pass
@@ -186,7 +187,7 @@ func (w *verifier) buildReport(s *service, o *observation, cause market.Cause) m
 		}
 	case market.TEE:
 		return w.attest(&market.AttestedVerdict{
-			Service: service, Epoch: o.Epoch, Verdict: s.verdictFor(f), QBucket: uint16(f.scaleGoodShare(fullQuality)),
+			Service: service, Epoch: o.Epoch, Verdict: s.verdictFor(f), QBucket: uint16(f.scaleGoodShare(fullQualityBps)),
 			Measurement: market.Hash(s.SpecHash), DelayMS: delay, Cause: cause,
 		})
 	}
@@ -198,7 +199,7 @@ func (w *verifier) buildReport(s *service, o *observation, cause market.Cause) m
 
 // attest signs a verdict with the keys of an enclave and of the TEE broker that certifies the enclave. This is a
 // simulation: no hardware protects the keys or the check. Each service has its own enclave, so the epoch serves as the
-// monotonic counter, also after a restart.
+// monotonic counter, even after a restart.
 func (w *verifier) attest(p *market.AttestedVerdict) *market.AttestedVerdict {
 	scheme, seed := auth.RealApp(), w.deriveSecret(fmt.Sprintf("simulated enclave %x", p.Service))
 	p.Enclave, p.Counter = scheme.Public(seed), uint64(p.Epoch)+1
@@ -207,7 +208,7 @@ func (w *verifier) attest(p *market.AttestedVerdict) *market.AttestedVerdict {
 		message = binary.BigEndian.AppendUint16(message, p.DelayMS)
 	}
 	p.EnclaveSig = scheme.Sign(seed, message)
-	p.BrokerSig = scheme.Sign(w.brokerKey, market.BrokerMessage(w.account.Number, p.Service, p.Enclave))
+	p.BrokerSig = scheme.Sign(w.teeBrokerKey, market.BrokerMessage(w.account.Number, p.Service, p.Enclave))
 	return p
 }
 
@@ -225,9 +226,9 @@ func (w *verifier) vote(ctx context.Context, s *service, o *observation, now uin
 		Evidence: market.Hash(o.Evidence), Salt: w.deriveSecret(fmt.Sprintf("vote %x %d", o.Service, o.Epoch)),
 	}
 	if f := o.findings(); s.Quorum != 0 {
-		p.QBucket, p.Cause = uint16(f.scaleGoodShare(fullQuality)), f.cause()
+		p.QBucket, p.Cause = uint16(f.scaleGoodShare(fullQualityBps)), f.cause()
 	} else if p.Verdict == market.Pass { // before rules version 6, voters must agree on the quality
-		p.QBucket = fullQuality
+		p.QBucket = fullQualityBps
 	}
 	end, err := w.commitEnd(ctx, s, o.Epoch)
 	if err != nil {
@@ -239,7 +240,8 @@ func (w *verifier) vote(ctx context.Context, s *service, o *observation, now uin
 	if _, err := w.account.Send(ctx, p); err != nil {
 		return false, err
 	}
-	// The last voter triggers the tally. If that fails, the ledger tallies at the deadline.
+	// The last voter to reveal its vote triggers the counting of the votes. If that fails, the ledger counts them at the
+	// deadline.
 	if j, err := w.verdictOn(ctx, o); err == nil && j.State == "open" && j.Reveals == j.Commits {
 		if _, err := w.account.Send(ctx, &market.VerdictFinalize{Service: p.Service, Epoch: p.Epoch}); err != nil {
 			w.log.Debug("no early tally", "reason", err)

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 )
 
-// Car describes a simulated charge. Wh is the energy delivered, and Takes is the duration on the station's clock. That
-// clock is accelerated: the field Real is the duration in wall-clock time.
+// Car describes the charging of a simulated car. Wh is the energy delivered, and the field Takes is the duration on the
+// station's clock. That clock is accelerated: the field Real is the duration in wall-clock time.
 type Car struct {
 	Wh          uint32
 	Takes, Real time.Duration
@@ -32,7 +32,7 @@ type wallbox struct {
 	meterWh [256]uint64 // meter reading of each connector, in Wh
 }
 
-// updatesPerCharge is how many events a charge has after its first one.
+// updatesPerCharge is the number of events that the station sends for a charge after the first event.
 const updatesPerCharge = 10
 
 // run charges a car for each reservation until ctx ends. A charge that a restart interrupted is replayed with the same

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package toggle activates one mutant in an instrumented binary. Only the overlay of command mutants imports it.
+// Package toggle activates one mutant in an instrumented binary. It is imported only by the instrumented sources that
+// the "mutants" command generates.
 package toggle
 
 import (
@@ -15,7 +16,7 @@ import (
 
 // Environment variables of an instrumented binary.
 const (
-	// Active is the number of the active mutant, from 1.
+	// Active holds the number of the active mutant. Mutants are numbered from 1.
 	Active = "EDGEBFT_MUTANT"
 	// Reached names a file that receives the number of each mutant that would have changed a decision.
 	Reached = "EDGEBFT_MUTANTS_REACHED"
@@ -54,7 +55,8 @@ type integer interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
 
-// Compare returns a op b. If mutant id is active, it first lowers the left or the right operand by one.
+// Compare evaluates the comparison "a op b". If mutant id is active, it first lowers the left or the right operand by
+// one.
 func Compare[T integer](id int, left bool, a T, op string, b T) bool {
 	if left {
 		return Choose(id, evalComparison(a, op, b+1), evalComparison(a, op, b))
@@ -62,7 +64,7 @@ func Compare[T integer](id int, left bool, a T, op string, b T) bool {
 	return Choose(id, evalComparison(a+1, op, b), evalComparison(a, op, b))
 }
 
-// Bound returns a op b for an inequality. If mutant id is active, the result for equal operands is inverted.
+// Bound evaluates the inequality "a op b". If mutant id is active, the result for equal operands is inverted.
 func Bound[T integer](id int, a T, op string, b T) bool {
 	original := evalComparison(a, op, b)
 	return Choose(id, original != (a == b), original)
