@@ -44,7 +44,7 @@ type App struct {
 	Arrivals string
 	// NewApplication and NewGenerator define a custom application. NewApplication returns its genesis state, which must
 	// be the same on all nodes. NewGenerator creates the request generator for one client process, whose users are
-	// numbered from first. An arrival that finds no free client is counted in the first class.
+	// numbered from first. An open-loop arrival that finds no free client is counted in the first entry of Classes.
 	NewApplication func(s *Spec, env *Env, o protocols.Options) protocols.Application
 	NewGenerator   func(s *Spec, env *Env, o protocols.Options, le protocols.LoadEnv, first, users int) load.Generator
 	// MaxRules is the newest version of a custom application's behaviour, at most 255; 0 means 1. See [Versioned].
@@ -54,24 +54,26 @@ type App struct {
 	warmupTicks int
 }
 
-// Versioned is implemented by a custom application, or an edgebft.StateMachine, whose behaviour has several versions.
-// A cluster begins with version 1, and "cluster upgrade --rules" raises it at one position of the total order on all
-// replicas and followers. Simulations use App.MaxRules.
+// Versioned is implemented by a custom application, or an edgebft.StateMachine, whose behaviour has several versions. A
+// cluster begins with version 1, and "cluster upgrade --rules" raises the version at the same position of the total
+// order on all replicas and followers. Simulations use App.MaxRules.
 type Versioned interface {
 	// SetRules selects the version for the following operations and queries. The version is not part of the state: it
-	// must not affect a snapshot or root, and a protocols.Application must retain it in Restore and Rollback.
+	// must not affect a snapshot or root, and a protocols.Application must keep the selected version across Restore and
+	// Rollback.
 	SetRules(rules int)
 }
 
 // Replays describes the operations that a trace may contain. A trace may use only the application's first few classes.
-// Replays gives their number, and whether the operations have keys and sizes.
+// The field Classes is the number of these classes. Keys and Sizes are true if the operations have keys and sizes,
+// respectively.
 type Replays struct {
 	Classes     int
 	Keys, Sizes bool
 }
 
 // Warmup returns the time that a load needs to reach steady state. Before then, sessions have started but none has
-// ended, so the class shares differ from the mix.
+// ended, so the shares of the operation classes differ from the weights of the mix.
 func (a *App) Warmup(o protocols.Options) time.Duration {
 	if a.warmupTicks == 0 {
 		return 0
@@ -92,14 +94,14 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 		}
 	}
 	// Extend the warm-up by the part of the tick delay that exceeds two ticks; the rest is already included. Count this
-	// part twice, because a session waits for ledger time up to twice.
+	// part twice, because a session has up to two steps that wait for ledger time to advance.
 	tick := o.Duration("tick")
 	return time.Duration(ticks)*tick + 2*max(delay-2*tick, 0)
 }
 
 // coldStartWarmupTicks returns the number of warm-up ticks for a load that starts without open sessions. If the
-// parameter stories is set, it allows for unpaid auctions and provider replacements, which take longer than other
-// sessions.
+// parameter stories is set, the result includes time for unpaid auctions and provider replacements, which take longer
+// than other sessions.
 func (a *App) coldStartWarmupTicks(stories bool) int {
 	if w := marketMixes[a.Name].Weights; stories && w[mix.Auction]+w[mix.Service] > 0 {
 		return 40
@@ -265,7 +267,7 @@ var marketMixes = map[string]mix.Config{
 	"w4u": {Weights: mix.Weights{mix.Uptime: 1}, Services: 200, EpochTicks: 20, FailPermille: 50},
 	"w5x": {Weights: mix.Weights{mix.Crash: 1}},
 	"w8":  {Weights: mix.Weights{mix.Access: 1}},
-	// The tier 1 families of the city workload, with the same weights.
+	// w10 has only the tier 1 session families of the city workload, with the weights that they have there.
 	"w10": {
 		Weights:  mix.Weights{mix.Anchor: 40, mix.Channel: 20, mix.Service: 15, mix.Access: 5, mix.Auction: 5, mix.Register: 1},
 		Services: 200, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
@@ -310,10 +312,11 @@ func retentionParams(d time.Duration) []market.GenesisParam {
 	return []market.GenesisParam{{Key: market.TRetain, Value: uint64(d.Milliseconds())}}
 }
 
-// stormArrivals is an arrival process of back-to-back storms, so that a load of any length has arrivals.
+// stormArrivals is an arrival process of back-to-back storms (synchronised waves of requests), so that a load of any
+// length has arrivals.
 const stormArrivals = arrival.Beta + ":every=10s"
 
-// energyArrivals compresses the day so that a slot lasts 15 s, as in workload w2.
+// energyArrivals compresses the day so that a 15-minute trading slot lasts 15 s, as in workload w2.
 const energyArrivals = arrival.Timetable + ":day=24m"
 
 var apps = makeApps()

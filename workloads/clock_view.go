@@ -12,15 +12,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Attach gives a clock the view of its replica's ledger. Call it before the replica is created from the configuration.
-// A clock that is not attached trusts its collectors. Attach does nothing for other agents.
+// Attach lets a clock agent observe the last tick in its replica's ledger. Call Attach before the replica is created
+// from the configuration. A clock that is not attached trusts the tick numbers in its collectors' requests. Attach does
+// nothing for other agents.
 func (a Agent) Attach(replica *protocols.Config) {
 	if view := a.View; view != nil {
 		replica.OnStateChange = func(app protocols.Application) { publishPosition(view, app) }
 	}
 }
 
-// publishPosition stores the last tick of the marketplace inside app, if it has changed.
+// publishPosition finds the marketplace in app, and stores the marketplace's last tick in view if that tick has
+// changed.
 func publishPosition(view *clockview.View, app protocols.Application) {
 	switch app := app.(type) {
 	case interface{ LastTick() market.LastTick }:

@@ -12,7 +12,7 @@ import (
 )
 
 // setUpClocks sets w.Collector, which advances ledger time. It returns a function that creates a replica's clock agent
-// from its signing seed. keys holds the public keys of all clocks.
+// from the replica's signing seed. keys holds the public keys of all clocks.
 func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Duration, keys [][32]byte, rules uint8) (func(replica int, seed [32]byte) Agent, error) {
 	ledger := ledgerAdapter(env.currentChain())
 	if rules >= 2 {

@@ -22,8 +22,8 @@ type Estimate struct {
 	Stall time.Duration
 	// Interval is a lower bound on the time per transaction in a saturated cluster.
 	Interval time.Duration
-	// MaxStep is an upper bound on the expected time between two transactions of a session. It therefore also bounds
-	// the derived tick period. It is set only if the load overrides the default warm-up.
+	// MaxStep is an upper bound on the expected time between two transactions of a session. It therefore also bounds the
+	// derived tick period. MaxStep is set only if the load overrides the default warm-up.
 	MaxStep time.Duration
 	// Outages is set if the cluster may stop answering for a time, for example after an injected fault.
 	Outages bool
@@ -33,14 +33,15 @@ type Estimate struct {
 }
 
 const (
-	// minTransactionInterval caps the rate that a genesis is sized for at 100,000 transactions per second.
+	// minTransactionInterval corresponds to 100,000 transactions per second, the highest rate for which a genesis is
+	// sized.
 	minTransactionInterval = 10 * time.Microsecond
 	// The settings that Derive chooses for services verified by vote: the epoch length in ticks, and the commit and
 	// reveal windows in tenths of an epoch. The windows are long, so that the generator can adapt a vote's duration to
 	// the measured latency without missing the reveal deadline.
 	voteEpochTicks, voteCommitTenths, voteRevealTenths = 10, 100, 300
-	// ticksBeyondLoadEnd is the number of ticks by which the services' epochs outlast the load. They are needed because
-	// a vote uses an epoch whose commit window ends in the future.
+	// ticksBeyondLoadEnd is the number of ticks by which the services' epochs outlast the load. These extra ticks are
+	// needed because a vote uses an epoch whose commit window ends in the future.
 	ticksBeyondLoadEnd = 20
 	// maxDerivedPanels is the maximum number of voting panels in a genesis, which bounds its size. A load that needs more
 	// panels uses services verified by sampling instead.
@@ -53,7 +54,7 @@ const (
 // Derive returns option values for a marketplace workload that suit the load and the cluster. They set the tick period,
 // and provide enough accounts, devices and services to keep all clients busy.
 //
-// The parameter given holds the options that the user set, which keep their values. The parameters clients and
+// The map "given" holds the options that the user set; these options keep their values. The parameters clients and
 // outstanding are as for [Spec.CheckFor]. s.Until is the length of the load without its default warm-up. The result is
 // empty for other workloads and for timetable arrivals.
 func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e Estimate) map[string]int64 {
@@ -69,7 +70,7 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	if err != nil {
 		return nil // Spec.Check reports this error
 	}
-	d.cfg, _ = s.mixConfig(app, clients, max(outstanding, 1), o) // Check also reports an error about epochs.
+	d.cfg, _ = s.mixConfig(app, clients, max(outstanding, 1), o) // Spec.Check reports the ignored error
 	if d.cfg.Persistent {
 		d.shards = 1
 	}
@@ -147,15 +148,15 @@ func (d *optionDeriver) appHasOption(name string) bool {
 	return slices.ContainsFunc(d.app.Options, func(o protocols.Option) bool { return o.Name == name })
 }
 
-// raiseOption sets an option to value if that exceeds baseline. The parameter baseline is the amount that the mix has
-// without the option.
+// raiseOption sets an option to value if that exceeds baseline. The parameter baseline is the value that the mix uses
+// if the option is not set.
 func (d *optionDeriver) raiseOption(name string, value, baseline int64) {
 	if value > baseline {
 		d.derivedOptions[name] = value
 	}
 }
 
-// familyShare returns a family's share of n transactions, rounded up.
+// familyShare returns how many of n transactions belong to the session family f, rounded up.
 func (d *optionDeriver) familyShare(f mix.Family, n int64) int64 {
 	var whole int64
 	for i := range mix.AllFamilies() {
@@ -268,7 +269,7 @@ func (d *optionDeriver) deriveVoteOptions() {
 	}
 }
 
-// deriveUptimeOptions derives enough services for the rate of uptime reports. Each epoch of a service takes one report.
+// deriveUptimeOptions derives enough services for the rate of uptime reports. A service accepts one report per epoch.
 func (d *optionDeriver) deriveUptimeOptions() {
 	if d.cfg.Weights[mix.Uptime] > 0 && d.cfg.Weights[mix.Service] == 0 {
 		if ticks := int(4 + 4*d.cfg.TickDelay/d.cfg.Tick); !d.isGiven("epoch_ticks") && ticks > d.cfg.EpochTicks {

@@ -11,7 +11,7 @@
 //	// Call Agent.Attach with the configuration of that replica.
 //	// If built.Collector is not nil, start one more client and wrap it with the collector.
 //
-// The applications are listed by [Apps]: micro (no operation), kv (registers whose histories can be checked for
+// The applications are listed by [Apps]: micro (no-op requests), kv (registers whose histories can be checked for
 // linearizability), market (the IoT marketplace with all families of transactions at once) and the marketplace
 // workloads w1 to w11 and city, which docs/research/workloads.md lists.
 //

@@ -10,8 +10,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// NewFounded assembles the application for a marketplace with a genesis file. Its accounts belong to real users, so no
-// load is generated. It uses only Scheme, Minimum, Outstanding, Origin, Collector and Committee of env.
+// NewFounded assembles the application for a marketplace with a genesis file. The marketplace's accounts belong to real
+// users, so no load is generated. Of env, NewFounded uses only the fields Scheme, Minimum, Outstanding, Origin,
+// Collector and Committee.
 //
 // No process has the keys of all clocks. Each replica creates its own clock with Workload.Clock; the public key is in
 // the genesis.

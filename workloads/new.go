@@ -87,8 +87,8 @@ func (w *Workload) setUpGateways(s *Spec, env *Env) error {
 	var err error
 	if w.Gateways, err = gateway.New(gateway.Config{
 		Options: s.Gateways, Devices: devices, Chain: uint64(env.currentChain()), Scheme: env.Scheme, Signed: w.App.Ledger,
-		// With a single gateway, the collector sends through it, so that the protocol has only one client. With several
-		// gateways, the collector bypasses them and so depends on none.
+		// With a single gateway, the collector sends its ticks through that gateway, so that the protocol has only one
+		// client. With several gateways, the collector sends directly to the replicas, and so depends on no gateway.
 		Collector: w.Collector != nil && s.Gateways.Count == 1 && env.Collector[0] == protocols.FirstClient+protocols.NodeID(devices),
 	}); err != nil || s.Gateways.Portals { // the marketplace executes the portals' bundles itself
 		return err
@@ -101,8 +101,8 @@ func (w *Workload) setUpGateways(s *Spec, env *Env) error {
 	return nil
 }
 
-// addLoads creates one load per client process. The parameter generator maps a process to the constructor of its
-// generator.
+// addLoads creates one load per client process. The function "generator" returns, for each process, the constructor of
+// that process's load.Generator.
 func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(process int) func(protocols.LoadEnv, int) load.Generator) error {
 	for i, part := range s.splitTrace(env.Clients, w.App.Replays == Replays{}) {
 		if s.Trace != nil && w.App.Replays != (Replays{}) {
@@ -146,8 +146,8 @@ func (s *Spec) newLoad(
 	return load.NewClosed(load.ClosedConfig{Config: c, Think: s.Think, Exponential: s.ThinkExponential, Ramp: s.Ramp, Phases: s.phasesOfProcess(outstanding, process, clients)})
 }
 
-// phasesOfProcess returns the phases of one process. Active clients are assigned to the processes round-robin, so that
-// even two active clients run on different machines.
+// phasesOfProcess returns the load phases (Spec.Phases) of one client process. Active clients are assigned to the
+// processes round-robin, so that even two active clients run on different machines.
 func (s *Spec) phasesOfProcess(outstanding, process int, clients []int) []load.Phase {
 	var out []load.Phase
 	for _, p := range s.Phases {
@@ -270,7 +270,7 @@ func (w *Workload) setUpLadder(s *Spec, env *Env, o protocols.Options) error {
 	})
 }
 
-// mixConfig returns the configuration of a marketplace mix, without its origin.
+// mixConfig returns the configuration of a marketplace mix, with the field Origin unset.
 func (s *Spec) mixConfig(app *App, clients []int, outstanding int, o protocols.Options) (mix.Config, error) {
 	cfg := marketMixes[s.App]
 	cfg.Params = nil // these parameters are already the defaults of the options
@@ -395,7 +395,7 @@ func (w *Workload) setUpMarketplace(s *Spec, env *Env, o protocols.Options) erro
 		Chain: env.Chain, Successors: env.Successors, N: env.N, F: env.F, Minimum: env.Minimum, Seed: seed,
 		Cofactored: env.Cofactored, Rules: env.Rules, CopyGenesis: env.CopyGenesis, AmendGenesis: env.AmendGenesis,
 	}
-	// The worlds of all processes share one genesis; each generates the load of a different shard.
+	// The mix.World values of all processes share one genesis. Each World generates the load of a different shard.
 	worlds := make([]*mix.World, cfg.Shards)
 	for i := range worlds {
 		if i == 0 {

@@ -34,8 +34,8 @@ type Spec struct {
 	// Outstanding is the number of outstanding operations per client. 0 means 1 in a closed loop and Env.Outstanding in
 	// an open loop.
 	Outstanding int
-	// Think is the closed-loop think time between a result and the next operation, or its mean with ThinkExponential.
-	// Ramp staggers the clients' start.
+	// Think is the closed-loop think time between a result and the next operation. If ThinkExponential is set, think
+	// times are exponentially distributed with mean Think. Ramp staggers the clients' start.
 	Think            time.Duration
 	ThinkExponential bool
 	Ramp             time.Duration
@@ -123,7 +123,7 @@ type Agent struct {
 	ID, Beside protocols.NodeID
 	// New returns a fresh node; it is called again at every restart.
 	New func() protocols.Node
-	// View is a clock's view of the replica's ledger; see Attach. It is nil for other agents.
+	// View shows a clock agent the last tick in its replica's ledger; see Attach. It is nil for other agents.
 	View *clockview.View
 }
 
@@ -154,17 +154,18 @@ type Workload struct {
 	Outstanding int
 	// Agents run on the replicas' hosts. It is empty if the application has no ledger time.
 	Agents []Agent
-	// Clock creates a replica's clock agent from its signing seed. It is used for replicas that joined later, and with
-	// a genesis file (NewFounded), where no process has all seeds. It is nil if the application has no ledger time.
+	// Clock creates a replica's clock agent from the replica's signing seed. It is used for replicas that joined later,
+	// and with a genesis file (NewFounded), where no process has all seeds. It is nil if the application has no ledger
+	// time.
 	Clock func(replica int, seed [32]byte) Agent
 	// Collector wraps a protocol client in the collector that advances ledger time. That client has its ID in
 	// Env.Collector and gets no load. Collector is nil if there are no agents.
 	Collector func(inner protocols.Client) protocols.Client
-	// Due returns a query that checks whether the ledger has caught up with a clock. A load must wait until it has. Due
-	// is nil if the application has no ledger time.
+	// Due returns a query that checks whether ledger time has caught up with the given wall clock. A load must not start
+	// until the ledger has caught up. Due is nil if the application has no ledger time.
 	Due func(clock func() protocols.Time) []market.Question
-	// Questions returns the queries with which a process's load resumes on a previously used ledger. Send them through
-	// any client before starting the load. It is nil if the load can start from any state.
+	// Questions returns the queries with which a process's load resumes on a previously used ledger. Send the queries
+	// through any client before starting the load. Questions is nil if the load can start from any state.
 	Questions func(process int) []market.Question
 	// Gateways configures the gateways and the devices that run the loads (gateway.NewDevice). It is nil if the loads
 	// run directly on protocol clients.

@@ -62,7 +62,7 @@ func (s *Spec) splitTrace(clients []int, timesOnly bool) []tracePart {
 				client = first[turn%len(clients)]
 			}
 			turn++
-		} else if client >= len(processOf) { // CheckFor rejects it
+		} else if client >= len(processOf) { // Spec.CheckFor rejects a trace with such a client number
 			continue
 		}
 		if p := &parts[processOf[client]]; timesOnly {

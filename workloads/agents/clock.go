@@ -22,10 +22,11 @@ type ClockConfig struct {
 	Origin protocols.Time
 	// Collectors are the nodes whose requests are answered.
 	Collectors protocols.Group
-	// Source, if set, replaces the wall clock and returns ledger time in ms. While its value does not change, each tick
-	// adds 1 ms. A clock with a Source also trusts ClockRequest.After, so use Source only for generated workloads.
+	// Source, if set, replaces the wall clock and returns ledger time in ms. While the value of Source does not change,
+	// the clock adds 1 ms for each tick. A clock with a Source also trusts ClockRequest.After, so use Source only for
+	// generated workloads.
 	Source func() uint64
-	// View shows the last tick in the replica's ledger. With a view, the clock signs only the tick that the ledger
+	// View shows the last tick in the replica's ledger. If View is set, the clock signs only the tick that the ledger
 	// expects next. While View is nil or empty, the clock trusts the tick numbers of its collectors.
 	View *clockview.View
 }

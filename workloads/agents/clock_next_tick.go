@@ -11,9 +11,9 @@ import (
 const (
 	// maxReadingAge is how long a clock reuses a reading. It bounds the number of signatures that requests can cause.
 	maxReadingAge = 50 * time.Millisecond
-	// A clock cannot answer a request until its ledger has reached the requested tick and its wall clock is ahead of
-	// the ledger. It rechecks such a request every viewPollInterval, at most maxViewPolls times. By then, the collector
-	// has resent the request.
+	// A clock cannot answer a request until its ledger has reached the requested tick and the host's wall clock is ahead
+	// of ledger time. The clock rechecks such a request every viewPollInterval, at most maxViewPolls times. By then, the
+	// collector has resent the request.
 	viewPollInterval = 10 * time.Millisecond
 	maxViewPolls     = 100
 )

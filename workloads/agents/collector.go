@@ -16,8 +16,7 @@ import (
 // CollectorConfig configures a collector.
 type CollectorConfig struct {
 	Ledger Ledger
-	// Agents are the clocks; the one at index i belongs to replica i, whose
-	// application key is Keys[i].
+	// Agents are the clocks; the clock at index i belongs to replica i, whose application key is Keys[i].
 	Agents protocols.Group
 	Keys   [][32]byte
 	// Quorum is how many readings a tick needs: 2f+1, or f+1 where the ledger
@@ -32,8 +31,8 @@ type CollectorConfig struct {
 	Period time.Duration
 	// Retry is how long to wait for a quorum before repeating the request. 0 means Period, capped at 1 s.
 	Retry time.Duration
-	// MaxSpread, if set, is the maximum difference between the readings of a quorum. If it is exceeded, the collector
-	// waits for the other clocks until its next retry, and then submits the latest readings.
+	// MaxSpread, if set, is the maximum difference between the readings of a quorum. If the readings differ by more, the
+	// collector waits for the other clocks until its next retry, and then submits the highest readings.
 	//
 	// This matters if the ledger takes the minimum reading: one clock could otherwise stop ledger time by answering first
 	// with an old reading.
@@ -43,8 +42,8 @@ type CollectorConfig struct {
 	// Present, if set, returns the clocks of the current epoch, or nil to use the fields above. It returns the same
 	// pointer until the clocks change.
 	Present func() *Clocks
-	// Source, if set, returns a lower bound for the readings, in ms of ledger time. The collector sends it with its
-	// requests, so that clocks in other processes can follow a ClockConfig.Source.
+	// Source, if set, returns a lower bound for the readings, in ms of ledger time. The collector sends this bound with
+	// its requests, so that clocks in other processes can follow a ClockConfig.Source.
 	Source func() uint64
 }
 
@@ -77,14 +76,14 @@ func (c CollectorConfig) Check() error {
 	return nil
 }
 
-// Collector advances ledger time. It wraps the protocol's client and runs as that client's node. External operations
-// pass through it one at a time, after any tick in flight. It implements protocols.Client.
+// Collector advances ledger time. It wraps the protocol's client and runs as that client's node. Operations passed to
+// Invoke go to the wrapped client one at a time, after any tick in flight. Collector implements protocols.Client.
 type Collector struct {
 	cfg      CollectorConfig
 	clocks   *Clocks // the clocks last copied into cfg; initially nil
 	inner    protocols.Client
 	outerEnv protocols.Env // the node's environment
-	env      protocols.Env // the sub-environment for Path
+	env      protocols.Env // outerEnv.Sub(Path), for the agents' own messages and timers
 
 	tick       uint64 // the tick that is being collected or is in flight
 	ledgerTime uint64 // the last known ledger time
@@ -356,7 +355,7 @@ func (c *Collector) confirmedTick() uint64 {
 }
 
 // catchUp skips ahead if f+1 clocks have reported a later tick, and reports whether it did. It also estimates ledger
-// time as just below the lowest of the f+1 latest readings. This works because a clock signs only readings that are
+// time as just below the lowest of the f+1 highest readings. This works because a clock signs only readings that are
 // ahead of ledger time.
 func (c *Collector) catchUp() bool {
 	t, heard := c.confirmedTick(), c.lastReports
@@ -394,7 +393,7 @@ func (c *Collector) tryYieldTick(wasActive bool) bool {
 }
 
 // selectQuorum returns up to a quorum of readings, in ascending order of replica. It normally takes the lowest-numbered
-// replicas. It takes the latest readings instead if an earlier selection did not advance time or exceeded MaxSpread.
+// replicas. It takes the highest readings instead if an earlier selection did not advance time or exceeded MaxSpread.
 func (c *Collector) selectQuorum() []Report {
 	var reports []Report
 	for _, r := range c.reports {
@@ -480,7 +479,8 @@ func (c *Collector) onTickVerdict(v Verdict) {
 		c.tick++
 		c.sentPreviousTick = true
 		c.standby.estimateReadingTime(c.medianReading(), c.env.Now())
-		// A portal skips this disk write, which would delay its requests; it recovers from its ledger instead.
+		// A portal's collector skips this disk write, which would delay the portal's requests. After a restart, that
+		// collector recovers from the portal's ledger instead.
 		if c.standby.observeLedger == nil {
 			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.ledgerTime})
 		}

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package agents implements a ledger's auxiliary nodes, for tasks outside the protocol. Currently the only task is to
-// advance ledger time. That takes a tick: a numbered transaction that carries clock readings signed by replicas.
+// advance ledger time. Ledger time advances by ticks. A tick is a numbered transaction that carries clock readings
+// signed by replicas.
 //
 //   - A [Clock] runs next to each replica. It signs readings for the tick that the replica's ledger expects next, using
 //     the replica's application key.
@@ -13,9 +14,9 @@
 //
 // # Faulty collectors
 //
-// A clock has a view of its replica's ledger, which shows the number and the time of the last tick. The next reading
-// must exceed that time. The clock takes both values from its view, never from a request. A reading for tick k+1 is
-// therefore taken after tick k was executed. While nothing is executed, only one tick can be collected.
+// A clock has a read-only view of its replica's ledger. This view shows the number and the time of the last tick. The
+// next reading must exceed that time. The clock takes both values from its view, never from a request. A reading for
+// tick k+1 is therefore taken after tick k was executed. While nothing is executed, only one tick can be collected.
 //
 // For a later request, the clock signs the same tick again. An early request thus cannot leave other collectors with
 // stale readings. Signing again is safe, because no correct reading is in the future. The clock therefore needs no
@@ -27,7 +28,7 @@
 // the replicas, and continues from the query's result. A collector also retries lost requests, and skips ahead if f+1
 // clocks report a later tick.
 //
-// Only one collector should be active at a time, because concurrent requests make the protocol Quorum abort. Standby
+// Only one collector should be active at a time, because concurrent requests make the Quorum protocol abort. Standby
 // collectors ([Collector.Standby], [Collector.Reserve]) take over when ticks are overdue. They take over sooner if late
 // ticks have paused the ledger for more than 1/32 of the time.
 //

@@ -37,8 +37,8 @@ type Ledger struct {
 	// Verdict interprets the result of a tick operation.
 	Verdict func(result []byte) Verdict
 	// Ask is an operation that reads the ledger's last tick and time, and Answer decodes its result. A collector needs
-	// the last tick if it starts behind the ledger and its clocks have also lost their state. Both fields are optional:
-	// without them, the collector finds the last tick by submitting ticks that have no reports.
+	// this query if its own tick number is behind the ledger's at startup, and the clocks have also lost their state.
+	// Both fields are optional: without them, the collector finds the last tick by submitting ticks that have no reports.
 	Ask    []byte
 	Answer func(result []byte) (tick, now uint64, ok bool)
 }

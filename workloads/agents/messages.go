@@ -21,7 +21,8 @@ const (
 	TagProgress     protocols.Tag = 0x0804
 )
 
-// Path is the path of the agents' messages, timers and records.
+// Path is the label (see protocols.Env.Sub) that separates the agents' messages, timers and log records from the
+// protocol's.
 const Path = "clock"
 
 // ClockRequest (CLOCK-REQUEST) asks a clock to sign its reading for a tick.
@@ -36,8 +37,8 @@ type ClockRequest struct {
 // ClockReport (CLOCK-REPORT) is a clock's signed reading for a tick.
 //
 // A report for tick 0 is only an acknowledgement. A clock with a view of its ledger sends it in reply to a request for
-// tick 0, or for a tick ahead of the ledger. Its signature is zero, and its Time is the total time for which ledger
-// time has been paused.
+// tick 0, or for a tick ahead of the ledger. The acknowledgement's signature is zero, and its Time is the total time
+// for which ledger time has been paused.
 type ClockReport struct {
 	Tick uint64
 	// Time is the reading in ms.

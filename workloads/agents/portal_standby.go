@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// portalStandby is the state with which the collectors of several portals take turns. Only one should send ticks,
-// because concurrent requests from two portals make the Quorum protocol abort.
+// portalStandby is the state with which the collectors of several portals take turns. Only one collector should send
+// ticks at a time, because concurrent requests from two portals make the Quorum protocol abort.
 type portalStandby struct {
 	observeLedger           func() clockview.Observation
 	isWaitingForOtherPortal bool           // the last tick was another portal's
@@ -44,7 +44,7 @@ func (s *portalStandby) estimateReadingTime(reading uint64, now protocols.Time) 
 }
 
 const (
-	// pollsPerPeriod is how often a waiting collector looks at its portal's ledger.
+	// pollsPerPeriod is the number of times per tick period that a waiting collector polls its portal's ledger.
 	pollsPerPeriod = 8
 	// idleTakeoverDelay is how late a tick may be before an idle standby portal sends it. The delay is generous,
 	// because a burst of requests at the active portal also delays ticks. A needless takeover makes the Quorum protocol
@@ -53,7 +53,7 @@ const (
 )
 
 // busyTicksToTakeOver applies to a standby portal that keeps submitting operations. After this many ticks from another
-// portal, it takes over, even though the other portal is still running.
+// portal, the standby portal takes over, even though the other portal is still running.
 //
 // Two busy portals thus alternate, and each sends several ticks in a row. This matters because a clock needs
 // consecutive ticks from one collector to recover from a disk loss.
@@ -63,14 +63,14 @@ const busyTicksToTakeOver = 4
 // when a tick is overdue, or when its own portal keeps submitting transactions. The ticks thus come from the portal
 // that the devices use.
 //
-// Only portal 0 may send a tick as soon as it starts, because concurrent ticks could abort Quorum. Call Standby before
-// Start.
+// Only portal 0 may send a tick as soon as it starts, because concurrent ticks could make the Quorum protocol abort.
+// Call Standby before Start.
 func (c *Collector) Standby(portal int, observe func() clockview.Observation) {
 	c.standby = portalStandby{observeLedger: observe, isWaitingForOtherPortal: portal > 0, initialAgeHandled: portal > 0}
 }
 
-// tryPostponeTick postpones a due tick if another portal is expected to send it, by setting the timer. It reports
-// whether it did.
+// tryPostponeTick postpones a due tick, by setting the timer, if another portal is expected to send that tick. It
+// reports whether the tick was postponed.
 func (c *Collector) tryPostponeTick() bool {
 	s := &c.standby
 	if s.observeLedger == nil {

@@ -9,9 +9,9 @@ import "time"
 // speculative replicas reconcile their histories.
 const disagreementTimeout = time.Second
 
-// tickSearch is an exponential search for the last tick of a ledger that has no Ask operation. It probes with ticks
-// without reports. Such a tick changes nothing, and its verdict shows whether its number is already applied, next, or
-// too high.
+// tickSearch is an exponential search for the last tick of a ledger that has no Ask operation. Each probe is a tick
+// that carries no reports. Such a tick changes nothing, and its verdict shows whether its number is already applied,
+// next, or too high.
 type tickSearch struct {
 	// The highest probed tick that was already applied, and the lowest that was too far ahead; 0 if none.
 	highestAppliedTick, lowestPrematureTick uint64

@@ -91,7 +91,7 @@ func (c *Collector) onPauseReport(i int, ms uint64) {
 	if r.reportedPausesMS == nil {
 		r.reportedPausesMS = make([]uint64, len(c.cfg.Agents))
 	}
-	r.reportedPausesMS[i] = ms + 1 // 0 is a clock that has not answered
+	r.reportedPausesMS[i] = ms + 1 // add 1, because 0 marks a clock that has not answered
 	if total := slices.Sorted(slices.Values(r.reportedPausesMS))[len(r.reportedPausesMS)-c.cfg.Weak]; total > 0 {
 		c.pauses.observe(c.env.Now(), total-1, r.timeout+r.timeout/4+c.cfg.Period)
 	}

@@ -25,7 +25,8 @@ const (
 	Uniform   = "uniform"
 	Aligned   = "aligned"
 	Workday   = "workday"
-	// Timetable delegates the times to a workload that has an arrival process for each of its parts. New rejects it.
+	// Timetable leaves the arrival times to the workload, which must define its own arrival process for each of its
+	// parts. New rejects this kind.
 	Timetable = "timetable"
 )
 
@@ -39,42 +40,43 @@ const (
 // Config describes an arrival process. Fields that the kind does not use must be
 // zero; the zero value of a field that it uses selects the documented default.
 //
-// The text form is the kind, optionally followed by a colon and its options,
-// separated by commas: "poisson", "mmpp:ratio=20,quiet=110s,burst=10s",
-// "beta:devices=30000,over=10s", "piecewise:0s=1k/s,50s=2k/s,120s=0/s". The rate
-// is not part of it, except for piecewise.
+// The text form is the kind, optionally followed by a colon and its options, separated by commas: "poisson",
+// "mmpp:ratio=20,quiet=110s,burst=10s", "beta:devices=30000,over=10s", "piecewise:0s=1k/s,50s=2k/s,120s=0/s". The rate
+// is not part of the text form, except for the kind "piecewise".
 type Config struct {
 	Kind string
-	// Rate is the mean rate of poisson, constant, mmpp, diurnal, workday and timetable. For beta, uniform and aligned it
-	// determines the default of Devices: Rate times Over (or Every, if set), or Rate times Period.
+	// Rate is the mean rate for the kinds poisson, constant, mmpp, diurnal, workday and timetable. For the kinds beta,
+	// uniform and aligned it determines the default of Devices: Rate times Over (or Every, if set), or Rate times Period.
 	Rate Rate
-	// Ratio is an mmpp's burst rate divided by its quiet rate, 1..1000, default 20. Quiet and Burst are the mean
-	// durations of the two states, default 110 s and 10 s.
+	// Ratio applies to the kind "mmpp" (Markov-modulated Poisson process). It is the burst rate divided by the quiet
+	// rate, 1..1000, default 20. Quiet and Burst are the mean durations of the two states, default 110 s and 10 s.
 	Ratio        int
 	Quiet, Burst time.Duration
-	// Amplitude is the relative amplitude of a diurnal rate, at most 1, default 0.6. Peak is the time of day of its
-	// maximum, default 18 h 30 min (midnight is 24h). Day is its period, default 24 h; shorten it to compress time, which
-	// also scales the default Peak. Day also applies to workday and timetable.
+	// Amplitude is the relative amplitude of a diurnal rate, at most 1, default 0.6. Peak is the time of day of the
+	// rate's maximum, default 18 h 30 min (midnight is 24h). Day is the rate's period, default 24 h; shorten it to
+	// compress time, which also scales the default Peak. Day also applies to workday and timetable.
 	Amplitude Milli
 	Peak, Day time.Duration
 	// Steps defines a piecewise rate. Their times ascend from 0.
 	Steps []Step
-	// Gaps is the distribution of inter-arrival times for piecewise: poisson (default) or constant.
+	// Gaps is the distribution of inter-arrival times for the kind "piecewise". Its value is "poisson" (default) or
+	// "constant".
 	Gaps string
-	// Devices is the number of arrivals per wave of beta, uniform and aligned, 1..MaxDevices.
+	// Devices is the number of arrivals per wave for the kinds beta, uniform and aligned, 1..MaxDevices.
 	Devices int
 	// Over is the width of a beta or uniform wave, default 10 s.
 	Over time.Duration
 	// Every is the interval at which the wave repeats, at least Over; 0 means a single wave.
 	Every time.Duration
-	// Period is the interval between the clock edges of aligned, default 900 s. Jitter is the maximum delay after an
-	// edge, at most Period; its default is the shorter of 60 s and Period. NoJitter makes all devices fire at the edge.
+	// Period applies to the kind "aligned". It is the interval between the instants (clock edges) at which all devices
+	// fire, default 900 s. Jitter is the maximum delay after an edge, at most Period; its default is the shorter of 60 s
+	// and Period. NoJitter makes all devices fire at the edge.
 	Period, Jitter time.Duration
 	NoJitter       bool
 	// Start is the time of the first wave or edge.
 	Start time.Duration
-	// Background, if not 0, seeds the state chain of an mmpp instead of the seeds passed to New. All processes with the
-	// same Background burst together.
+	// Background, if not 0, is the seed of the Markov chain that switches an mmpp between quiet and burst. It replaces
+	// the seeds passed to New for that purpose. All processes with the same Background burst together.
 	Background uint64
 
 	// part and parts are set by [Config.Share] for a process with constant gaps. The process then yields every n-th
@@ -99,7 +101,7 @@ var optionsByKind = map[string][]string{
 	Aligned:   {"devices", "period", "jitter", "start"},
 }
 
-// Parse reads the text form and checks it together with the rate.
+// Parse parses the text form of a [Config], and validates the result together with the given rate.
 func Parse(text string, rate Rate) (Config, error) {
 	kind, rest, more := strings.Cut(text, ":")
 	allowed, ok := optionsByKind[kind]
@@ -409,8 +411,8 @@ func (c Config) Share(i, n int) Config {
 	return c
 }
 
-// quietRate solves mean = quiet * (Quiet + Ratio*Burst) / (Quiet + Burst). The
-// durations count in microseconds, which keeps the products in 64 bits.
+// quietRate returns the rate of an mmpp in its quiet state, by solving Rate = quietRate * (Quiet + Ratio*Burst) /
+// (Quiet + Burst). The durations are in microseconds, which keeps the products in 64 bits.
 func (c *Config) quietRate() Rate {
 	q, b := uint64(max(c.Quiet/time.Microsecond, 1)), uint64(max(c.Burst/time.Microsecond, 1))
 	return c.Rate.scaledBy(q+b, q+uint64(c.Ratio)*b)
@@ -430,7 +432,7 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 		return newModulated(&constantRate{rate: c.Rate}, c.constantGap()), nil
 	case MMPP:
 		quiet := c.quietRate()
-		const mmpp = 0x6d6d7070 // the states use a separate stream, so that changing the rate does not move the bursts
+		const mmpp = 0x6d6d7070 // the Markov chain has its own random stream, so a new rate does not move the bursts
 		states := rand.NewPCG(seed1, seed2^mmpp)
 		if c.Background != 0 {
 			states = rand.NewPCG(c.Background, mmpp)

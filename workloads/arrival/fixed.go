@@ -7,8 +7,8 @@ import (
 	"math/bits"
 )
 
-// Logarithms are stored in Q56 fixed point, that is, with 56 fractional bits. This leaves room for 64, the largest
-// base-2 logarithm here.
+// Logarithms are stored in Q56 fixed point, that is, with 56 fractional bits. The integer part can then hold the value
+// 64, which is the largest base-2 logarithm in this package.
 const (
 	logFractionBits = 56
 	logOne          = 1 << logFractionBits
@@ -44,8 +44,8 @@ func exp2neg(e uint64) uint64 {
 	return v >> (1 + shift)
 }
 
-// log2 returns the base-2 logarithm of x >= 1 in Q56, rounded down. It takes one
-// squaring per bit.
+// log2 returns the base-2 logarithm of an integer x >= 1. The result is in Q56 fixed point, rounded down. The
+// computation needs one squaring per fractional bit.
 func log2(x uint64) uint64 {
 	n := bits.Len64(x) - 1
 	m := x << (63 - n) // the mantissa in [1,2) as Q63
@@ -77,8 +77,8 @@ func makeLogTable() *[1<<logTableBits + 1]uint64 {
 	return t
 }
 
-// negLog2 returns -log2(u) in Q56 for the uniform variable u = x/2^64, which is
-// exponentially distributed with mean 1/ln 2. x = 0 counts as 1.
+// negLog2 returns -log2(u) in Q56 for the uniform variable u = x/2^64. The result is exponentially distributed with
+// mean 1/ln 2. x = 0 counts as 1.
 func negLog2(x uint64) uint64 {
 	if x == 0 {
 		x = 1

@@ -87,8 +87,8 @@ func (c *Config) constantGap() func() uint64 {
 	}
 }
 
-// log2ToExponential returns mean * ln 2 * e for e in Q56: an exponential variable with the
-// given mean (below 2^62), bounded by 2^62.
+// log2ToExponential converts e, a result of negLog2 in Q56 fixed point, to an exponential variable with the given mean.
+// It returns mean * ln 2 * e, capped at 2^62. The mean must be below 2^62.
 func log2ToExponential(e, mean uint64) uint64 {
 	const ln2 = 0xB17217F7D1CF79AB // ln 2 as Q64
 	e, _ = bits.Mul64(e, ln2)
@@ -254,7 +254,7 @@ func (w *workdayRate) next() (time.Duration, Rate, bool) {
 type waveProcess struct {
 	draw                  func() time.Duration
 	arrivalsPerWave       int
-	start, repeatInterval time.Duration // every = 0: one wave only
+	start, repeatInterval time.Duration // if repeatInterval is 0, there is only one wave
 	buf                   []time.Duration
 	i                     int
 	begun                 bool

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Seeded returns the configuration that a run with this seed uses. For an mmpp, it makes all client processes burst
-// together.
+// Seeded returns the configuration for a run with the given seed. For an mmpp, the result makes all client processes
+// burst together.
 func Seeded(c Config, seed uint64) Config {
 	if c.Kind == MMPP && c.Background == 0 {
 		c.Background = seed*2 + 1

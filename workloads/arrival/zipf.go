@@ -31,8 +31,8 @@ type Zipf struct {
 func NewZipf(n int, theta Milli) (*Zipf, error) { return NewZipfPart(n, theta, 0, 1) }
 
 // NewZipfPart returns the distribution over n keys restricted to a part of them: the keys part, part+parts,
-// part+2*parts and so on. Key k of the part is key part+k*parts of the whole and keeps its weight. part is
-// 0..parts-1 and below n.
+// part+2*parts and so on. Key k of the result corresponds to key part+k*parts of the full distribution, and has that
+// key's weight. part is 0..parts-1 and below n.
 func NewZipfPart(n int, theta Milli, part, parts int) (*Zipf, error) {
 	if n < 1 || n > MaxKeys {
 		return nil, fmt.Errorf("zipf over %d keys; allowed is 1 to %d", n, MaxKeys)
@@ -72,7 +72,7 @@ func buildZipf(n int, theta Milli, part, parts int) *Zipf {
 }
 
 func (z *Zipf) weight(i int, theta Milli) uint64 {
-	// log2 is at most 20 in Q56, below 2^61; theta/1000 at most 2.
+	// The quotient fits in 64 bits: the logarithm is at most 20, which is below 2^61 in Q56, and theta/1000 is at most 2.
 	hi, lo := bits.Mul64(log2(uint64(i)+1), uint64(theta))
 	e, _ := bits.Div64(hi, lo, 1000)
 	return max(exp2neg(e)>>(63-maxWeightBits), 1)

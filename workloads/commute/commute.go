@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package commute determines which operations commute from the keys that they access. Two operations commute if, on
-// every key they share, both use the same commutative access mode. Each application declares the keys and modes of its
-// operations.
+// Package commute uses the keys that operations access to determine which operations commute. Two operations commute
+// if, on every key they share, both use the same commutative access mode. Each application declares the keys and modes
+// of its operations.
 package commute
 
 import "math/bits"

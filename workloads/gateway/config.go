@@ -33,7 +33,7 @@ type Options struct {
 	Batch int
 	Delay time.Duration
 	// Patience is the timeout after which a device fails over to another gateway; it must be positive and at most
-	// MaxWait. It doubles with each unresponsive gateway, up to 16 times its initial value.
+	// MaxWait. The timeout doubles with each unresponsive gateway, up to 16 times its initial value.
 	Patience time.Duration
 	// CheckPPM is the share of replies, in parts per million, that a device cross-checks with another gateway.
 	CheckPPM int
@@ -90,10 +90,10 @@ type Config struct {
 	Chain  uint64
 	Scheme protocols.AppScheme
 	// Signed is true if operations carry their own signatures, by which the application identifies them. Devices then do
-	// not sign them again.
+	// not sign the operations again.
 	Signed bool
-	// Collector is true if the client that advances ledger time also sends its operations through the gateways. Its ID
-	// follows the last device's.
+	// Collector is true if the client that advances ledger time also sends its operations through the gateways. That
+	// client's ID follows the last device's ID.
 	Collector bool
 
 	gateways protocols.Group
@@ -182,7 +182,7 @@ func (c *Config) publicKey(k kind, signer uint32) [32]byte {
 	return key
 }
 
-// sign signs an entry and charges the cost of signing.
+// sign signs an entry, and charges the CPU cost of signing to the node.
 func (c *Config) sign(a protocols.Auth, e *entry) {
 	a.Charge(protocols.OpSign, 0)
 	sig := c.Scheme.Sign(c.seed(e.kind, e.owner), e.signedBytes(c.Chain))

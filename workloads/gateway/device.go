@@ -11,7 +11,7 @@ import (
 type Device struct {
 	cfg      *Config
 	index    uint32
-	env      protocols.Env // the sub-environment for Path
+	env      protocols.Env // outerEnv.Sub(Path), for the device's messages and timers
 	outerEnv protocols.Env
 
 	preferredGateway int // the gateway to try first
@@ -56,7 +56,7 @@ func NewDevice(cfg *Config, id protocols.NodeID) *Device {
 	return d
 }
 
-// Proof returns the proof of the last reading, which the device keeps until the next one.
+// Proof returns the proof of the last reading, which the device keeps until the next reading is anchored.
 func (d *Device) Proof() *Proof { return d.lastProof }
 
 // Start implements protocols.Node. Request numbers of earlier incarnations are not reused.
@@ -84,11 +84,11 @@ func (d *Device) submit() {
 		d.quorum = 2
 		d.cfg.stats.Checks++
 	}
-	d.startRound()
+	d.startAttempt()
 }
 
-// startRound discards all replies and sends the request to the preferred gateway.
-func (d *Device) startRound() {
+// startAttempt discards all replies and sends the request to the preferred gateway.
+func (d *Device) startAttempt() {
 	d.askedGateways, d.answers = make([]bool, d.cfg.Count), make([]string, d.cfg.Count)
 	if d.blacklisted[d.preferredGateway] {
 		d.preferredGateway = d.nextGateway(d.preferredGateway)
@@ -126,8 +126,8 @@ func (d *Device) sendTo(g int) {
 	d.timer = d.env.SetTimer(d.cfg.Patience<<min(d.retries, 4), 0, 0)
 }
 
-// Timeout implements protocols.Node. Either the gateway did not reply, or no two replies match. An unresponsive gateway
-// stops being the preferred gateway.
+// Timeout implements protocols.Node. The timer fires if the gateway did not reply, or if no two replies match. An
+// unresponsive gateway stops being the preferred gateway.
 func (d *Device) Timeout(t protocols.Timer) {
 	if t.ID != d.timer || !d.hasOutstandingOp {
 		return
@@ -151,7 +151,7 @@ func (d *Device) retryOperation() {
 	if d.cfg.Anchored {
 		d.submit()
 	} else {
-		d.startRound()
+		d.startAttempt()
 	}
 }
 
@@ -166,7 +166,7 @@ func (d *Device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 		_, reading := d.message.(*Submit)
 		switch {
 		case m.Number != d.requestNumber || reading && d.cfg.Anchored:
-		case reading && m.Status != statusOK: // the ledger rejects only transactions with a bad signature
+		case reading && m.Status != statusOK: // the ledger rejects only bad signatures, so the gateway is faulty
 			d.blacklist(g)
 			d.tryNextGateway(g)
 		default:

@@ -14,13 +14,13 @@ const MaxBytes = protocols.MaxOperation - len(magic)
 // in flight while the next batch fills. With additional clients (see NewNodes), it has one request in flight per
 // client. It implements protocols.Client, but Invoke is never called.
 type Gateway struct {
-	// OnCommit, if set, is called for each committed request with the view or instance that committed it and the
-	// number of the devices' transactions or readings in it.
+	// OnCommit, if set, is called for each committed request. Its arguments are the view or instance that committed the
+	// request, and the number of device transactions or readings in the request.
 	OnCommit func(view uint64, transactions int)
 
 	cfg     *Config
 	senders []*sender     // devices send to the ID of senders[0]
-	env     protocols.Env // the sub-environment for Path
+	env     protocols.Env // the node's Env.Sub(Path), for messages from and to devices
 	index   uint32
 
 	queue          []deviceRequest // oldest first; at most one per device
@@ -107,7 +107,8 @@ func (g *Gateway) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	}
 }
 
-// enqueue queues a device request. It replaces any queued request of the same device, which the device has abandoned.
+// enqueue queues a device request. It replaces any queued request of the same device, because the device has abandoned
+// that older request.
 func (g *Gateway) enqueue(q deviceRequest) {
 	s := &g.deviceStates[q.device]
 	if q.number == 0 || q.number == s.queued || q.number == s.inFlight || q.size() > MaxBytes {

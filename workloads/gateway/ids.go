@@ -25,7 +25,7 @@ const (
 	maxPortals, idsPerPortal = 64, 64
 )
 
-// IDs returns the consecutive client ids of gateway i. Devices address the first.
+// IDs returns the consecutive client ids of gateway i. Devices send their messages to the first of these ids.
 func (o *Options) IDs(i int) protocols.Group {
 	first, count := First, 1
 	if o.Portals {
@@ -40,8 +40,8 @@ func (o *Options) IDs(i int) protocols.Group {
 	return ids
 }
 
-// Locate is the inverse of Options.IDs: it returns the index of a gateway, and the position of id among its ids. For
-// any other node, the index is negative or at least MaxCount.
+// Locate is the inverse of Options.IDs: it returns the index of a gateway, and the position of id among that gateway's
+// ids. For any other node, the index is negative or at least MaxCount.
 func Locate(id protocols.NodeID) (index, client int) {
 	if id < firstEdgeGatewayID {
 		return int(id - First), 0

@@ -26,7 +26,8 @@ const (
 	TagInclusion protocols.Tag = 0x0814
 )
 
-// Path is the path of the messages and timers between devices and gateways.
+// Path is the label (see protocols.Env.Sub) that separates the messages and timers of devices and gateways from the
+// protocol's.
 const Path = "edge"
 
 // Submit (DEVICE-SUBMIT) is a transaction or a reading of a device.

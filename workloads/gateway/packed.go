@@ -10,14 +10,14 @@ import (
 	"github.com/edgebft/edgebft/internal/app/wrapper"
 )
 
-// packedMagic begins an operation in packed form. Its last byte is not a kind of entry. The size of the plain form
-// follows (see wrapper.PlainSize), and then each entry: either as 0 and its plain form or, if its body has the layout
-// of a marketplace transaction, as
+// packedMagic begins an operation in packed form. The last byte of packedMagic is not a valid entry kind, which
+// distinguishes the packed form from the plain form. The size of the plain form follows (see wrapper.PlainSize), and
+// then each entry: either as 0 and its plain form or, if its body has the layout of a marketplace transaction, as
 //
 //	device+1, number, transaction
 //
-// Integers are varints, the number is the difference from the previous entry's, and a bundle.Packer writes the
-// transaction.
+// Integers are varints, the field "number" holds the difference from the previous entry's number, and a bundle.Packer
+// writes the transaction.
 const packedMagic = wrapper.PackedDomain
 
 // pack returns the packed form of an operation, or op itself if packing saves nothing.

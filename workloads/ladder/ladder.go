@@ -3,8 +3,8 @@
 // Package ladder is the contention ladder: marketplace workloads with increasing contention. Every user has an account
 // of its own and sends one kind of transaction to one of a number of keys:
 //
-//   - a Transfer to a payee. Credits commute, so that only their order can differ;
-//   - a BidOpen in an English auction, above every bid made before. Two of them in one auction
+//   - a Transfer to a payee. Credits to an account commute, so the order of the transfers does not affect the result;
+//   - a BidOpen in an English auction, above every bid made before. Two bids in one auction
 //     do not commute: the later bid may be rejected.
 //
 // The rungs differ in which user uses which key, and when: see [Rung]. Ledger time does not advance, so that there are
@@ -52,8 +52,8 @@ type Config struct {
 	Theta arrival.Milli
 	// Users is the total number of users across all processes, 1..MaxUsers.
 	Users int
-	// Turn is the length of a user's turn on the Token rung, at least 1 ms. A user stops sending early if the next reply
-	// might arrive after its turn.
+	// Turn is the length of a user's turn on the Token rung, at least 1 ms. A user stops sending before the end of its
+	// turn if the next reply might arrive after that end.
 	Turn time.Duration
 	// Chain, N, F and Minimum configure the ledger. Origin is the wall-clock time at which the load begins.
 	Chain   uint32
@@ -88,7 +88,7 @@ type World struct {
 	cfg        Config
 	genesis    *market.Genesis
 	popularity *arrival.Zipf
-	auctionIDs []market.ID // auctions
+	auctionIDs []market.ID // indexed by key
 	nonces     []uint64    // per user: the nonce read from the ledger; nil at genesis
 }
 
@@ -97,7 +97,8 @@ func seedOf(chain uint32, kind string, i int) [32]byte {
 	return sha256.Sum256(binary.BigEndian.AppendUint64(b, uint64(i)))
 }
 
-// initialBalance is the balance of every user. It suffices for bids that grow by one every microsecond.
+// initialBalance is the balance of every user. It is large enough for bid amounts that rise by one unit every
+// microsecond.
 const initialBalance = 1 << 41
 
 // forever is a ledger time that is never reached.

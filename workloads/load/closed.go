@@ -173,7 +173,8 @@ func (l *Closed) nextActiveTime(user int, now protocols.Time) protocols.Time {
 	return never
 }
 
-// accumulateIdleTime adds to Stats.Idle the time that starvedUsers have waited since the last call.
+// accumulateIdleTime increases Stats.Idle by the time that the users in starvedUsers have waited since the previous
+// call.
 func (l *Closed) accumulateIdleTime(now protocols.Time) {
 	l.stats.Idle += now.Sub(l.idleTimeUpdatedAt) * time.Duration(l.starvedUsers.len())
 	l.idleTimeUpdatedAt = now
@@ -224,8 +225,8 @@ func (l *Closed) Completed(client int, c protocols.Completion) {
 	l.scheduleWake(now)
 }
 
-// thinkEnd is the end of a user's think time. These values are totally ordered by time and user, because each user has
-// at most one.
+// thinkEnd is the end of a user's think time. Ordering by time and then by user is a total order, because each user has
+// at most one thinkEnd.
 type thinkEnd struct {
 	at   protocols.Time
 	user int

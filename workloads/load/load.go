@@ -71,8 +71,8 @@ type Load interface {
 	// Counters calls add for every counter of the load and its generator, in a fixed order. Values from several processes
 	// are summed, unless peak is true, in which case the maximum is taken.
 	Counters(add func(name string, value uint64, peak bool))
-	// Close ends the run. It records all operations that have neither completed nor timed out as timed out now (censored
-	// samples). The load must not be used afterwards.
+	// Close ends the run. For each operation that has neither completed nor timed out, it records a TimedOut sample that
+	// ends now (a censored sample). The load must not be used afterwards.
 	Close(now protocols.Time)
 }
 
@@ -129,7 +129,7 @@ type Stats struct {
 // userState is the state of one user.
 type userState struct {
 	busy, timedOut     bool
-	stalled            bool
+	stalled            bool // an outage delayed the operation; see protocols.Sample.Stalled
 	class              uint8
 	id                 uint64
 	op                 []byte
@@ -147,7 +147,7 @@ type pool struct {
 	cfg       Config
 	env       protocols.LoadEnv
 	gen       Generator
-	planner   Planner // gen, if it schedules its own operations
+	planner   Planner // the same value as gen if that generator schedules its own operations
 	users     []userState
 	deadlines ring[deadline]
 	lastID    uint64
@@ -269,7 +269,7 @@ func (p *pool) findUser(client int, id uint64) int {
 	return -1
 }
 
-// expire records all operations whose timeout has expired by now as timed out.
+// expire records a TimedOut sample for each operation whose timeout has expired by now.
 func (p *pool) expire(now protocols.Time) {
 	for p.deadlines.len() > 0 {
 		d := p.deadlines.front()
@@ -299,7 +299,8 @@ func (p *pool) Close(now protocols.Time) {
 	}
 }
 
-// nextDeadline returns the first queued deadline, or never. Its operation may have completed already.
+// nextDeadline returns the first queued deadline, or the constant never. The deadline's operation may have completed
+// already.
 func (p *pool) nextDeadline() protocols.Time {
 	if p.deadlines.len() == 0 {
 		return never

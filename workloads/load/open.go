@@ -30,8 +30,8 @@ type OpenConfig struct {
 	Purpose string
 }
 
-// Open is an open loop over a pool of clients. Idle clients take turns, so that
-// each of them is used.
+// Open is an open loop over a pool of clients. Arrivals go to the idle clients round-robin, so that every client is
+// used.
 type Open struct {
 	pool
 	cfg            OpenConfig

@@ -48,9 +48,9 @@ func (o *outageDetector) onQueueEmpty(idle, users int) {
 	}
 }
 
-// onReply is called for each reply, with the request's send time and number of retransmissions. due is the time of this
-// process's next scheduled event. If due has passed, the process itself is running late, and may have left replies
-// unread.
+// onReply is called for each reply, with the request's send time and number of retransmissions. The parameter due is
+// the time of this process's next scheduled event. If that time has passed, the process itself is running late, and may
+// have left replies unread.
 func (o *outageDetector) onReply(now, due, sent protocols.Time, retransmissions int) {
 	// Measure the time without replies from when the request was sent. The start of queueing would be too late, because
 	// a large client pool runs out of idle users only near the end of an outage.

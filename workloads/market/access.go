@@ -75,7 +75,7 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 		if old.End > now {
 			g.Start, g.End = old.Start, old.End
 		}
-		if g.Sealed == "" { // a repeat buyer may reuse its credential
+		if g.Sealed == "" { // a repeat buyer may reuse its earlier credential
 			g.Sealed = old.Sealed
 		}
 	}
@@ -112,8 +112,8 @@ func (s *State) endGrant(object ID, consumer uint64) {
 	}
 }
 
-// GrantsUntil returns the latest end time of the current access grants that would stay in force if the device were sold
-// to buyer. It returns 0 if there are none.
+// GrantsUntil considers the current access grants that would stay in force if the device were sold to buyer. It returns
+// the latest end time among these grants, or 0 if there are none.
 func (s *State) GrantsUntil(device ID, buyer uint64) (end uint64) {
 	d, _ := read(s.devices, device)
 	for _, object := range append([]ID{device}, s.index.topics[device]...) {

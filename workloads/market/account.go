@@ -86,8 +86,8 @@ func (s *State) stakeWithdraw(p *StakeWithdraw) Code {
 	return OK
 }
 
-// accountID encodes an account handle as an id for the expiry queue. It cannot collide with a service id: service ids
-// are hashes, and genesis rejects explicit ids of this form.
+// accountID encodes an account handle as an id for the expiry queue. The result cannot collide with a service id:
+// service ids are hashes, and genesis rejects explicit ids of this form.
 func accountID(acc uint64) ID {
 	var id ID
 	for i := range 8 {
@@ -106,7 +106,7 @@ func accountOfID(id ID) (acc uint64, ok bool) {
 	return acc, true
 }
 
-// unbond moves stake whose unbonding period has ended to the balance.
+// unbond credits an account's balance with the withdrawn stake whose unbonding period has ended.
 func (s *State) unbond(acc uint64) {
 	now := s.Now()
 	a := s.accounts.mut(acc)

@@ -30,7 +30,7 @@ func NewQuery(kind QueryKind, args ...any) []byte {
 	return c.b
 }
 
-// Answer is the answer to a query, its body still encoded.
+// Answer is the answer to a query. Its header is decoded, and its body is still encoded.
 type Answer struct {
 	Found   bool
 	Applied uint64
@@ -54,9 +54,9 @@ func DecodeAnswer(b []byte) (Answer, error) {
 // Record is a row of the state, as returned by a query.
 type Record interface{ encodeOrDecode(c *codec) }
 
-// DecodeRecord reads the body of an answer into a record of the kind asked for:
-// *Account, *Device, *Auction, *Service, *Judgement, *Channel, *Topic, *Grant,
-// *Anchor, *Bid, *Model, *Offer, *Clock, *Readings, *Ownership, *Totals, or a row of tier 2.
+// DecodeRecord reads the body of an answer into a record, whose type must match the kind of the query: *Account,
+// *Device, *Auction, *Service, *Judgement, *Channel, *Topic, *Grant, *Anchor, *Bid, *Model, *Offer, *Clock, *Readings,
+// *Ownership, *Totals, or a row of tier 2.
 func DecodeRecord(body []byte, into Record) error {
 	c := codec{b: body}
 	into.encodeOrDecode(&c)
@@ -96,7 +96,7 @@ type Proven struct {
 	query []byte
 }
 
-// tableOf maps record kinds to their tables.
+// tableOf maps each kind of single-record query to the number of the table that the query reads.
 var tableOf = [...]byte{
 	QueryAccount: 0x01, QueryDevice: 0x03, QueryAuction: 0x05, QueryService: 0x09, QueryVerdict: 0x0B, QueryChannel: 0x0D,
 	QueryTopic: 0x08, QueryGrant: 0x07, QueryAnchor: 0x0E, QueryBid: 0x06,

@@ -16,8 +16,9 @@ type rule struct {
 	name         string
 	sinceVersion uint64 // version of the rules that introduced the type
 	newPayload   func() Payload
-	// roles lists the roles that must each sign once, in ascending order. If needsAdminQuorum is set, a quorum of
-	// administrators that includes the sender must sign in RoleAdmin instead.
+	// roles lists the signature roles in ascending order. The transaction needs exactly one signature for each role. If
+	// needsAdminQuorum is set, it instead needs signatures with RoleAdmin from a quorum of administrators that includes
+	// the sender.
 	roles            []Role
 	needsAdminQuorum bool
 	apply            func(*State, Payload) Code
@@ -43,20 +44,20 @@ func (r *rule) withErrorCodes(codes ...Code) *rule {
 	return r
 }
 
-// newKeyPayload is a payload that carries the public key for the signature in RoleNewKey or RoleDevice.
+// newKeyPayload is a payload that carries the public key that verifies the signature with RoleNewKey or RoleDevice.
 type newKeyPayload interface{ newKey() Key }
 
 func (p *AccountOpen) newKey() Key    { return p.Key }
 func (p *AccountRekey) newKey() Key   { return p.Key }
 func (p *DeviceRegister) newKey() Key { return p.DeviceKey }
 
-// countersignedPayload is a payload that names the account that must sign in RoleCounterparty.
+// countersignedPayload is a payload that names the account that must provide the signature with RoleCounterparty.
 type countersignedPayload interface{ counterparty() uint64 }
 
 func (p *OwnershipTransfer) counterparty() uint64 { return p.To }
 
-// partnerSignedPayload is a payload that may or must also be signed by a second account, the partner. The partner signs
-// in RoleCounterparty, and the transaction's handler checks the partner's identity.
+// partnerSignedPayload is a payload that may or must also be signed by a second account, the partner. The partner's
+// signature has RoleCounterparty, and the transaction's handler checks the partner's identity.
 type partnerSignedPayload interface{ needsPartnerSignature() (may, must bool) }
 
 // senderAndPartnerRoles lists the signature roles of a transaction that both the sender and a partner signed.
@@ -96,7 +97,7 @@ func init() {
 	add(TypeParamSet, newRule("ParamSet", (*State).paramSet).withErrorCodes(ErrRole, ErrPastHeight,
 		ErrLimit).byAdmins())
 	add(TypeAccountRekey, newRule("AccountRekey", (*State).accountRekey, self, RoleNewKey).withErrorCodes(ErrRole, ErrUnknownRecipient, ErrKeyInUse).sinceRules(2))
-	add(TypeRekeyObject, newRule("RekeyObject", (*State).rekeyObject, self).withErrorCodes(ErrNoRekey).sinceRules(2))
+	add(TypeRekeyObject, newRule("RekeyObject", (*State).objectToRekey, self).withErrorCodes(ErrNoRekey).sinceRules(2))
 	add(TypeModelPut, newRule("ModelPut", (*State).modelPut, self).withErrorCodes(ErrRole, ErrModel))
 	add(TypeDeviceRegister, newRule("DeviceRegister", (*State).deviceRegister, self, RoleOwner, RoleDevice).
 		withErrorCodes(ErrRole, ErrModel, ErrOEMMismatch, ErrDeviceExists))
@@ -274,7 +275,8 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 		a.Balance -= fee
 		s.creditPot(Fees, fee)
 	}
-	// The body has its own journal step, so that the changes of a handler that fails midway can be rolled back.
+	// The transaction's body (its payload) has its own step in the undo journal, so that the changes of a handler that
+	// fails midway can be rolled back.
 	s.journalStep++
 	// Handlers use s.verify for signatures inside the payload.
 	s.verify = verify
@@ -358,7 +360,7 @@ func (s *State) validateEnvelope(p Payload, r *rule, verify protocols.Verify) Co
 }
 
 // hasRequiredSigners reports whether the transaction has exactly the signatures that the rule requires. Administrators'
-// signatures must not outnumber the administrators. It does not check that the signers exist.
+// signatures must not outnumber the administrators. The function does not check that the signers exist.
 func (s *State) hasRequiredSigners(p Payload, r *rule) bool {
 	x := &s.tx
 	if r.needsAdminQuorum {
@@ -400,7 +402,7 @@ func (s *State) hasRequiredSigners(p Payload, r *rule) bool {
 	return true
 }
 
-// signerKey is the key that a signature must verify under.
+// signerKey returns the public key with which signature g must be verified.
 func (s *State) signerKey(p Payload, g *Signature) (Key, bool) {
 	if g.Role == RoleNewKey || g.Role == RoleDevice {
 		k, ok := p.(newKeyPayload)
@@ -416,7 +418,7 @@ func (s *State) signerKey(p Payload, g *Signature) (Key, bool) {
 	return a.Key, true
 }
 
-// signerIn returns the account that signed in a role.
+// signerIn returns the account whose signature on the current transaction has the given role, or 0 if there is none.
 func (s *State) signerIn(role Role) uint64 {
 	for i := range s.tx.Signatures {
 		if s.tx.Signatures[i].Role == role {
@@ -426,8 +428,8 @@ func (s *State) signerIn(role Role) uint64 {
 	return 0
 }
 
-// Checks implements protocols.Application. For a bundle, Checks uses the keys from before the bundle. If the bundle
-// replaces a key and then uses the new key, Apply requests an additional check.
+// Checks implements protocols.Application. For a bundle, Checks uses the keys that the accounts have before the bundle
+// is executed. If the bundle replaces a key and then uses the new key, Apply requests an additional check.
 //
 // sharedExecution.checks relies on the exact set of rows that Checks reads.
 func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
@@ -478,8 +480,8 @@ func (s *State) verifyInnerSignature(key Key, message []byte, sig Sig) bool {
 	return s.verify(protocols.SigCheck{Key: key, Message: message, Signature: sig[:], Cofactored: s.usesCofactoredRule()})
 }
 
-// batchVerificationVersion is the first version of the rules that verifies signatures by ZIP-215, which allows batch
-// verification. This version also enables [State.CoalescesBlocks].
+// batchVerificationVersion is the first version of the rules that verifies Ed25519 signatures by the cofactored rule of
+// ZIP-215, which allows batch verification. This version also enables [State.CoalescesBlocks].
 const batchVerificationVersion = 5
 
 func (s *State) usesCofactoredRule() bool {

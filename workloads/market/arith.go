@@ -7,7 +7,7 @@ import (
 	"math/bits"
 )
 
-// addSat returns a+b, saturating at MaxUint64, which as a deadline never expires.
+// addSat returns a+b, saturating at MaxUint64. A deadline of MaxUint64 never expires.
 func addSat(a, b uint64) uint64 {
 	if s, over := bits.Add64(a, b, 0); over == 0 {
 		return s

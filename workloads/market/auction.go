@@ -36,8 +36,8 @@ func (s *State) bidCommit(p *BidCommit) Code {
 	return OK
 }
 
-// bidReveal opens a sealed bid. It checks the locked funds before the commitment. The rejection of an amount above the
-// locked funds thus does not disclose whether the amount matches the commitment.
+// bidReveal opens a sealed bid. It checks the amount against the locked funds first, and against the commitment last.
+// The rejection of an amount above the locked funds thus does not disclose whether the amount matches the commitment.
 func (s *State) bidReveal(p *BidReveal) Code {
 	now := s.Now()
 	a := s.auctions.get(p.Auction)
@@ -66,8 +66,8 @@ func (s *State) bidReveal(p *BidReveal) Code {
 	return OK
 }
 
-// bidOpen places a bid in an English auction. The highest bid is locked and the previous one is refunded. A late bid
-// extends the auction, at most until RevealUntil.
+// bidOpen places a bid in an English auction. The amount of the new highest bid is locked, and the previous highest bid
+// is refunded. A late bid extends the auction, at most until RevealUntil.
 func (s *State) bidOpen(p *BidOpen) Code {
 	now := s.Now()
 	bidder := s.tx.Sender
@@ -131,7 +131,7 @@ func (s *State) refund(auction ID, bidder uint64, state BidState) {
 	b.State = state
 }
 
-// penaliseUnrevealedBid deducts the penalty for an unrevealed bid from its locked funds and refunds the rest.
+// penaliseUnrevealedBid deducts the penalty for an unrevealed bid from the bid's locked funds and refunds the rest.
 func (s *State) penaliseUnrevealedBid(auction ID, bidder, opened uint64) {
 	b := s.bids.mut(partyKey{auction, bidder})
 	fine := applyBasisPoints(b.Lock, s.paramAt(NoRevealBps, opened))
@@ -256,7 +256,7 @@ func (s *State) refundLosingBids(id ID) {
 }
 
 // advanceToNextCandidate opens the payment window for the best bidder that has not defaulted. The auction fails if no
-// bidder is left or the Cascade limit on candidates is reached.
+// bidder is left, or if the number of candidates has reached the parameter Cascade.
 func (s *State) advanceToNextCandidate(id ID, a *Auction) {
 	first, _ := s.topTwoBidders(id)
 	if first == 0 || uint64(a.Position) >= s.paramAt(Cascade, a.Opened) {
@@ -371,7 +371,8 @@ func (s *State) awardCancel(p *AwardCancel) Code {
 	return OK
 }
 
-// cancelAward refunds a winner whose key was not delivered. It returns false if no delivery is overdue.
+// cancelAward refunds a winner to whom the owner did not deliver the access key in time. It returns false if no
+// delivery is overdue.
 func (s *State) cancelAward(id ID) bool {
 	a := s.auctions.get(id)
 	if a == nil || a.Phase != PhaseAwarded || s.Now() < a.Deadline {

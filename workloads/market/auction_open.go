@@ -99,12 +99,12 @@ func (s *State) checkAuctionable(device ID) Code {
 	return OK
 }
 
-// hour is the unit of time of Device.HourPrice, in ms.
+// hour is the number of ms in an hour, the period to which Device.HourPrice applies.
 const hour = 3_600_000
 
 // termAndMinPrice returns the duration of the access to be auctioned (the term) and its minimum price. The maximum term
-// is set by the owner, and defaults to GrantTerm. If the parameter asked is 0, the maximum is used. Version 1 of the
-// rules accepts any term at the same price.
+// is set by the owner, and defaults to GrantTerm. The argument "asked" is the requested term; 0 selects the maximum.
+// Version 1 of the rules accepts any term at the same price.
 func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64, code Code) {
 	if s.rules() < 2 {
 		return asked, d.MinPrice, OK
@@ -122,8 +122,8 @@ func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64,
 	return asked, max(d.MinPrice, mulDivUp(d.HourPrice, asked, hour)), OK
 }
 
-// isBondSufficient reports whether the bond is at least the penalty for an unrevealed bid in full mode. A smaller bond
-// would let bidders block a device with bids that they never pay.
+// isBondSufficient reports whether the bond is at least the penalty that an unrevealed bid of the reserve price would
+// incur in the auction mode Full. A smaller bond would let bidders block a device with bids that they never pay.
 func (s *State) isBondSufficient(mode AuctionMode, bond, reserve uint64) bool {
 	return mode == Full || s.rules() < 2 || bond >= applyBasisPoints(reserve, s.param(NoRevealBps))
 }
@@ -203,7 +203,7 @@ func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 	return OK
 }
 
-// BatchCodes reads the per-device codes out of the result of an AuctionBatchOpen.
+// BatchCodes extracts the per-device result codes from the result of an AuctionBatchOpen.
 func BatchCodes(result []byte) []Code {
 	var out []Code
 	for i := 2; i+1 < len(result); i += 2 {

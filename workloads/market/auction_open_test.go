@@ -71,7 +71,7 @@ func TestCheckOutCancelsAuctionWithoutBids(t *testing.T) {
 
 // The owner sets the maximum term and the hourly price.
 func TestTermAndPriceOfTheOwner(t *testing.T) {
-	const month = 30 * day
+	const month = 30 * dayMS
 	k := newV2Kit(t, withDevice("d1"), withDevice("d2"))
 	d1, d2 := k.deviceID("d1"), k.deviceID("d2")
 	try := func(want Code, term, reserve uint64) {
@@ -91,31 +91,31 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 	offer := func(minPrice, hourly, term uint64) {
 		k.mustSend("alice", &DeviceCheckIn{d1, 0, minPrice, hourly, term, 0})
 	}
-	try(ErrTerm, 100*365*day, 1000)
+	try(ErrTerm, 100*365*dayMS, 1000)
 	try(ErrTerm, month+1, 1000)
 	try(OK, month, 1000) // GrantTerm applies, because the owner set no term
-	offer(1000, 0, day)
-	try(ErrTerm, day+1, 1000)
-	try(ErrReserve, day, 999)
-	try(OK, day, 1000)
-	offer(1000, 500, day)
-	try(ErrReserve, day, 24*500-1)
-	try(OK, day, 24*500)
-	offer(1000, 500, day)
+	offer(1000, 0, dayMS)
+	try(ErrTerm, dayMS+1, 1000)
+	try(ErrReserve, dayMS, 999)
+	try(OK, dayMS, 1000)
+	offer(1000, 500, dayMS)
+	try(ErrReserve, dayMS, 24*500-1)
+	try(OK, dayMS, 24*500)
+	offer(1000, 500, dayMS)
 	try(ErrReserve, 0, 24*500-1) // term 0 selects the maximum
 	try(OK, 0, 24*500)
-	offer(1000, 500, day)
+	offer(1000, 500, dayMS)
 	try(ErrReserve, 2*hour+1, 1000) // the price is rounded up
 	try(OK, 2*hour+1, 1001)
-	offer(1000, 500, day)
+	offer(1000, 500, dayMS)
 	try(OK, 1, 1000)
 	offer(0, math.MaxUint64, math.MaxUint64)
 	try(ErrReserve, math.MaxUint64, math.MaxUint64-1)
 
-	offer(1000, 500, day)
+	offer(1000, 500, dayMS)
 	ids := []ID{d1, d2}
 	slices.SortFunc(ids, compareID)
-	batch := &AuctionBatchOpen{Kind: FirstPrice, Mode: Full, MaxPrice: 11_999, Term: day, CommitUntil: 100, RevealUntil: 200, Devices: ids}
+	batch := &AuctionBatchOpen{Kind: FirstPrice, Mode: Full, MaxPrice: 11_999, Term: dayMS, CommitUntil: 100, RevealUntil: 200, Devices: ids}
 	k.mustSend("bob", batch)
 	codes := map[ID]Code{d1: ErrReserve, d2: OK}
 	require.Equal(t, []Code{codes[ids[0]], codes[ids[1]]}, BatchCodes(k.lastResult))
@@ -127,7 +127,7 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 	k.mustSend("bob", batch)
 	a, _ := k.s.Auction(AuctionID(kitChain, d1, accountNamed("bob"), k.account("bob").Nonce))
 	require.Equal(t, uint64(12_000), a.Reserve)
-	require.Equal(t, uint64(day), a.Term)
+	require.Equal(t, uint64(dayMS), a.Term)
 	k.checkReplay()
 }
 

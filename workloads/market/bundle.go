@@ -61,6 +61,6 @@ const (
 	maxVersion = 1 << 50
 )
 
-// firstStep and lastStep delimit the steps of the operation that leads to a version.
+// firstStep and lastStep delimit the undo-journal steps of the operation that produces the given version.
 func firstStep(version uint64) uint64 { return version * stepsPerOperation }
 func lastStep(version uint64) uint64  { return firstStep(version+1) - 1 }

@@ -2,8 +2,9 @@
 
 package market
 
-// Watcher receives changed rows, with one callback per table. The parameter before is nil for a new row, and the
-// parameter now is nil for a deleted row. A callback must not modify or retain the rows. Nil callbacks are skipped.
+// Watcher receives changed rows, with one callback per table. Each callback gets the row's old value ("before"), which
+// is nil for a new row, and its current value ("now"), which is nil for a deleted row. A callback must not modify or
+// retain the rows. Nil callbacks are skipped.
 type Watcher struct {
 	Account   func(id uint64, before, now *Account)
 	Model     func(id ID, before, now *Model)
@@ -31,8 +32,8 @@ type Watcher struct {
 }
 
 // Changes calls w for each row that changed after the given version, which must not have been released. Rows are
-// reported table by table, in the order of their first change. An observer can thus see the effects of a ClockTick,
-// most of which have no transaction of their own.
+// reported table by table, in the order of their first change. An observer can thus see the effects of a ClockTick.
+// Most of these effects, such as expiries, have no transaction of their own.
 func (s *State) Changes(since uint64, w *Watcher) { s.changesAfter(lastStep(since), w) }
 
 // LastChanges is like [State.Changes], but covers only the last transaction. Call it from the callback of ApplyEach.

@@ -65,9 +65,9 @@ func (p *ChannelClaim) appendInnerChecks(s *State, dst []protocols.SigCheck) []p
 // channelClaim pays the payee once and refunds the rest of the deposit. A claim is valid until the channel is closed,
 // even if the payer has started the settlement period or that period has ended.
 //
-// If a device claims less than the deposit, the channel only enters the settlement period. During that period, a larger
-// claim replaces the device's claim. Otherwise anyone with a copy of the device's key could close the channel with an
-// old, small promise, and the owner would lose the later earnings.
+// If the payee is a device, and the device itself claims less than the deposit, the channel only enters the settlement
+// period. During that period, a larger claim replaces the device's claim. Otherwise anyone with a copy of the device's
+// key could close the channel with an old, small promise, and the device's owner would lose the later earnings.
 func (s *State) channelClaim(p *ChannelClaim) Code {
 	v := s.channels.get(p.Channel)
 	if v == nil || v.State == ChannelClosed {
@@ -200,7 +200,7 @@ func DecodePromise(b []byte) (Promise, error) {
 	return p, nil
 }
 
-// Claim is the transaction that redeems the promise.
+// Claim returns the payload of the transaction that redeems the promise.
 func (p *Promise) Claim() *ChannelClaim {
 	return &ChannelClaim{Channel: p.Channel, Cum: p.Cum, PayerSig: p.Sig}
 }
@@ -228,7 +228,8 @@ var (
 	ErrSettleShort      = errors.New("settle period of the channel is below the payee's minimum")
 )
 
-// Accept validates a promise and stores it in Best. owed is the total that is due by now under the agreed schedule.
+// Accept validates a promise and stores it in Best. The argument "owed" is the total amount that is due by now under
+// the agreed payment schedule.
 func (r *Receiver) Accept(p Promise, owed uint64, scheme protocols.AppScheme) error {
 	switch {
 	case p.Channel != r.Channel:

@@ -65,7 +65,8 @@ func (s *State) noShowFee(t *Tariff, expires uint64) uint64 {
 // occupiesConnector reports whether the session holds its connector.
 func (v *Session) occupiesConnector() bool { return v.State <= SessionActive }
 
-// sentByStation reports whether the sender is the session's operator or, unless it is revoked, its station.
+// sentByStation reports whether the sender is the session's operator or the session's station. A revoked station does
+// not count.
 func (s *State) sentByStation(v *Session) bool {
 	d := s.devices.get(v.Station)
 	return s.tx.Sender == v.Operator || !d.Revoked && s.accounts.get(s.tx.Sender).Key == d.Key
@@ -140,7 +141,8 @@ func (s *State) endSession(id ID) {
 	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
 }
 
-// onSessionDeadline handles a session's entry in the expiry queue: it ends the session, or prunes it if it has ended.
+// onSessionDeadline handles a session's entry in the expiry queue: it ends a live session, and prunes a session that
+// has already ended.
 func (s *State) onSessionDeadline(id ID) {
 	switch v := s.sessions.get(id); {
 	case v == nil:

@@ -70,15 +70,16 @@ func (s *State) unschedule(deadline uint64, kind ExpiryKind, id ID) {
 	s.expiry.del(expiryKey{deadline, kind, id})
 }
 
-// reschedule reschedules the single expiry queue entry of a tier 2 object. due points to the object's deadline field.
+// reschedule moves a tier 2 object's only entry in the expiry queue to a new deadline. The argument "due" points to the
+// object's deadline field, which is updated too.
 func (s *State) reschedule(due *uint64, to uint64, kind ExpiryKind, id ID) {
 	s.unschedule(*due, kind, id)
 	*due = to
 	s.schedule(to, kind, id)
 }
 
-// runDueActions runs due actions in the order (deadline, kind, id), at most ExpiryBatch of
-// them; the rest waits for the next tick.
+// runDueActions executes the entries of the expiry queue whose deadlines have passed, in the order (deadline, kind,
+// id). It executes at most ExpiryBatch entries; the others wait for the next tick.
 func (s *State) runDueActions() {
 	now := s.Now()
 	for range s.param(ExpiryBatch) {
@@ -209,7 +210,7 @@ func (s *State) endBeaconEpoch(deadline uint64) {
 	for _, seat := range seats {
 		v := s.beaconShares.get(seat.Replica)
 		if v != nil && v.Committed && v.CommitEpoch == c.Epoch {
-			s.beaconShares.mut(seat.Replica).Withheld++ // a reveal would have replaced this commitment
+			s.beaconShares.mut(seat.Replica).Withheld++ // not revealed, because a reveal replaces the commitment
 		}
 	}
 	length := s.param(BeaconEpoch)

@@ -160,8 +160,8 @@ func (c *codec) text(v *string, n int) {
 	}
 }
 
-// optionalV2Field encodes an optional last field that version 2 of the rules added to a payload. Zero is omitted.
-// Version 1 does not decode the field.
+// optionalV2Field encodes an optional last field that version 2 of the rules added to a payload. A value of zero is
+// omitted. Version 1 does not decode the field.
 func (c *codec) optionalV2Field(v *uint16) {
 	if c.isEncoding {
 		if *v != 0 {
@@ -201,7 +201,7 @@ func (c *codec) optionalV5Fields(fields ...*uint64) {
 
 // hasV6Fields reports whether the encoding of a payload or record ends with the fields added by version 6 of the rules.
 // These fields are encoded only if at least one is nonzero. In that case the optional fields of older versions are
-// encoded first, even if they are zero. The parameter earlier is the size of those older fields in bytes.
+// encoded first, even if they are zero. The argument "earlier" is the size of those older fields in bytes.
 func (c *codec) hasV6Fields(nonzero bool, earlier int) bool {
 	if c.isEncoding {
 		return nonzero

@@ -53,7 +53,7 @@ func (v *committeeHeader) encodeOrDecode(c *codec) {
 }
 
 // SetCommittee sets the validators for subsequent operations. The call itself does not change the state. The next
-// operation of any kind installs c, unless the ledger already has that committee or a later one. All hosts of the
+// operation of any kind installs c, unless the ledger already has that committee or a later committee. All hosts of the
 // ledger must call SetCommittee before the same operation. c must not be modified afterwards.
 func (s *State) SetCommittee(c *Committee) { s.committee = c }
 

@@ -3,7 +3,7 @@
 package market
 
 // DeviceRekey (since version 6) replaces the key of a device, and of the device's account. The owner sends it, and the
-// new key signs in RoleDevice. The device keeps its ID.
+// new key also signs it, with RoleDevice. The device keeps its ID.
 type DeviceRekey struct {
 	Device ID
 	Key    Key
@@ -53,7 +53,7 @@ func (s *State) DeviceOf(key Key) (ID, bool) {
 	return ID{}, false
 }
 
-// deviceKeyTaken reports whether a key is the first or the current key of a device.
+// deviceKeyTaken reports whether a key is the original or the current key of any device.
 func (s *State) deviceKeyTaken(key Key) bool {
 	_, current := s.index.rekeyedDevices[key]
 	return current || s.devices.get(DeviceID(key)) != nil
@@ -78,8 +78,8 @@ func (s *State) belongsToDevice(account uint64) bool {
 	return owner != 0 && owner != account && s.accounts.get(account).Roles&^(Meter|DeviceRole) == 0
 }
 
-// trustsKey reports whether the device's key is unchanged since the policy was opened. Without this check, an insured
-// owner could install its own key and report a false loss.
+// trustsKey reports whether the device's key is unchanged since the insurance policy was opened. Without this check, an
+// insured owner could install its own key and report a false loss.
 func (v *Cover) trustsKey(d *Device) bool { return d.Rekeyed <= v.Opened }
 
 // encodeOrDecodeOptional handles the fields added since version 5 of the rules. If Rekeyed is nonzero, WindowMS and

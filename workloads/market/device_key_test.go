@@ -129,7 +129,7 @@ var deviceKeyCases = []ruleCase{
 		k.advanceTo(200)
 		k.mustSend("d1", &KeyDeliver{id, make([]byte, SealedSize), fill32(1)})
 		g, _ := k.s.Grant(k.d1, 121)
-		require.Equal(k.t, Grant{Start: 200, End: 200 + 30*day, Ref: id}, g)
+		require.Equal(k.t, Grant{Start: 200, End: 200 + 30*dayMS, Ref: id}, g)
 	}},
 }
 

@@ -14,8 +14,8 @@
 //
 // Execution is deterministic: the same transactions in the same order give the same root, under every protocol and
 // every split into batches. It reads no clock, draws no randomness, uses integers only, and never depends on map
-// iteration order. It is not a client: generators of load live in package workloads. Acceptance scenarios are in the
-// subpackage stories.
+// iteration order. This package contains no clients; the load generators are in package workloads. Acceptance scenarios
+// are in the subpackage stories.
 //
 // # Where to find things
 //
@@ -43,21 +43,23 @@
 //   - The only signature scheme is number 1.
 //   - A rejected ClockTick does not consume its tick number.
 //
-// ParamSet needs the signatures of at least m of the n administrators. All of them sign in the administrator's role,
-// including the sender. Too few signatures give 112, and a signer who is not an administrator gives 111. An unknown key
-// or a value out of bounds gives 114. The new values already apply to the transaction at the position EffectiveAt.
+// ParamSet needs the signatures of at least m of the n administrators. All their signatures, including the sender's,
+// have the role RoleAdmin. Too few signatures give 112, and a signer who is not an administrator gives 111. An unknown
+// key or a value out of bounds gives 114. The new values already apply to the transaction at the position EffectiveAt.
 //
 // Registrars, the accounts that open other accounts, cannot grant the roles REPLICA and ADMIN (111). That would
 // undermine the m-of-n administrator quorum.
 //
 // Outages. From version 6 of the rules, ledger time stands still during a gap between ticks (pause.go), so no other
-// rule needs to know about outages. Only a reading's timestamp is bounded by the wall clock, which devices may follow.
+// rule needs to know about outages. The one exception is the timestamp of a device's reading. It is bounded by the wall
+// clock instead of ledger time, because devices may follow the wall clock.
 //
 // Beacon. Replicas commit to a value in one beacon epoch and reveal it in the next. A replica has no commitment when it
 // first takes part, or after it missed an epoch. It then reveals zero and only commits. If the clock jumps over several
 // epochs, they end as a single epoch.
 //
-// The limit on open objects counts auctions, bids, channels, services and offers; it is checked last, with 114.
+// The limit on open objects counts auctions, bids, channels, services and offers; it is checked last, and exceeding it
+// gives 114.
 //
 // Auctions:
 //
@@ -91,8 +93,8 @@
 //   - An UptimeReport must cover exactly the next epoch (414).
 //   - If the active provider leaves, its stake stays locked at least until the last verdict on that provider.
 //
-// Reads. An ordered read is a separate operation (NewRead), without envelope: it changes nothing. One query scans at
-// most 16,384 devices and returns a cursor.
+// Reads. An ordered read (NewRead) is a separate kind of operation, which has no envelope and changes nothing. One
+// query scans at most 16,384 devices and returns a cursor.
 //
 // The number of applied operations is not part of the root, because a refused operation must change nothing. A block
 // certificate covers both that number and the root.
@@ -116,20 +118,22 @@
 // delay ends.
 //
 // The limit on an auction's length includes all of the bidders' time windows; the owner's time to deliver the key has
-// its own parameter. The term and price also bind the owner, who can change them by checking in again. A description
-// cannot change while an auction is live.
+// its own parameter. The term and price that an owner sets at check-in also apply to the owner's own auctions. The
+// owner can change both by checking the device in again. A device's description cannot change while an auction is live.
 //
 // Two accounts are in the same organisation if their organisation numbers are equal, even if both are 0. A panel may be
-// defined in the genesis. Its members with a conflict of interest are then removed when its epoch is due.
+// defined in the genesis. Members of such a panel who have a conflict of interest are removed when the panel's epoch is
+// due.
 //
 // A new offer never reduces a provider's stake, which must still back the epochs that await a verdict.
 //
-// Version 3 adds pruning; see prune.go. A service is kept for as long as any of its providers has a stake in it.
+// Version 3 adds pruning; see prune.go. A service is not pruned while any of its providers still has stake locked in
+// it.
 //
 // Version 4 adds tier 2. Each object of tier 2 has at most one entry in the expiry queue. These entries have their own
-// kinds, because senders choose the ids of parcels and could reuse a channel's id. Money that objects lock is held in
-// balances called pots. The pots of tier 2 have no row until they first hold funds, so upgrading a ledger changes only
-// one row.
+// kinds, because senders choose the ids of parcels and could reuse a channel's id. The money that is locked for objects
+// is held in balances called pots. The pots of tier 2 have no row until they first hold funds, so upgrading a ledger
+// changes only one row.
 //
 // Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions
 // use the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
@@ -143,16 +147,16 @@
 //
 // An object keeps the terms of the version under which it was opened.
 //
-// Version 6 changes the services that are posted under it. service_contract.go has the rules for hiring a device and
-// for giving notice. A client that is also a provider gives notice as the client. panel.go replaces drawn panels with
-// enrolled voters.
+// Version 6 changes the rules for services that are posted under that version. service_contract.go has the rules for
+// hiring a device and for giving notice. A client that is also a provider gives notice as the client. panel.go replaces
+// drawn panels with enrolled voters.
 //
 // Version 7 adds bundles, which are operations that hold several transactions (bundle.go). Each transaction of a bundle
 // has its own position, because positions decide payments: an insurance policy trusts a device's key only if the key
 // was installed before the policy opened. [State.Position] can thus exceed [State.Version], which counts operations.
 // The difference is stored in a row that the root covers, so a forged snapshot cannot shift positions.
 //
-// Version 7 also changes the services that are posted under it. service_queue.go chooses the providers. service_hold.go
-// has the hold cost, the fines and the unlocking of stake. Finally, federation.go connects version 7 to the rules for
-// payments between ledgers.
+// Version 7 also changes the rules for services that are posted under that version. service_queue.go chooses the
+// providers. service_hold.go has the hold cost, the fines and the unlocking of stake. Finally, federation.go connects
+// version 7 to the rules for payments between ledgers.
 package market

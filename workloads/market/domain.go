@@ -69,13 +69,13 @@ func PromiseMessage(chain uint32, channel ID, cum uint64) []byte {
 	return newPreimage(domainPromise).u32(chain).bytes(channel[:]).u64(cum)
 }
 
-// VoteSeal returns the hash commitment to a vote, which VerdictCommit carries.
+// VoteSeal returns the hash commitment to a vote. A VerdictCommit carries this commitment.
 func VoteSeal(service ID, epoch uint32, voter uint64, verdict Verdict, qBucket uint16, evidence, salt Hash) Hash {
 	return newPreimage(domainSeal).bytes(service[:]).u32(epoch).u64(voter).u8(uint8(verdict)).u16(qBucket).
 		bytes(evidence[:]).bytes(salt[:]).hash()
 }
 
-// AuctionID returns the id of the auction that the sender's transaction with this nonce opens on a device.
+// AuctionID returns the id of the auction that is opened on a device by the sender's transaction with this nonce.
 func AuctionID(chain uint32, device ID, sender, nonce uint64) ID {
 	return newPreimage(domainAuction).u32(chain).bytes(device[:]).u64(sender).u64(nonce).id()
 }

@@ -11,8 +11,8 @@ const (
 	// MaxTraders is the maximum number of accounts with orders in one slot. It bounds the time to clear the slot.
 	MaxTraders = 1 << 16
 	// orderRetentionMS is how long a slot's orders are retained after clearing. Meters may report during this time.
-	orderRetentionMS = day
-	// orderPruneBatch bounds the orders that one entry of the expiry queue prunes.
+	orderRetentionMS = dayMS
+	// orderPruneBatch is the maximum number of orders that are pruned per entry of the expiry queue.
 	orderPruneBatch = 1024
 )
 
@@ -159,7 +159,8 @@ func rankOrders(orders []*Limit, side Side) []*Limit {
 	return out
 }
 
-// match fills ranked orders while the bid is at least the ask. The price is the midpoint of the last matched pair.
+// match fills the buy and sell orders, in ranked order, as long as the buy price is at least the sell price. The
+// clearing price is the midpoint of the prices of the last matched pair.
 func match(buys, sells []*Limit) (wh uint64, price uint32) {
 	for len(buys) > 0 && len(sells) > 0 && buys[0].Price >= sells[0].Price {
 		b, s := buys[0], sells[0]
@@ -176,7 +177,8 @@ func match(buys, sells []*Limit) (wh uint64, price uint32) {
 	return wh, price
 }
 
-// MeteredBy returns the account for which a meter reports, or 0 if the given account is not a meter or is revoked.
+// MeteredBy returns the account on whose behalf a meter reports. It returns 0 if the argument is not a meter's account,
+// or if the meter is revoked.
 func (s *State) MeteredBy(meter uint64) uint64 {
 	a := s.accounts.get(meter)
 	if a == nil || !a.Has(Meter) {

@@ -12,7 +12,8 @@ const SchemeEd25519 = 1
 // Role is the capacity in which a party signs a transaction.
 type Role uint8
 
-// Signature roles. Signer is the account handle; it is 0 for RoleNewKey and RoleDevice, whose key is in the payload.
+// Signature roles. Signature.Signer holds the signer's account handle. That field is 0 for RoleNewKey and RoleDevice,
+// whose key is in the payload.
 const (
 	RoleSender Role = iota
 	RoleNewKey
@@ -54,8 +55,8 @@ const (
 // AuctionMode selects the amount that a sealed bid locks.
 type AuctionMode uint8
 
-// Auction modes: Full locks at least the bid; Bond locks a fixed bond and the
-// winner pays afterwards.
+// Auction modes. In mode Full, a bidder locks at least the amount of its bid. In mode Bond, a bidder locks a fixed
+// bond, and the winner pays afterwards.
 const (
 	Full AuctionMode = 1
 	Bond AuctionMode = 2
@@ -250,7 +251,7 @@ const (
 	TypeUnclaimedPay   Type = 0x93
 )
 
-// Transaction codes of tier 2. They need version 4 of the rules, and the parameter Tier at 2.
+// Transaction codes of tier 2. They need version 4 of the rules, and the parameter Tier must be 2.
 const (
 	TypeFirmwareAnnounce Type = 0x16
 	TypeFirmwareAck      Type = 0x17

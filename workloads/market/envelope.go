@@ -130,7 +130,7 @@ func (x *Tx) signedMessage() []byte {
 	return append(m, x.signedBytes...)
 }
 
-// Signer signs a transaction in a role. Account is 0 for RoleNewKey and
+// Signer is a party that signs a transaction, together with the role of its signature. Account is 0 for RoleNewKey and
 // RoleDevice.
 type Signer struct {
 	Role    Role
@@ -138,10 +138,9 @@ type Signer struct {
 	Seed    [32]byte
 }
 
-// Sign builds the wire form of a transaction: envelope, payload, and one
-// signature per signer in canonical order. It sets the envelope's type, and its
-// version if that is zero. It fails if a list of the payload is longer than the
-// encoding allows.
+// Sign builds the wire form of a transaction: envelope, payload, and one signature per signer in canonical order. It
+// sets the envelope's Type field, and also the Version field if that is zero. It fails if a list of the payload is
+// longer than the encoding allows.
 func Sign(scheme protocols.AppScheme, e Envelope, p Payload, signers ...Signer) ([]byte, error) {
 	e.Type = p.Type()
 	if e.Version == 0 {
@@ -198,8 +197,9 @@ type Wallet struct {
 	Fee        uint32
 }
 
-// Tx builds and signs the account's next transaction. The parameter co lists any co-signers. The account signs an
-// administrative transaction in RoleAdmin, and any other in RoleSender. The nonce advances only on success.
+// Tx builds and signs the account's next transaction. The argument "co" lists any co-signers. The account's own
+// signature has RoleAdmin for an administrative transaction, and RoleSender for any other transaction. The nonce
+// advances only on success.
 func (w *Wallet) Tx(p Payload, co ...Signer) ([]byte, error) {
 	e := Envelope{Chain: w.Chain, Sender: w.Account, Nonce: w.Nonce + 1, ValidUntil: w.ValidUntil, Fee: w.Fee}
 	if e.ValidUntil == 0 {

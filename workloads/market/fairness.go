@@ -8,8 +8,8 @@ const rulesV5 = 5
 
 func (s *State) usesRulesV5() bool { return s.rules() >= rulesV5 }
 
-// usesRulesV5At reports whether an object that was opened at a position follows rules version 5. Older objects keep
-// their terms.
+// usesRulesV5At reports whether rules version 5 applies to an object that was opened at the given position (see
+// State.Position). Older objects keep their terms.
 func (s *State) usesRulesV5At(opened uint64) bool {
 	return s.paramAt(RulesVersion, opened) >= rulesV5
 }
@@ -20,7 +20,8 @@ const rulesV6 = 6
 
 func (s *State) usesRulesV6() bool { return s.rules() >= rulesV6 }
 
-// usesRulesV6At reports whether an object that was opened at a position follows rules version 6.
+// usesRulesV6At reports whether rules version 6 applies to an object that was opened at the given position (see
+// State.Position).
 func (s *State) usesRulesV6At(opened uint64) bool {
 	return s.paramAt(RulesVersion, opened) >= rulesV6
 }
@@ -44,8 +45,8 @@ func (s *State) positionSinceV5() uint64 {
 	return s.Position()
 }
 
-// occupancyCost returns the price of occupying a device, connector or parcel for ms milliseconds. The parameter opened
-// is the position whose HoldPrice applies.
+// occupancyCost returns the price of occupying a device, connector or parcel for ms milliseconds. It uses the value
+// that HoldPrice had at the position "opened".
 func (s *State) occupancyCost(ms, opened uint64) uint64 {
 	if !s.usesRulesV5At(opened) {
 		return 0

@@ -32,8 +32,8 @@ func (s *State) firmwareAck(p *FirmwareAck) Code {
 	return OK
 }
 
-// featureUnlock lets the owner switch a feature on and off. The maker can only add time, so it cannot revoke a paid
-// feature.
+// featureUnlock lets the owner switch a feature on and off. The device's maker can only extend the feature's expiry
+// time, and so cannot revoke a paid feature.
 func (s *State) featureUnlock(p *FeatureUnlock) Code {
 	d := s.devices.get(p.Device)
 	if d == nil {

@@ -15,16 +15,17 @@ import (
 // MaxSupply bounds the money supply, so that no sum of amounts overflows.
 const MaxSupply = federation.MaxSupply
 
-// Genesis describes the state before the first transaction. It can create accounts, devices and other objects directly,
-// which package stories uses to fix ids and panels.
+// Genesis describes the state before the first transaction. It can create accounts, devices and other objects directly.
+// The package "stories" uses this to predetermine ids and voting panels.
 type Genesis struct {
 	Chain uint32
 	// Successors are the ledger's later chain ids, one for each restore from a backup. The last is the current id.
 	Successors []uint32
 	// Rules is the version of the rules that the ledger uses, 1 to MaxRules; 0 means 1.
 	Rules uint8
-	// Cofactored applies the signature rule of version 5 under earlier rules. It is meant for generated workloads.
-	// Roots and snapshots do not cover it, so it must be the same on all replicas and never change.
+	// Cofactored selects the cofactored signature verification (ZIP-215) of version 5, even under earlier rules. It is
+	// meant for generated workloads. Roots and snapshots do not cover this field, so it must be the same on all replicas
+	// and never change.
 	Cofactored bool
 	// Replicas lists the validators' accounts, indexed by replica. These accounts sign the clock reports and get a
 	// share of the fees.
@@ -125,8 +126,8 @@ type GenesisService struct {
 	Device ID
 }
 
-// GenesisPanel fixes the panel of an epoch, ignoring the caps on seats. Its voters need not enrol, and cannot lose
-// their seats.
+// GenesisPanel predetermines the voting panel for one epoch of a service. The usual limits on a panel's seats do not
+// apply. Its voters need not enrol, and cannot lose their seats.
 type GenesisPanel struct {
 	Service ID
 	Epoch   uint32

@@ -24,7 +24,7 @@ type index struct {
 	providersByService map[ID][]uint64     // providers with an offer, by service, ascending
 	servicesByDevice   map[ID][]ID         // one entry for each offer that names the device, ascending
 	grantsByConsumer   map[uint64][]ID     // ids of the granted devices and topics, ascending
-	servicesBySite     map[uint32][]ID     // services that a site number belongs to, ascending
+	servicesBySite     map[uint32][]ID     // services by their ServiceSite, ascending
 	anchoredSlots      map[uint32][]uint64 // by site, ascending
 	paramPositions     [][]uint64          // positions where a value takes effect, ascending; see Param.tableIndex
 	beaconEpochs       []uint32            // epochs that have a beacon, ascending

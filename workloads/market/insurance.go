@@ -8,7 +8,7 @@ const (
 	minuteMS = 60_000
 	// maxPrepaidMS bounds how far in advance a policy can be paid. It thus also bounds how long the insured sum stays
 	// locked after the insurer closes the policy.
-	maxPrepaidMS = 31 * day
+	maxPrepaidMS = 31 * dayMS
 	// maxPoliciesPerDevice bounds the number of paid policies per device, because each reading is checked against all
 	// of them. The limit is doubled for a policy that insures the device's owner.
 	maxPoliciesPerDevice = 256
@@ -46,7 +46,8 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 	return OK
 }
 
-// coverPay pays the premium of a policy. It fails for a revoked device, which can no longer trigger a payout.
+// coverPay pays the premium of an insurance policy. It fails for a revoked device, which can no longer trigger a
+// payout.
 func (s *State) coverPay(p *CoverPay) Code {
 	v := s.insurancePolicies.get(p.Cover)
 	if v == nil || v.State != CoverOpened {
@@ -125,9 +126,9 @@ func (s *State) coverClose(p *CoverClose) Code {
 	return OK
 }
 
-// payTriggeredPolicies pays out the policies whose threshold a reading reaches. It uses ledger time, not the reading's
-// timestamp. The reading must come from the device itself or from the gateway named in the policy. A policy from before
-// rules version 5 accepts any gateway, unless the device has an account.
+// payTriggeredPolicies pays out each insurance policy on the device for which the new reading reaches the threshold. It
+// uses ledger time, not the reading's timestamp. The reading must come from the device itself or from the gateway named
+// in the policy. A policy from before rules version 5 accepts any gateway, unless the device has an account.
 func (s *State) payTriggeredPolicies(p *ReadingAppend, d *Device) {
 	covers := s.index.policiesByDevice[p.Device]
 	if len(covers) == 0 {
@@ -143,8 +144,8 @@ func (s *State) payTriggeredPolicies(p *ReadingAppend, d *Device) {
 	}
 }
 
-// endInsurancePolicy ends a policy. If the parameter reading is 0, the insured sum returns to the insurer. Otherwise
-// the parameter is the sequence number of the triggering reading, and the sum is paid to the insured.
+// endInsurancePolicy ends a policy. If the argument "reading" is 0, the insured sum returns to the insurer. Otherwise
+// that argument is the sequence number of the triggering reading, and the sum is paid to the insured.
 func (s *State) endInsurancePolicy(id ID, reading uint64) {
 	next, payout := *s.insurancePolicies.get(id), uint64(0)
 	next.State, next.Reading = CoverClosed, reading

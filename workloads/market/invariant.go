@@ -119,7 +119,7 @@ type checker struct {
 	openObjectCounts map[uint64]uint32
 }
 
-// fail records a violation. Rows are visited in no fixed order, so it keeps the lexicographically smallest message to
+// fail records a violation. Rows are visited in no fixed order, so fail keeps the lexicographically smallest message to
 // make the result deterministic.
 func (c *checker) fail(format string, args ...any) {
 	if err := fmt.Errorf(format, args...); c.err == nil || err.Error() < c.err.Error() {

@@ -74,7 +74,7 @@ func TestCheckFindsFaults(t *testing.T) {
 		{"settle deadline", "deadlines: ", func(s *State) { s.unschedule(s.channels.get(settling).Until, ExpireChannelSettle, settling) }},
 		{"service edge", "deadlines: ", func(s *State) { s.unschedule(s.services.get(service).NextEdge, ExpireServiceEpoch, service) }},
 		{"verdict deadline", "deadlines: ", func(s *State) { s.unschedule(300, ExpireVerdict, service) }},
-		{"unbonding", "deadlines: ", func(s *State) { s.unschedule(day, ExpireUnbonding, accountID(140)) }},
+		{"unbonding", "deadlines: ", func(s *State) { s.unschedule(dayMS, ExpireUnbonding, accountID(140)) }},
 		{"beacon edge", "deadlines: ", func(s *State) { s.unschedule(60_000, ExpireBeaconEpoch, ID{}) }},
 		{"open count", "open objects", func(s *State) { s.accounts.mut(123).Open++ }},
 		{"bid count", "counts", func(s *State) { s.auctions.mut(auction).Bids++ }},

@@ -55,8 +55,7 @@ func (s *State) Pot(p Pot) uint64 {
 	return amount
 }
 
-// creditPot puts money into a pot. Money is conserved and the supply below 2^62, so no
-// sum overflows.
+// creditPot puts money into a pot. Money is conserved and the supply is below 2^62, so no sum overflows.
 func (s *State) creditPot(p Pot, amount uint64) {
 	if amount == 0 {
 		return
@@ -105,8 +104,7 @@ func (s *State) lock(acc uint64, p Pot, amount uint64) {
 	s.addOpenObject(acc)
 }
 
-// unlock reverses [State.lock]. The parameter part is the share of the amount that goes to the payee, and the rest is
-// refunded to acc.
+// unlock reverses [State.lock]. Of the unlocked amount, the payee gets the argument "part", and acc gets the rest.
 func (s *State) unlock(acc uint64, p Pot, amount, payee, part uint64) {
 	s.debitPot(p, amount)
 	s.credit(payee, part)

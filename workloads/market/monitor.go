@@ -39,8 +39,8 @@ type verdictSummary struct {
 }
 
 // After checks the effect of one transaction on time, deadlines, nonces, awards, channel payments, verdicts,
-// reputation, grants, slashed stake, and the states and payments of tier 2. Its errors have the same prefixes as
-// Check's, or "nonces" for an invalid change of nonces.
+// reputation, grants, slashed stake, and the states and payments of tier 2. Its errors begin with the same invariant
+// names as the errors of [Check], or with "nonces" for an invalid change of nonces.
 func (m *Monitor) After(s *State) error {
 	old := *m
 	m.capture(s)
@@ -225,7 +225,8 @@ func (m *Monitor) checkGrants(s *State, old *Monitor) error {
 	return nil
 }
 
-// mayHavePruned reports whether a verdict may have been pruned, because it is old or its service was pruned.
+// mayHavePruned reports whether a verdict may have been pruned, either because the verdict is old or because its
+// service was pruned.
 func (s *State) mayHavePruned(k epochKey) bool {
 	v := s.services.get(k.service)
 	return s.isPruningEnabled() && (v == nil || k.epoch+verdictsKept < v.Judged)

@@ -8,7 +8,7 @@ import (
 )
 
 // Question is a read that is ordered like a transaction (see NewRead). A client that resumes work on an existing ledger
-// uses it to read the current state first.
+// first sends Questions to read the current state.
 type Question struct {
 	// Op is the operation. It changes nothing.
 	Op []byte
@@ -21,8 +21,8 @@ type Behind struct{ By time.Duration }
 
 func (b *Behind) Error() string { return fmt.Sprintf("the ledger is %v behind", b.By) }
 
-// Ask returns a Question that reads one record; key holds the arguments for NewQuery. Its Answer passes the record to
-// onRecord and returns that function's error. A missing record is an error too.
+// Ask returns a Question that reads one record; key holds the arguments for NewQuery. The Question's Answer function
+// passes the record to onRecord and returns that function's error. A missing record is an error too.
 func Ask[R any, PR interface {
 	*R
 	Record

@@ -4,7 +4,7 @@ package market
 
 import "fmt"
 
-// Ownership is the exported ownership chain of a device. It verifies offline.
+// Ownership is the exported ownership chain of a device. It can be verified without access to the ledger.
 type Ownership struct {
 	Chain  uint32
 	Device ID

@@ -12,7 +12,7 @@ import (
 
 const (
 	minQuorum = 2
-	// maxMissedVotes is the number of consecutive epochs without a revealed vote that cost a voter its seat.
+	// maxMissedVotes is the number of consecutive epochs without a revealed vote after which a voter loses its seat.
 	maxMissedVotes = 3
 	// qualityScoreTolerance is the largest difference between two voters' quality scores that counts as measurement
 	// error.
@@ -23,9 +23,9 @@ const (
 
 func majority(seats int) uint8 { return uint8(seats/2 + 1) }
 
-// quorumFor returns the number of equal votes that a verdict on a new service needs. The default is a majority of the
-// organisations that could vote, counting at most PanelSize organisations. Stakes are ignored, because voters could
-// change them.
+// quorumFor returns the quorum of a new service: the number of matching votes that are needed for a verdict. The
+// default is a majority of the organisations that could vote, counting at most PanelSize organisations. Stakes are
+// ignored, because voters could change them.
 //
 // Since version 7, a requested quorum is clamped between that default and a majority of all these organisations. With a
 // lower quorum a minority could decide a verdict, and with a higher quorum a minority could block it.
@@ -62,7 +62,7 @@ func (s *State) voterEnrol(p *VoterEnrol) Code {
 	for _, e := range voters {
 		switch own := s.accounts.get(e.Voter).Org == a.Org; {
 		case own && (e.Until == 0 || departing > 0):
-			// Allow each organisation one current and one departing voter, so that it cannot fill the roster.
+			// Allow each organisation one current and one departing voter, so that no organisation can fill the roster.
 			return ErrSeatTaken
 		case own:
 			departing++
@@ -149,7 +149,7 @@ func (s *State) assignPanel(v *Service, j *Judgement) {
 	j.Delayed = s.usesOfferQueue(v) && s.Now()-j.Due > s.windowMS(v, CommitTenths)/2
 }
 
-// verdictAbstain stores a revealed vote without a verdict.
+// verdictAbstain records an abstention, which is stored as a revealed vote that has no verdict.
 func (s *State) verdictAbstain(p *VerdictAbstain) Code {
 	if v := s.services.get(p.Service); v != nil && v.Mechanism != Voting && s.usesOfferQueue(v) {
 		return s.auditorAbstain(p, v)
@@ -167,7 +167,7 @@ func (s *State) verdictAbstain(p *VerdictAbstain) Code {
 }
 
 // tally counts the votes on an epoch, and reports whether it settled the epoch. If no verdict has a quorum and the
-// parameter final is set, the epoch is settled without a verdict.
+// argument "final" is true, the epoch is settled without a verdict.
 func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 	j := s.verdicts.get(epochKey{id, epoch})
 	var count [Fail + 1]uint8
@@ -225,8 +225,8 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 		if vote == nil {
 			continue
 		}
-		// A vote only has to be near the quality score of any one majority voter. An average is not used, because
-		// colluders in the majority could move the average away from the honest scores.
+		// To avoid a fine, a vote's quality score only has to be near the score of any one voter in the majority. An
+		// average is not used, because colluders in the majority could move the average away from the honest scores.
 		near := func(q uint16) bool { return max(q, vote.QBucket)-min(q, vote.QBucket) <= qualityScoreTolerance }
 		k := voteKey{e.service, e.epoch, j.Panel[i]}
 		// Since version 7, a revealed vote is never fined, because a provider can show different data to different
@@ -262,7 +262,7 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 
 // recordAttendance counts missed votes, and removes voters that reach maxMissedVotes.
 //
-// The parameter blocked is true if the vote produced no verdict. In that case, voters that sent nothing are removed at
+// The argument "blocked" is true if the vote produced no verdict. In that case, voters that sent nothing are removed at
 // once and forfeit their bonds. A departing voter is exempt in its last epoch, and counts as abstaining. The result is
 // the sum of the forfeited bonds.
 func (s *State) recordAttendance(v *Service, epoch uint32, panel []uint64, votes []*Vote, blocked bool) (fines uint64) {

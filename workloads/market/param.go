@@ -64,7 +64,8 @@ const (
 
 	lastTableParam = QueryLimit
 
-	// QMode selects which votes count as equal. With 0, verdict and quality score must match; with 1, only the verdict.
+	// QMode selects which votes count as equal. If it is 0, both the verdict and the quality score must match. If it is
+	// 1, only the verdict must match.
 	QMode Param = 0x100
 )
 
@@ -130,7 +131,7 @@ type paramRow struct {
 	defaultValue, min, max uint64
 }
 
-const day = 86_400_000
+const dayMS = 86_400_000
 
 // maxPanel is the maximum number of voters that judge one epoch of a service.
 const maxPanel = 64
@@ -152,7 +153,7 @@ var paramTable = []paramRow{
 	{EnglishIncrementBps, "english_increment_bps", 100, 0, 10_000},
 	{BatchMax, "batch_max", 256, 1, MaxBatch},
 	{OpenObjects, "open_objects", 1024, 1, math.MaxUint32},
-	{GrantTerm, "grant_term_ms", 30 * day, 0, math.MaxUint64},
+	{GrantTerm, "grant_term_ms", 30 * dayMS, 0, math.MaxUint64},
 	{SlashBps, "slash_bps", 2000, 0, 10_000},
 	{RepInit, "rep_init", 5000, 0, maxRep},
 	{RepGainDivisor, "rep_gain_divisor", 32, 1, math.MaxUint16},
@@ -169,25 +170,25 @@ var paramTable = []paramRow{
 	{CommitTenths, "commit_tenths", 7, 1, 1000},
 	{RevealTenths, "reveal_tenths", 2, 1, 1000},
 	{FinalTenths, "final_tenths", 10, 1, 1000},
-	{ChannelSettleMS, "channel_settle_ms", 2 * day, 0, math.MaxUint64},
+	{ChannelSettleMS, "channel_settle_ms", 2 * dayMS, 0, math.MaxUint64},
 	{ChannelDepositFactor, "channel_deposit_factor", 10, 1, math.MaxUint32},
 	{SMin, "s_min_ms", 3_600_000, 0, math.MaxUint64},
-	{TUnbond, "t_unbond_ms", day, 0, math.MaxUint64},
-	{TRetain, "t_retain_ms", 30 * day, 0, math.MaxUint64},
+	{TUnbond, "t_unbond_ms", dayMS, 0, math.MaxUint64},
+	{TRetain, "t_retain_ms", 30 * dayMS, 0, math.MaxUint64},
 	{ReadingDrift, "reading_drift_ms", 5000, 0, math.MaxUint64},
-	{EVDispute, "ev_dispute_ms", day, 0, math.MaxUint64},
+	{EVDispute, "ev_dispute_ms", dayMS, 0, math.MaxUint64},
 	{QueryLimit, "query_limit", 500, 1, 500},
 	{QMode, "q_mode", 0, 0, 1},
 	{RulesVersion, "rules_version", 1, 1, maxRules},
 	{ReadingsKept, "readings_kept", 60, 0, maxReadings},
-	{AuctionMS, "auction_ms", 7 * day, 1, math.MaxUint64},
-	{RekeyMS, "rekey_ms", 7 * day, 1, math.MaxUint64},
+	{AuctionMS, "auction_ms", 7 * dayMS, 1, math.MaxUint64},
+	{RekeyMS, "rekey_ms", 7 * dayMS, 1, math.MaxUint64},
 	{Tier, "tier", 1, 1, 2},
 	{ReserveMS, "reserve_ms", hourMS, 1, math.MaxUint64},
-	{SessionMS, "session_ms", day, 1, math.MaxUint64},
+	{SessionMS, "session_ms", dayMS, 1, math.MaxUint64},
 	{SlotWh, "slot_wh", 25_000, 1, math.MaxUint32},
 	{HoldPrice, "hold_price", 1, 0, math.MaxUint32},
-	{EscrowMS, "escrow_ms", 90 * day, 1, math.MaxUint64},
+	{EscrowMS, "escrow_ms", 90 * dayMS, 1, math.MaxUint64},
 	{MaxTickMS, "max_tick_ms", 2000, 0, math.MaxUint64},
 	{IdleTickMS, "idle_tick_ms", 0, 0, math.MaxUint64},
 }
@@ -242,8 +243,8 @@ func (p Param) String() string {
 	return fmt.Sprintf("Param(%d)", uint16(p))
 }
 
-// Default returns the value that holds unless genesis or a ParamSet says
-// otherwise; 0 for an unknown key.
+// Default returns the value that applies unless the genesis or a ParamSet overrides it. It returns 0 for an unknown
+// key.
 func (p Param) Default() uint64 {
 	if r := p.row(); r != nil {
 		return r.defaultValue

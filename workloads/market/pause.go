@@ -41,7 +41,7 @@ func (v *Clock) Wall(ms uint64) uint64 {
 // wallTimeMS returns the validators' wall-clock time at the last tick.
 func (v *Clock) wallTimeMS() uint64 { return v.Now + v.Paused }
 
-// LastTick has the number of a ledger's last tick, the validators' time at that tick, and Clock.Paused.
+// LastTick holds the number of a ledger's last tick, the validators' time at that tick, and Clock.Paused.
 type LastTick struct{ Tick, Reading, Paused uint64 }
 
 // LastTick returns the part of the state that a validator needs to sign the next tick.
@@ -101,7 +101,7 @@ func (v *Clock) checkPauses() error {
 	return nil
 }
 
-// MaxAdvance returns how far the next tick may advance ledger time. The parameter idle is that tick's IdleMS. The
+// MaxAdvance returns how far the next tick may advance ledger time. The argument "idle" is that tick's IdleMS. The
 // result is Forever for a ledger whose time does not stand still during outages.
 func (s *State) MaxAdvance(idle uint64) uint64 {
 	if !s.usesRulesV6() || s.param(MaxTickMS) == 0 {
@@ -115,8 +115,8 @@ func (s *State) MaxAdvance(idle uint64) uint64 {
 // the gap as a pause.
 //
 // A faulty validator could fake an outage by reporting old times and then the correct time. To prevent this, the unused
-// part of MaxAdvance carries over to the next tick. The carry-over is limited to the parameter lag, the number of ms by
-// which a faulty validator may have lowered the reading.
+// part of MaxAdvance carries over to the next tick. The carry-over is limited to the argument "lag", which is the
+// number of ms by which a faulty validator may have lowered the reading.
 func (s *State) advanceClock(reading, lag, idle uint64) {
 	allowed, c := s.MaxAdvance(idle), s.clock.mut(0)
 	gap := reading - c.wallTimeMS()

@@ -84,7 +84,7 @@ func TestOutageDoesNotConsumeDeadlines(t *testing.T) {
 				}
 				// a transaction before the tick must not hide the outage
 				k.mustSend("carol", &Transfer{To: accountNamed("dave")})
-				k.resumeAfter(day)
+				k.resumeAfter(dayMS)
 				require.Equal(t, rules[1] >= rulesV6, act())
 			})
 		}
@@ -98,12 +98,12 @@ func TestTickAllowance(t *testing.T) {
 	}{
 		"late tick":          {GenesisParam{IdleTickMS, 0}, 2000, 0, 2000},
 		"short outage":       {GenesisParam{IdleTickMS, 0}, 6000, 0, 2000},
-		"slow tick period":   {GenesisParam{TickPeriod, 5000}, day, 0, 10_000},
-		"disabled":           {GenesisParam{MaxTickMS, 0}, day, 0, day},
-		"idle not permitted": {GenesisParam{IdleTickMS, 0}, day, day, 2000},
+		"slow tick period":   {GenesisParam{TickPeriod, 5000}, dayMS, 0, 10_000},
+		"disabled":           {GenesisParam{MaxTickMS, 0}, dayMS, 0, dayMS},
+		"idle not permitted": {GenesisParam{IdleTickMS, 0}, dayMS, dayMS, 2000},
 		"idle":               {GenesisParam{IdleTickMS, 20_000}, 20_100, 20_000, 20_100},
-		"outage while idle":  {GenesisParam{IdleTickMS, 20_000}, day, 5000, 7000},
-		"idle overstated":    {GenesisParam{IdleTickMS, 20_000}, day, math.MaxUint64, 22_000},
+		"outage while idle":  {GenesisParam{IdleTickMS, 20_000}, dayMS, 5000, 7000},
+		"idle overstated":    {GenesisParam{IdleTickMS, 20_000}, dayMS, math.MaxUint64, 22_000},
 	} {
 		k := newPauseKit(t, rulesV6, withParam(c.param.Key, c.param.Value))
 		require.Equal(t, OK, k.apply(withIdle(t, k.tickTo(c.gap, 0, 1, 2), c.idle)), name)
@@ -136,7 +136,7 @@ func TestByzantineValidatorCannotFakeOutage(t *testing.T) {
 // A validator that signed a tick before the outage repeats that report afterwards.
 func TestOutageWithStaleReport(t *testing.T) {
 	k := newPauseKit(t, rulesV6, withThreeValidators)
-	for _, readings := range [][]uint64{{1000, 1000}, {2000, day}, {day + 1000, day + 1000}} {
+	for _, readings := range [][]uint64{{1000, 1000}, {2000, dayMS}, {dayMS + 1000, dayMS + 1000}} {
 		require.Equal(t, OK, k.tickWith(readings...))
 	}
 	require.EqualValues(t, 5000, k.s.Now())
@@ -147,7 +147,7 @@ func TestClockWall(t *testing.T) {
 	k := newPauseKit(t, rulesV6)
 	dates := map[uint64]uint64{0: 0}
 	for i := range uint64(maxPauses + 10) {
-		k.resumeAfter(2001 + i%2*day)
+		k.resumeAfter(2001 + i%2*dayMS)
 		dates[k.s.Now()] = k.s.Now() + k.s.Clock().Paused
 	}
 	c := k.s.Clock()
@@ -162,8 +162,8 @@ func TestClockWall(t *testing.T) {
 func TestReadingMayFollowWallClock(t *testing.T) {
 	k := newPauseKit(t, rulesV6)
 	k.mustSend("alice", &GatewaySet{Device: k.d0, Gateway: accountNamed("gateway")})
-	k.resumeAfter(day)
+	k.resumeAfter(dayMS)
 	k.mustSend("gateway", &ReadingAppend{Device: k.d0, Seq: 1, Time: k.s.Now()})
-	k.mustSend("gateway", &ReadingAppend{Device: k.d0, Seq: 2, Time: day})
-	k.mustReject(ErrTimestamp, "gateway", &ReadingAppend{Device: k.d0, Seq: 3, Time: day + 5001})
+	k.mustSend("gateway", &ReadingAppend{Device: k.d0, Seq: 2, Time: dayMS})
+	k.mustReject(ErrTimestamp, "gateway", &ReadingAppend{Device: k.d0, Seq: 3, Time: dayMS + 5001})
 }

@@ -46,8 +46,8 @@ type ClockReport struct {
 	Sig     Sig
 }
 
-// ClockTick advances the ledger's time by the reports of a quorum. It carries no
-// signature of its own.
+// ClockTick advances the ledger's time, using the clock reports of a quorum of replicas. It carries no signature of its
+// own.
 type ClockTick struct {
 	Reports []ClockReport // sorted by replica
 	// IdleMS is how long the collector of the reports deliberately delayed this tick. A delay of up to IdleTickMS does
@@ -95,8 +95,8 @@ func (p *BeaconReveal) encodeOrDecode(c *codec) {
 	c.hash(&p.Reveal)
 }
 
-// ParamSet schedules a parameter's value to take effect at a position. All its signatures, including the sender's, are
-// in the administrator's role.
+// ParamSet schedules a parameter's value to take effect at a position. All its signatures, including the sender's, have
+// the role RoleAdmin.
 type ParamSet struct {
 	Key         Param
 	Value       uint64
@@ -132,7 +132,8 @@ func (p *AccountRekey) encodeOrDecode(c *codec) {
 	enum8(c, &p.Scheme, SchemeEd25519, SchemeEd25519)
 }
 
-// RekeyObject cancels a key change that a registrar has requested for the sender.
+// RekeyObject is an account's objection to a key change that a registrar has requested for that account. It cancels the
+// change.
 type RekeyObject struct{ Key Key }
 
 // Type implements Payload.

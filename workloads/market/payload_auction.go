@@ -5,10 +5,10 @@ package market
 // AuctionOpen opens an auction on a checked-in device. Times are in ms. An English auction ends at CommitUntil, and is
 // never extended beyond RevealUntil.
 //
-// Term is the duration of the auctioned access. A Term of 0 selects the longest that the owner allows, except under
-// version 1 of the rules, where it means no time at all. Since version 5, an auction requested by another account uses
-// the owner's term and minimum price. Term is then the shortest term that the sender accepts, and Reserve the highest
-// reserve price.
+// Term is the duration of the auctioned access. A Term of 0 selects the longest term that the owner allows, except
+// under version 1 of the rules, where it means no time at all. Since version 5, an auction that is requested by an
+// account other than the device's owner uses the owner's term and minimum price. Term is then the shortest term that
+// the sender accepts, and Reserve the highest reserve price.
 type AuctionOpen struct {
 	Device      ID
 	Kind        AuctionKind

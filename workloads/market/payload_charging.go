@@ -44,7 +44,8 @@ func (p *SessionReserve) encodeOrDecode(c *codec) {
 	c.u64(&p.Expires)
 }
 
-// SessionStart reports that charging has begun. MeterWh is the station's meter reading, and Time its own clock in ms.
+// SessionStart reports that charging has begun. MeterWh is the station's meter reading, and Time is the time on the
+// station's own clock in ms.
 type SessionStart struct {
 	Session ID
 	MeterWh uint64
@@ -60,8 +61,8 @@ func (p *SessionStart) encodeOrDecode(c *codec) {
 	c.u64(&p.Time)
 }
 
-// SessionStop reports that charging has ended. The session is paid as soon as the driver confirms it, by signing in
-// RoleCounterparty or by sending the same payload later.
+// SessionStop reports that charging has ended. The session is paid as soon as the driver confirms it, by co-signing
+// with RoleCounterparty or by sending the same payload later.
 type SessionStop struct {
 	Session    ID
 	MeterWh    uint64

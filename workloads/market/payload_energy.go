@@ -17,8 +17,8 @@ func SlotOf(id ID) (market uint32, slot uint64) {
 	return binary.BigEndian.Uint32(id[:]), binary.BigEndian.Uint64(id[4:])
 }
 
-// SlotOpen opens a trading period (slot) of an energy market. Orders are accepted until the time Gate. Prices are per
-// kWh.
+// SlotOpen opens a trading period (slot) of an energy market. Orders are accepted until the ledger time in Gate. Prices
+// are per kWh.
 type SlotOpen struct {
 	Market     uint32
 	Slot       uint64
@@ -80,9 +80,9 @@ func (p *SlotClear) encodeOrDecode(c *codec) {
 	c.u64(&p.Slot)
 }
 
-// MeterDeliver reports the energy that a household fed in during a slot; consumption is negative. The sender must have
-// the role Meter. If the sender's key belongs to a device, the report applies to the device's owner. Otherwise the
-// report applies to the sender.
+// MeterDeliver reports the energy that a household fed into the grid during a slot; consumption is negative. The sender
+// must have the role Meter. If the sender's key belongs to a device, the report applies to the device's owner.
+// Otherwise the report applies to the sender.
 type MeterDeliver struct {
 	Market uint32
 	Slot   uint64
@@ -139,7 +139,7 @@ func (v *Slot) encodeOrDecode(c *codec) {
 	c.optionalV5Fields(&v.Opened, &v.Balancing)
 }
 
-// Limit is one side of an Order; Wh is 0 if that side is unused.
+// Limit is the buy side or the sell side of an Order; Wh is 0 if that side is unused.
 type Limit struct {
 	Wh, Price uint32
 	FilledWh  uint32

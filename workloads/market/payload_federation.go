@@ -4,9 +4,10 @@ package market
 
 // SiteOpen connects a ledger (the site) to the central ledger of a federation (the hub). The administrators of both
 // ledgers send the same payload, each to their own ledger, and sign it like a ParamSet. At the hub, the sender pays the
-// amount Backing.
+// amount in the field Backing.
 type SiteOpen struct {
-	// Hub and Site are chain ids. Each comes with an epoch, and the digest of that epoch's validators.
+	// Hub and Site are chain ids. Each id is followed by a membership epoch of that ledger, and by the digest of that
+	// epoch's validators.
 	Hub            uint32
 	HubEpoch       uint64
 	HubValidators  Hash

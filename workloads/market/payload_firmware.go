@@ -37,7 +37,7 @@ func (p *FirmwareAck) encodeOrDecode(c *codec) {
 }
 
 // FeatureUnlock enables a feature of a device until a given time. If Price is not 0, both the owner and the maker must
-// sign, one of them in RoleCounterparty.
+// sign, one as the sender and the other with RoleCounterparty.
 type FeatureUnlock struct {
 	Device  ID
 	Feature uint16
@@ -73,8 +73,8 @@ func (v *Firmware) encodeOrDecode(c *codec) {
 }
 
 // Feature holds the expiry times of a device's feature. It is a row of table 1D, keyed by device and feature number.
-// The feature is enabled up to the time Until, which the owner may set without the maker. A feature that the maker
-// sells also stops at the time Granted.
+// The feature is enabled up to the time in the field Until, which the owner may set without the maker. A feature that
+// is sold by the maker also stops at the time in the field Granted.
 type Feature struct {
 	Until   uint64
 	Granted uint64

@@ -5,13 +5,14 @@ package market
 // CoverOpen offers a per-minute insurance policy and locks the insured sum. The id of the policy is CoverID.
 type CoverOpen struct {
 	Insured uint64
-	// A reading of Device in Unit at or above Threshold triggers the payout of Sum.
+	// Sum is paid out if Device reports a reading whose unit is Unit and whose value is at least Threshold.
 	Device      ID
 	Unit        uint16
 	Threshold   int64
 	Sum         uint64
 	MinutePrice uint64
-	// Gateway (since version 5) is the device's gateway if the insurer accepts its readings, and otherwise 0.
+	// Gateway (since version 5) is the device's gateway if the insurer accepts readings from that gateway, and otherwise
+	// 0.
 	Gateway uint64
 }
 
@@ -28,7 +29,7 @@ func (p *CoverOpen) encodeOrDecode(c *codec) {
 	c.optionalV5Fields(&p.Gateway)
 }
 
-// CoverPay prepays minutes of insurance. They begin now, or at the end of the time already paid.
+// CoverPay prepays a number of minutes of insurance. These minutes begin now, or at the end of the time already paid.
 type CoverPay struct {
 	Cover   ID
 	Minutes uint32

@@ -39,8 +39,8 @@ func encodeOrDecodeAttrs(c *codec, v *[]Attr) {
 	}
 }
 
-// DeviceRegister registers a device: signed by the OEM of its model, its first
-// owner and the device's own key.
+// DeviceRegister registers a device. It is signed by the maker (OEM) of the device's model, by the device's first
+// owner, and with the device's own key.
 type DeviceRegister struct {
 	DeviceKey Key
 	Model     ID
@@ -139,7 +139,7 @@ func (p *OwnershipTransfer) encodeOrDecode(c *codec) {
 	c.optionalV5Fields(&p.GrantsUntil)
 }
 
-// DeviceRevoke withdraws a device for good, with a reason code.
+// DeviceRevoke permanently withdraws a device, with a reason code.
 type DeviceRevoke struct {
 	Device ID
 	Reason uint8
@@ -153,7 +153,8 @@ func (p *DeviceRevoke) encodeOrDecode(c *codec) {
 	c.u8(&p.Reason)
 }
 
-// GatewaySet appoints the gateway that may append a device's readings; 0 dismisses it. The device's owner sends it.
+// GatewaySet appoints the gateway that may append a device's readings; a Gateway of 0 removes the current gateway. The
+// device's owner sends it.
 type GatewaySet struct {
 	Device  ID
 	Gateway uint64
@@ -245,8 +246,8 @@ type AccessBuy struct {
 	Units    uint32
 	MaxTotal uint64
 	Cred     []byte
-	// UnitMS and Payee (since version 5) are the topic's unit and the device's owner as the buyer saw them. UnitMS 0
-	// means the longest unit that the topic has had, and Payee 0 accepts any owner.
+	// UnitMS and Payee (since version 5) are the topic's unit of time and the device's owner, as the buyer saw them
+	// before buying. UnitMS 0 means the longest unit that the topic has had, and Payee 0 accepts any owner.
 	UnitMS, Payee uint64
 }
 

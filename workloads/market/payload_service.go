@@ -2,7 +2,7 @@
 
 package market
 
-// ServicePost asks for a service under automatic verification (SAVS).
+// ServicePost is a client's request for a paid service whose delivery the ledger verifies automatically (SAVS).
 type ServicePost struct {
 	SpecHash  Hash
 	QMin      uint16 // quality 0..10,000
@@ -26,7 +26,7 @@ type ServicePost struct {
 
 	// The remaining fields require version 6 of the rules.
 
-	// Hire requires every offer to name a device that its provider owns.
+	// If Hire is set, every offer must name a device that is owned by the offer's provider.
 	Hire bool
 	// Resolution is the required height of images in lines, or 0. The verifiers check this requirement.
 	Resolution uint16
@@ -37,8 +37,8 @@ type ServicePost struct {
 	// version 7, the ledger clamps Quorum between that default and a majority of all voters' organisations.
 	Quorum uint8
 
-	// Device (since version 7), unless zero, is the only device that offers may name. Hire must then be set. The
-	// device's owner can make an offer without having the role Provider.
+	// Device (since version 7), unless zero, is the only device that a provider may name in an offer. Hire must then be
+	// set. The device's owner can make an offer without having the role Provider.
 	Device ID
 }
 
@@ -180,7 +180,7 @@ func (p *SampleReport) encodeOrDecode(c *codec) {
 	encodeOrDecodeReportTail(c, &p.DelayMS, &p.Cause)
 }
 
-// AttestedVerdict is an enclave's verdict, vouched for by a broker.
+// AttestedVerdict is a verdict signed by an enclave (TEE), for whose key a trusted broker vouches.
 type AttestedVerdict struct {
 	Service     ID
 	Epoch       uint32
@@ -191,7 +191,7 @@ type AttestedVerdict struct {
 	Counter     uint64
 	BrokerSig   Sig
 	EnclaveSig  Sig
-	// DelayMS is as in SampleReport. If it is not 0, the enclave signs it too, as a big-endian u16 after
+	// DelayMS is as in SampleReport. If DelayMS is not 0, the enclave also signs this value, as a big-endian u16 after
 	// EnclaveMessage.
 	DelayMS uint16
 	Cause   Cause // as in SampleReport; the enclave does not sign it

@@ -91,8 +91,8 @@ type ShipmentEscrow struct {
 	Deadline   uint64
 	MaxTemp    int16 // tenths of °C
 	PenaltyBps uint16
-	// Payee (since version 5) is the seller, who must hold the parcel or commission it. If Payee is 0, the consignee
-	// names the shipper on receipt.
+	// Payee (since version 5) is the seller, who must be the parcel's custodian or create the parcel with a Commissioning
+	// event. If Payee is 0, the consignee names the shipper on receipt.
 	Payee uint64
 }
 
@@ -180,8 +180,8 @@ type Shipment struct {
 	Excursions       uint32 // readings above MaxTemp
 	Paid             uint64 // the amount paid to the shipper; the rest was refunded to the buyer
 	Due              uint64 // the deadline; after the escrow has ended, the time of pruning
-	// These fields exist since version 5. Opened is State.Position at the opening. Payee is 0 if the consignee will
-	// name the payee on receipt. Deposit is what the buyer locked in addition to Amount.
+	// These fields exist since version 5. Opened is State.Position at the opening. Payee is 0 if the consignee will name
+	// the payee on receipt. Deposit is the money that the buyer locked in addition to Amount.
 	Opened, Payee, Deposit uint64
 }
 

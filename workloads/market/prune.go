@@ -14,10 +14,10 @@ import "slices"
 
 const (
 	// bidRetentionMS is how long bids are retained after their auction, so that offline bidders can learn the outcome.
-	bidRetentionMS = day
+	bidRetentionMS = dayMS
 	// verdictsKept is the number of recent verdicts retained per service.
 	verdictsKept = 64
-	// anchorPruneBatch bounds the anchors that one transaction or entry of the expiry queue prunes.
+	// anchorPruneBatch is the maximum number of anchors that are pruned per transaction or per entry of the expiry queue.
 	anchorPruneBatch = 64
 )
 
@@ -30,7 +30,8 @@ func (s *State) pruneBids(id ID) {
 	}
 }
 
-// retireAuction schedules an ended auction for pruning after the retention period, and its bids earlier.
+// retireAuction schedules an ended auction for pruning after the retention period. The auction's bids are scheduled to
+// be pruned earlier.
 func (s *State) retireAuction(id ID, a *Auction) {
 	wait := s.param(TRetain)
 	if s.isPruningEnabled() && a.Bids > 0 {
@@ -50,9 +51,9 @@ func (s *State) pruneAuction(id ID) {
 	s.auctions.del(id)
 }
 
-// pruneEpochs deletes the votes on a settled epoch, and old verdicts. The last two parameters are the old and the new
-// value of Service.Judged. The verdicts of the epochs in [from-verdictsKept, judged-verdictsKept) are deleted; earlier
-// verdicts are already pruned.
+// pruneEpochs deletes the votes on a settled epoch, and also the service's old verdicts. The last two parameters are
+// the old and the new value of Service.Judged. The verdicts of the epochs in [from-verdictsKept, judged-verdictsKept)
+// are deleted; earlier verdicts are already pruned.
 func (s *State) pruneEpochs(id ID, epoch, from, judged uint32) {
 	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
 		s.votes.del(voteKey{id, epoch, voter})

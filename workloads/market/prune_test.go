@@ -40,7 +40,7 @@ func TestServicesArePruned(t *testing.T) {
 
 // Bids are pruned a day after their auction ends, and the auction after the retention period.
 func TestBidsArePruned(t *testing.T) {
-	a := newAuctionFixture(testWithRules{t, 3}, AuctionOpen{}, withParam(TRetain, 3*day))
+	a := newAuctionFixture(testWithRules{t, 3}, AuctionOpen{}, withParam(TRetain, 3*dayMS))
 	a.commit(OK, "bob", 2000, 3000)
 	a.commit(OK, "carol", 1500, 3000)
 	a.advanceTo(100)
@@ -48,15 +48,15 @@ func TestBidsArePruned(t *testing.T) {
 	a.reveal(OK, "carol", 1500)
 	a.advanceTo(200)
 	a.mustSend("alice", &KeyDeliver{Auction: a.id, SealedKey: make([]byte, SealedSize)})
-	a.advanceTo(199 + day)
+	a.advanceTo(199 + dayMS)
 	require.Len(t, a.s.bids.rows, 2)
-	a.advanceTo(200 + day)
+	a.advanceTo(200 + dayMS)
 	require.Empty(t, a.s.bids.rows)
 	require.Equal(t, accountNamed("bob"), a.s.auctions.get(a.id).Winner)
 	require.NoError(t, Check(a.s))
-	a.advanceTo(199 + 3*day)
+	a.advanceTo(199 + 3*dayMS)
 	require.Len(t, a.s.auctions.rows, 1)
-	a.advanceTo(200 + 3*day)
+	a.advanceTo(200 + 3*dayMS)
 	require.Empty(t, a.s.auctions.rows)
 }
 
@@ -86,9 +86,9 @@ func TestAnchorsArePruned(t *testing.T) {
 	d.advanceTo(71_000)
 	d.reportSample(OK, 69, 0)
 	require.Equal(t, ServiceEnded, d.service().State)
-	d.advanceTo(71_000 + day)
+	d.advanceTo(71_000 + dayMS)
 	require.Len(t, d.s.index.anchoredSlots[site], 66-anchorPruneBatch)
-	d.advanceTo(71_002 + day)
+	d.advanceTo(71_002 + dayMS)
 	require.Empty(t, d.s.index.anchoredSlots[site])
 	require.Empty(t, d.s.services.rows)
 	require.Len(t, d.s.lastSlotBySite.rows, 1)

@@ -76,7 +76,7 @@ func (r *answerHeader) encodeOrDecode(c *codec) {
 // BBox is a box of coordinates in 1/1000 degree, bounds included.
 type BBox struct{ MinLat, MaxLat, MinLon, MaxLon int32 }
 
-// AttrRange demands an attribute with a value in [Min, Max].
+// AttrRange is a filter condition: the device must have the attribute, with a value in [Min, Max].
 type AttrRange struct {
 	Key      uint16
 	Min, Max uint32
@@ -322,8 +322,8 @@ func page[T any](s *State, list []T, cursor T, compare func(a, b T) int) []T {
 	return list[:min(len(list), int(s.param(QueryLimit)))]
 }
 
-// answerRecord answers reads of one record, with a proof if asked for. A proof of
-// absence follows the status queryAbsent.
+// answerRecord answers a query for a single record, and includes a proof if prove is set. If the status is queryAbsent,
+// the proof shows that the record does not exist.
 func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 	var id ID
 	var a uint64
@@ -437,7 +437,8 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 	return status
 }
 
-// find looks a record up; val writes its encoding and is nil if there is none.
+// find looks up a record. It returns the table's number and val, a function that encodes the record. val is nil if the
+// record does not exist.
 func find[K comparable, V any](t *table[K, V], k K, fields func(*V, *codec)) (id byte, val func(*codec)) {
 	v := t.get(k)
 	if v == nil {
@@ -510,7 +511,7 @@ func (s *State) Totals() Totals {
 	return t
 }
 
-// OwnerChain exports a device's ownership chain; an unknown device has an empty one.
+// OwnerChain exports a device's ownership chain; the chain of an unknown device is empty.
 func (s *State) OwnerChain(device ID) Ownership {
 	o := Ownership{Chain: s.config.chain, Device: device}
 	d := s.devices.get(device)

@@ -60,8 +60,7 @@ func (s *State) gatewaySet(p *GatewaySet) Code {
 	return OK
 }
 
-// readingAppend takes readings from the device's own account, or from a gateway
-// on its behalf.
+// readingAppend records a reading. The sender must be the device's own account, or a gateway that acts for the device.
 func (s *State) readingAppend(p *ReadingAppend) Code {
 	d := s.devices.get(p.Device)
 	if d == nil {
@@ -90,7 +89,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	return OK
 }
 
-// keepReading appends to the device's recent readings and retains the last ReadingsKept.
+// keepReading appends a reading to the device's recent readings, and retains only the last ReadingsKept of them.
 func (s *State) keepReading(p *ReadingAppend) {
 	var old []Reading
 	if r := s.readings.get(p.Device); r != nil {

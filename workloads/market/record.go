@@ -132,8 +132,8 @@ type Auction struct {
 	PayMS       uint32
 	Opened      uint64
 	Bids        uint32
-	// Position counts the candidates of a bond-mode auction so far, and Candidate is the current one. Deadline is the
-	// time limit for the candidate's payment or the owner's key delivery.
+	// Position counts the candidates of a bond-mode auction so far, and is unrelated to State.Position. Candidate is the
+	// current candidate. Deadline is the time limit for the candidate's payment or the owner's key delivery.
 	Position  uint8
 	Candidate uint64
 	Deadline  uint64
@@ -198,8 +198,8 @@ type Grant struct {
 	Ref        ID
 	Purchase   bool
 	KeyHash    Hash
-	// Sealed (since version 2) is the key of KeyDeliver or the credential of AccessBuy, for the consumer or the broker
-	// to decrypt. It has SealedSize bytes or is empty.
+	// Sealed (since version 2) is the encrypted access key from KeyDeliver or the encrypted credential from AccessBuy,
+	// for the consumer or the broker to decrypt. It has SealedSize bytes or is empty.
 	Sealed string
 }
 
@@ -338,7 +338,7 @@ type Offer struct {
 	Verdicts uint32 // the last 16 verdicts, two bits each, with the newest in the lowest bits
 	Qs       uint8
 	Q        [maxQualitySamples]uint16 // recent quality scores, newest last
-	// NextPrice holds from the next epoch on if Repriced is set; otherwise it is 0.
+	// If Repriced is set, NextPrice is the price from the next epoch on. Otherwise NextPrice is 0.
 	Repriced  bool
 	NextPrice uint64
 	// Since version 6: see ProviderOffer and ServiceNotice.
@@ -454,12 +454,12 @@ type Channel struct {
 	State        ChannelState
 	Until        uint64 // end of the settlement period
 	Paid         uint64 // the amount paid to the payee when the channel closed
-	// PayerKey is the payer's key at the opening of the channel, which must sign all promises. It is zero if the payer
-	// still had its original key then.
+	// PayerKey is the key that the payer had when the channel opened. All promises must be signed with this key. It is
+	// zero if the payer still had its original key then.
 	PayerKey Key
-	// These fields exist since version 6. Price is ChannelOpen.Price. The other two apply if the payee is a device's
-	// account. Owner owned the device when the channel opened, and is paid instead of the device. Claimed is the
-	// largest amount claimed so far, which is paid when the settlement period ends.
+	// These fields exist since version 6. Price is ChannelOpen.Price. Owner and Claimed apply if the payee is a device's
+	// account. Owner is the account that owned the device when the channel opened, and is paid instead of the device.
+	// Claimed is the largest amount claimed so far, which is paid when the settlement period ends.
 	Price, Owner, Claimed uint64
 }
 

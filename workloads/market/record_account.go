@@ -17,8 +17,8 @@ type Account struct {
 	// provider, 0 to 10,000.
 	Score uint32
 	Rep   uint16
-	// Open counts auctions, bids, channels, services and offers that the account
-	// opened and that have not ended.
+	// Open is the number of auctions, bids, channels, services and offers that the account opened and that have not
+	// ended.
 	Open uint32
 	// Unbonds is the number of used entries in Unbonding. The entries are in the order of withdrawal.
 	Unbonds   uint8
@@ -34,7 +34,8 @@ type Account struct {
 type KeyChange struct {
 	// First is the account's original key, or zero if the key was never changed.
 	First Key
-	// Next replaces the key at time At, in ms, unless the account objects. At is 0 if no change is pending.
+	// Next becomes the account's key at the ledger time At, in ms, unless the account sends an objection (RekeyObject).
+	// At is 0 if no change is pending.
 	Next Key
 	At   uint64
 }

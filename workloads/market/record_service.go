@@ -4,10 +4,10 @@ package market
 
 import "slices"
 
-// Cause says why an epoch was not paid.
+// Cause is the reason why the provider was not paid for an epoch.
 type Cause uint8
 
-// Verifiers report the causes up to CauseInvalid. The ledger sets the others.
+// The causes up to CauseInvalid are reported by verifiers. The other causes are set by the ledger.
 const (
 	NoCause Cause = iota
 	CauseMissing

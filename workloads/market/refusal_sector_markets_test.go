@@ -182,7 +182,7 @@ var tier2Refusals = []rejectionCase{
 	{ErrRole, attemptTier2("d1", func(f *tier2Kit) Payload { return &SessionStop{f.runningSession, 10, 10, Hash{}} }, "alice")},
 	{ErrMeter, attemptTier2("d1", func(f *tier2Kit) Payload { return &SessionStop{f.runningSession, 9, 10, Hash{}} })},
 	{ErrMeter, attemptTier2("d1", func(f *tier2Kit) Payload { return &SessionStop{f.runningSession, 10, 9, Hash{}} })},
-	{ErrMeter, attemptTier2("d1", func(f *tier2Kit) Payload { return &SessionStop{f.runningSession, 10, day + 11, Hash{}} })},
+	{ErrMeter, attemptTier2("d1", func(f *tier2Kit) Payload { return &SessionStop{f.runningSession, 10, dayMS + 11, Hash{}} })},
 	{OK, attemptTier2("d1", func(f *tier2Kit) Payload { return &SessionStop{f.runningSession, 10, 10, Hash{}} })},
 
 	{OK, attemptWithBacklog(func(f *tier2Kit) Payload { return &SessionExpire{f.reservedSession} })},
@@ -192,7 +192,7 @@ var tier2Refusals = []rejectionCase{
 	{ErrRole, attemptTier2("alice", fixedPayload(&SlotOpen{1, 3, 1000, 5, 40}))},
 	{ErrSlotExists, attemptTier2("operator", fixedPayload(&SlotOpen{1, clearedSlot, 1000, 5, 40}))},
 	{ErrGate, attemptTier2("operator", fixedPayload(&SlotOpen{1, 3, 60, 5, 40}))},
-	{ErrGate, attemptTier2("operator", fixedPayload(&SlotOpen{1, 3, 7*day + 61, 5, 40}))},
+	{ErrGate, attemptTier2("operator", fixedPayload(&SlotOpen{1, 3, 7*dayMS + 61, 5, 40}))},
 	{ErrPriceBand, attemptTier2("operator", fixedPayload(&SlotOpen{1, 3, 1000, 41, 40}))},
 	{ErrLimit, attemptAtLimit("operator", fixedPayload(&SlotOpen{1, 3, 1000, 5, 40}))},
 

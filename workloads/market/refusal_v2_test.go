@@ -37,10 +37,10 @@ var version2Refusals = []rejectionCase{
 	{ErrRevoked, attemptOnDevice("alice", "revoked", func(d ID) Payload { return &DeviceDescribe{Device: d} })},
 	{ErrBusy, attemptOnDevice("alice", "busy", func(d ID) Payload { return &DeviceDescribe{Device: d} })},
 
-	{ErrLateEnd, attemptAuction("d1", func(p *AuctionOpen) { p.RevealUntil = 7*day + 51 })},
-	{ErrTerm, attemptAuction("d1", func(p *AuctionOpen) { p.Term = 30*day + 1 })},
+	{ErrLateEnd, attemptAuction("d1", func(p *AuctionOpen) { p.RevealUntil = 7*dayMS + 51 })},
+	{ErrTerm, attemptAuction("d1", func(p *AuctionOpen) { p.Term = 30*dayMS + 1 })},
 	{ErrEscrow, attemptAuction("d1", func(p *AuctionOpen) { p.Mode, p.Bond = Bond, 99 })},
-	{ErrLateEnd, attemptBatch(func(p *AuctionBatchOpen) { p.RevealUntil = 7*day + 51 })},
+	{ErrLateEnd, attemptBatch(func(p *AuctionBatchOpen) { p.RevealUntil = 7*dayMS + 51 })},
 
 	{ErrQoS, withDelayBound(attemptSampleReport("auditor", 10, 0))},
 	{ErrQoS, withDelayBound(attemptUptimeReport("auditor", 1000))},

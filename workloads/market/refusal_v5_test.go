@@ -21,7 +21,7 @@ var version5Refusals = []rejectionCase{
 	{ErrBusy, attemptOnDevice("alice", "busy", func(d ID) Payload { return &DeviceRevoke{Device: d} })},
 	{ErrTermsChanged, func(t testing.TB) preparedTx {
 		a := attemptSale("alice", "d1", 500, false)(t)
-		a.mustSend("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitMS: 30*day + 1})
+		a.mustSend("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitMS: 30*dayMS + 1})
 		a.mustSend("bob", &AccessBuy{Topic: a.resultID(), Units: 1})
 		return a.withNextNonce()
 	}},
@@ -30,7 +30,7 @@ var version5Refusals = []rejectionCase{
 	{ErrWindowShort, attemptAuction("d1", func(p *AuctionOpen) { p.Mode, p.Bond, p.PayMS = Bond, 1000, 49 })},
 	{ErrEscrow, attemptAuction("d1", func(p *AuctionOpen) { p.Mode, p.Bond, p.Reserve = Bond, 1001, 2000 })},
 	{ErrFunds, func(t testing.TB) preparedTx {
-		a := attemptAuction("d1", func(p *AuctionOpen) { p.CommitUntil, p.RevealUntil = day, day+50 })(t)
+		a := attemptAuction("d1", func(p *AuctionOpen) { p.CommitUntil, p.RevealUntil = dayMS, dayMS+50 })(t)
 		return a.prepare("poor", a.p)
 	}},
 
@@ -57,10 +57,10 @@ var version5Refusals = []rejectionCase{
 		f.mustSend("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 		return f.prepare("bob", event(3, Receiving, 122))
 	}},
-	{ErrPurchaseOrder, attemptTier2("bob", fixedPayload(&ShipmentEscrow{kitParcel, 121, 100, 90*day + 61, 80, 0, 120}))},
+	{ErrPurchaseOrder, attemptTier2("bob", fixedPayload(&ShipmentEscrow{kitParcel, 121, 100, 90*dayMS + 61, 80, 0, 120}))},
 	{ErrUnknownRecipient, attemptTier2("bob", fixedPayload(&ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 999}))},
 	{ErrTermsChanged, attemptTier2("bob", fixedPayload(&ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 122}))},
-	{ErrFunds, attemptTier2("poor", fixedPayload(&ShipmentEscrow{kitParcel, 121, 0, day, 80, 0, 120}))},
+	{ErrFunds, attemptTier2("poor", fixedPayload(&ShipmentEscrow{kitParcel, 121, 0, dayMS, 80, 0, 120}))},
 	{ErrFunds, attemptTier2("bob", fixedPayload(&ShipmentEscrow{kitParcel, 121, 1<<64 - 1, 1000, 80, 0, 120}))},
 
 	{ErrTermsChanged, attemptOnDevice("carol", "d1", func(d ID) Payload { return &CoverOpen{Insured: 121, Device: d, Gateway: 111} })},

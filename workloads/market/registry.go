@@ -30,7 +30,7 @@ func (s *State) deviceRegister(p *DeviceRegister) Code {
 	return s.storeDevice(p, m, s.signerIn(RoleOwner))
 }
 
-// storeDevice stores a device that the maker of its model has approved.
+// storeDevice stores a new device, which the maker of the device's model has approved.
 func (s *State) storeDevice(p *DeviceRegister, m *Model, owner uint64) Code {
 	id, oem := DeviceID(p.DeviceKey), m.OEM
 	if _, taken := s.index.rekeyedDevices[p.DeviceKey]; taken || s.devices.get(id) != nil {
@@ -159,7 +159,8 @@ func (s *State) endSellerRights(device ID) {
 		}
 	}
 	if t := s.tariffs.mut(device); t != nil {
-		// Invalidate the tariff revision, because drivers accepted it with the seller as payee.
+		// Invalidate the current revision of the charging tariff, because drivers accepted that revision with the seller as
+		// payee.
 		t.Revision++
 	}
 }

@@ -36,7 +36,7 @@ func (s *State) accountRekey(p *AccountRekey) Code {
 	return OK
 }
 
-func (s *State) rekeyObject(p *RekeyObject) Code {
+func (s *State) objectToRekey(p *RekeyObject) Code {
 	if k := s.accounts.get(s.tx.Sender).Keys; k == nil || k.At == 0 || k.Next != p.Key {
 		return ErrNoRekey
 	}

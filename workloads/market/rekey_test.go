@@ -41,7 +41,7 @@ func TestOwnRekey(t *testing.T) {
 
 // A registrar can replace a lost key once the objection period has ended.
 func TestRekeyByRegistrar(t *testing.T) {
-	const week = 7 * day
+	const week = 7 * dayMS
 	k := newV2Kit(t)
 	pay := &Transfer{To: accountNamed("bob"), Amount: 1}
 	k.advanceTo(50)

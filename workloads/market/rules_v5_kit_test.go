@@ -75,7 +75,7 @@ func (k *ruleKit) create(name string, p Payload) ID {
 // requestAuction opens an auction of d1 that lasts just over two hours, so the requester pays for three started hours.
 func (k *ruleKit) requestAuction(name string) *auctionFixture {
 	end := k.s.Now() + 2*hourMS
-	return &auctionFixture{k.kit, k.create(name, &AuctionOpen{k.d1, FirstPrice, Full, 1500, 0, day, end, end + 100, 0})}
+	return &auctionFixture{k.kit, k.create(name, &AuctionOpen{k.d1, FirstPrice, Full, 1500, 0, dayMS, end, end + 100, 0})}
 }
 
 // award completes an auction in which each bidder offers 100 more than the previous one, starting at 2,000.

@@ -12,16 +12,16 @@ import (
 // fairnessCases covers the protections that rules version 5 adds. version5Refusals has further rejections.
 var fairnessCases = []ruleCase{
 	{"a request gets the owner's terms", gains{"bob": -10}, func(k *ruleKit) {
-		k.mustSend("alice", &DeviceCheckIn{Device: k.d1, HourPrice: 50, Term: day, WindowMS: 500})
+		k.mustSend("alice", &DeviceCheckIn{Device: k.d1, HourPrice: 50, Term: dayMS, WindowMS: 500})
 		k.mustReject(ErrWindowShort, "bob", &AuctionOpen{k.d1, FirstPrice, Full, 1200, 0, 1, 499, 600, 0})
-		k.mustReject(ErrTerm, "bob", &AuctionOpen{k.d1, FirstPrice, Full, 1200, 0, day + 1, 500, 600, 0})
+		k.mustReject(ErrTerm, "bob", &AuctionOpen{k.d1, FirstPrice, Full, 1200, 0, dayMS + 1, 500, 600, 0})
 		k.mustReject(ErrReserve, "bob", &AuctionOpen{k.d1, FirstPrice, Full, 1199, 0, 1, 500, 600, 0})
 		a, _ := k.s.Auction(k.create("bob", &AuctionOpen{k.d1, FirstPrice, Full, 1 << 63, 0, 1, 500, 600, 0}))
-		require.Equal(k.t, []uint64{day, 1200, 10}, []uint64{a.Term, a.Reserve, a.Deposit})
+		require.Equal(k.t, []uint64{dayMS, 1200, 10}, []uint64{a.Term, a.Reserve, a.Deposit})
 	}},
 	{"the owner chooses terms and pays no deposit", nil, func(k *ruleKit) {
 		a := k.requestAuction("alice").auction()
-		require.Equal(k.t, []uint64{day, 1500}, []uint64{a.Term, a.Reserve})
+		require.Equal(k.t, []uint64{dayMS, 1500}, []uint64{a.Term, a.Reserve})
 	}},
 	{"a batch takes a deposit for each device", gains{"poor": -10}, func(k *ruleKit) {
 		k.mustSend("poor", &AuctionBatchOpen{FirstPrice, Full, 1000, 0, 0, 50, 100, 0, k.s.devices.sortedKeys()[:2]})
@@ -49,12 +49,12 @@ var fairnessCases = []ruleCase{
 		k.award(k.requestAuction("bob"), "bob")
 	}},
 	{"the deposit covers the payment windows", gains{"bob": -730}, func(k *ruleKit) {
-		k.mustSend("bob", &AuctionOpen{k.d1, FirstPrice, Bond, 1000, 100, 0, 50, 100, day})
+		k.mustSend("bob", &AuctionOpen{k.d1, FirstPrice, Bond, 1000, 100, 0, 50, 100, dayMS})
 	}},
 	{"a second term follows the first", gains{"alice": 4000, "bob": -4000}, func(k *ruleKit) {
 		k.award(k.requestAuction("alice"), "bob")
 		k.award(k.requestAuction("alice"), "bob")
-		k.requireGrantEnd(2*hourMS+100+2*day, k.d1, "bob")
+		k.requireGrantEnd(2*hourMS+100+2*dayMS, k.d1, "bob")
 	}},
 
 	{"a shorter unit must be signed", gains{"alice": 10, "bob": -10}, func(k *ruleKit) {
@@ -68,17 +68,17 @@ var fairnessCases = []ruleCase{
 		k.requireGrantEnd(1999, id, "bob")
 	}},
 	{"a sale ends only the seller's grant", gains{"alice": 315, "bob": -5, "carol": -310}, func(k *ruleKit) {
-		id := k.offerTopic("alice", 40*day)
+		id := k.offerTopic("alice", 40*dayMS)
 		k.mustSend("alice", &AccessBuy{id, 9, 45, nil, 0, 0})
 		k.mustSend("bob", &AccessBuy{id, 1, 5, nil, 0, 0})
 		k.mustSend("carol", &AccessBuy{id, 2, 10, nil, 0, 0})
 		k.advanceTo(7)
 		k.sell(ErrTermsChanged, 0)
-		k.sell(ErrTermsChanged, 40*day-1)
-		k.sell(OK, 40*day)
+		k.sell(ErrTermsChanged, 40*dayMS-1)
+		k.sell(OK, 40*dayMS)
 		k.requireGrantEnd(7, id, "alice")
-		k.requireGrantEnd(40*day, id, "bob")
-		k.requireGrantEnd(80*day, id, "carol")
+		k.requireGrantEnd(40*dayMS, id, "bob")
+		k.requireGrantEnd(80*dayMS, id, "carol")
 	}},
 	{"a sale ends the seller's gateway and prices", gains{"alice": 300, "bob": -5, "carol": -295}, func(k *ruleKit) {
 		id := k.offerTopic("alice", 1000)
@@ -151,13 +151,13 @@ var fairnessCases = []ruleCase{
 
 	{"a market is its operator's until its slots are pruned", nil, func(k *ruleKit) {
 		k.mustSend("operator", &SlotOpen{1, 1, 100, 10, 40})
-		k.mustSend("operator", &SlotOpen{1, 2, 2 * day, 10, 40})
+		k.mustSend("operator", &SlotOpen{1, 2, 2 * dayMS, 10, 40})
 		k.mustSend("oem2", &SlotOpen{2, 1, 100, 10, 40})
-		for _, now := range []uint64{2 * day, 3 * day, 31 * day, 32 * day} {
+		for _, now := range []uint64{2 * dayMS, 3 * dayMS, 31 * dayMS, 32 * dayMS} {
 			k.mustReject(ErrRole, "oem2", &SlotOpen{1, 3, k.s.Now() + 1, 10, 40})
 			k.advanceTo(now)
 		}
-		k.mustSend("oem2", &SlotOpen{1, 3, 33 * day, 10, 40})
+		k.mustSend("oem2", &SlotOpen{1, 3, 33 * dayMS, 10, 40})
 	}},
 	{"collateral is released in two steps", gains{"alice": 40, "household": -40}, func(k *ruleKit) {
 		k.placeOrders()
@@ -170,7 +170,7 @@ var fairnessCases = []ruleCase{
 	{"collateral is lost without a report", gains{"alice": -40, "household": -40, "treasury": 80}, func(k *ruleKit) {
 		k.placeOrders()
 		k.advanceTo(100)
-		k.advanceTo(100 + day)
+		k.advanceTo(100 + dayMS)
 	}},
 	{"a surplus is paid only from shortfalls", gains{"alice": 44, "household": -44}, func(k *ruleKit) {
 		k.placeOrders()
@@ -213,10 +213,10 @@ var fairnessCases = []ruleCase{
 	}},
 	{"an ended escrow is replaced", gains{"dave": -50, "bob": -21_601, "treasury": 50}, func(k *ruleKit) {
 		k.openEscrow("dave", 0, 0)
-		k.mustReject(ErrPurchaseOrder, "bob", &ShipmentEscrow{Parcel: kitParcel, Consignee: 121, Deadline: day})
-		k.advanceTo(day)
-		k.mustSend("bob", &ShipmentEscrow{Parcel: kitParcel, Consignee: 121, Amount: 1, Deadline: 91 * day})
-		k.advanceTo(90 * day) // pruning the first escrow must not end the second escrow
+		k.mustReject(ErrPurchaseOrder, "bob", &ShipmentEscrow{Parcel: kitParcel, Consignee: 121, Deadline: dayMS})
+		k.advanceTo(dayMS)
+		k.mustSend("bob", &ShipmentEscrow{Parcel: kitParcel, Consignee: 121, Amount: 1, Deadline: 91 * dayMS})
+		k.advanceTo(90 * dayMS) // pruning the first escrow must not end the second escrow
 	}},
 	{"the custodian packs an empty parcel once", gains{"alice": -10, "treasury": 10}, func(k *ruleKit) {
 		k.mustSend("alice", event(1, Commissioning, 0))

@@ -34,7 +34,7 @@ var upgradeCases = []ruleCase{
 		a := k.requestAuction("dave")
 		k.upgradeToV5()
 		k.award(a, "bob")
-		k.requireGrantEnd(k.s.Now()+day, k.d1, "bob")
+		k.requireGrantEnd(k.s.Now()+dayMS, k.d1, "bob")
 	}},
 	{"a topic without a unit stops selling", nil, func(k *ruleKit) {
 		id := k.offerTopic("alice", 0)
@@ -57,7 +57,7 @@ var upgradeCases = []ruleCase{
 		k.mustSend("poor", &EnergyOrder{1, 1, Sell, 9000, 40})
 		k.advanceTo(100)
 		k.mustSend("household", &MeterDeliver{1, 1, 0})
-		k.advanceTo(2 * day)
+		k.advanceTo(2 * dayMS)
 	}},
 	{"an escrow pays an unnamed shipper", gains{"alice": 900, "bob": -900}, func(k *ruleKit) {
 		k.openEscrow("bob", 900, 0)
@@ -68,7 +68,7 @@ var upgradeCases = []ruleCase{
 	{"an escrow expires without a fee", nil, func(k *ruleKit) {
 		k.openEscrow("bob", 900, 0)
 		k.upgradeToV5()
-		k.advanceTo(day)
+		k.advanceTo(dayMS)
 	}},
 	{"a policy pays no rent", gains{"bob": -120, "carol": -380}, func(k *ruleKit) {
 		id := k.openPolicy("bob", k.d1, 0)

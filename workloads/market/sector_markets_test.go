@@ -75,15 +75,15 @@ func TestDisputes(t *testing.T) {
 	}{
 		"the driver confirms": {func(f *tier2Kit, said SessionStop) { f.mustSend("bob", &said) }, 55},
 		"both correct it": {func(f *tier2Kit, said SessionStop) {
-			said.MeterWh, said.Time = said.MeterWh-1000, 2*day
+			said.MeterWh, said.Time = said.MeterWh-1000, 2*dayMS
 			f.mustReject(ErrRole, "bob", &said)
 			f.mustReject(ErrSessionState, "d1", &said)
 			f.mustSend("d1", &said, f.signer("bob", RoleCounterparty))
 		}, 30},
 		"the dispute window ends": {func(f *tier2Kit, _ SessionStop) {
-			f.advanceTo(60 + day - 1)
+			f.advanceTo(60 + dayMS - 1)
 			require.EqualValues(t, 100, f.s.Pot(PotSessions))
-			f.advanceTo(60 + day)
+			f.advanceTo(60 + dayMS)
 		}, 55},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -103,9 +103,9 @@ func TestDisputes(t *testing.T) {
 
 func TestASilentStationIsNotPaid(t *testing.T) {
 	f := newV4Tier2Kit(t)
-	f.advanceTo(50 + 2*day - 1)
+	f.advanceTo(50 + 2*dayMS - 1)
 	require.EqualValues(t, kitBalance-100, f.balance("bob"))
-	f.advanceTo(50 + 2*day)
+	f.advanceTo(50 + 2*dayMS)
 	require.EqualValues(t, kitBalance, f.balance("bob"))
 	_, busy := f.s.SessionAt(f.d1, 2)
 	require.False(t, busy)
@@ -261,12 +261,12 @@ func TestTier2IsPruned(t *testing.T) {
 	f.mustSend("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 	f.mustSend("carol", &CoverClose{f.cover})
 	before, _ := f.s.Parcel(kitParcel)
-	for _, now := range []uint64{3 * day, 4 * day} {
+	for _, now := range []uint64{3 * dayMS, 4 * dayMS} {
 		f.advanceTo(now)
 	}
 	require.Len(t, f.s.orders.rows, 1, "orders are pruned in one batch per tick")
-	f.advanceTo(5 * day)
-	f.advanceTo(6 * day)
+	f.advanceTo(5 * dayMS)
+	f.advanceTo(6 * dayMS)
 	require.Equal(t, []int{0, 0, 0, 0, 0, 1}, []int{
 		len(f.s.sessions.rows), len(f.s.slots.rows), len(f.s.orders.rows), len(f.s.events.rows), len(f.s.shipments.rows), len(f.s.insurancePolicies.rows),
 	})

@@ -160,8 +160,8 @@ func (v *Service) exceedsHysteresis(value, current uint64) bool {
 	return value > current && isProductAtLeast(value, 10_000, current, 10_000+uint64(v.HystBps))
 }
 
-// bestOffer returns the provider and value of the best selectable offer, or 0 if there is none. Offers rank by queue
-// position, then by higher value, then by lower account. The parameter excluded names a provider to skip.
+// bestOffer returns the provider and value of the best selectable offer, or 0 if there is none. Offers are ranked by
+// queue position, then by higher value, then by lower account number. The argument "excluded" is a provider to skip.
 func (s *State) bestOffer(id ID, v *Service, excluded uint64) (provider, value uint64) {
 	var front *Offer
 	for _, acc := range s.index.providersByService[id] {
@@ -247,8 +247,8 @@ func (s *State) verdictDeadline(v *Service, j *Judgement) uint64 {
 }
 
 // advanceServiceEpoch handles an epoch boundary: the ended epoch becomes due for a verdict, offers lapse, and the next
-// provider is chosen. Until the service has its first provider, a boundary only searches for one. The service ends
-// after as many failed searches as it has epochs.
+// provider is chosen. Until the service has its first provider, the function only searches for a provider. The service
+// ends once the number of failed searches equals its number of epochs.
 func (s *State) advanceServiceEpoch(id ID, at uint64) {
 	v := s.services.mut(id)
 	if v == nil || v.State == ServiceEnded {
@@ -418,9 +418,9 @@ func (s *State) slash(id ID, v *Service, j *Judgement, shareBps uint64) {
 	o.Stake -= j.Slashed
 	s.debitPot(PotOffers, j.Slashed)
 	s.creditPot(Kitty, j.Slashed)
-	// Add the slashed stake to the pool that pays later bonuses. Exclude the fine, so that the provider's accomplice
-	// cannot earn it back. Add nothing if the service is tied to one device, because all bonuses would go to the owner
-	// who was just slashed.
+	// Add the slashed stake to the pool that pays later bonuses. Exclude the fine, so that an accomplice of the provider
+	// cannot earn the fine back as a bonus. Add nothing if the service is tied to one device, because all bonuses would
+	// go to the owner who was just slashed.
 	if s.usesRulesV5At(v.Opened) && v.Device == (ID{}) {
 		v.BonusPool = addSat(v.BonusPool, j.Slashed-min(j.Slashed, v.finePerEpoch()))
 	}
@@ -472,7 +472,7 @@ func (s *State) endIfDone(id ID, v *Service) {
 	}
 }
 
-// endService returns what is left of the budget and releases the offers.
+// endService refunds the remaining budget to the client, and releases the offers.
 func (s *State) endService(id ID, v *Service) {
 	v.State = ServiceEnded
 	s.debitPot(PotBudgets, v.Budget)
@@ -506,7 +506,7 @@ func (s *State) expireVerdict(id ID, deadline uint64) {
 	}
 }
 
-// pendingJudgement returns an epoch's judgement if it is due and not settled, and the service uses mechanism m.
+// pendingJudgement returns an epoch's judgement if the epoch awaits its verdict, and the service uses mechanism m.
 func (s *State) pendingJudgement(id ID, epoch uint32, m Mechanism) (*Service, *Judgement) {
 	v := s.services.get(id)
 	if v == nil || v.Mechanism != m {

@@ -29,8 +29,8 @@ func (s *State) checkDevice(v *Service, provider uint64, device ID) Code {
 	return OK
 }
 
-// servicesServedBy returns the services whose current epoch the device serves. The search is bounded, because the
-// parameter OpenObjects limits the offers of the device's owner.
+// servicesServedBy returns the services that the device is serving in their current epoch. The search is bounded,
+// because the parameter OpenObjects limits the offers of the device's owner.
 func (s *State) servicesServedBy(device ID) (services []ID) {
 	for _, id := range s.index.servicesByDevice[device] {
 		if v := s.services.get(id); v.Active != 0 && !v.hasNoEpochsLeft() && s.offers.get(partyKey{id, v.Active}).Device == device {
@@ -40,8 +40,8 @@ func (s *State) servicesServedBy(device ID) (services []ID) {
 	return slices.Compact(services) // a service may be listed twice, if a former owner also offered the device
 }
 
-// stopServing is called when a device's maker revokes the device. It marks the rest of the current epoch as unpaid in
-// each service that the device serves. The offers of the device end with the epoch.
+// stopServing is called when a device's maker revokes the device. In each service that the device serves, it marks the
+// rest of the current epoch as unpaid. The offers that name the device end with that epoch.
 func (s *State) stopServing(device ID) {
 	for _, id := range s.servicesServedBy(device) {
 		v := s.services.mut(id)

@@ -11,7 +11,7 @@ package market
 //
 // The limit is one day or 64 tick periods, whichever is longer. The second bound keeps the verdict windows usable in
 // generated workloads with virtual time, whose ticks can be very rare.
-func (s *State) maxServiceEpochMS() uint64 { return max(day, 64*s.param(TickPeriod)) }
+func (s *State) maxServiceEpochMS() uint64 { return max(dayMS, 64*s.param(TickPeriod)) }
 
 // hourlyFeeAndDeposit returns the hourly cost of keeping a new service open, and the deposit that covers this cost for
 // the service's longest possible lifetime.
@@ -25,7 +25,7 @@ func (s *State) hourlyFeeAndDeposit(p *ServicePost) (rate, deposit uint64) {
 	// Epochs shorter than a tick cost extra, because each epoch takes an entry in the expiry queue and a tick processes
 	// only a limited number of entries.
 	rate = mulSat(rate, mulDivUp(s.param(TickPeriod), 1, max(epoch, 1)))
-	// Count the epochs twice, because a service may wait that many epochs for its first provider.
+	// Count p.Epochs twice, because a service may first wait up to p.Epochs epochs for its first provider.
 	life := addSat(mulSat(2*uint64(p.Epochs), epoch), epoch*s.param(FinalTenths)/10)
 	return rate, costOfStartedHours(rate, life)
 }
@@ -64,7 +64,7 @@ func (s *State) lastVerdictDeadline(id ID, v *Service, provider uint64) uint64 {
 }
 
 // clearOldLosses resets Offer.Lost for each open offer whose last loss is at least TUnbond ago. Old losses then no
-// longer count against the provider's limit on locked stake.
+// longer count as locked stake; see unlockStakeAboveLoss.
 func (s *State) clearOldLosses(id ID, v *Service) {
 	for _, acc := range s.index.providersByService[id] {
 		k := partyKey{id, acc}

@@ -26,8 +26,9 @@ func (v *Service) enqueueOffer(o *Offer) {
 	}
 }
 
-// compareQueuePositions returns a negative number if offer a is ahead of offer b in the queue. Before version 7, it
-// always returns 0.
+// compareQueuePositions returns a negative number if offer a is ahead of offer b in the queue. An offer whose stake
+// covers the fines (see canPayFines) is always ahead of an offer whose stake does not. Before version 7, the result is
+// always 0.
 func (v *Service) compareQueuePositions(a, b *Offer) int {
 	if v.canPayFines(a) != v.canPayFines(b) {
 		return cmp.Compare(b.Stake, a.Stake)
@@ -74,8 +75,8 @@ func (s *State) chooseProvider(id ID, v *Service) {
 	}
 }
 
-// findBetterProvider returns the provider whose offer is so much better that it replaces an active provider that has
-// not failed. It returns 0 if there is no such offer.
+// findBetterProvider returns the provider whose offer exceeds the active provider's by enough to replace that provider
+// even without a failure. It returns 0 if there is no such offer.
 func (s *State) findBetterProvider(id ID, v *Service) (provider uint64) {
 	incumbent := s.offers.get(partyKey{id, v.Active})
 	current := s.offerValue(v, v.Active, incumbent)

@@ -39,14 +39,14 @@ var queueCases = []contractCase{
 	}},
 	{"the hold cost follows the stake and the time", Uptime, func(c contract) {
 		c.mustSend("bob", c.notice())
-		c = c.postSecondService(func(p *ServicePost) { p.EpochMS, p.MinStake = day, 10_001 })
+		c = c.postSecondService(func(p *ServicePost) { p.EpochMS, p.MinStake = dayMS, 10_001 })
 		c.requireEarned("bob", -1-2000-3*41*24)
 		c.advanceTo(5*hour + 1)
 		c.mustSend("bob", c.notice())
 		c.requireGains(gains{"bob": -19, "treasury": 19})
-		c.mustReject(ErrFunds, "bob", &ServicePost{EpochMS: day, Epochs: 1 << 20, Mechanism: Uptime})
-		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Uptime, Hire: true})
-		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Voting})
+		c.mustReject(ErrFunds, "bob", &ServicePost{EpochMS: dayMS, Epochs: 1 << 20, Mechanism: Uptime})
+		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: dayMS + 1, Epochs: 1, Mechanism: Uptime, Hire: true})
+		c.mustReject(ErrLimit, "bob", &ServicePost{EpochMS: dayMS + 1, Epochs: 1, Mechanism: Voting})
 	}},
 	{"an epoch without a verdict yields to the next offer, and a low price does not win it back", Uptime, func(c contract) {
 		c.offerAt("p2", 1, 1000)
@@ -94,10 +94,10 @@ var queueCases = []contractCase{
 		c.offerAt("p1", 70, 1000)
 		c.audit(3, 1000)
 		c.requireEarned("p1", 70)
-		c.advanceTo(day - 1)
-		c.advanceTo(day)
+		c.advanceTo(dayMS - 1)
+		c.advanceTo(dayMS)
 		c.requireLockedStake("p1", 360)
-		c.advanceTo(2*day + 1)
+		c.advanceTo(2*dayMS + 1)
 		c.requireLockedStake("p1", 0)
 	}},
 	{"a vacancy goes to the earlier offer, which a cheaper one replaces after a verdict", Voting, func(c contract) {
@@ -125,20 +125,20 @@ var queueCases = []contractCase{
 		require.EqualValues(c.t, 1, c.audit(3, 0).Slashed)
 	}},
 	{"a provider that stops after a paid epoch is a setback, and its loss expires", Uptime, func(c contract) {
-		c = c.postSecondService(func(p *ServicePost) { p.EpochMS, p.QMin = day, 9000 })
+		c = c.postSecondService(func(p *ServicePost) { p.EpochMS, p.QMin = dayMS, 9000 })
 		c.offerAt("p1", 100, 1000)
-		for epoch, up := range []uint64{day, 0} {
-			c.advanceTo(uint64(epoch+2) * day)
-			c.mustSend("auditor", &UptimeReport{Service: c.id, Epoch: uint32(epoch), UpMS: up, TotalMS: day})
+		for epoch, up := range []uint64{dayMS, 0} {
+			c.advanceTo(uint64(epoch+2) * dayMS)
+			c.mustSend("auditor", &UptimeReport{Service: c.id, Epoch: uint32(epoch), UpMS: up, TotalMS: dayMS})
 		}
 		require.EqualValues(c.t, 1, c.serviceRow().Setbacks)
-		c.advanceTo(4 * day)
+		c.advanceTo(4 * dayMS)
 		require.Zero(c.t, c.s.offers.get(partyKey{c.id, accountNamed("p1")}).Lost)
 		c.mustSend("p1", c.notice())
-		c.advanceTo(5 * day)
+		c.advanceTo(5 * dayMS)
 		c.offerAt("p1", 100, 1000)
-		c.mustSend("auditor", &UptimeReport{Service: c.id, Epoch: 3, UpMS: day, TotalMS: day})
-		c.advanceTo(6 * day)
+		c.mustSend("auditor", &UptimeReport{Service: c.id, Epoch: 3, UpMS: dayMS, TotalMS: dayMS})
+		c.advanceTo(6 * dayMS)
 		c.requireActive("p1") // a renewed offer starts with its promised quality
 	}},
 	{"a revoked device pays for the epoch that it held", Uptime, func(c contract) {

@@ -12,12 +12,12 @@ import (
 )
 
 // NewShared returns a constructor of applications for the replicas of a simulation. The applications share their work:
-// an operation that several replicas apply in the same state is executed only once. They all begin in the given state,
-// of which NewShared takes ownership. They must all be used from one goroutine.
+// an operation that several replicas apply in the same state is executed only once. All the applications begin in the
+// given state, of which NewShared takes ownership. They must all be used from one goroutine.
 //
 // Each application behaves like a State, including its signature checks and snapshots. Only Root differs: it is derived
-// from the sum of h's digests of all rows. Equal roots still mean equal states, but Merkle proofs do not verify against
-// these roots.
+// from the sum of the digests of all rows, each computed with h. Equal roots still mean equal states, but Merkle proofs
+// do not verify against these roots.
 func NewShared(first *State, h protocols.Hasher) func() protocols.Application {
 	return newSharedExecution(first, h, maxReplicaLagOps).newReplica
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // bundleBytesPerOperation converts the size of a transaction bundle to a number of operations, the unit in which a
-// sharedExecution limits its history. The value is deliberately larger than a transaction. A working copy thus retains
-// enough history to roll back all bundles that a portal has in flight.
+// sharedExecution limits its history. The value is deliberately larger than the size of a typical transaction. A
+// working copy thus retains enough history to roll back all bundles that a portal has in flight.
 const bundleBytesPerOperation = 512
 
 func (n *historyNode) bundleSizeInOps() int {
@@ -25,7 +25,7 @@ type historySegment struct {
 }
 
 // add adds the size of n's transaction bundle to the segment. If the total exceeds maxWeight, the segment is complete:
-// add returns its start and true, and begins a new segment at the position given by the parameter at.
+// add returns the completed segment's start and true, and begins a new segment whose start is the argument "at".
 func (g *historySegment) add(n *historyNode, at uint64, maxWeight int) (start uint64, complete bool) {
 	if g.bundleSizeInOps += n.bundleSizeInOps(); g.bundleSizeInOps <= maxWeight {
 		return 0, false
@@ -34,8 +34,8 @@ func (g *historySegment) add(n *historyNode, at uint64, maxWeight int) (start ui
 	return start, true
 }
 
-// evictBefore evicts the nodes whose createdAt, and the working copies whose lastUsed, is below the given count of
-// executed operations.
+// evictBefore evicts the history nodes that were created, and the working copies that were last used, before
+// executedOps reached the given value.
 func (x *sharedExecution) evictBefore(executed uint64) {
 	for i, branches := range x.recentNodes {
 		x.recentNodes[i] = slices.DeleteFunc(branches, func(n *historyNode) bool { return n.createdAt < executed })

@@ -24,8 +24,8 @@ func (x *sharedExecution) checksCacheEntry(op []byte) **cachedChecks {
 	return &x.checksCache[crc32.ChecksumIEEE(tail)%uint32(len(x.checksCache))]
 }
 
-// checks returns the result of State.Checks in the state of the given node. It avoids rolling the working copy back
-// where possible, because most replicas lag behind that copy.
+// checks returns the result of State.Checks in the state of the given node. Most replicas lag behind the working copy,
+// so the function avoids rolling that copy back where possible.
 func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op []byte) []protocols.SigCheck {
 	if transactions, ok := DecodeBundle(op); ok && at.signingContext.rules >= bundleRulesVersion {
 		for _, tx := range transactions {

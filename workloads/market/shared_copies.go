@@ -27,7 +27,7 @@ const rowCopiesPerOperation = 16
 // journalLength is the number of versions that a working copy retains when it releases older ones.
 func (x *sharedExecution) journalLength() int { return len(x.recentNodes) / 4 }
 
-// canRollBackTo reports whether the copy is in this state or can roll back to it.
+// canRollBackTo reports whether the working copy is in the state with this id, or can roll back to that state.
 func (w *workingCopy) canRollBackTo(id stateID) bool {
 	return w.releasedVersion <= id.version && id.version <= w.version && w.path[id.version-w.releasedVersion] == id
 }
@@ -46,7 +46,7 @@ func (w *workingCopy) push(n *historyNode, keep int) {
 	}
 }
 
-// checkOut returns a working copy in the state of node n. The copy stays in that state until the next call.
+// checkOut returns a working copy in the state of history node n. The copy stays in that state until the next call.
 func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 	for _, w := range x.copies {
 		if w.version == n.version && w.canRollBackTo(n.stateID) {

@@ -10,7 +10,8 @@ import (
 )
 
 // sharedExecution records the histories of all replicas of a simulation. The first replica to apply an operation in a
-// state executes it on a workingCopy. The others reuse the result if their signature checks give the same verdicts.
+// given state executes the operation on a workingCopy. The other replicas reuse the result if their signature checks
+// give the same verdicts.
 type sharedExecution struct {
 	initialNode *historyNode
 	// recentNodes is a ring buffer with the nodes of the latest versions, indexed by version.
@@ -48,7 +49,7 @@ type historyNode struct {
 	createdAt uint64 // sharedExecution.executedOps at creation
 
 	// Exactly one of base and parent is set. base is a full, immutable copy of the node's state. depth is the number of
-	// operations since the nearest ancestor with a base, where bundles count extra by their size.
+	// operations since the nearest ancestor with a base, plus the bundleSizeInOps of each bundle among them.
 	base   *State
 	parent *historyNode
 	depth  int
@@ -70,7 +71,7 @@ func (x *sharedExecution) baseNode(s *State) *historyNode {
 }
 
 // apply returns the node that results from applying op to the given node. It calls verify exactly as State.Apply would,
-// because the simulation charges for each call.
+// because the simulation charges CPU time for each call.
 func (x *sharedExecution) apply(at *historyNode, op []byte, verify protocols.Verify) *historyNode {
 	x.signatureResults = x.signatureResults[:0]
 	branches := &x.recentNodes[(at.version+1)%uint64(len(x.recentNodes))]

@@ -26,7 +26,7 @@ func (s rowSum) digest() (d protocols.Digest) {
 	return d
 }
 
-// stateID identifies a state, whichever history led to it.
+// stateID identifies a state, regardless of the history that led to that state.
 type stateID struct {
 	version        uint64
 	rows           rowSum
@@ -127,7 +127,7 @@ func (t *tableStore[K, V]) sumRow(h *rowHasher, k *K, v *V, sign int) {
 	h.addRow(keyEnd, a, sign)
 }
 
-// addRow adds the encoded row in h.out to the sum. The parameter a is nil unless the row is an account.
+// addRow adds the encoded row in h.out to the sum. The argument "a" is nil unless the row is an account.
 func (h *rowHasher) addRow(keyEnd int, a *Account, sign int) {
 	c := &h.out
 	h.sum.rows.add(h.Digest(c.b), sign)

@@ -17,8 +17,9 @@ func NewPayload(t Type) Payload {
 	return nil
 }
 
-// Roles returns the roles in which a transaction of this type must be signed, each by one account or key. The exception
-// is RoleAdmin: a ParamSet needs the signatures of State.AdminQuorum administrators, including the sender.
+// Roles returns the signature roles that a transaction of this type requires. Each role needs one signature, by an
+// account or a key. The exception is RoleAdmin: a ParamSet needs the signatures of State.AdminQuorum administrators,
+// including the sender.
 func (t Type) Roles() []Role {
 	r := rules[t]
 	switch {
@@ -30,7 +31,8 @@ func (t Type) Roles() []Role {
 	return slices.Clone(r.roles)
 }
 
-// Tier returns 2 for a type that the parameter Tier switches on, and 1 for any other.
+// Tier returns 2 for a transaction type that is accepted only if the ledger parameter Tier is 2, and 1 for any other
+// type.
 func (t Type) Tier() int {
 	if r := rules[t]; r != nil && r.sinceVersion == tier2RulesVersion {
 		return 2
@@ -39,7 +41,7 @@ func (t Type) Tier() int {
 }
 
 // Partner reports whether a second account may, and whether it must, sign a transaction with this payload. That
-// signature is in RoleCounterparty, and comes in addition to those listed by [Type.Roles].
+// signature has RoleCounterparty, and is needed in addition to the signatures listed by [Type.Roles].
 func Partner(p Payload) (may, must bool) {
 	if q, ok := p.(partnerSignedPayload); ok {
 		return q.needsPartnerSignature()
@@ -51,7 +53,7 @@ func Partner(p Payload) (may, must bool) {
 func (s *State) AdminQuorum() int { return s.config.adminQuorum }
 
 // KeyOf returns the key that verifies a signature of a transaction with this payload. ok is false if the signer is
-// unknown or the payload does not allow it in that role.
+// unknown, or if the payload does not allow this signer to have the given role.
 func (s *State) KeyOf(p Payload, role Role, signer uint64) (key Key, ok bool) {
 	anySigner, _ := Partner(p)
 	if c, is := p.(countersignedPayload); role == RoleCounterparty && !anySigner &&

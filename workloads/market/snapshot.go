@@ -23,8 +23,8 @@ const snapshotMagic = "BFTMKT/snap/v1"
 //   - the tables for the committee, bundles and the federation, if they are in use
 //   - the root
 //
-// A replica's writer receives an immutable view instead of the bytes. Snapshot then takes only as long as Root, and
-// like Root it needs exclusive access to the state.
+// If w is a replica's writer, it receives an immutable view of the state, to be encoded later, instead of the bytes.
+// Snapshot then takes only as long as Root, and like Root it needs exclusive access to the state.
 func (s *State) Snapshot(w io.Writer) error {
 	if s.restoreErr != nil {
 		return s.restoreErr

@@ -54,8 +54,8 @@ type (
 	}
 )
 
-// State is the marketplace: it implements protocols.Application. It is not safe
-// for concurrent use. Make one with New.
+// State is the marketplace: it implements protocols.Application. It is not safe for concurrent use. Create a State with
+// New.
 type State struct {
 	config          config
 	version         uint64 // operations applied
@@ -380,7 +380,8 @@ func (s *State) paramAt(p Param, position uint64) uint64 {
 // rules returns the version of the rules at the current position.
 func (s *State) rules() uint64 { return s.param(RulesVersion) }
 
-// reduceReputation reduces an account's reputation, by a third with the default RepLossThirds.
+// reduceReputation multiplies an account's reputation by RepLossThirds/3. With the default value, the account loses a
+// third of its reputation.
 func (s *State) reduceReputation(acc, opened uint64) {
 	a := s.accounts.mut(acc)
 	a.Rep = uint16(uint64(a.Rep) * s.paramAt(RepLossThirds, opened) / 3)

@@ -9,10 +9,10 @@ import (
 )
 
 // A ledger restored from a backup continues with a new chain id (Genesis.Successors). Otherwise, transactions signed
-// for the old ledger after the backup could be replayed on it. Transactions and clock reports must name the current
-// chain id, and the ids of new objects derive from it. Bid and beacon commitments, channel promises and ownership
-// chains made under an earlier id remain valid; none of them can be reused for a new object. Owners must publish their
-// topics again, because clients derive a topic's id from the current chain id.
+// for the old ledger after the backup could be replayed on the restored ledger. Transactions and clock reports must
+// name the current chain id, and the ids of new objects derive from that chain id. Bid and beacon commitments, channel
+// promises and ownership chains made under an earlier id remain valid; none of them can be reused for a new object.
+// Owners must publish their topics again, because clients derive a topic's id from the current chain id.
 
 // PresentChain returns a ledger's current chain id, for which transactions are signed.
 func PresentChain(first uint32, successors []uint32) uint32 {

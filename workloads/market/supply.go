@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// eventPruneBatch bounds the events of a parcel that one entry of the expiry queue prunes.
+// eventPruneBatch is the maximum number of a parcel's events that are pruned per entry of the expiry queue.
 const eventPruneBatch = 256
 
 // epcisAnchor appends an event and applies it to the parcel's escrow.
@@ -51,7 +51,7 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	s.events.put(partyKey{id, v.Events}, e)
 	v.Head = NextEvent(v.Head, id, &e)
 	v.Events++
-	s.triggerShipment(id, &e)
+	s.applyEventToEscrow(id, &e)
 	return OK
 }
 
@@ -97,8 +97,8 @@ func (v *Shipment) isShipperPayee(namedOnReceipt uint64) bool {
 	return v.Opened == 0 || cmp.Or(v.Payee, namedOnReceipt) == v.Shipper
 }
 
-// triggerShipment applies an event to the parcel's escrow, if any.
-func (s *State) triggerShipment(id ID, e *ParcelEvent) {
+// applyEventToEscrow applies an event to the parcel's escrow, if any.
+func (s *State) applyEventToEscrow(id ID, e *ParcelEvent) {
 	v := s.shipments.get(id)
 	switch {
 	case v == nil || v.State != ShipmentLocked:

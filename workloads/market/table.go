@@ -43,8 +43,8 @@ type table[K comparable, V any] struct {
 	del          func(K)
 }
 
-// tableStore has the methods that change a table. Go recompiles the methods of every generic type that State refers to
-// in each package that uses State. Declaring these methods on table would therefore double the module's build time.
+// tableStore has the methods that change a table. In each package that uses State, Go recompiles the methods of every
+// generic type to which State refers. Declaring these methods on table would therefore double the module's build time.
 type tableStore[K comparable, V any] struct{ table[K, V] }
 
 // row is the storage for one key and value of a table. It may be unused.
@@ -256,7 +256,7 @@ func (t *tableStore[K, V]) release(step uint64) {
 		t.undo[t.undoStart] = undo[K, V]{}
 		t.undoStart++
 	}
-	// Compact the journal only when the released entries amortise the copy.
+	// Compact the journal only when enough entries have been released to amortise the cost of moving the others.
 	if t.undoStart > 64 && t.undoStart*2 >= len(t.undo) {
 		n := copy(t.undo, t.undo[t.undoStart:])
 		clear(t.undo[n:])

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 )
 
-// saveInViews saves a slot in the views that are still open, and returns those. It would otherwise be inlined into
-// several methods of each table.
+// saveInViews copies the row in a slot into each view that is still open, and returns the open views. Without the
+// noinline directive, it would be inlined into several methods of each table.
 //
 //go:noinline
 func saveInViews(views []*tableView, slot uint32) []*tableView {
@@ -35,8 +35,8 @@ type tableView struct {
 // rowRef is a *row of the view's table.
 type rowRef = any
 
-// rowAccess is the part of a view that depends on the table's types. The rest is compiled only once for all tables,
-// which keeps the daemon small.
+// rowAccess is the part of a view that depends on the table's types. The rest of the view is not generic, and so is
+// compiled only once for all tables. This keeps the daemon's binary small.
 type rowAccess struct {
 	currentRow func(slot uint32) rowRef
 	// copyRow copies src to dst and returns dst. It allocates a new row if dst is nil.
@@ -93,7 +93,7 @@ func (v *tableView) lock(slot uint32) *viewStripe {
 	return s
 }
 
-// rowAt returns a slot as it was when the view was taken. The slot's stripe s must be locked.
+// rowAt returns the row that a slot held when the view was opened. The slot's stripe s must be locked.
 func (v *tableView) rowAt(s *viewStripe, slot uint32) rowRef {
 	if s.savedRows != nil {
 		if r := s.savedRows[slot]; r != nil {

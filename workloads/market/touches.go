@@ -143,7 +143,7 @@ func Touches(dst []commute.Touch, op []byte) []commute.Touch {
 		}
 	}
 	switch {
-	// a registrar changes another account
+	// a registrar changes the key of another account
 	case typ == TypeAccountRekey && len(payload) >= 8 && !bytes.Equal(payload[:8], op[6:14]):
 		dst = append(dst, commute.Touch{Key: commute.Key(keyspaceNonce, payload[:8])})
 	case typ == TypeTopicPut && len(payload) >= 48:

@@ -20,7 +20,7 @@ type sharedTree struct {
 	tree     *merkle.Tree
 	current  *treeVersion
 	versions map[Hash]*treeVersion
-	// steps holds the cached changes, oldest first. The field bytes is their approximate size, including the diffs.
+	// steps holds the cached changes, oldest first. The field "bytes" is their approximate size, including the diffs.
 	steps           []treeStep
 	bytes, maxBytes int
 }
@@ -117,9 +117,9 @@ func (s *sharedTree) evict() {
 	}
 }
 
-// appendChanges encodes the changed rows and marks them clean. A state with a shared tree uses it instead of flush. A
-// deleted row is encoded as a zero byte and the row's tree path. Any other row is encoded as the key length (1 byte),
-// the value length (2 bytes), the key and the value.
+// appendChanges encodes the changed rows and marks them clean. A state with a shared tree calls appendChanges instead
+// of flush. A deleted row is encoded as a zero byte and the row's tree path. Any other row is encoded as the key length
+// (1 byte), the value length (2 bytes), the key and the value.
 func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 	if len(t.deletedKeys)+len(t.dirty) == 0 {
 		return dst

@@ -28,7 +28,7 @@ func (x *trial) maybeInjectOutage() {
 		return
 	}
 	x.suppressOutage = true
-	end := x.s.Now() + drawOne[uint64](x.strangers, 6000, 2*minuteMS, 2*hour, 3*day)
+	end := x.s.Now() + drawOne[uint64](x.strangers, 6000, 2*minuteMS, 2*hour, 3*dayMS)
 	require.Equal(x.t, OK, CodeOf(x.s.Apply(x.tickTo(end, 0, 1, 2), x.verify)))
 }
 
@@ -39,7 +39,7 @@ func (x *trial) sendAsStranger(p Payload) bool { return x.strangers.send(firstSt
 func (x *trial) playDishonestSeller() {
 	device, bob, end := x.deviceID("theirs"), accountNamed("bob"), x.s.Now()+minuteMS
 	x.sendAsStranger(&AuctionOpen{
-		Device: device, Kind: FirstPrice, Mode: Full, Reserve: 1000, Term: day, CommitUntil: end, RevealUntil: end + 61_000,
+		Device: device, Kind: FirstPrice, Mode: Full, Reserve: 1000, Term: dayMS, CommitUntil: end, RevealUntil: end + 61_000,
 	})
 	id := x.strangers.resultID()
 	if x.sendAfterStrangers("bob", &BidCommit{id, BidCommitment(kitChain, id, bob, 8000, Hash{}), 10_000}) != OK {
@@ -51,7 +51,7 @@ func (x *trial) playDishonestSeller() {
 	x.runAdversary()
 	start := x.s.Now()
 	x.advance(start + KeyMS.Default())
-	if x.s.hasGrant(device, bob, start+day-1) {
+	if x.s.hasGrant(device, bob, start+dayMS-1) {
 		x.expectPayment("bob", "", 8000)
 	}
 }
@@ -94,7 +94,7 @@ func (x *trial) playDishonestCharging() {
 // Bob orders a parcel that never arrives. He must lose only the hourly cost of the escrow.
 func (x *trial) playDishonestShipper() {
 	payee := drawOne[uint64](x.strangers, 0, firstStranger)
-	if x.sendAfterStrangers("bob", &ShipmentEscrow{trialParcel, accountNamed("bob"), 10_000, x.s.Now() + 2*day, 80, 1500, payee}) == OK {
+	if x.sendAfterStrangers("bob", &ShipmentEscrow{trialParcel, accountNamed("bob"), 10_000, x.s.Now() + 2*dayMS, 80, 1500, payee}) == OK {
 		x.expectPayment("bob", "", 48*HoldPrice.Default())
 	}
 }

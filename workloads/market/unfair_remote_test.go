@@ -57,7 +57,7 @@ func (x *trial) playRemotePayments() {
 			l.send("dave", &AccountRekey{accountNamed("dave"), modelledScheme.Public(seed), SchemeEd25519}, Signer{RoleNewKey, 0, seed})
 		} else if g.IntN(8) == 0 {
 			r.clusters[l].Reconfigure()
-			l.advance(l.s.Now() + day)
+			l.advance(l.s.Now() + dayMS)
 		}
 		if route := drawOne(g, r.routes()...); r.window < federation.MaxWindow && g.IntN(6) == 0 {
 			r.flood(route[0], route[1])

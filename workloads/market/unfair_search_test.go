@@ -109,7 +109,7 @@ func (x *trial) advance(to uint64) {
 // advancePastDeadlines advances the clock past all deadlines, while the adversary sends nothing.
 func (x *trial) advancePastDeadlines() {
 	for range 5 { // an auction in bond mode has up to five consecutive deadlines
-		x.advance(x.s.Now() + 20*day)
+		x.advance(x.s.Now() + 20*dayMS)
 	}
 }
 

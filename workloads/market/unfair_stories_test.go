@@ -109,7 +109,7 @@ func (x *trial) playAuction() {
 	x.check(a.Price >= 1000 && a.Price <= amount, "the price is outside the signed range")
 	x.expectPayment("bob", "alice", a.Price)
 	x.runAdversary()
-	x.check(x.s.hasGrant(device, bob, x.s.Now()+30*day-1), "the term is shorter than the owner's")
+	x.check(x.s.hasGrant(device, bob, x.s.Now()+30*dayMS-1), "the term is shorter than the owner's")
 }
 
 // offerTopic offers a data topic of the adversary's device for sale.
@@ -139,7 +139,7 @@ func (x *trial) playAccess() {
 // feature for the device.
 func (x *trial) playSale() {
 	device, topic := x.offerTopic()
-	end := x.s.Now() + day
+	end := x.s.Now() + dayMS
 	p := &OwnershipTransfer{device, x.s.devices.get(device).Head, accountNamed("bob"), 3000, x.zeroBeforeV5(end)}
 	x.runAdversary()
 	if x.strangers.send(firstStranger, p, x.signer("bob", RoleCounterparty)) != OK {
@@ -220,7 +220,7 @@ func (x *trial) playParcel() {
 		if taken() {
 			id = ID{3}
 		}
-		return x.send("bob", &ShipmentEscrow{id, bob, 10_000, x.s.Now() + 2*day, 80, 1500, x.zeroBeforeV5(accountNamed("alice"))})
+		return x.send("bob", &ShipmentEscrow{id, bob, 10_000, x.s.Now() + 2*dayMS, 80, 1500, x.zeroBeforeV5(accountNamed("alice"))})
 	}
 	if x.runAdversary(); taken() || order() != OK {
 		x.checkBlockingIsPaidAndTemporary("the parcel", order)
@@ -230,7 +230,7 @@ func (x *trial) playParcel() {
 	}
 	x.expectPayment("alice", "", x.zeroBeforeV5(HoldPrice.Default()))
 	x.mustSucceed("alice", event(Shipping, bob))
-	x.advance(x.s.Now() + day)
+	x.advance(x.s.Now() + dayMS)
 	x.mustSucceed("bob", event(Receiving, 0))
 	x.expectPayment("bob", "alice", 10_000)
 }

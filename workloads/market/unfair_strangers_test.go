@@ -173,9 +173,9 @@ func (g *adversary) randomNumber(field string) uint64 {
 	case "Payee", "Auditor", "Gateway":
 		return one(0, account())
 	case "CommitUntil", "RevealUntil", "Deadline", "Expires", "Gate", "Until", "Time":
-		return now + one(1, 5000, minuteMS, hour, hour, 2*hour, 6*day)
+		return now + one(1, 5000, minuteMS, hour, hour, 2*hour, 6*dayMS)
 	case "Term", "UnitMS", "WindowMS", "PayMS", "SettleMS", "GrantsUntil", "IntervalMS":
-		return one(0, 0, 0, 1, hour, 365*day)
+		return one(0, 0, 0, 1, hour, 365*dayMS)
 	case "EpochMS", "TotalMS":
 		return hour
 	case "UpMS":

@@ -270,8 +270,8 @@ func (s *State) providerOf(id ID, v *Service, epoch uint32) uint64 {
 }
 
 // applyDelayBound enforces the client's limit on the delay. A report must state the measured delay, and the epoch fails
-// if the delay exceeds the limit. Votes carry no delay, because voters must agree on every number in a vote. Instead, a
-// voter that measured too long a delay votes Fail.
+// if the delay exceeds the limit. A vote does not include the measured delay, because voters must agree on every number
+// in a vote. Instead, a voter that measured too long a delay votes Fail.
 func (s *State) applyDelayBound(v *Service, verdict Verdict, delay uint16) (Verdict, Code) {
 	switch {
 	case v.DelayMS == 0 || s.paramAt(RulesVersion, v.Opened) < 2:

@@ -18,7 +18,7 @@ func (s *State) Account(acc uint64) (Account, bool) { return read(s.accounts, ac
 // AccountOf returns the account that a key belongs to, 0 if there is none.
 func (s *State) AccountOf(key Key) uint64 { return s.index.accountByKey[key] }
 
-// Model returns a model of devices.
+// Model returns a device model.
 func (s *State) Model(id ID) (Model, bool) { return read(s.models, id) }
 
 // Readings returns the last readings of a device, the newest last. Version 1 of the rules keeps none.

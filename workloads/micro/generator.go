@@ -12,7 +12,7 @@ import (
 )
 
 // Generator creates operations of a fixed size. Each operation begins with a counter and the client number (12 bytes),
-// so it is unique within the run if its size allows. Generator implements load.Generator.
+// so an operation of at least that size is unique within the run. Generator implements load.Generator.
 type Generator struct {
 	firstClient uint32
 	size        int

@@ -26,7 +26,7 @@ type auction struct {
 	pendingReveals int // bids whose reveal has neither succeeded nor failed yet
 	rankedBids     []int
 	nextCandidate  int
-	winnerDefaults bool     // the winner does not pay, and the runner-up does
+	winnerDefaults bool     // the winner does not pay, and the runner-up pays instead
 	buyer          *account // the sender of the batch request that opened the auction, or nil
 	bidDelay       int64    // time from the opening to the bids, in ms
 	// runnerUpDelay is the time in ms from the earliest end of the winner's payment window to the runner-up's payment.
@@ -52,8 +52,8 @@ const (
 	stepDeliverKey
 )
 
-// newAuction draws a device by popularity, reserves it, and returns an auction for it. It returns nil if it finds no
-// device whose last auction is over.
+// newAuction draws a device by popularity, reserves the device, and returns an auction for that device. It returns nil
+// if it finds no device whose last auction is over.
 func (g *Generator) newAuction() *auction {
 	if len(g.devices) == 0 || !g.canPlanDeadlines() {
 		return nil
@@ -97,7 +97,7 @@ func (g *Generator) startAuction() bool {
 
 // planDeadlines chooses the deadlines of an auction whose opening is about to be sent.
 func (s *auction) planDeadlines(g *Generator) {
-	// The bids are sent after the result of the opening, and queue behind the bids of earlier auctions.
+	// The bids are sent once the opening transaction has a result, and wait behind the bids of earlier auctions.
 	g.unsentBids += g.cfg.Bidders
 	s.commitUntil = g.clockMS() + g.measuredLatency.mean/1000 + g.deliveryTimeMS(g.unsentBids)
 	s.payWindowMS = g.windowMS()
@@ -224,7 +224,8 @@ func (s *auction) onOpened(g *Generator, accepted bool) {
 }
 
 // placeBids draws the bidders and schedules their bids. With a timetable (Config.Day), bids are sent shortly before the
-// deadline, following a power law. Otherwise the load controls the send times, and the bids are simply queued.
+// deadline, following a power law. Otherwise the load (open or closed loop) controls the send times, and the bids are
+// simply queued.
 func (s *auction) placeBids(g *Generator, now int64) {
 	guard := 3*g.latencyMS() + 2*g.sendDelayMS + 20
 	span := s.commitUntil - guard - now
@@ -318,8 +319,8 @@ func (s *auction) onClosed(g *Generator, now int64) {
 }
 
 // schedulePayment makes the next-ranked bidder either pay or miss its payment window. It applies to bond mode, in which
-// bidders lock only a bond and pay after winning. The parameter from is the latest time at which that bidder's window
-// opens.
+// bidders lock only a bond and pay after winning. The argument "from" is an upper bound on the time at which that
+// bidder's payment window opens.
 func (s *auction) schedulePayment(g *Generator, from int64) {
 	if s.winnerDefaults && len(s.rankedBids) > 1 && !g.cfg.Explicit {
 		turn, runnerUp := s.revealUntil+s.payWindowMS, s.rankedBids[1]
@@ -328,7 +329,8 @@ func (s *auction) schedulePayment(g *Generator, from int64) {
 	}
 	cascade, margin := g.cfg.param(market.Cascade), g.ledgerLagMS()
 	if g.cfg.isSteady() {
-		// Each candidate adds one margin, so shrink the margin to keep the last payment within its window.
+		// The loop below adds the margin once per candidate, so shrink the margin to keep the last payment within its
+		// window.
 		margin /= 2 * int64(cascade)
 	}
 	for ; s.nextCandidate < len(s.rankedBids) && uint64(s.nextCandidate) < cascade; from += s.payWindowMS + margin {
@@ -346,7 +348,8 @@ func (s *auction) schedulePayment(g *Generator, from int64) {
 	s.releaseDevice(g, from+g.ledgerLagMS()) // no candidate pays
 }
 
-// giveUp abandons the auction. The ledger's expiry queue will end it, so the device becomes available again much later.
+// giveUp abandons the auction. The ledger's expiry queue will end the auction, so the device becomes available again
+// only much later.
 func (s *auction) giveUp(g *Generator, now int64) {
 	s.releaseDevice(g, now+3*s.payWindowMS+1000*g.tickMS)
 }

@@ -9,27 +9,28 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// With Config.Stories, auction sessions repeat in rounds. A round has one batch request, one auction whose winner does
-// not pay, and several plain auctions.
+// With Config.Stories, auction sessions follow a repeating cycle. A cycle has one batch request, one auction whose
+// winner does not pay, and several plain auctions.
 const (
-	lotsPerBatch    = 4
-	plainAuctions   = 5
-	auctionsInRound = lotsPerBatch + 1 + plainAuctions
-	sessionsInRound = 2 + plainAuctions
+	lotsPerBatch            = 4
+	plainAuctionsPerCycle   = 5
+	auctionsPerCycle        = lotsPerBatch + 1 + plainAuctionsPerCycle
+	auctionSessionsPerCycle = 2 + plainAuctionsPerCycle
 )
 
-// startAuctionStory starts a batch request, an unpaid auction or a plain auction, whichever is next in the round.
+// startAuctionStory starts a batch request, an unpaid auction or a plain auction, whichever is next in the cycle.
 func (g *Generator) startAuctionStory() bool {
-	switch g.indexInRound(int(g.stats.Sessions[Auction]%sessionsInRound), sessionsInRound) {
+	switch g.indexInCycle(int(g.stats.Sessions[Auction]%auctionSessionsPerCycle), auctionSessionsPerCycle) {
 	case 0:
 		return g.startUnpaidAuction()
-	case sessionsInRound / 2:
+	case auctionSessionsPerCycle / 2:
 		return g.startBatchRequest()
 	}
 	return g.startAuction()
 }
 
-// startUnpaidAuction opens an auction in bond mode whose winner does not pay, so that the runner-up gets the key.
+// startUnpaidAuction opens an auction in bond mode whose winner does not pay, so that the runner-up gets the access
+// key.
 func (g *Generator) startUnpaidAuction() bool {
 	s := g.newAuction()
 	if s == nil {

@@ -12,8 +12,8 @@ type channel struct {
 	settleMS               uint64 // how long the payee can still claim after the payer has started to settle
 	closeMethod            uint8
 	lifetimeMS             int64
-	// payeeAccount is the account that the channel pays. With Config.Stories, this is a device's account, and the
-	// ledger passes the payment to the device's owner at once. The field payee then names the sender of the claim. That
+	// payeeAccount is the account that the channel pays. With Config.Stories, this is a device's account, and the ledger
+	// passes the payment to the device's owner at once. The field "payee" then holds the sender of the ChannelClaim. That
 	// sender is the device if the deposit is used up, and otherwise the owner.
 	payeeAccount uint64
 }
@@ -117,7 +117,7 @@ func (s *channel) onResult(g *Generator, j *job, code market.Code, result []byte
 		return
 	}
 	if code != market.OK {
-		if !(j.step == stepSettle && code == market.ErrChannelState) { // the ledger's queue settled the channel first
+		if !(j.step == stepSettle && code == market.ErrChannelState) { // the expiry queue settled the channel first
 			g.stats.GivenUp++
 		}
 		return

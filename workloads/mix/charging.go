@@ -8,16 +8,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// chargingSessionsPerRound is the length of the repeating cycle of charging sessions. In each cycle, three sessions
+// chargingSessionsPerCycle is the length of the repeating cycle of charging sessions. In each cycle, three sessions
 // change a tariff, two reserve a connector without using it, and the others charge a car.
-const chargingSessionsPerRound = 36
+const chargingSessionsPerCycle = 36
 
 const (
 	kwhPrice = 400
 	maxCost  = 100_000
 	// maxChargingMS is the maximum charging time under a timetable, in ms.
 	maxChargingMS = 3_600_000
-	// maxOperatorBacklog is the number of queued transactions at which an operator's stations get no new sessions.
+	// maxOperatorBacklog limits an operator's queued transactions. At this limit, the operator's stations get no new
+	// sessions.
 	maxOperatorBacklog = 4
 )
 
@@ -25,7 +26,7 @@ const (
 // station does not run out of connectors when time is compressed.
 type station struct {
 	occupiedConnectors  [4]uint64 // bitmap of the occupied connectors
-	tariffChanges       uint32    // tariff changes since genesis, where the revision is 1
+	tariffChanges       uint32    // tariff changes since genesis; the genesis tariff has revision 1
 	pendingReservations uint16    // reservations in flight, during which the tariff must not change
 	changingTariff      bool      // a tariff change is in flight
 }
@@ -67,7 +68,7 @@ func (g *Generator) startCharging() bool {
 	if driver < 0 || len(g.stations) == 0 {
 		return false
 	}
-	turn := *g.stats.sessionCounter(Charging) % chargingSessionsPerRound
+	turn := *g.stats.sessionCounter(Charging) % chargingSessionsPerCycle
 	s := &chargingSession{driver: g.account(g.shard.users, driver), noShow: turn%18 == 7}
 	// An earlier run on this ledger made the same random draws, and may have left the drawn connector occupied. Add the
 	// driver's nonce, which differs between runs, to select another connector.
@@ -112,7 +113,7 @@ func (s *chargingSession) buildPayload(g *Generator, step uint8, _ int) (market.
 		}
 		s.startedAt, s.duration = now, g.randomDelayMS()
 		if slot := min(g.cfg.slotMS(), int64(15*time.Minute/time.Millisecond)); slot > 0 {
-			// Charge for one to three 15-minute slots.
+			// Charge the car for one to three 15-minute slots.
 			s.duration = slot + int64(g.uniform(int(2*slot)))
 		}
 		return &market.SessionStart{Session: s.id, Time: uint64(now)}, nil

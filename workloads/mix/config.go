@@ -62,8 +62,8 @@ func AllFamilies() []string { return familyNames[:] }
 
 // Config describes a mix. A zero field takes its documented default, unless 0 is a valid value.
 type Config struct {
-	// Weights are the shares of ordered transactions per family, relative to each
-	// other. At least one must be positive.
+	// Weights holds each family's relative share of the transactions that the replicas order. At least one must be
+	// positive.
 	Weights Weights
 	// Tier2 holds the weights of Charging and the later families; see Weight. If any is positive, the ledger uses version
 	// 4 of the rules, otherwise version 1.
@@ -75,15 +75,15 @@ type Config struct {
 	// by its own arrival process, and the transactions of all families add up to Rate. The generator is a load.Planner in
 	// this mode.
 	Day time.Duration
-	// Seed seeds the randomness that the timetables of all shards share.
+	// Seed determines the random choices that are common to the timetables of all shards.
 	Seed uint64
-	// Tick is the period of ledger time, 10 ms to 1 h, default 250 ms.
+	// Tick is the time between two ticks of ledger time, 10 ms to 1 h, default 250 ms.
 	Tick time.Duration
 	// TickDelay is the minimum time that a generator allows for a tick to reach the ledger, 0 to 1 h. Set it for lossy
 	// links: their rare long delays stop ledger time, but do not show in the measured latency.
 	TickDelay time.Duration
-	// Origin is the wall clock at ledger time 0; clocks that report to the ledger
-	// subtract it.
+	// Origin is the wall clock at ledger time 0; the replicas' clocks subtract Origin from the times that they report to
+	// the ledger.
 	Origin protocols.Time
 	// Devices is the number of devices that are registered and checked in at genesis, across all shards: 1..MaxDevices,
 	// default 1,000. Device d belongs to shard d%Shards and has popularity rank d. Registrations during the run add more.
@@ -108,12 +108,13 @@ type Config struct {
 	Rate arrival.Rate
 	// Theta is the Zipf exponent for devices and payees, and BidderTheta the exponent for bidders.
 	//
-	// All signers of a session belong to one shard, so a shard draws only from its own members, which keep their weights
-	// from the global distribution. The payee of a transfer need not sign, and is drawn from the users of all shards.
+	// All signers of a session belong to one shard, so a shard draws only from its own members. These members keep the
+	// weights that they have in the global distribution. The payee of a transfer need not sign, and is drawn from the
+	// users of all shards.
 	Theta, BidderTheta arrival.Milli
 	// StationTheta, if not 0, takes the place of Theta for charging stations and pallets.
 	StationTheta arrival.Milli
-	// Alpha is the exponent of the power law of late bids, default 0.2.
+	// Alpha is the exponent of the power law that determines how late bids are sent (see arrival.Sniper), default 0.2.
 	Alpha arrival.Milli
 	// Bidders per auction, 1..16, default 5.
 	Bidders int
@@ -135,10 +136,10 @@ type Config struct {
 	// CommitTenths and RevealTenths are the windows of a vote in tenths of an epoch, each 1..MaxTenths, default 7 and
 	// 2. They may be longer than an epoch.
 	CommitTenths, RevealTenths int
-	// These fields control the services that are posted during the run and verified by sampling. NoSampling removes
-	// such services from the mix. SampleSurplus posts them whenever the generator has nothing else to send.
+	// These fields control the services that are posted during the run and verified by sampling. NoSampling removes such
+	// services from the mix. SampleSurplus posts such services whenever the generator has nothing else to send.
 	NoSampling, SampleSurplus bool
-	// ExpiryBatch, if not 0, is the number of entries of its expiry queue that the ledger processes per tick, up to 2^20.
+	// ExpiryBatch, if not 0, is the number of expiry queue entries that the ledger processes per tick, up to 2^20.
 	ExpiryBatch int
 	// Explicit makes the generator send transactions to close auctions, settle channels, clear energy slots and end
 	// reservations. Otherwise the ledger's expiry queue does this. Explicit cannot be combined with services, which need
@@ -153,8 +154,8 @@ type Config struct {
 	// see the package comment.
 	//
 	// The value is the number of transactions that may be sent while one request or clock tick is in flight,
-	// MinHorizon..MaxHorizon. Setting it overrides Tick, TickDelay, Explicit, ExpiryBatch, the shards, and the number
-	// and periods of services.
+	// MinHorizon..MaxHorizon. Setting Horizon overrides Tick, TickDelay, Explicit, ExpiryBatch, the shards, and the
+	// number and periods of services.
 	Horizon int
 	// Stories adds fixed shares of the less common use cases, such as device sales, unpaid auctions and provider
 	// replacements; see the package comment. It needs version 6 of the ledger's rules. FailPermille then applies only to
@@ -170,7 +171,8 @@ const (
 	MaxUsers    = 1 << 18
 	MaxServices = 4096
 	MaxEpochs   = 4096
-	// ShardLimit is the maximum of Config.Shards. It is high enough for one process per station of a Wi-Fi channel.
+	// ShardLimit is the maximum of Config.Shards. It is high enough to run a separate client process for each station on
+	// a Wi-Fi channel.
 	ShardLimit = 2048
 	// Deprecated: MaxShards is no longer enforced; use ShardLimit.
 	MaxShards = 256
@@ -228,8 +230,9 @@ func (c *Config) totalWeight() (sum uint64) {
 	return sum
 }
 
-// accessTerm returns the duration of device access that auctions request. For tier 2 mixes it returns 0, which selects
-// the owner's maximum. These mixes use newer ledger rules, which would reject a longer duration.
+// accessTerm returns the duration of device access, in ms, that is requested when an auction is opened. For tier 2
+// mixes it returns 0, which selects the owner's maximum. These mixes use newer ledger rules, which would reject a
+// longer duration.
 func (c *Config) accessTerm() uint64 {
 	if c.hasTier2() {
 		return 0
@@ -430,8 +433,8 @@ func (c *Config) milliOpsPerSession(f Family) uint64 {
 		return 2000
 	case Auction: // opening, commits, reveals, key delivery, and a payment in bond mode
 		n := 2000 + 2000*c.Bidders + c.BondPermille
-		if c.Stories { // average over a cycle: a batch shares one opening, and a default adds the runner-up's payment
-			n += (plainAuctions*c.BondPermille+1000-(lotsPerBatch-1)*1000)/auctionsInRound - c.BondPermille
+		if c.Stories { // average over a cycle: a batch has one opening; a defaulting winner adds the runner-up's payment
+			n += (plainAuctionsPerCycle*c.BondPermille+1000-(lotsPerBatch-1)*1000)/auctionsPerCycle - c.BondPermille
 		}
 		if c.Explicit {
 			n += 1000
@@ -454,11 +457,11 @@ func (c *Config) milliOpsPerSession(f Family) uint64 {
 		return uint64(2000 + 1000*c.Crowd)
 	case Charging:
 		if c.Explicit {
-			return 100_000 / chargingSessionsPerRound
+			return 100_000 / chargingSessionsPerCycle
 		}
-		return 98_000 / chargingSessionsPerRound
+		return 98_000 / chargingSessionsPerCycle
 	case Supply:
-		return 100_000 / supplySessionsPerRound
+		return 100_000 / supplySessionsPerCycle
 	case Energy: // an order and a meter report; with a timetable, a session is a whole slot
 		n := uint64(2000*tradersPerMarket + 1000)
 		if c.Explicit {

@@ -5,7 +5,7 @@
 //
 // A [World] is the population: accounts with their keys, device models, checked-in devices and running services. Its
 // genesis is the first state of every replica. A [Generator] (a load.Generator) creates the transactions of this
-// population. It uses these terms:
+// population. This package uses these terms:
 //
 //   - A session is a sequence of related transactions, its steps, from several accounts. Examples are an auction, a
 //     channel, a registration, a verdict and a transfer. Some steps wait for a certain ledger time.
@@ -37,25 +37,25 @@
 //
 // A window is the period in which the ledger accepts a step, such as a bid. The generator sizes each session's windows
 // by the mean and the deviation of the measured latency, so windows grow under overload. Auctions and services start
-// only once the latency is known. Until then, a mix without other families sends payments. A stepPacer spaces the later
-// steps of sessions, which would otherwise come in waves.
+// only once the latency is known. Until then, a mix that has no other families sends transfers. A stepPacer spaces the
+// later steps of sessions, which would otherwise come in waves.
 //
 // A service gets one verdict per period, called an epoch. Services that are verified by vote start at staggered times
 // before the load, so that verdicts are due throughout the run; see [Config.Lead]. Their windows are fixed in the
 // genesis. The window for committing to a vote may be several epochs long, so several epochs can be open at once. The
-// generator then considers the epochs that leave enough time for a vote, and picks the one whose window ends first.
+// generator then considers the epochs that leave enough time for a vote, and picks the epoch whose window ends first.
 //
 // # Steady start
 //
 // With [Config.Horizon], the sessions follow a script. The script's time advances by one second per transaction, and
 // the replicas' clocks report that time. Windows are therefore counted in transactions, and the mix depends on neither
 // rate nor latency. The genesis state already contains the effects of the script's first part, so the load begins with
-// sessions at every stage. All clients share one script, so they must run in one process. So must the clock collector,
-// the client that submits ticks.
+// sessions at every stage. All clients share one script, so they must run in one process. The clock collector, which is
+// the client that submits ticks, must also run in that process.
 //
 // # Stories
 //
-// [Config.Stories] adds less common use cases, in fixed rounds:
+// [Config.Stories] adds less common use cases, in fixed, repeating cycles:
 //
 //   - registrations by certificate, and sales of devices;
 //   - batch requests with full deposits, and auction winners that do not pay;
@@ -75,8 +75,8 @@
 //
 // With [Config.Day], the generator decides when each transaction is sent (it is a load.Planner), and families are not
 // drawn by weight. Each family starts sessions by its own arrival process, at its share of the rate. Every step is sent
-// when it is due. A step may depend on a reply, or on its account's previous transaction. It is then due as soon as the
-// reply arrives or that transaction completes.
+// when it is due. A step may depend on a reply, or on its account's previous transaction. Such a step is due as soon as
+// the reply arrives or that transaction completes.
 //
 // # Choices
 //
@@ -86,15 +86,15 @@
 //
 // A mix may contain the closing transactions AuctionClose and ChannelSettle. The ledger's expiry queue would normally
 // close these objects first, at the tick itself, and every closing transaction would be refused. The genesis of such a
-// mix therefore slows the queue down by setting its batch size, the parameter k_exp, to 1.
+// mix therefore slows the expiry queue down by setting the queue's batch size, the parameter k_exp, to 1.
 //
 // Voting panels are fixed in genesis for the first [Config.Epochs] epochs, because a generator cannot read from the
 // ledger which voters were drawn. Services that are posted during the run are verified by sampling.
 //
 // Bidders and payees may be drawn from a Zipf distribution, but even a popular account sends its transactions one by
-// one. An account is therefore drawn at most once within twice the latency. Other accounts take its place meanwhile, so
-// the skew flattens under load.
+// one. An account is therefore drawn at most once within twice the latency. Other accounts are drawn instead during
+// that time, so the skew flattens under load.
 //
-// Promises, the off-ledger payments of a channel, are counted. The last promise of each channel is also signed, and
-// checked as its receiver would check it.
+// Promises, the off-ledger payments of a channel, are only counted. The exception is the last promise of each channel,
+// which is also signed, and verified as the payee would verify it.
 package mix

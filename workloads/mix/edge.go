@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Gateways and meters submit readings in batches of a hundred, or individually.
+// An anchor covers one reading from each of a site's devicesPerSite devices, for a time slot of slotMS.
 const (
 	devicesPerSite = 100
 	slotMS         = 900_000
@@ -53,7 +53,8 @@ func (g *Generator) startReading() bool {
 	gateway := g.findIdle(g.shard.gateways, g.uniform(g.shard.gateways.n))
 	d := g.drawIdleDevice()
 	if g.w.hasRulesV5() && gateway >= 0 && d >= 0 {
-		// A gateway may report only for its own devices, so move d to a nearby device of this gateway.
+		// A gateway may report only for its own devices, so change d to a nearby index whose device belongs to this
+		// gateway.
 		if d += gateway - d%g.shard.gateways.n; d >= len(g.readingCursors) {
 			d = gateway % len(g.readingCursors)
 		}
@@ -69,7 +70,7 @@ func (g *Generator) startReading() bool {
 	return true
 }
 
-// drawIdleDevice draws a device whose readings no session is using. It returns -1 if it finds none.
+// drawIdleDevice draws a device for which no session is currently submitting readings. It returns -1 if it finds none.
 func (g *Generator) drawIdleDevice() int {
 	n := len(g.readingCursors)
 	from := g.uniform(n)
@@ -148,8 +149,8 @@ type uptimeReport struct {
 	uptimeMS uint64
 }
 
-// startUptimeReport reports on the next finished epoch that has no report yet. As with votes, the services' epochs end
-// in sequence.
+// startUptimeReport reports on the next finished epoch that has no report yet. As for services that are verified by
+// vote, the services' epochs end in round-robin order.
 func (g *Generator) startUptimeReport() bool {
 	n, ms, now := len(g.shard.auditedServices), int64(g.w.epochMS()), g.clockMS()
 	for n > 0 && g.uptimeReportCount/n < g.cfg.Epochs {
@@ -243,7 +244,7 @@ func (g *Generator) startEnglishAuction() bool {
 	return false
 }
 
-// englishAuctionInterval returns the interval between the shard's English auctions, in microseconds, that yields
+// englishAuctionInterval returns the interval in microseconds at which the shard must open English auctions to reach
 // Config.Rate. It returns 0 for a closed loop, where only Config.Hot limits the auctions.
 //
 // The interval cannot be derived from the measured time between a user's transactions, because an auction's bids come
@@ -309,7 +310,7 @@ func (s *englishAuction) end(g *Generator, free int64) {
 	g.openEnglishAuctions--
 }
 
-// scheduleLateBids schedules all bids of the auction. Their distance from the end follows a power law.
+// scheduleLateBids schedules all bids of the auction. The time from each bid to the auction's end follows a power law.
 func (s *englishAuction) scheduleLateBids(g *Generator, now int64) {
 	guard := 3*g.latencyMS() + 2*g.sendDelayMS + g.tickMS
 	end := s.latestEnd - englishOvertimeTicks*g.tickMS - guard
@@ -378,7 +379,7 @@ func (s *auctionBatch) buildPayload(g *Generator, _ uint8, _ int) (market.Payloa
 }
 
 func (s *auctionBatch) onResult(g *Generator, _ *job, _ market.Code, _ []byte) {
-	for _, d := range s.devices { // there are no bids: the ledger's queue ends the auctions
+	for _, d := range s.devices { // there are no bids: the ledger's expiry queue ends the auctions
 		g.devices[d].busy, g.devices[d].freeAt = false, s.revealUntil+2*g.ledgerLagMS()
 	}
 }

@@ -20,7 +20,7 @@ type tradingSlot struct {
 	number          uint64
 	orderDeadline   int64
 	scheduledOrders int                     // households whose order has been scheduled or sent
-	offeredWh       [tradersPerMarket]int32 // energy that each household offers to feed in; negative to draw
+	offeredWh       [tradersPerMarket]int32 // energy that each household offers to feed in; negative if it buys
 }
 
 const (
@@ -120,7 +120,7 @@ func (s *tradingSlot) buildPayload(g *Generator, step uint8, arg int) (market.Pa
 
 func (s *tradingSlot) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	switch {
-	case code == market.ErrCleared: // the ledger's queue cleared the slot first
+	case code == market.ErrCleared: // the ledger's expiry queue cleared the slot first
 	case code != market.OK && j.step >= stepClear: // retry, because ledger time has not reached the order deadline yet
 		g.retry(j)
 	case code != market.OK:
@@ -139,8 +139,8 @@ func (s *tradingSlot) onResult(g *Generator, j *job, code market.Code, _ []byte)
 	}
 }
 
-// onOpened lets the households place their orders. Under a timetable, half of them order in the last thirtieth of the
-// slot, which is 30 s of a 15-minute slot.
+// onOpened lets the households place their orders. Under a timetable, half of the households order in the last
+// thirtieth of the slot, which is 30 s of a 15-minute slot.
 func (s *tradingSlot) onOpened(g *Generator) {
 	if g.cfg.Explicit {
 		g.schedule(s.orderDeadline+g.ledgerLagMS(), s, g.account(g.shard.operators, s.neighbourhood), stepClear, 0)

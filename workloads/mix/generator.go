@@ -64,7 +64,7 @@ func (g *Generator) buildClassTables() {
 	}
 }
 
-// Stats counts the transactions and sessions of the generator.
+// Stats holds a generator's counts of transactions and sessions.
 type Stats struct {
 	// Sent, Accepted and Rejected count transactions.
 	Sent, Accepted, Rejected uint64
@@ -74,7 +74,7 @@ type Stats struct {
 	Sessions [numTier1Families]uint64
 	// Tier2 counts the sessions of Charging and the later families.
 	Tier2 [numAllFamilies - numTier1Families]uint64
-	// Retried counts retried transactions, and GivenUp abandoned sessions.
+	// Retried is the number of retried transactions, and GivenUp is the number of abandoned sessions.
 	Retried, GivenUp uint64
 	// Expired counts the transactions that were not sent because their deadline had passed.
 	Expired uint64
@@ -82,7 +82,7 @@ type Stats struct {
 	Surplus uint64
 	// Promises counts off-ledger payments.
 	Promises uint64
-	// Reads counts the brokers' access checks, which are not ordered.
+	// Reads counts the brokers' access checks, which are local reads that the protocol does not order.
 	Reads uint64
 	// Delivered counts auctions that ended with a key delivery, and Judged counts verdicts.
 	Delivered, Judged uint64
@@ -112,7 +112,8 @@ type job struct {
 	family   Family
 	queuedAt protocols.Time // when the job entered its current queue
 	arg      int
-	// due and deadline bound when the job is sent, in ms of wall clock; 0 is no bound.
+	// The job is sent no earlier than "due" and no later than "deadline". Both are in ms of wall clock, and 0 means no
+	// bound.
 	due, deadline int64
 	sortKey       int64 // sort key in a jobHeap
 	seq           uint64
@@ -126,7 +127,7 @@ const codeExpired = ^market.Code(0)
 type account struct {
 	wallet market.Wallet
 	busy   bool
-	// waitingJobs queues the jobs to send when the account becomes free, oldest first.
+	// waitingJobs holds the jobs that wait for the account to become free, oldest first.
 	waitingJobs []*job
 	// eligibleAt is when pickUser may pick the account again, in ms of wall clock.
 	eligibleAt int64
@@ -173,8 +174,8 @@ type Generator struct {
 	readingCursors         []readingCursor  // indexed by device
 	channelSettling        []bool           // by channel: settlement has started
 	tickMS                 int64            // the tick period
-	// latencyMicros is the smoothed latency, and idleMicros the smoothed time from a user's result to its next request. A
-	// negative value is the negated initial estimate, before the first sample.
+	// latencyMicros is the smoothed latency, and idleMicros the smoothed time from a user's result to its next request.
+	// Before its first sample, each field holds an initial estimate, which is negated to mark it as such.
 	latencyMicros, idleMicros int64
 	sendDelayMS               int64 // how late recent transactions were sent, in ms
 	nextEnglishAuctionAt      int64 // when the next English auction may open, in microseconds of wall clock
@@ -198,8 +199,8 @@ type Generator struct {
 	timetable
 }
 
-// NewGenerator returns the generator of the configuration's shard for this many
-// users of the load.
+// NewGenerator returns the generator for the shard in Config.Shard. The argument "users" is the number of the load's
+// users that the generator serves.
 func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	g := &Generator{
 		w: w, shard: &w.shards[w.cfg.Shard], cfg: &w.cfg, env: env, inFlight: make([]*job, users), sentAt: make([]protocols.Time, users),
@@ -236,7 +237,7 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	}
 	g.serviceMilliOps = int64(w.cfg.milliOpsPerSession(Service))
 	if w.cfg.Stories {
-		g.votesSinceHiring = g.cfg.votesPerHiring() - g.indexInRound(0, g.cfg.votesPerHiring())
+		g.votesSinceHiring = g.cfg.votesPerHiring() - g.indexInCycle(0, g.cfg.votesPerHiring())
 	}
 	if w.resumeFrom != nil {
 		g.resume(w.resumeFrom)
@@ -250,8 +251,8 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 // Stats returns the counters.
 func (g *Generator) Stats() Stats { return g.stats }
 
-// Counters implements load.Counter. Transactions that the ledger refused are counted
-// by their result code, sessions by their family.
+// Counters implements load.Counter. Transactions that the ledger refused are counted by their result code, and sessions
+// are counted by their family.
 func (g *Generator) Counters(add func(name string, value uint64)) {
 	s := &g.stats
 	add("retried", s.Retried)
@@ -366,7 +367,7 @@ func (g *Generator) findIdle(gr accountGroup, from int) int {
 	return -1
 }
 
-// schedule schedules a step of a session. The parameter due is in ms of wall clock; 0 means now.
+// schedule schedules a step of a session. The argument "due" is in ms of wall clock; 0 means now.
 func (g *Generator) schedule(due int64, s session, acc *account, step uint8, arg int) {
 	g.push(&job{session: s, acc: acc, step: step, arg: arg, due: due, r: g.r, family: g.family})
 }
@@ -534,12 +535,12 @@ func (g *Generator) startAnySession() bool {
 		// A family's weight is its share of the transactions, so divide it by the number of transactions per session.
 		total := uint64(0)
 		for f := range numAllFamilies {
-			if weight[f] != alreadyTried && g.cfg.hasFamily(f) {
+			if weight[f] != weightAlreadyTried && g.cfg.hasFamily(f) {
 				ops := g.cfg.milliOpsPerSession(f)
 				if f == Service {
 					ops = uint64(g.serviceMilliOps)
 				} else if f == Auction && g.cfg.Stories {
-					ops = ops * auctionsInRound / sessionsInRound
+					ops = ops * auctionsPerCycle / auctionSessionsPerCycle
 				}
 				weight[f] = uint64(*g.cfg.Weight(f)) * 1_000_000_000 / ops
 				total += weight[f]
@@ -550,7 +551,7 @@ func (g *Generator) startAnySession() bool {
 		}
 		x := g.familyRand.Uint64() % total
 		for f := range numAllFamilies {
-			if weight[f] == alreadyTried {
+			if weight[f] == weightAlreadyTried {
 				continue
 			}
 			if x >= weight[f] {
@@ -560,15 +561,15 @@ func (g *Generator) startAnySession() bool {
 			if g.startSession(f) {
 				return true
 			}
-			weight[f] = alreadyTried
+			weight[f] = weightAlreadyTried
 			break
 		}
 	}
 }
 
 // startFallback starts a substitute session when no regular session can start. Auctions and services need a latency
-// estimate, so it sends payments until the latency has been measured. Later, if no epoch is left to vote on, it may
-// post a service that is verified by sampling.
+// estimate, so startFallback sends transfers until the latency has been measured. Later, if no epoch is left to vote
+// on, it may post a service that is verified by sampling.
 func (g *Generator) startFallback() bool {
 	switch {
 	case !g.canPlanDeadlines():
@@ -584,7 +585,7 @@ func (g *Generator) startFallback() bool {
 	return false
 }
 
-const alreadyTried = 1<<64 - 1
+const weightAlreadyTried = 1<<64 - 1
 
 // startSession opens a session of the given family, and reports whether that was possible.
 func (g *Generator) startSession(f Family) bool {

@@ -2,7 +2,7 @@
 
 package mix
 
-// jobHeap is a binary heap of jobs by key, then by age.
+// jobHeap is a binary min-heap of jobs, ordered by sortKey and then oldest first.
 type jobHeap []*job
 
 func (t jobHeap) before(i, j int) bool {

@@ -53,7 +53,7 @@ func (c *Config) milliOpsPerHiring() uint64 {
 // first provider also fails and is replaced.
 func (g *Generator) startHiring() bool {
 	if g.cfg.Stories {
-		return g.startReplacement(replacementMechanisms[g.indexInRound(g.replacementCount, len(replacementMechanisms))])
+		return g.startReplacement(replacementMechanisms[g.indexInCycle(g.replacementCount, len(replacementMechanisms))])
 	}
 	client := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
 	if client < 0 {
@@ -132,10 +132,10 @@ func (s *hiringSession) scheduleNoticeAndVote(g *Generator) {
 	g.openVote(g.planHiringVote(s.id, 0, s.epochMS, s.earliestPost, s.latestPost), s.firstVoter)
 }
 
-// planHiringVote plans the vote on one epoch of a service. The parameters earliest and latest bound the ledger time at
-// which the service was posted.
+// planHiringVote plans the vote on one epoch of a service. The arguments "earliest" and "latest" bound the ledger time
+// at which the service was posted.
 func (g *Generator) planHiringVote(id market.ID, epoch int, epochMS, earliest, latest int64) vote {
-	due := int64(epoch+2) * epochMS // the end of the epoch, relative to the post
+	due := int64(epoch+2) * epochMS // the end of the epoch, relative to the posting of the service
 	reveal := due + epochMS*int64(g.cfg.CommitTenths)/10
 	return vote{
 		id: id, epoch: uint32(epoch), partOfHiring: true, commitFrom: g.whenLedgerPasses(latest + due),
@@ -150,7 +150,8 @@ func (g *Generator) voter(i int) *account { return g.account(g.shard.voters, i%g
 // hasRulesV6 reports whether the ledger has the service rules of version 6.
 func (w *World) hasRulesV6() bool { return w.cluster.Rules >= 6 }
 
-// addCameraRequirements adds the requirements of version 6 to a post, if the ledger supports them.
+// addCameraRequirements adds the device requirements that rules version 6 introduced to a ServicePost, if the ledger
+// supports them.
 func (w *World) addCameraRequirements(p *market.ServicePost) *market.ServicePost {
 	if w.hasRulesV6() {
 		p.Hire, p.Resolution, p.District = true, 720, district

@@ -4,8 +4,8 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// insurancePolicy is an insurance policy on a device. An insurer offers it, and the device's owner pays for it. It is
-// then closed or, in one case out of ten, paid out because of a reading.
+// insurancePolicy is an insurance policy on a device. An insurer offers it, and the device's owner pays for it. The
+// policy is then closed or, in one case out of ten, paid out because a reading reaches its threshold.
 type insurancePolicy struct {
 	id      market.ID
 	device  int

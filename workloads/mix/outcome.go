@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// outcome is a kind of useful work. A mix produces it if any of the listed families has a positive weight. Each
-// accepted transaction of a listed type completes one unit of the work.
+// outcome is a kind of useful work. A mix produces this kind of work if any of the listed families has a positive
+// weight. Each accepted transaction of a listed type completes one unit of the work.
 type outcome struct {
 	name     string
 	families []Family

@@ -28,8 +28,8 @@ func (l *latencyStats) add(d time.Duration, users int) {
 		// The first transactions are sent together and queue behind each other, so give later results more weight.
 		l.mean += (us - l.mean) * 3 / (l.resultCount + 2)
 		l.deviation = l.mean / 4
-		// The first few results may reflect only the protocol's startup. With few users, therefore wait for more than one
-		// result per user.
+		// The first few results may reflect only the protocol's startup. If there are few users, the estimate therefore
+		// needs more than one result per user.
 		l.hasEstimate = l.resultCount >= max(l.sentBeforeFirstResult*3/4, min(2*l.sentBeforeFirstResult+1, 9))
 		return
 	}
@@ -54,8 +54,9 @@ func (g *Generator) sendGapMicros() int64 {
 	return (g.measuredLatency.mean + abs(g.idleMicros)) / int64(len(g.inFlight))
 }
 
-// deliveryTimeMS returns the time within which the given number of ready transactions very likely reach the ledger. It
-// allows for each transaction to wait for a client, and for an earlier transaction of the same account.
+// deliveryTimeMS returns the time within which the given number of ready transactions very likely reach the ledger.
+// This includes the time that each transaction waits for a free client, and for an earlier transaction of the same
+// account.
 func (g *Generator) deliveryTimeMS(transactions int) int64 {
 	if g.cfg.isSteady() {
 		return g.cfg.horizonMS()
@@ -85,8 +86,8 @@ type stepPacer struct {
 	pendingSessions  int64 // sessions that have reserved a time but not yet sent their step
 }
 
-// peekFreeTime returns the next free time for a step, in ms of wall clock, without reserving it. The parameter earliest
-// is a lower bound on the result.
+// peekFreeTime returns the next free time for a step, in ms of wall clock, without reserving it. The argument
+// "earliest" is the time at which the step would be sent without pacing, and is a lower bound on the result.
 func (c *stepPacer) peekFreeTime(g *Generator, f Family, earliest int64) int64 {
 	return max(c.nextFreeMicros(g, f, earliest)/1000, earliest)
 }
@@ -119,14 +120,14 @@ func (c *stepPacer) nextFreeMicros(g *Generator, f Family, earliest int64) int64
 	// shrinks. The total delay is capped at pendingSessions times the current spacing, so that long spacings from an
 	// outage have no lasting effect.
 	spacing := int64(ops) * g.sendGapMicros() / 1050
-	// The parameter earliest is a noisy estimate. Use the midpoint between now and earliest as the lower bound, so that
-	// one outlier does not delay all later sessions.
+	// The argument "earliest" is a noisy estimate. Use the midpoint between the current time and that estimate as the
+	// lower bound, so that one outlier does not delay all later sessions.
 	return min(max(500*(g.clockMS()+earliest), c.lastBookedMicros+spacing), 1000*earliest+c.pendingSessions*spacing)
 }
 
 // pickUser draws a user by popularity, skipping excluded users. An account can have only one transaction in flight, so
-// a user is picked at most once in two latencies. If the popular users are unavailable, the other users are picked
-// round-robin.
+// a user is picked at most once within twice the request latency. If the popular users are unavailable, the other users
+// are picked round-robin.
 func (g *Generator) pickUser(draw func() int, excluded func(user int) bool) int {
 	now, users := g.clockMS(), g.shard.users
 	u := draw()

@@ -11,7 +11,8 @@ import (
 )
 
 // InstallerSeed returns the private key of the account that enrols real devices if Config.Persistent is set. The
-// account is a registrar, and a maker with one device model. Like all generated keys, this key is not secret.
+// account is both a registrar and a device maker, and has one device model. Like all generated keys, this key is not
+// secret.
 func InstallerSeed() [32]byte { return seedOf(0, "installer", 0, 0) }
 
 // buildInstaller adds the account of [InstallerSeed] to the genesis. No generator uses this account.
@@ -32,7 +33,7 @@ func (w *World) SharedGenerators() func(env protocols.LoadEnv, first int) load.G
 	return func(env protocols.LoadEnv, first int) load.Generator {
 		p := processGenerator{shared, env, first}
 		defer p.lock().Unlock()
-		if shared.g == nil { // created lazily, because it resumes from the answers to World.Questions
+		if shared.g == nil { // create the generator lazily, because it needs the answers to World.Questions
 			shared.g = w.NewGenerator(shared, w.cfg.Clients)
 		}
 		return p

@@ -53,7 +53,7 @@ func (g *Generator) startRegistration() bool {
 	s := &registration{owner: g.uniform(g.shard.users.n), seed: seedOf(g.w.cluster.Chain, kind, g.cfg.Shard, g.registrationCount), model: modelID(g.cfg.Shard, oem)}
 	s.maker = g.account(g.shard.oems, oem)
 	if g.cfg.Stories {
-		s.route = registrationRoutes[g.indexInRound(g.registrationCount, len(registrationRoutes))]
+		s.route = registrationRoutes[g.indexInCycle(g.registrationCount, len(registrationRoutes))]
 	}
 	sender := s.maker
 	if s.route == byCertificate {

@@ -30,7 +30,7 @@ type providerReplacement struct {
 	incumbentServed          bool
 }
 
-// The additional steps of a replacement session. Its first steps are those of a hiring session.
+// The additional steps of a replacement session. The session's first steps are the same as in a hiringSession.
 const (
 	stepServe = stepNotice + 1 + iota
 	stepVerify
@@ -42,7 +42,8 @@ const (
 )
 
 // replacementMechanisms is the cycle of verification mechanisms that consecutive replacement sessions use. Voting is
-// rare, because a voted service lasts many epochs, and a steady mix must execute all of them to build its genesis.
+// rare, because a service that is verified by vote lasts many epochs, and a steady mix must execute all these epochs to
+// build its genesis.
 var replacementMechanisms = [...]market.Mechanism{
 	market.Sampling, market.Uptime, market.Voting, market.Sampling, market.Uptime,
 	market.Sampling, market.Uptime, market.Sampling, market.Uptime,

@@ -24,10 +24,10 @@ type resumeState struct {
 // Due returns a query that checks whether the ledger has caught up with the given clock, or nil if the mix has no
 // time-driven state.
 //
-// Ledger time stops between loads. When it resumes, the ends of all missed epochs wait in the ledger's expiry queue,
-// and each tick processes only some of them. Until all are processed, the ledger rejects votes and reports on current
-// epochs. The queue is processed in time order, so it is enough to query one service. A tier 2 mix without services
-// only waits for the first tick.
+// Ledger time stops between loads. When ledger time resumes, the ends of all missed epochs wait in the ledger's expiry
+// queue, and each tick processes only some of them. Until all are processed, the ledger rejects votes and reports on
+// current epochs. The queue is processed in time order, so it is enough to query one service. A tier 2 mix without
+// services only waits for the first tick.
 func (w *World) Due(clock func() protocols.Time) []market.Question {
 	var id market.ID
 	switch k := &w.shards[0]; {
@@ -164,10 +164,10 @@ func (g *Generator) resume(p *resumeState) {
 	copy(g.stations, p.stations)
 	copy(g.pallets, p.pallets)
 	// New slot and device numbers must exceed all numbers that earlier runs used. Derive them from the account's nonce,
-	// which increased whenever a number was used. One run uses fewer than slotsOfLoad slots per site.
-	const slotsOfLoad = 1 << 20
+	// which increased whenever a number was used. One run uses fewer than maxSlotsPerRun slots per site.
+	const maxSlotsPerRun = 1 << 20
 	for i := range g.lastAnchorSlots {
-		g.lastAnchorSlots[i] = g.account(g.shard.gateways, i).wallet.Nonce * slotsOfLoad
+		g.lastAnchorSlots[i] = g.account(g.shard.gateways, i).wallet.Nonce * maxSlotsPerRun
 	}
 	for i := range g.shard.oems.n {
 		g.devicesFromEarlierRuns += g.account(g.shard.oems, i).wallet.Nonce
@@ -177,9 +177,9 @@ func (g *Generator) resume(p *resumeState) {
 	}
 }
 
-// excludeAuctionedDevices marks the devices with an open auction as unavailable. It also spreads these devices evenly
-// over the popularity ranks, because they would otherwise fill the top ranks. The search for a free device tries only a
-// few neighbouring ranks, and would then fail.
+// excludeAuctionedDevices marks each device that has an open auction as unavailable. It also spreads these devices
+// evenly over the popularity ranks, because they would otherwise fill the top ranks. The search for a free device tries
+// only a few neighbouring ranks, and would then fail.
 func (g *Generator) excludeAuctionedDevices(live []bool) {
 	var taken, free []device
 	for i, d := range g.devices {

@@ -18,7 +18,8 @@ type vote struct {
 	pendingVoters                        int // voters whose commit or reveal is under way
 	revealCount                          int
 	commitFrom                           int64 // when the voters start to commit, in ms of wall clock
-	// The vote belongs to a service posted during the run, and bypasses Generator.votePacer.
+	// partOfHiring is true if the vote belongs to a service that was posted during the run. Such a vote bypasses
+	// Generator.votePacer.
 	partOfHiring  bool
 	revealMissing bool // some voter has committed and failed to reveal
 	// failingService is set if the vote is on the failed epoch of a replacement session. failVotes counts the accepted
@@ -39,7 +40,8 @@ const (
 	stepFinalize
 )
 
-// startService starts a vote or a sampled service, with equal probability while epochs to vote on remain.
+// startService starts a vote or a sampled service. Both are equally likely as long as there are still epochs to vote
+// on.
 func (g *Generator) startService() bool {
 	if !g.canPlanDeadlines() {
 		return false
@@ -167,8 +169,8 @@ func (s *vote) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	}
 }
 
-// finish schedules the vote's finalization. If no majority of the panel has revealed, it leaves the epoch to the
-// ledger's expiry queue.
+// finish schedules the vote's finalization. If no majority of the panel has revealed, finish sends nothing, and the
+// ledger's expiry queue settles the epoch.
 func (s *vote) finish(g *Generator) {
 	if !s.partOfHiring {
 		g.votePacer.pendingSessions--
@@ -185,8 +187,8 @@ func (s *vote) finish(g *Generator) {
 	g.schedule(0, s, caller, stepFinalize, 0)
 }
 
-// sampledService is a service that a client posts, providers offer to run, and an auditor
-// verifies by sampling.
+// sampledService is a session for a service that is verified by sampling. A client posts the service, providers offer
+// to run it, and an auditor checks samples of its data.
 type sampledService struct {
 	id                market.ID
 	client            *account
@@ -227,7 +229,8 @@ func (g *Generator) startSampling() bool {
 		epochMS: max(g.windowMS(), 2*(g.whenLedgerPasses(0)+g.latencyMS())),
 	}
 	if g.cfg.Stories {
-		// Votes trigger provider replacements; count this session too, in case no epoch is left to vote on.
+		// A provider replacement starts after every votesPerHiring votes. Count this session as a vote, so that
+		// replacements continue even if no epoch is left to vote on.
 		g.votesSinceHiring++
 	}
 	g.schedule(0, s, s.client, stepPost, 0)
@@ -274,7 +277,7 @@ func (w *World) sampleReport(service market.ID, epoch int, auditor *account, fai
 		p.DelayMS = 150
 	}
 	if failed {
-		p.Fails, p.Cause = sampleFails, w.verdictCause(market.Fail)
+		p.Fails, p.Cause = sampleFailureCount, w.verdictCause(market.Fail)
 	}
 	return p
 }

@@ -11,11 +11,12 @@ import (
 )
 
 // insecureFastSigner makes valid Ed25519 signatures at the cost of one hash, by using a fixed nonce. Each signature
-// therefore REVEALS ITS PRIVATE KEY. That is harmless only for the generated accounts, whose keys anybody can derive
-// (seedOf).
+// therefore REVEALS THE SIGNER'S PRIVATE KEY. That is harmless only for the generated accounts, whose keys anybody can
+// derive (seedOf).
 //
-// One generator stands for thousands of devices, which would each sign on their own processor. With ordinary signing it
-// limits the load, and takes CPU time from replicas on the same host. Verification costs the same for any nonce.
+// One generator stands for thousands of devices, which would each sign on their own processor. With ordinary signing,
+// the generator would limit the request rate, and would take CPU time from replicas on the same host. Verification
+// costs the same for any nonce.
 type insecureFastSigner struct {
 	protocols.AppScheme
 	nonce      *edwards25519.Scalar

@@ -27,7 +27,7 @@ func (t *transfer) buildPayload(*Generator, uint8, int) (market.Payload, []marke
 
 func (t *transfer) onResult(*Generator, *job, market.Code, []byte) {}
 
-// drawShardPayee draws a user of this shard by popularity, excluding the payer. The parameter from is the payer's
+// drawShardPayee draws a user of this shard by popularity, excluding the payer. The argument "from" is the payer's
 // index.
 func (g *Generator) drawShardPayee(from int) int {
 	n := g.shard.users.n
@@ -40,7 +40,7 @@ func (g *Generator) drawShardPayee(from int) int {
 }
 
 // drawGlobalPayee is like [Generator.drawShardPayee], but draws from the users of all shards and returns an account ID.
-// Users have the same popularity ranks in both.
+// Both functions give the users the same popularity ranks.
 func (g *Generator) drawGlobalPayee(from int) uint64 {
 	n, shards := g.shard.users.n, g.cfg.Shards
 	rank := g.w.payeeZipf.Key(g.r.Uint64())

@@ -27,7 +27,7 @@ type script struct {
 	// preludeLog holds the transactions that runPrelude executed. It is empty if the world copies its genesis state from
 	// a template.
 	preludeLog []preludeTransaction
-	// mu guards now, sources and g after the prelude, because real client hosts have their own goroutines.
+	// mu guards the fields now, sources and g after the prelude, because real client hosts have their own goroutines.
 	mu sync.Mutex
 }
 
@@ -59,8 +59,9 @@ func newScript(w *World) *script {
 	return s
 }
 
-// runPrelude is a market.Prelude: it executes the beginning of the script into the genesis state. It runs each session
-// source for the length of one session, so that the load finds open sessions at every stage.
+// runPrelude is a market.Prelude: it executes the beginning of the script, whose effects become part of the genesis
+// state. It runs each session source for the length of one session, so that the load finds open sessions at every
+// stage.
 func (s *script) runPrelude(apply func(now uint64, op []byte) ([]byte, error)) error {
 	var end int64
 	for _, src := range s.sources {

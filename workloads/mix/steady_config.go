@@ -19,8 +19,8 @@ const (
 const (
 	// msPerTransaction is the mean script time per transaction.
 	msPerTransaction = 1000
-	// horizonTicks is the length of Config.Horizon. stepTicks is the time from a transaction to the next transaction that
-	// needs its result. steadyEpochTicks is the length of a service epoch.
+	// These lengths are in ticks. horizonTicks is the length of Config.Horizon. stepTicks is the time from a transaction
+	// to the next transaction that needs its result. steadyEpochTicks is the length of a service epoch.
 	horizonTicks, stepTicks, steadyEpochTicks = 20, 4, 10
 	// The lengths of a vote's commit and reveal windows, in tenths of an epoch. The commit window has three parts.
 	// Voters wait for two epochs (one Config.Horizon), and then have two epochs to commit. A further half epoch keeps a
@@ -75,7 +75,7 @@ func (c *Config) configureSteadyMix() {
 	c.Shard, c.Shards, c.Origin, c.Rate = 0, 1, 0, 0
 	c.Explicit, c.ExpiryBatch = false, 1<<20
 	tick := int64(c.Horizon) * msPerTransaction / horizonTicks
-	if c.hasFamily(Service) { // each vote needs a finished epoch, so create enough services to supply them
+	if c.hasFamily(Service) { // each vote needs a finished epoch, so create enough services to supply the epochs
 		c.Services = int(steadyEpochTicks*tick/c.sessionIntervalMS(Service)) + 1
 		if c.Services > 1 { // align the epochs with the votes; a single service has more epochs than votes anyway
 			tick = int64(c.Services) * c.sessionIntervalMS(Service) / steadyEpochTicks
@@ -130,9 +130,9 @@ func (c *Config) sessionSources() (list []sessionSource) {
 	}
 	if c.Stories {
 		add(1, sessionSource{family: Register, start: (*Generator).startRegistration, sessionMS: 2 * step})
-		add(auctionsInRound/plainAuctions, auction)
-		add(auctionsInRound, sessionSource{family: Auction, start: (*Generator).startUnpaidAuction, sessionMS: bidding + 4*horizon, devicesPerSession: 1})
-		add(auctionsInRound, sessionSource{
+		add(auctionsPerCycle/plainAuctionsPerCycle, auction)
+		add(auctionsPerCycle, sessionSource{family: Auction, start: (*Generator).startUnpaidAuction, sessionMS: bidding + 4*horizon, devicesPerSession: 1})
+		add(auctionsPerCycle, sessionSource{
 			family: Auction, start: (*Generator).startBatchRequest, sessionMS: bidding + 2*(lotsPerBatch-1)*step,
 			devicesPerSession: lotsPerBatch,
 		})

@@ -64,8 +64,8 @@ func (c *Config) checkStories() error {
 		return fmt.Errorf("mix: panel is %d, but stories need 2 or more voters for a quorum", c.Panel)
 	case c.hasFamily(Service) && c.param(market.SlashBps) < minSlashBps:
 		return fmt.Errorf("mix: param.slash_bps is %d, but stories need %d or more", c.param(market.SlashBps), minSlashBps)
-	case c.hasFamily(Service) && c.param(market.SampleC) >= sampleFails:
-		return fmt.Errorf("mix: param.sample_c is %d, but stories need less than %d", c.param(market.SampleC), sampleFails)
+	case c.hasFamily(Service) && c.param(market.SampleC) >= sampleFailureCount:
+		return fmt.Errorf("mix: param.sample_c is %d, but stories need less than %d", c.param(market.SampleC), sampleFailureCount)
 	case c.hasFamily(Auction) && (c.Bidders < 2 || c.param(market.Cascade) < 2):
 		return fmt.Errorf("mix: bidders is %d and param.cascade is %d, but stories need 2 or more of each, so that "+
 			"the runner-up can replace a defaulting winner", c.Bidders, c.param(market.Cascade))
@@ -85,9 +85,9 @@ func (w *World) StoryEvents() (names []string) {
 // StoryEvents implements load.StoryReporter.
 func (g *Generator) StoryEvents(user int) uint16 { return g.eventsOfUser[user] }
 
-// confirmEvent records that the result being handled proves that event e took place.
+// confirmEvent records that event e took place, as shown by the transaction result that is being handled.
 func (g *Generator) confirmEvent(e storyEvent) { g.confirmedEvents |= g.bitOfEvent[e] }
 
-// indexInRound returns the index of a shard's n-th session in a repeating round of the given length. The shards begin
+// indexInCycle returns the index of a shard's n-th session in a repeating cycle of the given length. The shards begin
 // at different indexes, so that a short run with many shards has sessions of all kinds.
-func (g *Generator) indexInRound(n, round int) int { return (n + g.cfg.Shard) % round }
+func (g *Generator) indexInCycle(n, round int) int { return (n + g.cfg.Shard) % round }

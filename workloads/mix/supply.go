@@ -4,16 +4,16 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// supplySessionsPerRound is the length of the repeating cycle of supply chain sessions. One session per cycle is a paid
+// supplySessionsPerCycle is the length of the repeating cycle of supply chain sessions. One session per cycle is a paid
 // shipment with an escrow and three events; its shipping and receiving events update the escrow. Each other session
 // records a single event.
-const supplySessionsPerRound = 97
+const supplySessionsPerCycle = 97
 
 // maxTemp is the temperature limit of a paid shipment, in tenths of °C.
 const maxTemp = 80
 
-// pallet is a parcel that circulates between sites indefinitely, so that the ledger does not grow. Sites are users.
-// Pallet i has the ID of device i.
+// pallet is a parcel that circulates between sites indefinitely, so that the ledger does not grow. Each site is
+// represented by a user's account. Pallet i has the ID of device i.
 type pallet struct {
 	custodian, receiver uint64 // accounts; both are 0 before commissioning, and receiver is 0 unless in transit
 	prunedAt            int64  // ledger time by which the pallet's last escrow has been pruned
@@ -30,7 +30,7 @@ type shipment struct {
 // stepEscrow creates a shipment's escrow. All other steps of a shipment are market.BizStep values.
 const stepEscrow uint8 = 0
 
-// siteAccount returns the user with this account.
+// siteAccount returns the generator's state for the site (a user) with the given account handle.
 func (g *Generator) siteAccount(account uint64) *account {
 	return &g.accounts[account-g.shard.firstAccount]
 }
@@ -42,7 +42,7 @@ func (g *Generator) startSupplyChainSession() bool {
 		return false
 	}
 	users, past := g.shard.users, g.clockMS()-g.ledgerLagMS()
-	paid, first := *g.stats.sessionCounter(Supply)%supplySessionsPerRound == supplySessionsPerRound-1, g.shard.stationZipf.Key(g.r.Uint64())
+	paid, first := *g.stats.sessionCounter(Supply)%supplySessionsPerCycle == supplySessionsPerCycle-1, g.shard.stationZipf.Key(g.r.Uint64())
 	site := g.uniform(users.n)
 	for i := range 256 {
 		s := shipment{pallet: (first + i) % len(g.pallets), hasEscrow: paid &&
@@ -93,7 +93,7 @@ func (s *shipment) buildPayload(g *Generator, step uint8, _ int) (market.Payload
 		p.Action, sender = market.ActionAdd, s.nextSite
 	case market.Shipping:
 		p.ReadPoint = s.nextSite
-	case market.SensorReporting: // one in twenty is too warm
+	case market.SensorReporting: // one reading in twenty is too warm
 		p.Disposition = uint16(market.TempOffset + maxTemp - 37 + g.uniform(40))
 	default:
 		sender = x.receiver

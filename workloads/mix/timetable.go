@@ -48,7 +48,7 @@ func (c *Config) arrivalConfig(f Family) arrival.Config {
 	a := arrival.Config{Kind: arrival.Poisson, Rate: arrival.Rate(rate * 1000 / c.milliOpsPerSession(f))}
 	slot := time.Duration(c.slotMS()) * time.Millisecond
 	switch f {
-	case Register: // two storms of 10 s in an hour
+	case Register: // two registration storms per hour, of 10 s each
 		a.Kind, a.Every, a.Over, a.Start = arrival.Beta, 2*slot, slot/90, slot/2
 	case Anchor, Reading, Energy: // sessions start in the first minute of each 15-minute slot
 		a.Kind, a.Period, a.Jitter = arrival.Aligned, slot, slot/15
@@ -72,7 +72,7 @@ func (g *Generator) makeTimetable() {
 			a = arrival.Config{Kind: arrival.Poisson, Rate: a.Rate}
 		}
 		s1, s2 := g.env.Stream("arrivals of " + f.String())
-		// New fails if this shard's share contains no sessions.
+		// arrival.New fails if this shard's share contains no sessions.
 		if p, err := arrival.New(a.Share(g.cfg.Shard, g.cfg.Shards), s1, s2); err == nil {
 			g.schedules = append(g.schedules, familySchedule{family: f, process: p})
 			g.schedules[len(g.schedules)-1].advance(g.midnight)

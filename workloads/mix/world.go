@@ -65,15 +65,17 @@ type population struct {
 	payeeZipf                                *arrival.Zipf // popularity of the users as payees
 	cameras                                  []market.ID   // by provider
 	services                                 []market.ID
-	// The following fields serve individual families. The gateways' sites are numbered from firstSite. auditedServices
-	// get uptime reports. The listed channels are open at genesis.
+	// Each of the following fields is used only by certain session families. The gateways' sites are numbered from
+	// firstSite. auditedServices lists the services that get uptime reports. channels lists the payment channels that are
+	// open at genesis.
 	gateways        accountGroup
 	firstSite       uint32
 	auditedServices []market.ID
 	channels        []channelParties
 	// Used by tier 2: households that trade energy, their market operators, and the accounts of the first devices.
 	households, operators, deviceAccounts accountGroup
-	// sensors are the device accounts that payment channels pay if Config.Stories is set. User i owns sensor i.
+	// sensors are the device accounts that are the payees of payment channels if Config.Stories is set. User i owns
+	// sensor i.
 	sensors accountGroup
 }
 
@@ -111,16 +113,16 @@ type World struct {
 
 // Amounts, in base units. All accounts are rich: no session fails for lack of money.
 const (
-	floorPrice   = 1_000
-	bond         = 500
-	servicePrice = 100
-	panelFee     = 20
-	minStake     = 1_000
-	voterStake   = 50
-	sampleSize   = 10
-	sampleFails  = 2 // the number of failures in the sample of a failed epoch
-	devicePrice  = 50
-	voterScore   = 30
+	floorPrice         = 1_000
+	bond               = 500
+	servicePrice       = 100
+	panelFee           = 20
+	minStake           = 1_000
+	voterStake         = 50
+	sampleSize         = 10
+	sampleFailureCount = 2 // the number of failures in the sample of a failed epoch
+	devicePrice        = 50
+	voterScore         = 30
 )
 
 // NewWorld builds the population and checks that the marketplace accepts it as genesis.
@@ -282,7 +284,7 @@ func (w *World) build() {
 		g.Params = append(g.Params, market.GenesisParam{Key: market.AuctionMS, Value: 1 << 40}, market.GenesisParam{Key: market.EscrowMS, Value: 1 << 40})
 	}
 	if uint64(g.Rules) >= market.MaxTickMS.Since() {
-		// Never pause ledger time, because generators cannot read it and plan by the wall clock.
+		// Never pause ledger time. Generators cannot read ledger time, so they plan by the wall clock.
 		g.Params = append(g.Params, market.GenesisParam{Key: market.MaxTickMS, Value: 0})
 	}
 	g.Params = append(g.Params, c.Params...)
@@ -383,7 +385,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	}
 	for i := range devices {
 		key := w.scheme.Public(seedOf(g.Chain, "device", shard, i))
-		owner := c.Users - 1 - i%c.Users // the hottest bidders own the coldest devices
+		owner := c.Users - 1 - i%c.Users // the most frequent bidders own the least popular devices
 		k.devices = append(k.devices, device{id: market.DeviceID(key), owner: owner})
 		g.Devices = append(g.Devices, market.GenesisDevice{
 			Key: key, Model: modelID(shard, i%k.oems.n), Owner: k.account(k.users, owner), CheckedIn: true, MinPrice: floorPrice,
@@ -451,7 +453,7 @@ func (w *World) buildService(k *population, shard, i int) {
 		return
 	}
 	g.Panels = slices.Grow(g.Panels, c.Epochs*(c.Services-i)) // room for all remaining services
-	panels := make([][]uint64, k.voters.n)                    // by the voter in seat 0
+	panels := make([][]uint64, k.voters.n)                    // indexed by the voter in seat 0
 	for e := range c.Epochs {
 		first := w.voterInSeat(k, i, e, 0)
 		if panels[first] == nil {

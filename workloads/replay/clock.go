@@ -23,8 +23,8 @@ func splitDateTime(cell string) (date, clock string) {
 	return date, cell[len(date):]
 }
 
-// parseTimeOfDay reads a time of day such as 14:05, 2:05:09 PM or 14:05:09.25 +0200. It subtracts a numeric offset, and
-// returns the zone's abbreviation, if any.
+// parseTimeOfDay reads a time of day such as 14:05, 2:05:09 PM or 14:05:09.25 +0200. If the text has a numeric UTC
+// offset, the result is converted to UTC. The function also returns the zone's abbreviation, if any.
 func parseTimeOfDay(text string) (since time.Duration, zone string, ok bool) {
 	if strings.ContainsFunc(text, unicode.IsSpace) {
 		text = strings.Join(strings.Fields(text), "")
@@ -83,7 +83,8 @@ var zones = map[string]struct {
 	"PST": {-480, "PDT"}, "PDT": {-420, ""},
 }
 
-// zoneOffset returns the offset of one of the zones that a trace uses. With one zone, the offset is irrelevant.
+// zoneOffset returns the offset of one of the zones that a trace uses. If the trace uses only one zone, any zone name
+// is accepted, because the offset is then irrelevant.
 func zoneOffset(name string, used map[string]bool) (offset time.Duration, ok bool) {
 	z, known := zones[name]
 	return z.minutes * time.Minute, len(used) == 1 || known && (z.partner == "" || len(used) == 2 && used[z.partner])

@@ -11,10 +11,12 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// dateOrders are the orders of year, month and day, as suffixes of a column's name.
+// dateOrders lists the possible orders of year, month and day in a date. Each is written as the suffix that selects it
+// in a column's name.
 var dateOrders = []string{"_ymd", "_dmy", "_mdy"}
 
-// parseDate reads a date in one of dateOrders. It may have a weekday, and an English name for its month.
+// parseDate reads a date in one of dateOrders. The date may include a weekday, and its month may be given by its
+// English name.
 func parseDate(text, order string) (time.Time, bool) {
 	separates := func(c rune) bool { return strings.ContainsRune("-/.,@_ \u00a0", c) }
 	fields := strings.FieldsFunc(strings.ToLower(strings.TrimSuffix(text, "T")), separates)
@@ -40,7 +42,7 @@ func parseDate(text, order string) (time.Time, bool) {
 	return t, err == nil && t.Year() >= 1970 && t.Year() < 2200
 }
 
-// validDateOrders returns the subset of orders in which date is valid.
+// validDateOrders returns those of the given field orders (see dateOrders) under which the date is valid.
 func validDateOrders(date string, orders []string) []string {
 	return slices.DeleteFunc(slices.Clone(orders), func(order string) bool {
 		_, ok := parseDate(date, order)
@@ -90,7 +92,7 @@ func newDateParser(r *csvtable.Reader, own []csvtable.Column) *dateParser {
 	return c
 }
 
-// dateAndTime returns the date of the current row, which ends with a separator, and its time of day.
+// dateAndTime returns the date and the time of day of the current row. The returned date ends with a separator.
 func (c *dateParser) dateAndTime(r *csvtable.Reader) (date, clock string) {
 	if c.column == timeColumn {
 		return splitDateTime(r.Text(timeColumn))
@@ -121,8 +123,8 @@ func (c *dateParser) readTimeOfDay(r *csvtable.Reader) time.Duration {
 	return since
 }
 
-// addDates adds to each event the time from the first row's day to the event's day. It fails unless all possible date
-// orders give the same result.
+// addDates increases each event's time by the offset of the event's day from the first row's day. It fails unless all
+// possible date orders give the same result.
 func (c *dateParser) addDates(t *Trace) error {
 	used := map[string]bool{}
 	for _, d := range c.days {
@@ -155,7 +157,8 @@ func (c *dateParser) addDates(t *Trace) error {
 	return nil
 }
 
-// suggestedHeaders lists the names of the date column that select one of the possible orders.
+// suggestedHeaders lists names for the date column, each of which would select one of the date orders that are still
+// possible.
 func (c *dateParser) suggestedHeaders() string {
 	stem := "timestamp"
 	if c.column == dateColumn {

@@ -38,13 +38,13 @@ func withSuffixes(stems ...string) (names []string) {
 	return names
 }
 
-// namesInHeader returns the names that occur in header.
+// namesInHeader returns those of the given names that occur in header.
 func namesInHeader(header, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(header, name) })
 }
 
-// openTable returns a reader for a trace, and the columns under the names that the trace uses. The date column is
-// included only if the trace has it.
+// openTable returns a reader for a trace. It also returns the column definitions, with the column names that this trace
+// uses. The date column is included only if the trace has it.
 func openTable(file string, data []byte) (*csvtable.Reader, []csvtable.Column, error) {
 	own := slices.Clone(columns[:])
 	names := []string{own[timeColumn].Name}

@@ -8,14 +8,16 @@
 //	12.5,,get,4,
 //
 // Columns may be in any order, and only t_ms is required: milliseconds from the start of the load, ascending, rounded
-// to a nanosecond. client is numbered from 0; requests without a client are assigned round-robin. class names one of
-// the application's operation classes and defaults to the first. key (from 0) and size (in bytes) apply if the
-// application supports them. Empty fields and missing columns count as unset.
+// to a nanosecond. The column "client" holds a number from 0; requests without a client are assigned round-robin. The
+// column "class" holds the name of one of the application's operation classes, and defaults to the first class. The
+// columns "key" (from 0) and "size" (in bytes) apply if the application supports them. Empty fields and missing columns
+// count as unset.
 //
-// A column of timestamps may replace t_ms: dates with times, Unix times, or numbers whose unit ends the column's name
-// (time_s). They are sorted, and the load starts with the earliest. A file with no other column needs no header.
-// Dates may be in a separate column. If their field order is ambiguous, the column's name must state it (date_dmy,
-// timestamp_mdy). Clients may have names instead of numbers, also in a column client_id.
+// A column of timestamps may replace t_ms: dates with times, Unix times, or numbers whose unit is the suffix of the
+// column's name (time_s). The timestamps are sorted, and the load starts with the earliest. A file with no other column
+// needs no header. Dates may be in a separate column. If their field order is ambiguous, the column's name must state
+// it (date_dmy, timestamp_mdy). Clients may have names instead of numbers, and their column may also be called
+// client_id.
 //
 // CSV files saved by spreadsheets and data frame libraries are accepted; package csvtable defines the rules.
 package replay

@@ -5,6 +5,6 @@
 // ([File.Hash]).
 //
 // The file holds public keys only. An account belongs to whoever has the 32-byte seed of its Ed25519 key. A validator
-// has one seed for its process, from which all its keys are derived: those for TLS, messages and MACs (package nettcp),
-// and the one that signs readings of its clock for the ledger ([ClockSeed]).
+// has one seed for its process, from which all its keys are derived: the keys for TLS, messages and MACs (package
+// nettcp), and the key that signs the validator's clock readings for the ledger ([ClockSeed]).
 package founding

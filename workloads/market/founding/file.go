@@ -26,7 +26,7 @@ type Key = strict.Key
 // File is genesis.yaml.
 type File struct {
 	Schema int `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	// Chain is bound into every signature of the ledger.
+	// Chain is the chain ID, which every signature on the ledger covers.
 	Chain int64 `key:"chain" min:"1" max:"4294967295" doc:"random chain ID, included in all signatures"`
 	// Rules defaults to the latest version when a new file is encoded.
 	Rules int64 `key:"rules" min:"1" doc:"version of the ledger rules"`
@@ -124,7 +124,7 @@ func ClockSeed(seed [32]byte) [32]byte {
 	return [32]byte(h.Sum(nil))
 }
 
-// Read reads and checks a file, its root included.
+// Read reads and validates a genesis file, and also checks the state root that the file states.
 func Read(path string) (*File, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -202,7 +202,7 @@ func (f *File) errorf(path, format string, args ...any) error {
 	return f.doc.Errorf(path, format, args...)
 }
 
-// Genesis returns the description that replicas start from.
+// Genesis converts the file to the market.Genesis from which replicas build their initial state.
 func (f *File) Genesis() *market.Genesis {
 	g := &market.Genesis{Chain: uint32(f.Chain), Rules: uint8(f.Rules), F: f.F, Minimum: len(f.Validators) <= 3*f.F, AdminQuorum: f.AdminQuorum}
 	for i := range f.Validators {
@@ -216,7 +216,7 @@ func (f *File) Genesis() *market.Genesis {
 		for _, r := range a.Roles {
 			roles |= r.bit()
 		}
-		if roles&market.TEEBroker != 0 && f.Rules >= 5 { // files with earlier rules keep their state root
+		if roles&market.TEEBroker != 0 && f.Rules >= 5 { // under earlier rules, a broker row would change the file's root
 			g.Brokers = append(g.Brokers, market.GenesisBroker{Account: uint64(a.Account), Until: math.MaxUint64})
 		}
 		g.Accounts = append(g.Accounts, market.GenesisAccount{

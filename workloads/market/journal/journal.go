@@ -11,8 +11,9 @@
 // Queries are part of the protocol's history, but not the marketplace's: they do not advance the marketplace's version,
 // and a follower does not execute them.
 //
-// A snapshot is taken when a follower requests the first chunk and no existing snapshot connects to the journal. It is
-// dropped after [Patience] operations without a chunk request. Until then each replica holds the state twice.
+// A snapshot is taken when a follower requests the first chunk and there is no snapshot from which the retained
+// operations continue. The snapshot is dropped after [Patience] operations without a chunk request. Until then each
+// replica holds the state twice.
 package journal
 
 import (
@@ -144,7 +145,8 @@ func (l *Ledger) Rollback(v uint64) error {
 	return nil
 }
 
-// Release implements protocols.Application. Operations are dropped in bulk.
+// Release implements protocols.Application. Operations that are no longer needed are dropped in bulk, not on every
+// call.
 func (l *Ledger) Release(v uint64) {
 	low := l.visibleBaseVersion
 	if v < l.log.Version() {
@@ -253,7 +255,7 @@ func (l *Ledger) Restore(r io.Reader) error {
 		return err
 	}
 	if n.visibleBaseVersion+uint64(len(n.ops)) != l.State.Version() {
-		// the empty Restore marks the state unusable
+		// Restoring from empty input fails, which marks the marketplace's state as unusable.
 		return errors.Join(errMalformed, l.State.Restore(bytes.NewReader(nil)))
 	}
 	n.log.Reset(version)

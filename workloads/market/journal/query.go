@@ -22,7 +22,7 @@ const (
 // After returns a query for the operations that follow a version of the marketplace.
 func After(version uint64) []byte { return encodeQuery(kindAfter, version, 0) }
 
-// Piece returns a query for one chunk of a snapshot. The parameter at is the snapshot's version, and offset is the
+// Piece returns a query for one chunk of a snapshot. The argument "at" is the snapshot's version, and offset is the
 // start of the chunk. Piece(0, 0) requests the first chunk of the current snapshot, whatever its version.
 func Piece(at, offset uint64) []byte { return encodeQuery(kindPiece, at, offset) }
 
@@ -94,8 +94,8 @@ func (l *Ledger) answer(q []byte) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kindGone}, now)
 }
 
-// copyState takes a snapshot. It blocks execution, because the reply contains the first chunk and the root covers all
-// chunks.
+// copyState takes a snapshot. It encodes the snapshot synchronously, and so blocks execution. This is needed because
+// the reply contains the first chunk, and the Ledger's root covers all chunks.
 func (l *Ledger) copyState() *stateCopy {
 	var v view.Snapshot
 	if err := l.State.Snapshot(&v); err != nil {

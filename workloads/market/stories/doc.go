@@ -4,8 +4,8 @@
 // signed transactions, the result code that each must give, and what must be true at the end. A story can be run on the
 // state machine alone (Run) or be fed, in order, through any protocol.
 //
-// Clock keys and validators are the story's own, four of them with f = 1, whatever the number of replicas that order
-// its transactions; its clock ticks are transactions like the others.
+// Each story has its own four validators (f = 1) with their clock keys, regardless of how many replicas order the
+// story's transactions. Its clock ticks are ordinary transactions.
 //
 // The stories, by name:
 //

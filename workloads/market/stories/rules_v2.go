@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const day = 86_400_000
+const dayMS = 86_400_000
 
 // recordChecker returns a checker for an ordered read. It requires that the record exists and passes check.
 func recordChecker[R any, PR interface {
@@ -29,8 +29,9 @@ func recordChecker[R any, PR interface {
 	}
 }
 
-// buildKeysStory covers access keys and account keys. An auction's winner reads the access key that the seller sealed,
-// then loses and replaces its account key. A payment promise that it signed before the replacement is still paid.
+// buildKeysStory covers access keys and account keys. An auction's winner reads the access key that the seller sealed.
+// The winner then loses its account key and has it replaced. A payment promise that the winner signed before the
+// replacement is still paid.
 func buildKeysStory(b *builder) {
 	b.genesis.Rules = 2
 	registrar := b.addAccount("registrar", 0, withRoles(market.Registrar))
@@ -61,9 +62,9 @@ func buildKeysStory(b *builder) {
 	}
 	next := rekey("the registrar starts a key replacement for the buyer", buyer, "second key")
 	thief := rekey("the registrar starts a key replacement for a thief", own, "thief")
-	b.now = 3 * day
+	b.now = 3 * dayMS
 	b.do("the owner objects", own, &market.RekeyObject{Key: b.scheme.Public(thief.Seed)}, market.OK)
-	b.now = 7*day + 200
+	b.now = 7*dayMS + 200
 	old := *buyer
 	b.do("the lost key", &old, &market.Transfer{To: own.Account, Amount: 1}, market.ErrSignature)
 	buyer.Seed = next.Seed
@@ -85,25 +86,26 @@ func buildOwnerStory(b *builder) {
 	b.read("the device is outside the area", market.NewQuery(market.QueryDevices, &moved), deviceListChecker())
 	b.do("the device has moved", own, &market.DeviceDescribe{Device: dev, TDHash: hashOf("description"), Lat: 45188, Lon: 5724}, market.OK)
 	b.read("the device is inside the area", market.NewQuery(market.QueryDevices, &moved), deviceListChecker(dev))
-	b.do("30 days at most, 10 an hour", own, &market.DeviceCheckIn{Device: dev, MinPrice: 1000, HourPrice: 10, Term: 30 * day}, market.OK)
+	b.do("30 days at most, 10 an hour", own, &market.DeviceCheckIn{Device: dev, MinPrice: 1000, HourPrice: 10, Term: 30 * dayMS}, market.OK)
 
-	open := &market.AuctionOpen{Device: dev, Kind: market.SecondPrice, Mode: market.Full, Reserve: 1000, CommitUntil: day, RevealUntil: 2 * day}
+	open := &market.AuctionOpen{Device: dev, Kind: market.SecondPrice, Mode: market.Full, Reserve: 1000, CommitUntil: dayMS, RevealUntil: 2 * dayMS}
 	try := func(comment string, result market.Code, edit func(*market.AuctionOpen)) {
 		p := *open
 		edit(&p)
 		b.do(comment, stranger, &p, result)
 	}
-	try("for 100 years", market.ErrTerm, func(p *market.AuctionOpen) { p.Term = 36_500 * day })
-	try("for a month at the price of a day", market.ErrReserve, func(p *market.AuctionOpen) { p.Term = 30 * day })
-	try("that ends in a year", market.ErrLateEnd, func(p *market.AuctionOpen) { p.Term, p.RevealUntil = day, 365*day })
-	try("for a day", market.OK, func(p *market.AuctionOpen) { p.Term = day })
+	try("for 100 years", market.ErrTerm, func(p *market.AuctionOpen) { p.Term = 36_500 * dayMS })
+	try("for a month at the price of a day", market.ErrReserve, func(p *market.AuctionOpen) { p.Term = 30 * dayMS })
+	try("that ends in a year", market.ErrLateEnd, func(p *market.AuctionOpen) { p.Term, p.RevealUntil = dayMS, 365*dayMS })
+	try("for a day", market.OK, func(p *market.AuctionOpen) { p.Term = dayMS })
 	first := market.AuctionID(chain, dev, stranger.Account, stranger.Nonce)
 	b.do("the owner reclaims the device before any bid", own, &market.DeviceCheckOut{Device: dev}, market.OK)
 	b.checkNow(phaseChecker(first, market.PhaseCancelled))
 	b.expectBalances(own, 0, stranger, 10_000)
 }
 
-// buildPriceChangeStory covers price changes of a service with a latency bound, and which accounts may audit it.
+// buildPriceChangeStory covers price changes of a service that has a latency bound. It also covers which accounts may
+// audit the service.
 func buildPriceChangeStory(b *builder) {
 	b.genesis.Rules = 2
 	client := b.addAccount("client", 4000, withOrg(1))

@@ -227,7 +227,7 @@ func buildUptimeStory(b *builder) {
 }
 
 // buildProvidersStory covers competition for a service. The first provider fails and is replaced at once, and the
-// second loses the service to a lower price. The ledger makes both changes automatically.
+// second provider loses the service to a cheaper offer. The ledger makes both changes automatically.
 func buildProvidersStory(b *builder) {
 	client := b.addAccount("client", 5000, withOrg(1))
 	auditor := b.addAccount("auditor", 0, withRoles(market.Auditor), withOrg(9))

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	minute = 60_000
-	hour   = 60 * minute
+	minuteMS = 60_000
+	hourMS   = 60 * minuteMS
 )
 
 // station is a charging station of a story, with its own account.
@@ -36,11 +36,11 @@ func (s *station) setTariff(p market.TariffPut) {
 }
 
 func (s *station) reserve(driver *market.Wallet, maxCost uint64, result market.Code) market.ID {
-	s.do(fmt.Sprintf("a driver reserves for %d at most", maxCost), driver, &market.SessionReserve{Station: s.id, Connector: 1, Revision: s.revision, MaxCost: maxCost, Expires: s.now + 15*minute}, result)
+	s.do(fmt.Sprintf("a driver reserves for %d at most", maxCost), driver, &market.SessionReserve{Station: s.id, Connector: 1, Revision: s.revision, MaxCost: maxCost, Expires: s.now + 15*minuteMS}, result)
 	return market.SessionID(chain, driver.Account, driver.Nonce)
 }
 
-// charge adds a complete charging session of zero duration, whose stop the driver co-signs.
+// charge adds a complete charging session of zero duration. The driver co-signs the SessionStop transaction.
 func (s *station) charge(driver *market.Wallet, maxCost, wh, cost, overrun uint64) {
 	id := s.reserve(driver, maxCost, market.OK)
 	s.do("charging begins", s.stationWallet, &market.SessionStart{Session: id}, market.OK)
@@ -66,7 +66,7 @@ func buildTariffsStory(b *builder) {
 	s.charge(d4, 2000, 1, 125, 0)
 	id := s.reserve(d5, 2000, market.OK)
 	s.reserve(d1, 2000, market.ErrEVSEBusy)
-	b.now = 15 * minute
+	b.now = 15 * minuteMS
 	b.do("the station was silent for too long", s.stationWallet, &market.SessionStart{Session: id},
 		market.ErrSessionState)
 	b.expectBalances(d1, 3972, d2, 4000, d3, 3962, d4, 4843, d5, 5000, s.operatorWallet, 1028+1000+1038+32+125)
@@ -78,20 +78,20 @@ func buildChargingStory(b *builder) {
 	s, driver := b.addStation("charger"), b.addAccount("driver", 5000)
 	s.setTariff(market.TariffPut{KwhPrice: 25, StepWh: 1, HourPrice: 60})
 	id := s.reserve(driver, 2000, market.OK)
-	b.do("charging begins", s.stationWallet, &market.SessionStart{Session: id, MeterWh: 1_000_000, Time: 7 * hour},
+	b.do("charging begins", s.stationWallet, &market.SessionStart{Session: id, MeterWh: 1_000_000, Time: 7 * hourMS},
 		market.OK)
-	b.now = 20 * hour
-	stop := &market.SessionStop{Session: id, MeterWh: 1_041_120, Time: 9*hour + 30*minute, RecordHash: hashOf("record")}
+	b.now = 20 * hourMS
+	stop := &market.SessionStop{Session: id, MeterWh: 1_041_120, Time: 9*hourMS + 30*minuteMS, RecordHash: hashOf("record")}
 	b.do("the station reconnects and reports the end time", s.stationWallet, stop, market.OK)
 	b.checkNow(func(l *market.State) error {
 		return errors.Join(checkBalance(l, driver, 3000), checkBalance(l, s.operatorWallet, 0))
 	})
-	b.now += day
+	b.now += dayMS
 	b.do("the driver disputes after the one-day window", driver, stop, market.ErrSessionState)
 	b.expectBalances(driver, 3822, s.operatorWallet, 1178)
 }
 
-// pallet is a purchase order of a story and its goods.
+// pallet is a purchase order in a story, together with the ordered goods.
 type pallet struct {
 	*builder
 	id             market.ID
@@ -102,7 +102,7 @@ type pallet struct {
 func (b *builder) addPallet(name string) *pallet {
 	b.genesis.Rules = 4
 	p := &pallet{b, market.DeviceID(seed(name)), b.addAccount(name+"-buyer", 20_000), b.addAccount(name+"-shipper", 0)}
-	b.do("the buyer locks the price", p.buyer, &market.ShipmentEscrow{Parcel: p.id, Consignee: p.buyer.Account, Amount: 10_000, Deadline: 2 * day, MaxTemp: 80, PenaltyBps: 1500}, market.OK)
+	b.do("the buyer locks the price", p.buyer, &market.ShipmentEscrow{Parcel: p.id, Consignee: p.buyer.Account, Amount: 10_000, Deadline: 2 * dayMS, MaxTemp: 80, PenaltyBps: 1500}, market.OK)
 	p.addEvent("packed", p.shipper, market.EpcisAnchor{BizStep: market.Commissioning}, market.OK)
 	p.addEvent("shipped", p.shipper, market.EpcisAnchor{BizStep: market.Shipping, ReadPoint: p.buyer.Account},
 		market.OK)
@@ -122,17 +122,17 @@ func (p *pallet) reportTemperature(tenths uint16, result market.Code) {
 // arrives.
 func buildColdChainStory(b *builder) {
 	warm, cool, lost := b.addPallet("warm"), b.addPallet("cool"), b.addPallet("lost")
-	b.now = hour
+	b.now = hourMS
 	warm.reportTemperature(91, market.OK)
 	warm.reportTemperature(94, market.OK)
 	warm.reportTemperature(94, market.ErrDuplicateEvent)
 	cool.reportTemperature(80, market.OK)
-	b.now = day
+	b.now = dayMS
 	receive := market.EpcisAnchor{BizStep: market.Receiving}
 	warm.addEvent("a stranger receives", cool.buyer, receive, market.ErrCustody)
 	warm.addEvent("received", warm.buyer, receive, market.OK)
 	cool.addEvent("received", cool.buyer, receive, market.OK)
-	b.now = 2 * day
+	b.now = 2 * dayMS
 	lost.addEvent("received too late, whatever the document says", lost.buyer, receive, market.OK)
 	b.expectBalances(warm.shipper, 8500, warm.buyer, 11_500, cool.shipper, 10_000, cool.buyer, 10_000, lost.shipper, 0, lost.buyer, 20_000)
 }
@@ -145,7 +145,7 @@ func buildEnergyStory(b *builder) {
 	A, B, C, D, E := b.addAccount("A", 1000), b.addAccount("B", 1000), b.addAccount("C", 1000), b.addAccount("D", 0), b.addAccount("E", 0)
 	meter := b.addAccount("meter", 0, withRoles(market.Meter))
 	b.addDevice("meter", E)
-	b.do("the gate closes five minutes before", operator, &market.SlotOpen{Market: street, Slot: slot, Gate: 10 * minute, Floor: 5, Cap: 40}, market.OK)
+	b.do("the gate closes five minutes before", operator, &market.SlotOpen{Market: street, Slot: slot, Gate: 10 * minuteMS, Floor: 5, Cap: 40}, market.OK)
 	order := func(w *market.Wallet, side market.Side, wh, price uint32, result market.Code) {
 		b.do(fmt.Sprintf("%d Wh at %d", wh, price), w, &market.EnergyOrder{Market: street, Slot: slot, Side: side, Wh: wh, Price: price}, result)
 	}
@@ -155,13 +155,13 @@ func buildEnergyStory(b *builder) {
 	order(D, market.Sell, 900, 10, market.OK)
 	order(B, market.Buy, 800, 24, market.OK)
 	order(B, market.Buy, 1, 24, market.ErrPriceBand)
-	b.now = 10 * minute
+	b.now = 10 * minuteMS
 	order(A, market.Sell, 1, 24, market.ErrGate)
 	b.read("the price", market.NewQuery(market.QuerySlot, market.SlotID(street, slot)), recordChecker(func(v *market.Slot) error {
 		return errors.Join(checkEqual("price", v.Price, 22), checkEqual("energy", v.MatchedWh, 2000), checkEqual("residue", v.Residue, 2))
 	}))
 	b.checkNow(func(s *market.State) error { return checkBalance(s, E, 24) })
-	b.now = 30 * minute
+	b.now = 30 * minuteMS
 	delivered := &market.MeterDeliver{Market: street, Slot: slot, Wh: 1000}
 	b.do("a household cannot report as a meter", E, delivered, market.ErrEnergyMeter)
 	b.do("1,000 of 1,100 Wh", meter, delivered, market.OK)
@@ -184,11 +184,11 @@ func buildInsuranceStory(b *builder) {
 		id := market.CoverID(chain, insurer.Account, insurer.Nonce)
 		reading("over the limit before anything is paid", 1, 100)
 		b.do("30 minutes", insured, &market.CoverPay{Cover: id, Minutes: 30}, market.OK)
-		b.now = 11*minute + 1
+		b.now = 11*minuteMS + 1
 		reading("in minute 12", 2, value)
-		b.now = 20 * minute
+		b.now = 20 * minuteMS
 		b.do("the insurer closes the policy", insurer, &market.CoverClose{Cover: id}, closing)
-		b.now = 30 * minute
+		b.now = 30 * minuteMS
 		reading("over the limit after the last minute", 3, 100)
 		b.expectBalances(insurer, insurerEnds, insured, insuredEnds)
 	}
@@ -216,13 +216,13 @@ func buildFirmwareStory(b *builder) {
 	b.do("another image", car, &market.FirmwareAck{Device: device, Version: 2, ImageHash: hashOf("other")}, market.ErrFirmwareHash)
 	b.do("the right one", car, &market.FirmwareAck{Device: device, Version: 2, ImageHash: hashOf("image")}, market.OK)
 
-	sale := &market.FeatureUnlock{Device: device, Feature: 7, Until: 30 * day, Price: 300}
+	sale := &market.FeatureUnlock{Device: device, Feature: 7, Until: 30 * dayMS, Price: 300}
 	b.do("the maker cannot charge without the owner's signature", oem, sale, market.ErrCoSignature)
 	b.do("both agree", own, sale, market.OK, oem.Signer(market.RoleCounterparty))
 	b.do("the maker cannot shorten the term", oem, &market.FeatureUnlock{Device: device, Feature: 7}, market.OK)
-	b.do("the owner cannot extend the granted term", own, &market.FeatureUnlock{Device: device, Feature: 7, Until: 90 * day}, market.OK)
+	b.do("the owner cannot extend the granted term", own, &market.FeatureUnlock{Device: device, Feature: 7, Until: 90 * dayMS}, market.OK)
 	b.read("the feature", market.NewQuery(market.QueryFeature, device, uint64(7)), recordChecker(func(v *market.Feature) error {
-		return checkEqual("feature", *v, market.Feature{Until: 90 * day, Granted: 30 * day})
+		return checkEqual("feature", *v, market.Feature{Until: 90 * dayMS, Granted: 30 * dayMS})
 	}))
 	b.expectBalances(own, 700, oem, 300)
 }

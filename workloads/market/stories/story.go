@@ -68,7 +68,7 @@ func (st *Story) Run(verify protocols.Verify) (*market.State, error) {
 	return s, nil
 }
 
-// All returns the stories, signed under the scheme.
+// All returns all stories, with their transactions signed by the given signature scheme.
 func All(scheme protocols.AppScheme) ([]Story, error) {
 	var out []Story
 	for _, write := range []struct {
@@ -124,8 +124,8 @@ func Named(scheme protocols.AppScheme, name string) (Story, error) {
 	return Story{}, fmt.Errorf("no story %q%s; known are %s", name, protocols.Suggest(name, names), strings.Join(names, ", "))
 }
 
-// builder assembles a story. Each part of the story sets now and adds transactions. Ticks are inserted at the end,
-// after sorting by time, so that several parts can share a builder.
+// builder assembles a story. Each part of the story sets the field "now" and adds transactions. Ticks are inserted at
+// the end, after sorting by time, so that several parts can share a builder.
 type builder struct {
 	scheme      protocols.AppScheme
 	genesis     market.Genesis
@@ -288,7 +288,7 @@ func (b *builder) checkNow(check func(*market.State) error) {
 
 func (b *builder) checkAtEnd(check func(*market.State) error) { b.checks = append(b.checks, check) }
 
-// checkEqual returns an error if the two values differ. The parameter what names the value in the error.
+// checkEqual returns an error if the two values differ. The argument "what" is the value's name in the error message.
 func checkEqual[T comparable](what string, got, expected T) error {
 	if got != expected {
 		return fmt.Errorf("%s is %v, want %v", what, got, expected)

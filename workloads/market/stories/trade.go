@@ -84,11 +84,11 @@ func (b *builder) addDevice(name string, owner *market.Wallet) market.ID {
 	return market.DeviceID(key)
 }
 
-const month = 2_592_000_000
+const monthMS = 2_592_000_000
 
 // openAuction opens an auction and returns its id.
 func (b *builder) openAuction(owner *market.Wallet, p *market.AuctionOpen) market.ID {
-	p.Term = month
+	p.Term = monthMS
 	b.do("auction opens", owner, p, market.OK)
 	return market.AuctionID(chain, p.Device, owner.Account, owner.Nonce)
 }
@@ -147,8 +147,8 @@ func (b *builder) addFirstPriceStory() {
 	})
 }
 
-// buildSecondPriceStory builds story AC3: a second-price auction with a fee of 2 %, which is paid out at the end of the
-// epoch.
+// buildSecondPriceStory builds story AC3: a second-price auction with a fee of 2 %. The fee is paid out to the
+// validators at the end of the beacon epoch.
 func buildSecondPriceStory(b *builder) {
 	b.setParam(market.MarketFeeBps, 200)
 	own := b.addAccount("own", 0)
@@ -209,10 +209,10 @@ func buildKeyWithheldStory(b *builder) {
 func buildTokensPerHourStory(b *builder) {
 	jane, john := b.addAccount("jane", 0), b.addAccount("john", 1200)
 	dev := b.addDevice("device", jane)
-	const hour = 3_600_000
+	const hourMS = 3_600_000
 	public, live := hashOf("minute average"), hashOf("live")
 	b.do("public topic", jane, &market.TopicPut{Device: dev, Topic: public, Kind: market.Public}, market.OK)
-	b.do("live topic", jane, &market.TopicPut{Device: dev, Topic: live, Kind: market.Live, UnitPrice: 500, UnitMS: hour, MinUnits: 1}, market.OK)
+	b.do("live topic", jane, &market.TopicPut{Device: dev, Topic: live, Kind: market.Live, UnitPrice: 500, UnitMS: hourMS, MinUnits: 1}, market.OK)
 	topic := market.TopicID(chain, dev, live)
 	buy := func(want market.Code) {
 		b.do("john buys an hour", john, &market.AccessBuy{Topic: topic, Units: 1, MaxTotal: 500, Cred: make([]byte, 80)}, want)
@@ -318,8 +318,8 @@ func (b *builder) addBondStory() {
 	b.checkAtEnd(phaseChecker(a, market.PhaseDelivered))
 }
 
-// buildBatchStory requests three devices, one of which is too expensive. The request opens English auctions, and late
-// bids extend one of them.
+// buildBatchStory builds a story in which a buyer requests auctions on three devices, one of which is too expensive.
+// The request opens English auctions, and late bids extend one of these auctions.
 func buildBatchStory(b *builder) {
 	own := b.addAccount("own", 0)
 	c1, c2 := b.addAccount("c1", 10_000), b.addAccount("c2", 10_000)
@@ -331,7 +331,7 @@ func buildBatchStory(b *builder) {
 	sorted := slices.Clone(wanted)
 	slices.SortFunc(sorted, func(a, b market.ID) int { return bytes.Compare(a[:], b[:]) })
 	b.do("c1 asks for all of them, for 1,500 at most", c1, &market.AuctionBatchOpen{
-		Kind: market.English, Mode: market.Full, MaxPrice: 1500, Term: month, CommitUntil: 100_000, RevealUntil: 125_000, Devices: sorted,
+		Kind: market.English, Mode: market.Full, MaxPrice: 1500, Term: monthMS, CommitUntil: 100_000, RevealUntil: 125_000, Devices: sorted,
 	}, market.OK)
 	var auctions [3]market.ID
 	for i := range auctions {
