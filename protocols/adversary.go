@@ -4,10 +4,9 @@ package protocols
 
 import "time"
 
-// Adversary turns a correct node into a Byzantine one by decorating the Env and
-// the Node of each of its lanes. It sees and changes what the node sends and
-// receives, and holds the node's own keys only. Adversaries obey the same
-// determinism rules as nodes and run on both hosts.
+// Adversary turns a correct node into a Byzantine one by decorating the Env and the Node of each of the node's lanes
+// (event loops). The adversary sees and changes what the node sends and receives, and holds the node's own keys only.
+// Adversaries obey the same determinism rules as nodes and run on both hosts.
 type Adversary interface {
 	// Env decorates the Env of a lane. It must also decorate the Envs that Sub returns.
 	Env(lane int, inner Env) Env
@@ -22,13 +21,13 @@ type Attack struct {
 	// Copies is the number of instances of the node that the host runs under the same identity; 0 means 1. New is called
 	// for each instance, with a different Config.Copy.
 	Copies int
-	// New builds the adversary of one node. peers is the set of nodes that collude with it, itself included; colluding
-	// nodes may share state only through messages.
+	// New builds the adversary of one node. peers is the set of colluding nodes, including that node; colluding nodes may
+	// share state only through messages.
 	New func(c *Config, o Options, peers Group) Adversary
 }
 
-// Age converts a node's uptime to the time since the start of the run, to which attack options refer. The result is
-// negative until the run begins.
+// Age converts a node's uptime to the time since the start of the run. The times in attack options are measured from
+// that start. The result is negative until the run begins.
 func (c *Config) Age(uptime time.Duration) time.Duration {
 	if c.Elapsed == nil {
 		return uptime

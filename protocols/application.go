@@ -11,12 +11,12 @@ type Verify func(c SigCheck) bool
 // Application is the replicated deterministic state machine. Apply is the only method that changes the data that Root
 // covers. It reads no clock, draws no randomness and never lets map iteration order affect its state or result.
 //
-// Versions count applied operations from genesis; Restore sets the version that the snapshot was taken at. The
-// application keeps the undo data for every version above the last released version; the caller bounds the number of
-// such versions.
+// A version is the number of operations applied since genesis; Restore sets the version to that of the snapshot. The
+// application keeps the undo data for every version above the last version that was passed to Release; the caller
+// bounds the number of such versions.
 type Application interface {
 	// Checks appends the signature checks that op is expected to need in the current state. It is only an optimisation;
-	// Apply determines which checks count.
+	// the checks that Apply itself makes are authoritative.
 	Checks(dst []SigCheck, op []byte) []SigCheck
 	// Apply executes the next operation and returns its result. An invalid operation counts as applied; the result
 	// describes the error. Apply never panics on any input. The result has at most MaxOperation bytes (a longer one is
@@ -28,8 +28,8 @@ type Application interface {
 
 	// Version is the number of operations applied since genesis.
 	Version() uint64
-	// Rollback undoes all operations above version v. It fails if v is below the last released version or above the
-	// current one.
+	// Rollback undoes all operations above version v. It fails if v is below the last version that was passed to Release,
+	// or above the current version.
 	Rollback(v uint64) error
 	// Release declares that no operation at or below version v will be rolled back.
 	Release(v uint64)
@@ -80,13 +80,13 @@ type Restarter interface {
 // LoadEnv is the host's interface to a Load.
 type LoadEnv interface {
 	Now() Time
-	// Clock is the wall clock of the host, as Env.Clock; workloads whose
-	// operations carry deadlines in ledger time read it.
+	// Clock is the wall clock of the host, like Env.Clock. A workload needs it if its operations carry deadlines in
+	// ledger time.
 	Clock() Time
 	// WakeAt asks for one Wake at t (now or later). A second call replaces the
 	// first.
 	WakeAt(t Time)
-	// Invoke starts an operation of a client; at most Entry.Outstanding may be outstanding per client.
+	// Invoke starts an operation of a client. Each client may have at most Entry.Outstanding operations in progress.
 	Invoke(client int, id uint64, op []byte)
 	// Scheme returns the signature scheme for the accounts that the workload simulates.
 	Scheme() AppScheme
@@ -106,7 +106,8 @@ const (
 	Done Outcome = iota
 	// Rejected: the operation was ordered, but the application's rules rejected it.
 	Rejected
-	// TimedOut: no result arrived within the timeout. The latency is censored at the timeout.
+	// TimedOut: no result arrived within the timeout. The recorded latency is the timeout, which is only a lower bound (a
+	// censored sample).
 	TimedOut
 	// Dropped: the generator had reached its own limit and did not submit the operation.
 	Dropped

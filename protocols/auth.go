@@ -22,7 +22,7 @@ func (d Digest) IsZero() bool { return d == Digest{} }
 // String returns the first eight hex digits, for display.
 func (d Digest) String() string { return hex.EncodeToString(d[:4]) }
 
-// Hasher computes digests and accounts for their CPU cost.
+// Hasher computes digests and charges their CPU cost to the node.
 type Hasher interface {
 	Digest(data []byte) Digest
 }
@@ -30,7 +30,7 @@ type Hasher interface {
 // Op is an operation that costs CPU time and is counted.
 type Op uint8
 
-// Charged operations. The cost profile lists each under the name that String returns.
+// The operations whose CPU time is charged to a node. The cost profile lists each under the name that String returns.
 const (
 	OpDigest    Op = iota // hashing; size = bytes
 	OpMAC                 // making one MAC over a digest
@@ -47,19 +47,18 @@ func (o Op) String() string {
 	return [...]string{"digest", "mac", "mac_verify", "sign", "verify", "app_verify", "apply", "snapshot", "?"}[min(o, NumOps)]
 }
 
-// Auth creates and verifies the authenticators that travel inside messages. (The host seals whole messages.) Everything
-// is bound to the cluster, to the path of the Env it came from, to the message type and to the signer; the holder of an
-// Auth can make authenticators in its own name only.
+// Auth creates and verifies the authenticators that travel inside messages. (The host seals whole messages.) Each
+// authenticator is bound to the cluster, to the path of the Env that provided the Auth, to the message type and to the
+// signer; the holder of an Auth can make authenticators in its own name only.
 type Auth interface {
 	Hasher
-	// MACs returns an authenticator over d: MACSize bytes per member of the
-	// group, in its order.
+	// MACs returns an authenticator over d: one MAC of MACSize bytes per member of the group, in the group's order.
 	MACs(t Tag, group Group, d Digest) []byte
 	// Sign returns a signature over d of SignatureSize bytes.
 	Sign(t Tag, d Digest) []byte
 	// VerifyPart verifies an authenticated item of a message, as the host does on receipt. An authenticator has one MAC
-	// per member of a group. The parameter index is the receiver's position in that group, and size is the group's size.
-	// An authenticator of any other length is invalid.
+	// per member of a group. The argument "index" is the receiver's position in that group, and "size" is the group's
+	// size. An authenticator of any other length is invalid.
 	VerifyPart(p *Part, index, size int) bool
 	// VerifyApp checks a signature of an application operation.
 	VerifyApp(c SigCheck) bool
@@ -68,14 +67,15 @@ type Auth interface {
 }
 
 // Aggregator is implemented by the Auths of hosts that have BLS12-381 keys. Several signatures over one digest combine
-// into an aggregate signature of AggregateSize bytes, which takes one verification. They are bound to the same context
-// as other signatures.
+// into an aggregate signature of AggregateSize bytes, which needs only one verification. These signatures are bound to
+// the same context as the other signatures of an Auth.
 type Aggregator interface {
 	// Aggregates reports whether this host has the keys for aggregate signatures.
 	Aggregates() bool
 	// Share returns this node's signature over d, which Sum can aggregate with other nodes' signatures.
 	Share(t Tag, d Digest) []byte
-	// Sum aggregates shares or aggregates. It returns nil if any is malformed.
+	// Sum combines signatures into one aggregate signature. Each input is a result of Share or of Sum. Sum returns nil if
+	// any input is malformed.
 	Sum(shares [][]byte) []byte
 	// VerifySum reports whether sum is the aggregate of the signatures of exactly these signers over d.
 	VerifySum(t Tag, signers Group, d Digest, sum []byte) bool
@@ -90,10 +90,11 @@ type SigCheck struct {
 	Key       [32]byte
 	Message   []byte
 	Signature []byte
-	// Cofactored selects the verification rule of ZIP-215, which allows batches, instead of the rule of crypto/ed25519.
-	// The rules differ for crafted signatures, so all replicas must make the same choice.
+	// Cofactored selects the verification rule of ZIP-215, which allows batch verification, instead of the rule of
+	// crypto/ed25519. The rules differ for crafted signatures, so all replicas must make the same choice.
 	Cofactored bool
-	// Suspect keeps a signature out of batches, because it is likely to be invalid. It does not affect the verdict.
+	// Suspect marks a signature that is likely to be invalid, and excludes it from batch verification. The flag does not
+	// affect the verdict.
 	Suspect bool
 }
 
@@ -105,8 +106,9 @@ func (c SigCheck) Valid(scheme AppScheme) bool {
 	return scheme.Verify(c.Key, c.Message, c.Signature)
 }
 
-// AppScheme makes and checks application signatures. Replicas only ever check (through Auth.VerifyApp or Env.Check);
-// workloads sign for the accounts they simulate. Real runs use Ed25519, modelled runs a stand-in with the same sizes.
+// AppScheme makes and checks application signatures. Replicas only check signatures (through Auth.VerifyApp or
+// Env.Check); workloads sign for the accounts that they simulate. Runs with real cryptography use Ed25519, and runs
+// with modelled cryptography use a stand-in with the same sizes.
 type AppScheme interface {
 	// Public returns the public key that belongs to a 32-byte seed.
 	Public(seed [32]byte) [32]byte

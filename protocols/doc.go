@@ -40,8 +40,8 @@
 //  4. Return an [Entry], and give it to edgebft.Main in a program of your own, or add one line to
 //     internal/cluster/registry.
 //
-// Three features are optional. A node that reports the sizes of its data structures ([Bounded]) has their bounds
-// checked in every simulation. A [Point] is a failpoint: it marks a rarely taken code path so that schedule exploration
+// Three features are optional. If a node reports the sizes of its data structures ([Bounded]), every simulation checks
+// them against their bounds. A [Point] is a failpoint: it marks a rarely taken code path so that schedule exploration
 // can trigger it frequently. An event may carry [Numbers], which appear in results.
 //
 // Simulation, faults, adversaries, sweeps, plots, the exploration of random schedules and the conformance suite then
@@ -70,26 +70,27 @@
 // # Sealing and admission
 //
 // A handler never verifies the MAC or signature of its message. The message table specifies how each type is sealed
-// ([Seal]). The sending host seals the message, and the receiving host verifies it on its admission cores before the
-// handler runs. An invalid message never reaches the handler; the node gets only a rate-limited [Notice] naming the
-// sender. Each embedded item that another node authenticated (a client request in a PRE-PREPARE, a signature in a
-// certificate) is a [Part]. Parts are verified separately and [Verdicts] reports which failed, because one invalid
-// client entry does not invalidate a PRE-PREPARE. State-dependent checks, such as the signatures inside an operation,
-// run asynchronously on the same cores through Env.Check; the result arrives as a [Checked] with the same id. Every MAC
-// and signature covers the cluster id, the path of the protocol instance, the message type and the sender, which
-// prevents replay in any other context.
+// ([Seal]). The sending host seals the message, and the receiving host verifies the seal before the handler runs. This
+// step is called admission, and it runs on the host's admission cores. An invalid message never reaches the handler;
+// the node gets only a rate-limited [Notice] naming the sender. A [Part] is an item inside a message that another node
+// has authenticated, such as a client request in a PRE-PREPARE or a signature in a certificate. Parts are verified
+// separately and [Verdicts] reports which failed, because one invalid client entry does not invalidate a PRE-PREPARE.
+// State-dependent checks, such as the signatures inside an operation, run asynchronously on the same cores through
+// Env.Check; the result arrives as a [Checked] with the same id. Every MAC and signature covers the cluster id, the
+// path of the protocol instance, the message type and the sender, which prevents replay in any other context.
 //
 // # Durability
 //
 // A record passed to Env.Log is durable before any later message or post leaves the lane. After a crash, [Boot] returns
 // the records in log order. Env.Compact replaces all earlier records of the instance with one summary, which keeps the
-// log bounded. If the host supports it, a summary too large for memory is streamed to a [State], to which the record
-// refers ([StateHolder]).
+// log bounded. If the host supports it, a summary too large for memory is streamed to a [State], and the summary's log
+// record only refers to that State ([StateHolder]).
 //
 // Boot.Kind determines how a node must treat its earlier incarnations. Recovered means that the log is complete: the
-// node resumes from it, sends nothing that contradicts it, and repeats nothing that it is known to have done. Wiped
-// means that the node has lost the record of its votes: it follows the others without voting until its old votes can no
-// longer matter. An unreadable log counts as lost. A client starts a new incarnation of its timestamps.
+// node resumes from the log, sends nothing that contradicts the log, and repeats no action that the log shows as done.
+// Wiped means that the node has lost the record of its votes: it follows the others without voting until its old votes
+// can no longer matter. An unreadable log counts as lost. A restarted client puts its new incarnation number into its
+// timestamps, so that it never reuses one.
 //
 // # Nesting
 //

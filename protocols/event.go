@@ -8,25 +8,25 @@ type EventKind uint8
 // Kinds of event that every protocol emits where they apply. Observers, traces
 // and figures are built on them.
 const (
-	// EventExecuted: the node applied a request. Index is its position in the
-	// total order from 1, Client and Timestamp name it, Digest is its digest.
+	// EventExecuted: the node applied a request. Index is the request's position in the total order, counted from 1.
+	// Client and Timestamp identify the request, and Digest is its digest.
 	EventExecuted EventKind = iota + 1
 	// EventRolledBack: the node rolled back everything above Index.
 	EventRolledBack
 	// EventFinal: everything up to Index is final at this node. If Root is set, Digest is the state root at Index.
 	EventFinal
-	// EventCommitted: slot Seq was decided in View with the batch Digest.
+	// EventCommitted: slot Seq was decided in View, and Digest is the digest of its batch.
 	EventCommitted
-	// EventViewChange: the node started a view change to View. Note is NoteFollows or NoteLearns if it does not vote in
-	// that view; then Peer is the primary. Index is as in EventNewView.
+	// EventViewChange: the node started a view change to View. If the node does not vote in that view, the field Note is
+	// NoteFollows or NoteLearns, and Peer is the primary. Index has the same meaning as in EventNewView.
 	EventViewChange
 	// EventNewView: the node entered View; Peer is the primary. With parallel instances, Index is the instance number;
-	// the order of instance 0 is executed. A recovered or wiped node emits this event or EventViewChange in Start, or
-	// as soon as it has determined its view. A fresh node starts in view 0.
+	// requests are executed in the order that instance 0 decides. A recovered or wiped node emits this event or
+	// EventViewChange in Start, or as soon as it has determined its view. A fresh node starts in view 0.
 	EventNewView
 	// EventCheckpoint: the checkpoint at slot Seq, with the given Digest, became stable.
 	EventCheckpoint
-	// EventTransfer: the node adopted a state from a peer, up to Index.
+	// EventTransfer: the node adopted a peer's state, which covers the requests up to Index.
 	EventTransfer
 	// EventInvoked: a client invoked the operation with Digest; Timestamp names the request.
 	EventInvoked
@@ -34,8 +34,7 @@ const (
 	EventAccepted
 	// EventSuspect: the node suspects Peer.
 	EventSuspect
-	// EventDuplicate: an ordered request had already been executed, or never can be, and was
-	// skipped.
+	// EventDuplicate: an ordered request was skipped, because it had already been executed or can never be executed.
 	EventDuplicate
 	// EventProtocol: a protocol-specific event, described by Note, with optional measurements in Numbers.
 	EventProtocol
@@ -62,13 +61,13 @@ func (k EventKind) String() string {
 }
 
 // Values of Event.Note for an EventProtocol from a replica that lost its disk. Until the replica has recovered, it
-// counts among the f faulty replicas. It emits NoteRecovered once, when it votes in all instances and holds the state
-// durably.
+// counts among the f faulty replicas. The replica emits NoteRecovered once, as soon as it votes in all instances again
+// and has stored the state durably.
 const (
 	NoteLost      = "lost its disk"
 	NoteRecovered = "recovered from a lost disk"
-	// NoteEarlier, with EventInvoked: the client already sent the request in an earlier epoch, where it may have been
-	// executed.
+	// NoteEarlier is a note of EventInvoked: the client already sent the request in an earlier epoch, where it may have
+	// been executed.
 	NoteEarlier = "asked in an earlier epoch"
 )
 
@@ -117,19 +116,21 @@ type Observer interface {
 	Finish(at Time) []Violation
 }
 
-// SendObserver is an Observer that also sees sent messages. The simulator calls Sent for each message whose type
-// declares Once or Evidence, before any copy is received. The call happens when the message leaves its lane, that is,
-// once the lane's earlier log records are durable; a message lost in a crash before then is not reported. A host may
-// run nodes ahead of time, so calls for different nodes may not be in time order.
+// SendObserver is an Observer that also sees sent messages. The simulator calls Sent for each message whose type sets
+// MessageType.Once or MessageType.Evidence, before any copy is received. The call happens when the message leaves its
+// lane, that is, once the lane's earlier log records are durable; a message lost in a crash before then is not
+// reported. A host may let some nodes run ahead of others in virtual time, so calls for different nodes are not always
+// in time order.
 type SendObserver interface {
 	Observer
 	// Sent is called once per message, regardless of the number of receivers; m must not be changed.
 	Sent(at Time, node NodeID, path string, mt *MessageType, m WireMessage)
 }
 
-// LiarObserver is an Observer that distinguishes Byzantine replicas from replicas that will suffer amnesia (lose what
-// they signed). Both kinds are faulty, but a replica with amnesia follows the protocol until the loss. A host that can
-// distinguish the two kinds calls Liars before the run; otherwise all faulty replicas count as Byzantine.
+// LiarObserver is an Observer that distinguishes Byzantine replicas from replicas that will suffer amnesia (lose the
+// record of the messages that they signed). Both kinds are faulty, but a replica with amnesia follows the protocol
+// until the loss. A host that can distinguish the two kinds calls the method Liars before the run; otherwise all faulty
+// replicas count as Byzantine.
 type LiarObserver interface {
 	Observer
 	Liars(isByzantine func(NodeID) bool)

@@ -3,9 +3,10 @@
 package protocols
 
 // Evidence lets the simulator verify that correct replicas act only on messages that were really sent, whatever
-// certificates they were shown. Byzantine replicas count as senders of every message, and restarted ones as senders of the
-// votes that they may have logged before. Any other vote counts once it has been sent to another node, so send a vote
-// before the messages that depend on it. If a leader keeps its own vote, lower Proof.Count by one.
+// certificates they were shown. Byzantine replicas count as senders of every message. Restarted replicas count as
+// senders of the votes that they may have logged before the restart. Any other vote counts once it has been sent to
+// another node, so send a vote before the messages that depend on it. If a leader counts its own vote without sending
+// it, lower Proof.Count by one.
 //
 // Every type that a Proof names must declare Evidence too. For example, a COMMIT that needs a quorum of PREPAREs:
 //
@@ -20,7 +21,8 @@ package protocols
 type Evidence struct {
 	// States returns the content of a proposal or vote.
 	States func(h Hasher, m WireMessage) Statement
-	// Needs returns the proofs that must exist before a correct replica sends the message; nil is none.
+	// Needs returns the proofs that must exist before a correct replica sends the message. If Needs is nil, no proofs are
+	// required.
 	Needs func(c *Config, h Hasher, m WireMessage) []Proof
 	// Decides marks the message type that commits a slot. Every EventCommitted then requires a quorum of these messages
 	// with the event's View, Seq and Digest.

@@ -6,7 +6,8 @@ package protocols
 // sending a batch before it is full, not repeating a reply, or firing a timer as early as allowed. The protocol must
 // tolerate that behaviour. Only schedule exploration triggers failpoints.
 type Point struct {
-	// Name has the form "package/behaviour"; the random decisions to trigger depend on it. Doc is a one-line description.
+	// Name has the form "package/behaviour"; the random decision whether the failpoint triggers depends on this name. Doc
+	// is a one-line description.
 	Name, Doc string
 }
 
@@ -15,7 +16,7 @@ type Points struct{ shouldTrigger func(p *Point) bool }
 
 // NewPoints creates a node's Points; only hosts call it. The callback is called on each pass through a failpoint and
 // reports whether the failpoint triggers. Its result must depend only on the run, the node, the failpoint's name and
-// its pass count, so that failpoints are independent.
+// the number of earlier passes through that failpoint, so that failpoints are independent of each other.
 func NewPoints(hit func(p *Point) bool) *Points { return &Points{hit} }
 
 // Hit counts a pass through the failpoint and reports whether it triggers.

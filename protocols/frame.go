@@ -32,13 +32,13 @@ func (s Seal) SealSize() int {
 	}
 }
 
-// FrameSize returns the size of a message on the wire. The parameter body is the size of the encoded message in bytes.
+// FrameSize returns the size of a message on the wire. The argument "body" is the size of the encoded message in bytes.
 func FrameSize(path string, body int, s Seal) int {
 	return frameHeaderSize + len(path) + body + s.SealSize()
 }
 
-// AppendFrame appends the frame of a message. seal must have the size that the
-// type's Seal demands. Both hosts use this one format.
+// AppendFrame appends the frame of a message. The argument "seal" must have the size that mt.Seal requires. Both hosts
+// use this one format.
 func AppendFrame(dst []byte, from, to NodeID, path string, mt *MessageType, m WireMessage, seal []byte) ([]byte, error) {
 	if len(seal) != mt.Seal.SealSize() {
 		return dst, fmt.Errorf("%s: seal has %d bytes, want %d", mt.Name, len(seal), mt.Seal.SealSize())
@@ -122,8 +122,8 @@ func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	if len(rest) != 0 {
 		return nil, fmt.Errorf("%s: %d bytes after the message", mt.Name, len(rest))
 	}
-	// Compare the result with m to exclude types that merely inherit Canonical: an inherited method returns the embedded
-	// value.
+	// Compare the result of Canonical with m to exclude types that merely inherit the method from an embedded type: an
+	// inherited method returns the embedded value.
 	if c, ok := m.(interface{ Canonical() any }); ok && c.Canonical() == any(m) {
 		return m, nil
 	}
@@ -142,8 +142,8 @@ func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	return m, nil
 }
 
-// scratchPool holds temporary buffers for re-encoded messages and for hash input. Both are passed through an interface,
-// so the compiler cannot keep them on the stack.
+// scratchPool holds temporary buffers for re-encoded messages and for hash input. Such buffers are passed to interface
+// methods, so the compiler cannot keep them on the stack.
 var scratchPool = sync.Pool{New: func() any { return new([]byte) }}
 
 // maxScratchBytes is the capacity of the largest buffer that scratchPool retains.

@@ -2,9 +2,10 @@
 
 package protocols
 
-// Journal durably records outcomes of a replica's execution, so that a changed program cannot silently replay the log
-// to another state. It is separate from the log, which older releases must be able to read. Only the lane that executes
-// requests calls it. An index counts executed requests from 1.
+// Journal durably records outcomes of a replica's execution, so that a changed program cannot silently reach a
+// different state when it replays the log. The journal is separate from the log, because older releases must be able to
+// read the log. Only the lane that executes requests calls the journal's methods. An index is the position of an
+// executed request, counted from 1.
 type Journal interface {
 	// Checkpoint returns the highest recorded checkpoint. Its index is 0 if there is none.
 	Checkpoint() (index uint64, digest Digest)

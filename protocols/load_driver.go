@@ -5,7 +5,7 @@ package protocols
 import "fmt"
 
 // Turns is a helper for hosts that run a Load and its clients on one event loop. It counts each client's outstanding
-// operations and queues the calls between the two sides to prevent reentrancy.
+// operations and queues the calls between the Load and the clients to prevent reentrancy.
 type Turns struct {
 	// Outstanding is the limit on concurrent operations per client. The field Open holds each client's current number of
 	// operations.

@@ -9,7 +9,7 @@ type Numbers interface{ numbers() }
 // InstanceBegun reports that a replica of a composition (a sequence of protocol instances) has switched to another
 // instance.
 type InstanceBegun struct {
-	// Instance is the number of the new instance, from 1; Entry.Instances names the kinds.
+	// Instance is the number of the new instance, from 1; Entry.Instances lists the kinds of instance.
 	Instance uint64
 	// Out indicates that the replica does not participate in the instance, because it may already have participated
 	// before it lost its disk.

@@ -6,8 +6,8 @@ package protocols
 type Peer struct {
 	ID      NodeID
 	Address string
-	// TLS is the peer's certificate key, Verify its signature verification key, and Agree its key agreement key for
-	// MACs.
+	// These fields are the peer's public keys. TLS is the key of its certificate, Verify is the key that verifies its
+	// signatures, and Agree is its key-agreement key for MACs.
 	TLS, Verify, Agree [32]byte
 	// Left indicates that the peer was removed permanently. Its address and keys are then unset.
 	Left bool

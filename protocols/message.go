@@ -47,7 +47,7 @@ const (
 	ClassClient Class = iota
 	// ClassOrder carries ordering and view-change messages.
 	ClassOrder
-	// ClassBulk carries state transfer and fetched bodies.
+	// ClassBulk carries state transfers, and other large data, such as request bodies that a node fetches from its peers.
 	ClassBulk
 	// ClassGossip carries dissemination and agents' messages.
 	ClassGossip
@@ -118,15 +118,16 @@ type Part struct {
 	// all replicas.
 	Index, Size int
 	// Outside indicates that parties outside the cluster also verify the signature, with crypto/ed25519. Replicas then
-	// verify it in the same way, regardless of the cluster's verification rule. The field has the same value in all parts
-	// of a type.
+	// verify it in the same way, regardless of the cluster's verification rule. The field must have the same value in all
+	// parts that have the same Type.
 	Outside bool
-	// Key is the Ed25519 key that verifies the signature. Zero means the host's key for the signer.
+	// Key is the Ed25519 key that verifies the signature. If Key is zero, the host uses the key that it has on record for
+	// the signer.
 	Key [32]byte
 }
 
-// Verdicts records which parts of a message failed their check; the zero value means that none did. A value never
-// changes: it may be kept like the message.
+// Verdicts records which parts of a message failed their check; the zero value means that none did. A Verdicts value is
+// immutable, so a handler may retain it, just like the message.
 type Verdicts struct{ failed []uint64 } // a bitmap; an empty, non-nil slice means Unchecked
 
 // Unchecked returns the verdicts of a message with a PartUnknown: no part has passed.
@@ -160,7 +161,7 @@ func (v Verdicts) Fail(i int) Verdicts {
 // keys may make (after ByzzFuzz, OOPSLA 2023).
 type Mutation struct {
 	Name string
-	// Apply returns a changed copy; it must not touch m.
+	// Apply returns a changed copy of m; it must not modify m.
 	Apply func(m WireMessage, r *rand.Rand) WireMessage
 }
 
@@ -176,14 +177,15 @@ type Question struct {
 // their arguments alone.
 type MessageType struct {
 	Tag Tag
-	// Name is the paper's name, for example "PRE-PREPARE".
+	// Name is the message's name in the protocol's paper, for example "PRE-PREPARE".
 	Name  string
 	Class Class
 	Seal  Seal
-	// Sealed appends the bytes of a message that its MAC or signature covers; nil means the whole encoding. Those bytes
-	// must include a digest of the rest of the message, which the handler checks.
+	// Sealed appends the bytes of a message that its MAC or signature covers. If Sealed is nil, the whole encoding is
+	// covered. The appended bytes must include a digest of the rest of the message, and the handler must check that
+	// digest.
 	Sealed func(dst []byte, m WireMessage) []byte
-	// Lane gives the lane that handles the message; nil is lane 0.
+	// Lane returns the lane that handles the message. If Lane is nil, lane 0 handles it.
 	Lane func(e *Envelope, m Message) int
 	// New returns an empty message to decode into.
 	New func() WireMessage
@@ -198,14 +200,14 @@ type MessageType struct {
 	// Trace adds the message's content to the hash of the run's trace. If Trace is nil, only the message's round and size
 	// are added.
 	Trace func(m WireMessage, t TraceHash)
-	// Once marks a message type on which a correct node never equivocates. It returns the subject of a message, such as
-	// the view and slot of a vote. Across all its incarnations, a correct node never sends two messages of this type and
-	// path with the same subject and different contents (as defined by Trace). There is no such guarantee if the function
-	// is nil or returns the zero Round.
+	// The function Once, if set, marks a message type on which a correct node never equivocates. It returns the subject
+	// of a message, such as the view and slot of a vote. Across all its incarnations, a correct node never sends two
+	// messages of this type and path with the same subject and different contents (as defined by Trace). There is no such
+	// guarantee if the function is nil or returns the zero Round.
 	Once func(m WireMessage) Round
 	// Excludes lists the message types that contradict this type: a correct node never sends both about the same view and
-	// slot, in either order. Both types must set the field Once, whose Round gives the view and slot. The phase is
-	// ignored.
+	// slot, in either order. Both types must set the function Once, whose result gives the view and slot. The phase in
+	// that result is ignored.
 	Excludes []Tag
 	// Evidence declares what a message states, and which messages must precede it. nil declares nothing.
 	Evidence *Evidence
@@ -213,15 +215,16 @@ type MessageType struct {
 	Mutations []Mutation
 	// Questions, if set, returns the expensive queries that a replica can derive from a sent or received message of this
 	// type, in the same order for each message. n is the number of replicas. The attack "questions" floods the other
-	// replicas with these queries, to test that the answers are limited.
+	// replicas with these queries, to test that those replicas limit their answers.
 	Questions func(m WireMessage, n int) []Question
-	// Asks marks the message that carries a client's request. Its Round identifies the request, and the round's view is
-	// the target instance, if any.
+	// The flag Asks marks the message type that carries a client's request. For such a type, the result of the function
+	// Round identifies the request, and the View in that result is the protocol instance to which the request is sent, if
+	// any.
 	Asks bool
 	// Record marks a type that is only logged, never sent.
 	Record bool
-	// Since is the version of the wire protocol that introduced the type; 0 stands for the first version. During a
-	// rolling upgrade, a host silently drops such messages if the receiver has an older version. A protocol must
+	// The field Since is the version of the wire protocol that introduced the type; 0 stands for the first version.
+	// During a rolling upgrade, a host silently drops such messages if the receiver has an older version. A protocol must
 	// therefore make progress without them.
 	Since uint16
 }

@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// NativeHost provides host services to native replicas, in addition to the Env. To its clients a native replica is an
-// ordinary Node: its handlers receive requests, subject to admission and quotas, and send replies. It also has its own
-// goroutines, which may call these methods at any time.
+// NativeHost provides host services, in addition to the Env, to the replicas of a protocol that declares [Native]. To
+// its clients a native replica is an ordinary Node: its handlers receive requests, subject to admission and quotas, and
+// send replies. It also has its own goroutines, which may call these methods at any time.
 type NativeHost interface {
-	// Tell delivers m to the lane whose Env provided this host, as a local message (Envelope.FromLane -1), in call
-	// order. The queue is unbounded, so the caller must limit it.
+	// Tell delivers m to the lane whose Env provided this host, as a local message (Envelope.FromLane -1), in call order.
+	// The queue of these messages is unbounded, so the caller must limit how many it sends.
 	Tell(m Message)
 	// Dial opens a stream to another replica. Accept returns the next incoming stream, or io.EOF when the host stops.
 	// Both ends are authenticated by TLS, and network faults apply as to all connections. A stream is a net.Conn.
 	Dial(to NodeID, timeout time.Duration) (io.ReadWriteCloser, error)
 	Accept() (io.ReadWriteCloser, error)
-	// Dir returns the replica's data directory, which is lost with its disk; "" means that everything is kept in
-	// memory. Sync reports whether writes must be synced.
+	// Dir returns the replica's data directory, which is lost if the replica loses its disk; "" means that everything is
+	// kept in memory. Sync reports whether writes must be synced.
 	Dir() string
 	Sync() bool
 	// OnStop registers f to be called once when the host stops. The host waits for f; lanes may already have stopped.
@@ -35,9 +35,9 @@ type NativeHost interface {
 type NativeLog interface {
 	// Damaged reports that the replica's stored data is corrupt.
 	Damaged()
-	// Found is called during Start to describe the log from which the replica resumes. The parameter createdIn is the
-	// incarnation that created the log; a log that replaces a lost log has a higher number. The parameter position is the
-	// log's durable position.
+	// The replica calls Found during Start to describe the log from which it resumes. The parameter createdIn is the
+	// incarnation that created the log; a log that replaces a lost log has a higher number. The argument "position" is
+	// the log's durable position.
 	//
 	// If peers have recorded a later position, the host fails and the replica restarts as after a disk loss.
 	Found(createdIn, position uint64)

@@ -42,8 +42,8 @@ func (id NodeID) Name() string {
 	return "a" + strconv.Itoa(int(id-FirstAgent))
 }
 
-// Group is a fixed list of recipients. It must not be modified once it has been
-// passed to an Env, which may cache what it derives from it.
+// Group is a fixed list of recipients. It must not be modified once it has been passed to an Env, because the Env may
+// cache data that it derives from the group.
 type Group []NodeID
 
 // Index returns the position of id in the group, or -1.
@@ -116,14 +116,14 @@ type BootKind uint8
 
 // Kinds of boot.
 const (
-	// Fresh: the node never ran; its log is empty for that reason.
+	// Fresh: the node has never run before, so its log is empty.
 	Fresh BootKind = iota
 	// Recovered: the node ran before, and its log holds every record that became durable.
 	Recovered
 	// Wiped: the node ran before and lost its disk. It may have cast votes of which it has no record, and must not cast
-	// any that could contradict them. It stays wiped, in all lanes, until a record logged after the loss is durable; if
-	// it is killed before then, it starts as Wiped again. A node that must persist the loss therefore logs a record
-	// before doing anything that depends on it.
+	// new votes that could contradict the old ones. The node stays wiped, in all lanes, until a record that it logged
+	// after the loss is durable; if the node is killed before then, it starts as Wiped again. A node that must remember
+	// the loss across restarts therefore logs a record before doing anything that depends on remembering it.
 	Wiped
 )
 
@@ -142,23 +142,24 @@ func (k BootKind) String() string {
 type Boot struct {
 	Kind BootKind
 	// Incarnation counts the starts of this node from 0, even across disk losses (a host that cannot count them uses a
-	// monotonic clock). Clients include it in their timestamps so that a restart never reuses one (see Timestamp).
-	// Replicas that lost their disk use it to distinguish new messages from old ones.
+	// monotonic clock). Clients include the incarnation in their timestamps, so that a restarted client never reuses a
+	// timestamp (see Timestamp). Replicas that lost their disk use the incarnation to distinguish new messages from old
+	// ones.
 	Incarnation uint32
-	// Offset is where the timestamps of a client begin within its incarnation, below 1<<30. Hosts that cannot count
-	// restarts use it to distinguish starts that share an incarnation number.
+	// Offset is the initial value of the counter in a client's timestamps for this incarnation. It is below 1<<30. Hosts
+	// that cannot count restarts use it to distinguish starts that share an incarnation number.
 	Offset uint32
-	// Records are the durable log records in the order they were logged, after
-	// compaction. For a node with several lanes each lane sees its own.
+	// Records are the durable log records in the order they were logged, after compaction. If a node has several lanes,
+	// each lane receives only its own records.
 	Records []Record
 	// Shared holds volatile state that is common to the clients of one pool, which run on one lane. As with context
-	// values, each package uses keys of its own type. It is nil for other nodes.
+	// values, each package uses keys of its own type. Shared is nil for nodes that are not in such a pool.
 	Shared map[any]any
 }
 
 // Record is one record of the durable log.
 type Record struct {
-	// Path of the instance that logged it.
+	// Path is the path of the protocol instance that logged the record.
 	Path string
 	// Message is the record; its type is in the protocol's MessageTable.
 	Message WireMessage
@@ -170,7 +171,7 @@ type TimerID uint64
 // Timer describes the expired timer in a call to Timeout.
 type Timer struct {
 	ID TimerID
-	// Path of the instance that set it.
+	// Path is the path of the protocol instance that set the timer.
 	Path string
 	// Kind and Arg are the values passed to SetTimer.
 	Kind uint32
@@ -197,13 +198,13 @@ type Envelope struct {
 // Env is a node's only interface to its host. It belongs to one lane; none of its methods blocks, and none may be
 // called outside a handler.
 type Env interface {
-	// Self is the node's id, Lane the index of this lane, Path the path of the
-	// instance ("" for the outermost).
+	// Self returns the node's id, Lane returns the index of this lane, and Path returns the path of the protocol instance
+	// ("" for the outermost).
 	Self() NodeID
 	Lane() int
 	Path() string
 
-	// Now is the monotonic time; it does not move during a handler.
+	// Now is the monotonic time; it does not advance during a handler.
 	Now() Time
 	// Clock is the wall clock of the host: it may be off and may drift.
 	Clock() Time
@@ -219,8 +220,8 @@ type Env interface {
 	// Post hands m to another lane of the same node, first in first out.
 	Post(lane int, m Message)
 
-	// SetTimer asks for a Timeout after d (at least 1 ns). CancelTimer of a
-	// timer that fired, was cancelled or is 0 does nothing.
+	// SetTimer asks for a Timeout after d (at least 1 ns). CancelTimer does nothing if the timer has already fired or
+	// been cancelled, or if its ID is 0.
 	SetTimer(d time.Duration, kind uint32, arg uint64) TimerID
 	CancelTimer(id TimerID)
 
@@ -230,9 +231,9 @@ type Env interface {
 	// messages. The node receives the result as a *Checked with the same id.
 	Check(id uint64, checks []SigCheck)
 
-	// Log makes a record durable before anything that this lane sends or posts later leaves it. LogLazily gives no such
-	// guarantee; use it for records on which no vote or acknowledgement depends. The log is one sequence: a durable
-	// record makes every earlier one durable, lazy ones included.
+	// Log appends a record to the log. Any message that this lane sends or posts afterwards is held back until the record
+	// is durable. LogLazily gives no such guarantee; use it for records on which no vote or acknowledgement depends. The
+	// log is one sequence: a durable record makes every earlier one durable, lazy ones included.
 	Log(m WireMessage)
 	LogLazily(m WireMessage)
 	// Compact makes m durable and discards all earlier records of this path.
@@ -243,9 +244,9 @@ type Env interface {
 	// Complete reports the result of a client's operation.
 	Complete(c Completion)
 
-	// Sub returns the Env of an inner instance: its path is Path + "/" + label
-	// (label alone at the outermost level). Calls with one label share timers,
-	// randomness and log. A label has 1 to 16 letters, digits or '-'.
+	// Sub returns the Env of an inner instance: its path is Path + "/" + label (label alone at the outermost level). Envs
+	// that are obtained with the same label share their timers, randomness and log. A label has 1 to 16 letters, digits
+	// or '-'.
 	Sub(label string) Env
 }
 
@@ -261,8 +262,8 @@ type Completion struct {
 	Retransmissions int
 }
 
-// Notice is a notification from the host about a peer. At most one per peer and kind is delivered per second; Count is
-// the number of occurrences that it covers.
+// Notice is a notification from the host about a peer. The host delivers at most one notice per second for each peer
+// and kind; Count is the number of occurrences that the notice covers.
 type Notice struct {
 	Kind  NoticeKind
 	Peer  NodeID
@@ -309,7 +310,7 @@ func (b Boot) For(path string) Boot {
 // bits and the offset in the lower 32.
 func (b Boot) Timestamp() uint64 { return uint64(b.Incarnation)<<32 | uint64(b.Offset) }
 
-// OuterPath returns the path of the instance that encloses the one at path.
+// OuterPath returns the path of the instance that encloses the instance with the given path.
 func OuterPath(path string) string {
 	return path[:max(strings.LastIndexByte(path, '/'), 0)]
 }

@@ -28,12 +28,12 @@ type Option struct {
 	Name    string
 	Kind    OptionKind
 	Default int64
-	// Min and Max bound the value, both included; unused for bool and choice.
+	// Min and Max are the inclusive bounds of the value. They are unused for boolean options and for choice options.
 	Min, Max int64
 	Choices  []string
 	Doc      string
-	// Weakens indicates that non-default values give up a guarantee. Such an option exists to measure the cost of that
-	// guarantee, so random schedule exploration does not vary it.
+	// The flag Weakens is set if non-default values give up a guarantee of the protocol. Such an option exists to measure
+	// the cost of that guarantee, so random schedule exploration does not vary it.
 	Weakens bool
 	// Memory marks a duration option as a validity or retention period rather than a timeout. Unlike a timeout, such a
 	// period cannot unblock a stalled cluster by expiring.
@@ -43,12 +43,12 @@ type Option struct {
 	// used if it is longer.
 	Hops, ClientHops int
 	// Legacy names the choice that reproduces the behaviour from before this option existed. It is set only if that
-	// choice differs from Default. New scenarios always record the option, so a stored scenario without it is old and
-	// gets the Legacy choice.
+	// choice differs from Default. New scenarios always record the option, so a stored scenario without the option is old
+	// and gets the Legacy choice.
 	Legacy string
-	// Tune lists the values that edgebft tune may try, in ascending order; Default is always tried too. A protocol has
-	// at most five options with such a list, each with at most eight values. Declare it only for options that affect
-	// nothing but performance, such as batch sizes: never for a timeout or for an option that changes a guarantee.
+	// Tune lists the values that the command "edgebft tune" may try, in ascending order; Default is always tried too. A
+	// protocol has at most five options with such a list, each with at most eight values. Set Tune only for options that
+	// affect nothing but performance, such as batch sizes: never for a timeout or for an option that changes a guarantee.
 	Tune []int64
 }
 
@@ -97,7 +97,7 @@ func ResolveOptions(decl []Option, set map[string]int64) (Options, error) {
 	return o, nil
 }
 
-// Nested returns the options of an inner protocol. Each option takes its value from the parameter fixed if it is listed
+// Nested returns the options of an inner protocol. Each option takes its value from the map "fixed" if it is listed
 // there, and otherwise from the outer protocol's option prefix+name.
 func (o Options) Nested(prefix string, decl []Option, fixed map[string]int64) Options {
 	in := Options{declared: decl, values: make(map[string]int64, len(decl))}

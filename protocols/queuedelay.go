@@ -4,7 +4,8 @@ package protocols
 
 import "time"
 
-// QueueEnv is implemented by the Envs of hosts that report on their send queues. A wrapping Env forwards it.
+// QueueEnv is implemented by the Envs of hosts that report on their send queues. An Env that wraps another Env forwards
+// the call.
 type QueueEnv interface {
 	// QueueDelay returns the age of the oldest unsent message ahead of a new message to the peer; see [QueueDelay].
 	QueueDelay(to NodeID) time.Duration
@@ -14,10 +15,10 @@ type QueueEnv interface {
 // peer can follow. A message that was sent d ago is still queued if QueueDelay is d or more, and sending it again would
 // only lengthen the queue.
 //
-// It is 0 if nothing is queued, if the queue drains within about a millisecond, if there is no connection, and on hosts
-// that cannot measure it. It says nothing about the rest of the path or the receiver's queues. A faulty peer can keep
-// its own queue from draining, so a node may delay a message for this reason, but must not wait without a bound for
-// that peer. On TCP a call costs a few system calls.
+// The result is 0 if nothing is queued, if the queue drains within about a millisecond, if there is no connection, and
+// on hosts that cannot measure it. The result does not cover the rest of the network path or the receiver's queues. A
+// node may postpone a message while the queue is long, but it must not wait without a bound, because a faulty peer can
+// keep the queue towards itself from draining. On TCP a call costs a few system calls.
 func QueueDelay(env Env, to NodeID) time.Duration {
 	if e, ok := env.(QueueEnv); ok {
 		return e.QueueDelay(to)

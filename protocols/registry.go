@@ -53,7 +53,7 @@ type Config struct {
 	// Copy numbers the endpoints that share the identity Self, from 0. Only a Byzantine node whose attack sets
 	// Attack.Copies has more than one.
 	Copy int
-	// N replicas of which F may be faulty.
+	// N is the number of replicas, and F is the number of them that may be faulty.
 	N, F int
 	// Replicas is the group 0..N-1.
 	Replicas Group
@@ -70,14 +70,15 @@ type Config struct {
 	// Inherited, if not nil, opens a backup of another cluster and returns its checkpoint digest. The replica starts
 	// from that state instead of the genesis of NewApplication (package smr).
 	Inherited func() (State, Digest, error)
-	// Journal, if not nil, protects the replica's history against a changed application. The simulator sets none,
-	// because a simulated program cannot change between restarts.
+	// Journal, if not nil, lets the replica detect that a changed application executes its log differently. The simulator
+	// sets none, because a simulated program cannot change between restarts.
 	Journal Journal
-	// OnStateSize, if set, is called at some checkpoints with the approximate size of the state's snapshot (package
-	// smr). The lane that executes requests calls it.
+	// OnStateSize, if set, is called at some checkpoints with the approximate size of the state's snapshot (package smr).
+	// It is called on the lane that executes requests.
 	OnStateSize func(bytes int64)
 	// OnStateChange, if set, is called with the replica's application at the start, and after every execution, rollback
-	// and state transfer (package smr). The lane that executes requests calls it. It may only read the application.
+	// and state transfer (package smr). It is called on the lane that executes requests, and may only read the
+	// application.
 	OnStateChange func(Application)
 	// SingleRelease declares that all nodes run this release, and that no other release has written their logs, as in a
 	// simulation. A protocol may then use features that otherwise require a minimum ClusterVersion.
@@ -105,8 +106,8 @@ const (
 // ThroughputShare declares the percentage of its fault-free throughput that a protocol retains with its default
 // options. The command "edgebft check" verifies the percentages. A value of 0 declares nothing, and is not checked.
 type ThroughputShare struct {
-	// AfterGST is the percentage once all faults have ended. It also applies with a replica that follows the protocol but
-	// keeps asking for data (the attack "questions").
+	// AfterGST is the percentage once all faults have ended. The same percentage applies while a replica follows the
+	// protocol but keeps asking for data (the attack "questions").
 	AfterGST int
 	// Byzantine is the percentage while up to f replicas run any attack other than "questions". The first leader is not
 	// among those replicas.
@@ -131,11 +132,11 @@ func (t ThroughputShare) String() string {
 
 // Entry describes a registered protocol.
 type Entry struct {
-	// Name as used on the command line; Doc is one line.
+	// Name is the protocol's name on the command line. Doc is a one-line description.
 	Name, Doc string
-	// Paper is the source, for the table of protocols.
+	// Paper cites the publication that describes the protocol, for the table of protocols.
 	Paper string
-	// Replicas gives the smallest n for f faults. More are allowed up to
+	// Replicas returns the smallest number of replicas that tolerates f faults. A cluster may have more, up to
 	// MaxReplicas.
 	Replicas   func(f int) int
 	FaultModel FaultModel
@@ -143,14 +144,14 @@ type Entry struct {
 	// Complete is true if the protocol can run on its own, and false if it is only a building block of a composed
 	// protocol.
 	Complete bool
-	// Instances names the kinds of protocol instance through which a composed protocol cycles, in order. It is empty for
-	// other protocols.
+	// The field Instances lists the kinds of protocol instance through which a composed protocol cycles, in order. It is
+	// empty for other protocols.
 	Instances []string
 	// BaseInstances is like Instances, but a kind that was copied from a built-in kind appears under the built-in name
 	// (abstract.Kind.Base). Behaviour that depends on the kind uses these names. NewRegistry defaults it to Instances.
 	BaseInstances []string
 	Hosts         Hosts
-	// Lanes names the lanes of a replica for a configuration.
+	// Lanes returns the names of a replica's lanes for a configuration.
 	Lanes func(c *Config) []string
 	// Outstanding is the maximum number of concurrent operations per client.
 	Outstanding int

@@ -46,10 +46,9 @@ type Request struct {
 // Tag implements Message.
 func (*Request) Tag() Tag { return TagRequest }
 
-// Digest returns the digest of (client, timestamp, operation), or Ident in the
-// identifier form. It charges for the computation even if the digest is known already: in the
-// simulator a receiver is handed the sender's object, but a real one would have to compute
-// the digest. Auth is not covered: one body may carry several valid
+// Digest returns the digest of (client, timestamp, operation), or Ident in the identifier form. It charges the CPU cost
+// even if the digest is already cached: in the simulator a receiver is handed the sender's object, but a real receiver
+// would have to compute the digest. The digest does not cover the field Auth, because one body can have several valid
 // authenticators.
 func (r *Request) Digest(h Hasher) Digest {
 	switch c, ok := h.(interface{ Charge(Op, int) }); {
@@ -63,8 +62,8 @@ func (r *Request) Digest(h Hasher) Digest {
 	return r.digest
 }
 
-// Known returns the digest without charging for it. Use it only if this node has already called Digest on the request:
-// at admission if the request is a part of a message, otherwise in the handler that received it.
+// Known returns the digest without charging its CPU cost. Use it only if this node has already called Digest on the
+// request: at admission if the request is a part of a message, otherwise in the handler that received it.
 func (r *Request) Known(h Hasher) Digest {
 	if r.digest.IsZero() {
 		return r.Digest(h)
@@ -95,8 +94,7 @@ func (r *Request) digestBody(h Hasher) Digest {
 	return d
 }
 
-// Key identifies a request: two requests with one key are the same request,
-// whatever their bodies.
+// Key identifies a request: two requests with equal keys are the same request, whatever their bodies.
 func (r *Request) Key() RequestKey { return RequestKey{Client: r.Client, Timestamp: r.Timestamp} }
 
 // RequestKey is the identity of a request.
@@ -173,7 +171,7 @@ func RequestType() MessageType {
 	}
 }
 
-// ReplyType is the table entry of REPLY.
+// ReplyType returns the message type of REPLY.
 func ReplyType() MessageType {
 	return MessageType{
 		Tag: TagReply, Name: "REPLY", Class: ClassClient, Seal: SealMAC,

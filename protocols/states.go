@@ -12,7 +12,7 @@ type State interface {
 	io.ReaderAt
 	// Size is the number of bytes written.
 	Size() int64
-	// Release frees the state. If a log record refers to it, it stays on disk as long as that record.
+	// Release frees the state. If a log record refers to the state, the state stays on disk as long as that record does.
 	Release()
 }
 
@@ -51,7 +51,8 @@ func NewState(env Env) State {
 // may take the state over.
 type StateHolder interface {
 	WireMessage
-	// Held returns the state, nil if there is none; Hold sets it in a record that was read from the log.
+	// Held returns the record's state, or nil if there is none. Hold attaches the state to a record that was read from
+	// the log.
 	Held() State
 	Hold(s State)
 }

@@ -24,8 +24,8 @@ const (
 // SystemEvent is a protocol-independent event of a replica, or of a message or link between replicas.
 type SystemEvent struct {
 	Kind SystemEventKind
-	// At is the time of the event. A host may run nodes ahead of time, so events may be reported out of order. However,
-	// the field At is never earlier than the field Now of a previously reported event.
+	// At is the time of the event. A host may let some nodes run ahead of others in virtual time, so events may be
+	// reported out of order. However, the field At is never earlier than the field Now of a previously reported event.
 	At, Now Time
 	// Node is the affected replica or the sender; Peer is the receiver, or Nobody.
 	Node, Peer NodeID
@@ -48,9 +48,9 @@ type SystemObserver interface {
 type RequestEvent struct {
 	// The fields At and Now are as in SystemEvent. A request counts as sent when the client has finished processing it.
 	At, Now Time
-	// If the field Replica is [Nobody], the event is the client sending the request, and Copies is the number of
-	// receivers. Otherwise the event is that replica starting to handle the request. Transit time is defined as for a
-	// SystemEvent.
+	// If the field Replica is [Nobody], the event records that the client sends the request, and Copies is the number of
+	// receivers. Otherwise the event records that the replica starts to handle the request. Transit time is defined as
+	// for a SystemEvent.
 	Client, Replica NodeID
 	Copies          int
 	// Message is an increasing sequence number per client process, shared by all copies of a message.
@@ -60,7 +60,8 @@ type RequestEvent struct {
 }
 
 // RequestObserver is an Observer that also sees the order in which requests reach replicas. It is notified when a
-// client sends, and when a replica receives, a message whose type sets Asks. Only the simulator supports it.
+// client sends, and when a replica receives, a message whose type sets MessageType.Asks. Only the simulator supports
+// it.
 type RequestObserver interface {
 	Observer
 	// Request is called for each event and must not retain it.

@@ -26,8 +26,8 @@ import (
 const (
 	maxRetryDuration = 30 * time.Second
 	retryPause       = 200 * time.Millisecond
-	// maxPaymentAttempts bounds how often a call is sent. It allows for three refusals: one each for an outdated price,
-	// an outdated total and an outdated channel.
+	// maxPaymentAttempts bounds how often a call is sent. It allows for three refusals: one for an outdated price, one
+	// for an outdated channel total, and one for an outdated channel.
 	maxPaymentAttempts = 4
 )
 
@@ -39,7 +39,7 @@ type call struct {
 	activeLink               *direct.Link
 	// firstSentAt is the start time of the first attempt that got no response. It is zero until such a failure.
 	firstSentAt time.Time
-	// holdsChannelLock reports that the call holds the channel's lock.
+	// holdsChannelLock is true while the call holds the lock of the payment channel.
 	holdsChannelLock bool
 	// amountAtRisk is this call's copy of channel.amountAtRisk. Another call may overwrite the original once the channel
 	// is unlocked.
@@ -225,7 +225,7 @@ func (c *call) attempt(ctx context.Context) (response *http.Response, body []byt
 
 // recordCost records the cost of the call, and returns that amount. For a streamed response, the channel stays locked
 // until the body ends. If the cost cannot be recorded, the payment stays pending, and the next call asks the device
-// about it.
+// whether it charged that payment.
 func (c *call) recordCost(ctx context.Context, response *http.Response) uint64 {
 	ch := &c.channel
 	pending, total := ch.Value.Pending, ch.Value.Total

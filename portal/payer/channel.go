@@ -17,7 +17,7 @@ import (
 // call asks the device for the state before it pays.
 const deviceSyncInterval = 5 * time.Second
 
-// channel is the payer's end of the payment channel to a device. Call the method lock before any other method.
+// channel is the payer's end of the payment channel to a device. Call lock() before any other method.
 type channel struct {
 	device    *device
 	localLock chan struct{}
@@ -25,8 +25,8 @@ type channel struct {
 	syncedAt       time.Time
 	reportedClosed bool // the device last reported the channel as closed
 	// amountAtRisk is the amount by which the current call has raised the signed total, over all of its attempts. The
-	// spending limit per call applies to this sum. Otherwise a device could exceed the limit by refusing each payment
-	// promise, and redeeming it anyway.
+	// spending limit per call applies to this sum. Otherwise a device could collect more than the limit by refusing each
+	// payment promise, and redeeming it anyway.
 	amountAtRisk uint64
 }
 
@@ -60,7 +60,7 @@ func (c *channel) promiseIncrease(price uint64) uint64 {
 	return price - min(price, c.Value.Signed-c.Value.Total)
 }
 
-// signPromise prepares the channel, counts a payment towards the spending limits, and signs a promise for it.
+// signPromise prepares the channel, counts a payment towards the spending limits, and signs a promise for that payment.
 func (c *channel) signPromise(ctx context.Context, p Payment) (market.Promise, error) {
 	d, s := c.device, &c.Value
 	if err := c.prepare(ctx, p.Amount); err != nil {
@@ -161,7 +161,7 @@ func (c *channel) recordChargedTotal(total uint64) error {
 	return c.Save()
 }
 
-// logPayment records a payment that belongs to no call, such as a fee. The parameter counted is the amount that counts
+// logPayment records a payment that belongs to no call, such as a fee. The argument "counted" is the amount that counts
 // towards the daily limit.
 func (c *channel) logPayment(p Payment, counted uint64) error {
 	_, err := c.device.budget.Update(context.Background(), func(a *spending.Allowance) error {

@@ -19,8 +19,8 @@ const (
 	// recordRefreshInterval is the time between two reads of a device's record. It is also the delay before a failed
 	// ledger operation is retried.
 	recordRefreshInterval = time.Minute
-	// ledgerTimeout bounds the ledger operations without which a call cannot proceed. All other ledger operations are
-	// limited to optionalOpTimeout for each configured portal.
+	// ledgerTimeout bounds the ledger operations without which a call cannot proceed. For all other ledger operations,
+	// the timeout is optionalOpTimeout times the number of configured portals, but at most ledgerTimeout.
 	ledgerTimeout     = 20 * time.Second
 	optionalOpTimeout = 3 * time.Second
 )

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// maxChannelAge is the age at which a channel is replaced instead of refilled, so that the owner gets paid.
+	// maxChannelAge is the age at which a channel is replaced instead of refilled, so that the device's owner gets paid.
 	maxChannelAge = 24 * time.Hour
 	// maxSettlingChannels is the maximum number of channels to one device that may await their refund. It bounds the
 	// deposits that a device can lock by refusing one channel after another.
@@ -38,7 +38,7 @@ type funding struct {
 }
 
 // fund refills or replaces the channel once half of its deposit is spent, so that the other half is available during an
-// outage. While the deposit covers the price, a failure only postpones the refill.
+// outage. As long as the remaining deposit covers the price, a failure only postpones the refill.
 func (c *channel) fund(ctx context.Context, a spending.Allowance, price uint64, usable bool) error {
 	s := &c.Value
 	needed := !usable || c.unspentDeposit() < price
@@ -110,8 +110,9 @@ func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 			return err
 		}
 	}
-	// Refill an open channel unless it is old enough to be replaced. This includes an unused channel that the device does
-	// not recognize yet, because the device's portal may lag. It excludes a channel that the device reports as closed.
+	// Refill an open channel unless it is old enough to be replaced. An unused channel is refilled even if the device
+	// does not recognize it yet, because the device's portal may lag. A channel that the device reports as closed is not
+	// refilled.
 	young := time.Since(time.Unix(s.Opened, 0)) < maxChannelAge
 	if record.State == "open" && (usable || s.Signed == 0 && !f.reportedClosed) && (young || !f.canReplaceChannel(ctx)) {
 		s.Deposit = record.Deposit
@@ -122,7 +123,7 @@ func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 			return err
 		}
 	}
-	if record.State == "closed" && record.Paid < s.Signed { // the device can no longer redeem what it has not claimed
+	if record.State == "closed" && record.Paid < s.Signed { // the device can no longer redeem the unclaimed promises
 		f.amountAtRisk -= min(f.amountAtRisk, s.Signed-record.Paid)
 	}
 	return f.dropChannel(max(record.Paid, record.Claimed))
@@ -177,7 +178,8 @@ func (f *funding) refillAmount(ctx context.Context, unspent uint64) (uint64, err
 	return target - min(target, unspent), f.checkFees(1)
 }
 
-// checkFees returns an error unless the daily limit covers a number of transactions and the call that needs them.
+// checkFees returns an error unless the daily limit covers the fees of the given number of transactions, plus the price
+// of the call that needs them.
 func (f *funding) checkFees(transactions uint64) error {
 	a := f.allowance
 	return a.Take(0, transactions*uint64(f.account.Fee()))
@@ -253,8 +255,8 @@ func (f *funding) buildChannelOpen(ctx context.Context) (*market.ChannelOpen, er
 	return &market.ChannelOpen{Payee: payee.Account, Deposit: deposit, SettleMS: period}, nil
 }
 
-// finishOpening submits the stored ChannelOpen transaction, if any, and records its outcome. The parameter resumed is
-// true if an earlier call stored the transaction. It determines how a rejection is handled:
+// finishOpening submits the stored ChannelOpen transaction, if any, and records its outcome. The argument "resumed" is
+// true if an earlier call stored the transaction. That argument determines how a rejection is handled:
 //   - A resumed transaction may have executed long ago, so the channel is used if it exists.
 //   - A new transaction has not executed. A channel with its ID belongs to another program with the same key, and is
 //     not used.

@@ -6,7 +6,8 @@
 //	response, err := (&http.Client{Transport: t}).Get("edgebft://" + device + "/forecast")
 //
 // The transport finds the device in the ledger, connects to it directly or through a portal, opens and refills a
-// channel, and stays within the owner's Limits. Once the channel is open, calls need neither portal nor ledger.
+// channel, and stays within the Limits that the account's holder has set. Once the channel is open, calls need neither
+// portal nor ledger.
 //
 // Paid calls to one device run in sequence, so close each response's body before the next call. See
 // docs/marketplace/paid-calls.md.
@@ -42,7 +43,7 @@ var ErrLimit = spending.ErrLimit
 
 // Headers of a response.
 const (
-	// PriceHeader is the amount that the call costs if its body is complete.
+	// PriceHeader is the amount that the call costs if the whole response body is sent.
 	PriceHeader = direct.PriceHeader
 	// RefusalHeader is set if the device itself responded, and not the HTTP service behind it. The body then contains
 	// the reason: a rejected call, an unreachable service or a lost response.
@@ -118,8 +119,8 @@ func (t *Transport) CloseIdleConnections() {
 	}
 }
 
-// RoundTrip makes a call. If the connection breaks, it retries for 30 seconds; the device executes and charges the
-// call at most once. To extend that guarantee to your own retries, set the header Idempotency-Key.
+// RoundTrip makes a call. If the connection breaks, RoundTrip retries for 30 seconds; the device executes and charges
+// the call at most once. To extend that guarantee to your own retries, set the header Idempotency-Key.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, err := readBody(r)
 	if err != nil {

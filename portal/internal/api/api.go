@@ -3,9 +3,10 @@
 // Package api is the portal's HTTP and JSON API, on top of the local ledger copy (package ledger) and the submission
 // queue (package order).
 //
-// Reads reflect the last certified block, which every response identifies. With ?proof=1 a record includes a proof for
-// clients that trust only the validators. Writes carry their own signatures, so there are no logins, cookies or
-// cross-site request forgery. Errors are problem details (RFC 9457) that include a remedy.
+// A read returns the state after the last certified block, and every response identifies that block. With ?proof=1, a
+// record includes a proof for clients that trust only the validators. Each write request carries its own signatures, so
+// there are no logins, cookies or cross-site request forgery. Errors are problem details (RFC 9457) that include a
+// remedy.
 //
 // Each file holds one group of routes: transactions (write.go), multi-signature drafts (draft.go), records and lists
 // (read_*.go), proofs, events and Thing Descriptions. serve.go is the middleware for all requests.
@@ -86,8 +87,8 @@ type Options struct {
 	// Names stores the display names of accounts. If Names is nil, accounts cannot choose a display name.
 	Names *nickname.Store
 
-	// Things is the directory that stores Thing Descriptions. If it is empty, none are stored. ThingsBytes limits their
-	// total size (256 MiB). Model schemas, in a subdirectory, are limited to ThingsBytes/16.
+	// Things is the path of the directory that stores Thing Descriptions. If Things is "", no descriptions are stored.
+	// ThingsBytes limits their total size (256 MiB). Model schemas, in a subdirectory, are limited to ThingsBytes/16.
 	Things      string
 	ThingsBytes int64
 	// Peers, if set, fetches missing Thing Descriptions from other portals. Fetching continues until Peers is closed.
@@ -99,13 +100,15 @@ type Options struct {
 	// for writing the response (15 s).
 	Body int64
 	Slow time.Duration
-	// Reads limits the requests per second of an address (100), and Writes the transactions per second of an account
-	// (20). Streams limits the open streams of an address (4).
+	// Reads is the maximum number of requests per second from one client address (100). Writes is the maximum number of
+	// transactions per second from one account (20). Streams is the maximum number of open streams per client address
+	// (4).
 	Reads, Writes float64
 	Streams       int
 	// Beat is the heartbeat interval of a stream (15 s).
 	Beat time.Duration
-	// Address identifies the client of a request. It defaults to the remote address; set it behind a reverse proxy.
+	// Address identifies the client of a request. It defaults to the remote address. Set Address if the portal runs
+	// behind a reverse proxy.
 	Address func(*http.Request) string
 
 	// Log receives internal errors. It defaults to slog.Default().
@@ -203,7 +206,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 			},
 			Components: &huma.Components{Schemas: schemas},
 		},
-		// The key "json" matches application/problem+json.
+		// huma uses the entry "json" for the media type application/problem+json.
 		Formats:       map[string]huma.Format{"application/json": plainFormat, "json": plainFormat},
 		DefaultFormat: "application/json",
 		Transformers:  []huma.Transformer{x.toProblem},
@@ -297,7 +300,8 @@ type recordQuery[R any] struct {
 	get  func(*ledger.View) (R, bool)
 }
 
-// readRecord returns a record, or a 404 problem if it does not exist. On request, either result includes a proof.
+// readRecord returns a record, or a 404 problem if it does not exist. If the client asks for a proof, both the record
+// and the problem include one.
 func readRecord[R any, P interface {
 	*R
 	market.Record
@@ -330,7 +334,7 @@ func readRecordByID[R any, P interface {
 	return readRecord[R, P](s, name, prove, recordQuery[R]{kind, []any{id}, func(v *ledger.View) (R, bool) { return get(v.State, id) }})
 }
 
-// noProofReason explains why the portal cannot provide proofs, either yet or at all.
+// noProofReason explains why the portal cannot provide proofs yet, or why it never can.
 func (s *server) noProofReason() string {
 	if s.options.Unproven != "" {
 		return fmt.Sprintf("the protocol of this marketplace, %s, makes no certificates, and so there are no proofs: compare this portal with another one", s.options.Unproven)

@@ -53,8 +53,8 @@ func (d *drafts) pruneExpired(now time.Time) {
 	}
 }
 
-// put stores a draft unless it is already stored, and returns false if a limit is reached. It first deletes the drafts
-// whose nonce has been used, because they can never execute.
+// put stores a draft unless it is already stored, and returns false if there are too many drafts. It first deletes the
+// drafts whose nonce has been used, because they can never execute.
 func (d *drafts) put(x *market.Tx, b []byte, from string, now time.Time, nonceUsed func(*draft) bool) bool {
 	id := x.ID()
 	d.mu.Lock()
@@ -140,8 +140,8 @@ func (s *server) describeDraft(op []byte, end time.Time) (gathering, error) {
 }
 
 // awaitedSigners returns the signers that a partly signed transaction (a draft) is waiting for. It includes a
-// counterparty whose signature is optional, such as the driver in the stop of a charging session. The sender is assumed
-// to want that signature, because the transaction could otherwise have been submitted directly.
+// counterparty whose signature is optional, such as the driver in a transaction that stops a charging session. The
+// sender is assumed to want that signature, because the transaction could otherwise have been submitted directly.
 func (s *server) awaitedSigners(x *market.Tx, p market.Payload) []signer {
 	list, partner := s.missingSigners(x, p), signer{market.RoleCounterparty, s.counterparty(x, p)}
 	signed := slices.ContainsFunc(x.Signatures, func(g market.Signature) bool { return g.Role == partner.Role })

@@ -42,6 +42,7 @@ type signature struct {
 	Good bool `doc:"Whether the signature is valid for the signer's key."`
 }
 
+// forecast is the predicted result of a transaction, if it were executed now.
 type forecast struct {
 	Code   market.Code
 	Title  string

@@ -53,7 +53,7 @@ func (e *enrolments) notify() {
 }
 
 // put stores an enrolment request. If the same request already has a stale answer, put discards the answer so that a
-// registrar answers again. Keys that already have an account do not count against the limits.
+// registrar answers again. Keys that already have an account do not count against the limits on stored enrolments.
 func (e *enrolments) put(key market.Key, invitation, from string, now time.Time, stale func(*enrolment) bool, hasAccount func(market.Key) bool) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -245,7 +245,7 @@ func (s *server) answerIsStale(x *enrolment) bool {
 }
 
 // awaitEnrolments returns the pending requests as soon as there are any, or an empty list after Options.Wait. It omits
-// requests whose invitation is from another registrar, because the given registrar would reject them.
+// the requests whose invitation was not issued by the given registrar, because that registrar would reject them.
 func (s *server) awaitEnrolments(ctx context.Context, registrar number) (w waiting) {
 	fromOtherRegistrar := func(invitation string) bool {
 		v, _, err := invite.Read(invitation)

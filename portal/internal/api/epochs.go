@@ -18,12 +18,13 @@ type epochs struct {
 	Links    []handover `doc:"Up to 64 reconfigurations, starting at the requested epoch."`
 }
 
+// founders describes the validators of epoch 0.
 type founders struct {
 	Faults uint32
 	Keys   []market.Key
 }
 
-// handover is the statement that the validators of an epoch signed at its end.
+// handover is the signed statement with which the validators of an epoch end that epoch and name the next one.
 type handover struct {
 	Applied    uint64
 	State      market.Hash

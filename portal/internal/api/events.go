@@ -186,7 +186,7 @@ func (s *server) startStream(w http.ResponseWriter, r *http.Request, id string) 
 	}
 	greeting := ": connected"
 	if r.Header.Get("Accept") == "text/event-stream" && r.Header.Get("Last-Event-ID") == "" && !r.URL.Query().Has("after") {
-		greeting = "event: connected\ndata:" // some EventSource libraries ignore the ID of a block without data
+		greeting = "event: connected\ndata:" // some EventSource libraries ignore the ID of an event without data
 	}
 	if !write([]byte("id: " + id + "\n" + greeting + "\n\n")) {
 		return nil
@@ -205,7 +205,7 @@ func (s *server) streamEvents(ctx context.Context, write func([]byte) bool, in *
 			var complete bool
 			if !s.ledger.IfTrusted(func() {
 				if events, next, complete = s.ledger.Events(place, 100, in.matches); !complete {
-					next, events = s.ledger.LastEvent(), nil // the client reloads its state instead
+					next, events = s.ledger.LastEvent(), nil // skip the events; the client reloads its state
 				}
 			}) {
 				break // heartbeats continue
@@ -229,8 +229,8 @@ func (s *server) streamEvents(ctx context.Context, write func([]byte) bool, in *
 		select {
 		case <-changed:
 		case <-heartbeat:
-			// The heartbeat advances the client's event ID past filtered events. Otherwise the ID would eventually be too old
-			// to resume from.
+			// The heartbeat advances the client's event ID past the events that the filter has dropped. Otherwise the ID
+			// would eventually be too old to resume from.
 			if !write(fmt.Appendf(nil, ": %d\nid: %s\n\n", s.ledger.Applied(), eventID(place))) {
 				return
 			}

@@ -24,7 +24,8 @@ import (
 const (
 	// exchangesPerSecond is the rate limit for each pair of client address and registered peer ledger. It applies per
 	// peer so that many sites can share an address. Requests above this limit, and requests for unknown chain IDs, count
-	// against the address's read limit instead. A request that advances the ledger counts against neither limit.
+	// against the address's general rate limit (Options.Reads) instead. A request that advances the ledger counts against
+	// neither limit.
 	exchangesPerSecond = 4
 	// One address may have at most maxLargeExchanges concurrent requests that are larger than largeExchangeBytes. Only a
 	// federation UPDATE operation is that large.
@@ -97,7 +98,7 @@ func (s *server) answerExchange(r *http.Request) (*relay.Response, error) {
 }
 
 // countExchange counts a request against the client's rate limits, and returns a function that undoes this. If the
-// client has exceeded its limits, the result wait is the time until the client may retry.
+// client has exceeded its limits, the second result is the time until the client may retry.
 func (s *server) countExchange(client exchangeLimitKey) (refund func(), wait time.Duration) {
 	if s.options.Federation.HasPeer(client.peerChain) && s.exchangeLimits.take(client, s.options.Now()) == 0 {
 		return func() { s.exchangeLimits.refund(client, s.options.Now()) }, 0

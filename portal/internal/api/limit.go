@@ -28,7 +28,8 @@ func newRateLimits[K comparable](perSecond float64) *rateLimits[K] {
 	return &rateLimits[K]{perSecond: perSecond, currentGeneration: make(map[K]*rate.Limiter)}
 }
 
-// take counts one request. If the request exceeds the limit, take returns how long the client must wait instead.
+// take counts one request and returns 0. If the request would exceed the limit, take does not count it, and returns how
+// long the client must wait.
 func (l *rateLimits[K]) take(client K, now time.Time) (wait time.Duration) {
 	l.mu.Lock()
 	x := l.currentGeneration[client]

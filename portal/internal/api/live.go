@@ -29,8 +29,8 @@ type Live struct {
 	Now func() uint64
 	// Scheme checks the signatures of accounts.
 	Scheme protocols.AppScheme
-	// Name is the portal's public host name, such as portal.example or portal.example:8443. It is needed if clients do
-	// not use the portal's own address.
+	// Name is the portal's public host name, such as portal.example or portal.example:8443. It is needed if clients reach
+	// the portal under a name other than the address on which it listens.
 	Name string
 	// Certified, if set, reports whether the portal's TLS certificate covers a host name.
 	Certified func(name string) bool

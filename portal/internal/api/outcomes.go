@@ -14,14 +14,14 @@ import (
 const maxRefusals = 1 << 14
 
 // outcomes tracks the transactions that the ledger does not record, for clients that poll for a result: pending
-// transactions, and those refused without a receipt. It stores only transactions that their sender signed, so that a
-// forgery cannot determine the outcome of a genuine transaction.
+// transactions, and those refused without a receipt. It stores only transactions that carry a valid signature of their
+// sender, so that a forgery cannot determine the outcome of a genuine transaction.
 type outcomes struct {
 	mu          sync.Mutex
 	inFlight    int
 	pending     map[market.Hash]*submission
 	refused     map[market.Hash]ledger.Receipt
-	refusedIDs  []market.Hash // a ring buffer of the keys of the map refused
+	refusedIDs  []market.Hash // a ring buffer of the keys in the map "refused"
 	oldestIndex int
 }
 

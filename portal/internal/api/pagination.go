@@ -34,7 +34,7 @@ type Numbers struct {
 	After number `query:"after" doc:"Cursor: the next value of the previous page."`
 }
 
-// OfAccount and OfDevice request a list that belongs to an account or a device.
+// OfAccount and OfDevice hold the parameters of a request for a list that belongs to an account or to a device.
 type OfAccount struct {
 	Account number `path:"account"`
 	Objects
@@ -52,7 +52,8 @@ func matchesState[T ~uint8](filter string, state T) bool {
 
 func compareID(a, b market.ID) int { return bytes.Compare(a[:], b[:]) }
 
-// pageByID returns one page of the records with the given IDs, and skips those for which row returns false.
+// pageByID returns one page of the records with the given IDs, and skips the IDs for which the callback row returns
+// false.
 func pageByID[T any](v *ledger.View, ids []market.ID, p Objects, row func(id market.ID) (T, bool)) page[T] {
 	x := page[T]{Applied: v.Version()}
 	var next market.ID

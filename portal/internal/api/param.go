@@ -15,17 +15,17 @@ import (
 
 // This file has the types of URL parameters. Each type parses its text and provides its OpenAPI schema.
 
-// object is the id of a record: a device, an auction, a session, a parcel.
+// object is a URL parameter that holds the ID of a record, such as a device, an auction, a session or a parcel.
 type object market.ID
 
-// cursor is the ID at which a page ended. Given reports whether the parameter was present. The zero ID cannot mean
-// absent, because users choose parcel IDs and zero is valid.
+// cursor is the ID at which a page ended. Given reports whether the parameter was present. The zero ID cannot stand for
+// an absent parameter, because users choose parcel IDs, and may choose zero.
 type cursor struct {
 	ID    object
 	Given bool
 }
 
-// digest is a hash or a key.
+// digest is a URL parameter that holds a hash or a public key.
 type digest market.Hash
 
 // number is a 64-bit parameter, such as an account, slot, time or amount. Given reports whether it was present.

@@ -12,11 +12,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Each round of prefetching examines a random sample of the ledger's descriptions, and fetches some missing ones.
+// Each pass of prefetchDescriptions examines a random sample of the Thing Descriptions that the ledger refers to, and
+// fetches some of those that this portal lacks.
 const (
 	prefetchInterval   = 2 * time.Second
 	prefetchSampleSize = 4096
-	maxFetchesPerRound = 32
+	maxFetchesPerPass  = 32
 )
 
 // fetchDescription copies the Thing Description with hash h from other portals, provided that a device in the ledger
@@ -51,7 +52,7 @@ func (s *server) prefetchDescriptions(ctx context.Context) {
 			}
 		}
 	})
-	left := maxFetchesPerRound
+	left := maxFetchesPerPass
 	for _, h := range sample {
 		if left > 0 && h != (market.Hash{}) && !s.descriptionStore.Has(h) && !s.options.Peers.Missed(h) {
 			left--

@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
+// readingOffer holds the terms on which a device sells single sensor readings.
 type readingOffer struct {
 	Payee    uint64 `doc:"The device's own account."`
 	Price    uint64 `doc:"Tokens per reading."`
@@ -26,6 +27,7 @@ type readingOffer struct {
 	Owner    uint64 `json:"owner,omitempty" doc:"The account that a new channel pays, from rules version 6."`
 }
 
+// promise is a payer's signed promise to pay a cumulative amount through a payment channel.
 type promise struct {
 	Cum       uint64     `doc:"Total amount promised on this channel."`
 	Signature market.Sig `doc:"The payer's signature of BFTMKT/promise/v1, chain u32, channel and cum u64."`
@@ -36,6 +38,7 @@ type promiseRequest struct {
 	Body    promise
 }
 
+// readingSale is a device's answer to a promise. It includes the last sensor reading that the device sold.
 type readingSale struct {
 	Cum       uint64     `doc:"The largest promise that the device holds."`
 	Signature market.Sig `doc:"Your signature of that promise. Verify it before you promise more."`
@@ -105,8 +108,8 @@ func (s *server) connectSeller(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// connectedSeller returns the connected device whose own account is given, or nil. If the device logged in with a key
-// that has since been replaced, connectedSeller closes the connection and returns nil.
+// connectedSeller returns the connected device that has the given account as its own account, or nil. If the device
+// logged in with a key that has since been replaced, connectedSeller closes the connection and returns nil.
 func (s *server) connectedSeller(account uint64) *relay.Seller {
 	if seller := s.options.Relay.Seller(account); seller != nil {
 		if key, _, _ := s.deviceAccount(seller.Device); seller.Authorize(key) {
@@ -144,7 +147,8 @@ func (s *server) readingOffer(device market.ID) (x readingOffer, err error) {
 	return x, nil
 }
 
-// payableChannel returns an open channel, with PayerKey set to the key that signs its promises.
+// payableChannel returns an open payment channel, with PayerKey set to the key that signs the channel's payment
+// promises.
 func (s *server) payableChannel(id market.ID) (c market.Channel, err error) {
 	s.ledger.View(func(v *ledger.View) {
 		var ok bool

@@ -18,7 +18,7 @@ type proof struct {
 	Value    plain.Hex     `json:"value,omitempty" doc:"The record's bytes; none if there is no such record."`
 	Leaves   uint64        `doc:"Number of leaves of the state tree."`
 	Siblings []market.Hash `doc:"From the root down."`
-	// Other is the leaf that occupies the position of the absent record.
+	// Other may be set in a proof of absence. It is the Merkle leaf that occupies the position of the absent record.
 	Other       *otherLeaf `json:"other,omitempty"`
 	Certificate certificate
 }
@@ -34,6 +34,7 @@ type certificate struct {
 	Signatures  []certifier `doc:"Validators are identified by their index in the epoch."`
 }
 
+// certifier is one validator's signature in a certificate or a handover.
 type certifier struct {
 	Validator int32
 	Signature plain.Hex

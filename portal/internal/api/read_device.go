@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// owners is the chain of transfers of a device, from its maker to its owner.
+// owners is the ownership history of a device, from its maker to its current owner.
 type owners struct {
 	market.Ownership
 	Applied uint64

@@ -8,11 +8,13 @@ import (
 )
 
 type (
+	// announced is the firmware that was announced for a device model.
 	announced struct {
 		Model market.ID
 		FirmwareRecord
 		recordMeta
 	}
+	// installed is the firmware that is installed on a device.
 	installed struct {
 		Device market.ID
 		FirmwareRecord

@@ -33,8 +33,8 @@ func (s *server) addGrants() {
 	})
 }
 
-// activeGrantsPage returns one page of a device's unexpired access grants, ordered by object and account. The page
-// starts after the grant in the parameter last.
+// activeGrantsPage returns one page of a device's unexpired access grants, ordered by object and account. The parameter
+// last is the cursor: the page starts after that grant.
 func activeGrantsPage(v *ledger.View, device market.ID, last grant, limit int) page[grant] {
 	x, scanned := page[grant]{Applied: v.Version()}, 0
 	objects := append([]market.ID{device}, v.Topics[device]...)

@@ -7,6 +7,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
+// cover is an insurance policy.
 type cover struct {
 	Cover market.ID
 	CoverRecord

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// sample lists the units that an auditor has to check.
+// sample lists the units of a provider's data that were drawn for an auditor to check.
 type sample struct {
 	Units   []uint32 `doc:"Indexes of the units among those that the provider anchored, in the order in which they were drawn."`
 	Applied uint64

@@ -7,7 +7,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Aliases of the ledger's record types. A response embeds the alias, so that its ID field can have the type's name.
+// Aliases of the ledger's record types. A response type embeds the alias instead of the original type, so that the
+// original name, such as Device, remains free for the response's ID field.
 type (
 	AccountRecord   = market.Account
 	ModelRecord     = market.Model

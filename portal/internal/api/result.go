@@ -35,7 +35,7 @@ type result struct {
 	Devices []batchCode `json:"devices,omitempty" doc:"Of auctionBatchOpen: one entry for each device, in the order of the transaction."`
 }
 
-// batchCode is the result for one device of an auction batch.
+// batchCode is the result for one device in a transaction that opens auctions for several devices.
 type batchCode struct {
 	Code  market.Code
 	Title string

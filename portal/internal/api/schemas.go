@@ -97,7 +97,7 @@ func storageProblem(err error) error {
 }
 
 // checkModelSchema validates a description against the schema of its device's model. If the device is not in the ledger
-// yet, it uses the model that the sender named.
+// yet, checkModelSchema uses the model that the uploader specified.
 func (s *server) checkModelSchema(description []byte, device, named market.ID) (verdict string, err error) {
 	var m market.Model
 	known := false

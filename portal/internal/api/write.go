@@ -21,7 +21,8 @@ import (
 const (
 	// maxInFlight limits the transactions that wait for their results at the same time.
 	maxInFlight = 4096
-	// submissionTimeout limits the wait for one result. The submission queue times out earlier.
+	// submissionTimeout limits the wait for one result. The submission queue (package order) has its own, shorter
+	// timeout.
 	submissionTimeout = 2 * time.Minute
 	// pollInterval is how long a client should wait before it polls a pending transaction.
 	pollInterval = time.Second
@@ -149,7 +150,8 @@ func (s *server) answerLocally(w *txRequest) bool {
 		return false
 	}
 	w.response, w.err = s.receiptResponse(&r)
-	// An error response is larger than the transaction, so it counts against the rate limit of the client's address.
+	// An error response is larger than the transaction that caused it. Such a transaction therefore counts against the
+	// rate limit of the client's address.
 	w.chargedToAccount = w.err == nil
 	return true
 }
@@ -158,13 +160,13 @@ func (s *server) answerLocally(w *txRequest) bool {
 func (s *server) startSubmission(w *txRequest, group *order.Group) (*writeResponse, error) {
 	x, senderSigned := w.tx, false
 	fresh := ledger.Receipt{ID: w.id, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
-	// If the transaction is already pending, skip the rate limits. Their errors would wrongly report that it was not
-	// submitted.
+	// If the transaction is already pending, skip the rate limits. A rate-limit error would wrongly report that the
+	// transaction was not submitted.
 	if w.submission = s.outcomes.pendingSubmission(w.id, w.op); w.submission != nil {
 		w.chargedToAccount = true
 		return pendingResponse(&fresh), nil
 	}
-	// Only a transaction that its sender signed counts against that account's limit.
+	// A transaction counts against its sender's rate limit only if it carries a valid signature of that sender.
 	for i := range x.Signatures {
 		if g := &x.Signatures[i]; g.Signer == x.Sender && x.Sender != 0 && s.ledger.Signed(x, w.payload, g) {
 			senderSigned = true
@@ -240,8 +242,8 @@ func (s *server) setFinalResponse(w *txRequest) {
 }
 
 // sendTrusted submits a transaction, and returns a receipt that comes from a trusted state. If the state is distrusted
-// in the meantime, sendTrusted calls Send again. That call finds the receipt if the state was confirmed after all, and
-// resubmits the transaction if the state was forged.
+// in the meantime, sendTrusted calls s.sender.Send a second time. That call finds the receipt if the state was
+// confirmed after all, and resubmits the transaction if the state was forged.
 func (s *server) sendTrusted(ctx context.Context, op []byte) (r ledger.Receipt, err error) {
 	if s.ledger.WhenTrusted(ctx, func() { r, err = s.sender.Send(ctx, op) }) != nil {
 		return ledger.Receipt{}, order.ErrPending

@@ -29,8 +29,8 @@ type Access struct {
 	// Scheme verifies the signed passes (feed.Pass) with which devices log in.
 	Scheme protocols.AppScheme
 	// Clock estimates ledger time. Access expires by this estimate even while no clock ticks arrive, because the ledger
-	// may still be running while the portal is partitioned from it. If the ledger itself was down, the estimate steps
-	// back afterwards, so buyers regain the lost time.
+	// may still be running while the portal is partitioned from it. If the ledger itself was down, the estimate jumps
+	// back when the ledger resumes, so buyers regain the lost time.
 	Clock func() uint64
 	// Done aborts the access checks that are waiting for a trusted ledger state: once Done is closed, those checks deny
 	// access. Close Done before closing the broker.
@@ -41,8 +41,8 @@ type Access struct {
 	publicCache  publicRights
 }
 
-// viewTrusted calls f with the ledger state, and first waits for as long as that state may be forged. Denying access
-// during that time instead would disconnect subscribers and drop a provider's frames.
+// viewTrusted calls f with the ledger state, but first waits until that state is trusted, that is, known not to be
+// forged. Denying access instead of waiting would disconnect subscribers and drop a provider's frames.
 func (a *Access) viewTrusted(f func(*ledger.View)) { a.Ledger.ViewTrusted(a.Done, f) }
 
 // credential is the cache key of a reader's secret. The secret is either encrypted to the broker in a purchase, or
@@ -242,7 +242,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 }
 
 // isOwnerSession reports whether a device session was signed by the device's current owner. The device's own key gives
-// no access to paid readings, because the maker and former owners may have a copy.
+// no access to paid readings, because the maker and former owners may have a copy of that key.
 func (a *Access) isOwnerSession(s Session) (owns bool) {
 	a.viewTrusted(func(v *ledger.View) {
 		d, ok := v.Device(s.Device)
@@ -252,8 +252,8 @@ func (a *Access) isOwnerSession(s Session) (owns bool) {
 	return owns
 }
 
-// MayFollow reports whether a session may subscribe to a filter. Every message is checked again, so this check only
-// gives clients an early error. The only wildcard that clients need, and may use, is "+" for the device ID.
+// MayFollow reports whether a session may subscribe to a filter. Access is checked again for every message, so this
+// check only gives clients an early error. The only wildcard that clients need, and may use, is "+" for the device ID.
 func (a *Access) MayFollow(s Session, filter string) bool {
 	if !strings.ContainsAny(filter, "+#") {
 		return a.MayRead(s, filter)

@@ -7,9 +7,9 @@
 //	ID/sensor/live    accounts that bought access, or won the device's key in an auction
 //	ID/camera/SERVICE the client and the verifiers of that service
 //
-// A subscriber's user name is its account number. The password is the secret that it encrypted to this broker
-// (AccessBuy) or received from the owner (KeyDeliver), or its feed.AccountPassword. Package feed also describes device
-// credentials.
+// A subscriber's user name is its account number. The password is one of three secrets: the secret that the subscriber
+// encrypted to this broker (AccessBuy), the secret that it received from the owner (KeyDeliver), or its
+// feed.AccountPassword. Package feed also describes device credentials.
 //
 // Messages are distributed in process (embedded.go) or through a transparent proxy to Mosquitto (mosquitto.go).
 package broker
@@ -34,10 +34,11 @@ type Broker interface {
 	// Clients returns the number of connected clients.
 	Clients() int
 	// LastHeard returns the time of a device's last live reading at this broker, or the zero time if none is recorded.
-	// The result since is the start of the recorded period: the broker's start, or a later time if records were evicted.
+	// The second result is the start of the recorded period: the broker's start, or a later time if records were evicted.
 	// A device without a recorded reading may be publishing to another broker.
 	LastHeard(device market.ID) (at, since time.Time)
-	// Means returns a device's latest free one-minute means, oldest first. They are stored in memory only.
+	// Means returns the latest one-minute averages of a device's readings, oldest first. These averages are free of
+	// charge. They are stored in memory only.
 	Means(device market.ID) []feed.Mean
 	// Frame returns the latest frame that a camera has published for a service. The caller checks authorisation.
 	Frame(camera, service market.ID) (feed.Frame, bool)

@@ -24,8 +24,8 @@ func cameraServices(v *ledger.View, camera market.ID) (ids []market.ID) {
 	return ids
 }
 
-// cameraRoles maps the topic of each service of the session's camera to the session's role in that service. It omits
-// the services in which the session has no role.
+// cameraRoles returns the session's role in each service that uses the camera s.Device, keyed by the service's topic.
+// It omits the services in which the session has no role.
 func (a *Access) cameraRoles(s Session) map[string]serviceRole {
 	roles := make(map[string]serviceRole)
 	a.viewTrusted(func(v *ledger.View) {
@@ -63,7 +63,7 @@ func cameraRole(v *ledger.View, s Session, id market.ID) serviceRole {
 		offers = offers && inUse
 	}
 	verifies := x.Has(market.Auditor) && (service.Auditor == s.Account || service.Auditor == 0)
-	if service.Mechanism == market.Voting { // before rules version 6, the panel is drawn from all voters
+	if service.Mechanism == market.Voting { // before rules version 6, any voter may be drawn to judge the service
 		seated := func(e market.Enrolment) bool { return e.Voter == s.Account }
 		verifies = slices.ContainsFunc(service.Voters(), seated) || service.Quorum == 0 && x.Has(market.Voter)
 	}

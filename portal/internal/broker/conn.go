@@ -68,7 +68,8 @@ func encodePacket(first byte, body []byte) []byte {
 	return append(binary.AppendUvarint([]byte{first}, uint64(len(body))), body...)
 }
 
-// decode decodes the body of a client's packet. It recovers because the MQTT library panics on some truncated packets.
+// decode decodes the body of a client's packet. It converts a panic into an error, because the MQTT library panics on
+// some truncated packets.
 func decode(p *packets.Packet, body []byte) (err error) {
 	defer func() {
 		if recover() != nil {

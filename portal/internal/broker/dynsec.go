@@ -89,7 +89,7 @@ func (d *dynsecClient) onResponse(_ paho.Client, m paho.Message) {
 }
 
 // commandsPerMessage limits the commands in one message. Commands are slow, because the plugin saves its whole
-// configuration after each.
+// configuration after each command.
 const commandsPerMessage = 16
 
 // execute executes commands in sequence. It must not be called concurrently. After an error, Mosquitto's state is
@@ -160,7 +160,7 @@ func (d *dynsecClient) resetAccess(prefix string) error {
 }
 
 // roleCommand returns the command that creates a role with the given rights. If the role exists, the command modifies
-// it, which disconnects no client.
+// the role instead; a modification does not disconnect any client.
 func roleCommand(name string, r *Rights, wildcards []string, exists bool) pluginCommand {
 	rules := []pluginCommand{}
 	allow := func(kind string, filters []string) {

@@ -112,7 +112,8 @@ func (h *accessHook) OnConnectAuthenticate(c *mqtt.Client, p packets.Packet) boo
 		h.log.Debug("client rejected", "user", string(p.Connect.Username), "from", c.Net.Remote, "reason", err)
 		return false
 	}
-	// Each session has its own namespace of client IDs. Otherwise a client could disconnect another by using its ID.
+	// Each session has its own namespace of client IDs. Otherwise a client could disconnect another client by connecting
+	// with the same ID.
 	encoded := encodeSession(s)
 	c.Properties.Username = encoded
 	if s != (Session{}) {
@@ -120,7 +121,7 @@ func (h *accessHook) OnConnectAuthenticate(c *mqtt.Client, p packets.Packet) boo
 	} else {
 		c.ID = "anybody " + c.Net.Remote
 	}
-	c.Properties.Will = mqtt.Will{} // a last will would be published without authorisation
+	c.Properties.Will = mqtt.Will{} // an MQTT last will would be published without authorisation
 	c.Properties.Clean = true
 	c.Properties.Props.SessionExpiryInterval = 0
 	c.Properties.Props.TopicAliasMaximum = 0 // a dropped message could define an alias that later messages use

@@ -16,7 +16,7 @@ import (
 const maxCachedStreams = 64
 
 // frameCache stores the latest camera frame of each topic. Once the cache is full, it ignores frames on new topics.
-// Only a call of Frame can then add a topic, which evicts the least recently requested topic.
+// Only a call of Frame can then add a topic. That call evicts the least recently requested topic.
 type frameCache struct {
 	mu      sync.Mutex
 	streams map[string]*cachedStream

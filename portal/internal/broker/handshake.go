@@ -30,8 +30,9 @@ func (l *packetReader) rejectingConnack() []byte {
 	return []byte{packets.Connack << 4, 2, 0, packets.Err3NotAuthorized.Code}
 }
 
-// rewriteConnect returns a client's CONNECT with the credentials of its Mosquitto user. It enforces the same rules as
-// the embedded broker: no use of another session's client ID, no last will, and no persistent session.
+// rewriteConnect returns a client's CONNECT packet with the credentials replaced by those of the client's Mosquitto
+// user. It enforces the same rules as the embedded broker: no use of another session's client ID, no last will, and no
+// persistent session.
 func rewriteConnect(p *packets.Packet, g *proxyUser) []byte {
 	c := &p.Connect
 	id := g.name + " " + c.ClientIdentifier
@@ -136,7 +137,8 @@ func (l *packetReader) forward(to io.Writer, subscribe func() error) error {
 	}
 }
 
-// setRetainFlag sets the retain flag in the first byte of a PUBLISH for a one-minute mean, and clears it otherwise.
+// setRetainFlag returns the first byte of a PUBLISH packet, with the retain flag set if the packet carries a one-minute
+// mean, and cleared otherwise.
 func setRetainFlag(first byte, mean bool) byte {
 	if mean {
 		return first | 1

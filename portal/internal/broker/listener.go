@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// loginTimeout is how long a client may take to log in, and writeTimeout how long it may take to accept a message.
+	// loginTimeout is how long a client may take to log in, and writeTimeout is how long a client may take to accept a
+	// message.
 	loginTimeout = 10 * time.Second
 	writeTimeout = 10 * time.Second
 )

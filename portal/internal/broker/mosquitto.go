@@ -16,11 +16,11 @@ import (
 )
 
 // mosquitto is a proxy in front of Mosquitto. Like the embedded broker, it authenticates clients with Access. It then
-// connects them to Mosquitto as users that it creates itself. Mosquitto distributes the messages, and its dynamic
-// security plugin enforces the rights of these users.
+// connects each client to Mosquitto as a Mosquitto user that the proxy has created. Mosquitto distributes the messages,
+// and its dynamic security plugin enforces the rights of these users.
 //
-// Only the proxy has their passwords, and it regenerates them whenever the portal or Mosquitto restarts. Leftover users
-// therefore admit no client, and no client can read beyond its access while the portal is down.
+// Only the proxy has the users' passwords, and it regenerates them whenever the portal or Mosquitto restarts. No client
+// can therefore log in as a leftover user, and no client can read beyond its access while the portal is down.
 type mosquitto struct {
 	Config
 	history
@@ -28,7 +28,7 @@ type mosquitto struct {
 	*activity
 	limiter            *limitListener
 	ln                 net.Listener
-	namePrefix         string // begins the names of this portal's users and roles in Mosquitto
+	namePrefix         string // prefix of the names of this portal's users and roles in Mosquitto
 	reconcileRequested chan struct{}
 	ctx                context.Context
 	cancel             context.CancelFunc
@@ -52,11 +52,11 @@ type proxyUser struct {
 const (
 	// retryInterval is the delay between attempts to reach Mosquitto.
 	retryInterval = 250 * time.Millisecond
-	// minReconcileInterval is the minimum time between two rounds of reconcileLoop.
+	// minReconcileInterval is the minimum time between two iterations of reconcileLoop.
 	minReconcileInterval = 50 * time.Millisecond
-	// maxDeletionsPerRound is the maximum number of disconnected users that one call of reconcile deletes. The limit
+	// maxDeletionsPerReconcile is the maximum number of disconnected users that one call of reconcile deletes. The limit
 	// keeps reconcile from delaying logins.
-	maxDeletionsPerRound = 8
+	maxDeletionsPerReconcile = 8
 )
 
 var errUnreachable = errors.New("mosquitto does not answer")
@@ -145,7 +145,8 @@ func (m *mosquitto) connect() error {
 	return nil
 }
 
-// createUserCommand returns the command that creates a user with its own role and the anonymous role.
+// createUserCommand returns the command that creates a user and gives it two roles: the user's own role, and the role
+// of anonymous clients.
 func (m *mosquitto) createUserCommand(g *proxyUser) pluginCommand {
 	roles := []pluginCommand{{"rolename": g.name}}
 	if !g.anonymous {
@@ -197,7 +198,8 @@ func (m *mosquitto) reconcileLoop() error {
 	}
 }
 
-// reconcile updates Mosquitto with the current rights of all users. It returns the earliest expiry of a right, or 0.
+// reconcile updates Mosquitto with the current rights of all users. It returns the earliest time at which any user's
+// rights expire, or 0.
 func (m *mosquitto) reconcile() (end uint64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -208,7 +210,7 @@ func (m *mosquitto) reconcile() (end uint64, err error) {
 	disconnected := 0
 	for s, g := range m.users {
 		if len(g.conns) == 0 && !g.anonymous {
-			if disconnected++; disconnected > maxDeletionsPerRound {
+			if disconnected++; disconnected > maxDeletionsPerReconcile {
 				continue
 			}
 		}
@@ -217,7 +219,7 @@ func (m *mosquitto) reconcile() (end uint64, err error) {
 			end = at
 		}
 	}
-	if disconnected > maxDeletionsPerRound {
+	if disconnected > maxDeletionsPerReconcile {
 		m.requestReconcile()
 	}
 	_, err = m.plugin.execute(list...)

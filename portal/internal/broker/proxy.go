@@ -116,8 +116,8 @@ func (o *clientWriter) Write(b []byte) (int, error) {
 }
 
 // checkRevoked reloads the session's rights if the ledger has changed. It reports whether a transaction, such as the
-// sale of a device, has ended a read right before its expiry. The proxy must check this itself, because Mosquitto may
-// keep queueing readings until the next call of reconcile.
+// sale of a device, has revoked a permission to read that had not expired yet. The proxy must check this itself,
+// because Mosquitto may keep queueing readings until the next call of reconcile.
 func (o *clientWriter) checkRevoked() bool {
 	select {
 	case <-o.ledgerChanged:
@@ -163,7 +163,8 @@ func (m *mosquitto) connectClient(s Session, c net.Conn, p *packets.Packet) (g *
 	}
 }
 
-// resetPlugin forces a new connection to the plugin after Mosquitto has lost a user.
+// resetPlugin forces a new connection to the dynamic security plugin. It is called when Mosquitto no longer recognises
+// a user that the proxy created.
 func (m *mosquitto) resetPlugin(s Session, g *proxyUser) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

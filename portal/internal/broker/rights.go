@@ -12,7 +12,8 @@ import (
 )
 
 // Rights expresses a session's access as MQTT filters, for a broker that does not consult Access for each message. The
-// ledger has only the hash of a topic's name, so Rights covers a purchased topic only if package feed defines the name.
+// ledger has only the hash of a topic's name, so Rights covers a purchased topic only if its name is one of the
+// standard names in package feed.
 type Rights struct {
 	Read, Publish []string
 	// Reserved are the topics that are excluded from Publish.

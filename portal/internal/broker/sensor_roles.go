@@ -13,8 +13,9 @@ import (
 // A client hires a sensor by posting a service for the live readings of another owner's device. Such a service grants
 // only read access: the device keeps publishing, and no party to the service gains the right to publish.
 
-// isSensorDelivering reports whether the service hires a sensor whose owner is the provider of the current epoch. It
-// returns false while the service only waits for its last verdict, because that time is not paid.
+// isSensorDelivering reports whether the service hires a sensor, and the sensor's owner is the service's provider in
+// the current epoch. It returns false while the service only waits for its last verdict, because the client does not
+// pay for that time.
 func isSensorDelivering(v *ledger.View, s *market.Service) bool {
 	if s.Active == 0 || s.Epoch == s.Epochs || !feed.HiresSensor(s) {
 		return false

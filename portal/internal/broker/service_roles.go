@@ -43,8 +43,8 @@ func (a *Access) loginParty(account uint64, device market.ID, password string) (
 	return s, nil
 }
 
-// readingsRole returns a party's role for the readings of its device. It uses the current state, so a replaced provider
-// cannot publish even if it is still connected.
+// readingsRole returns the role of the session's account in the services that deliver the readings of s.Device. It uses
+// the current state, so a replaced provider cannot publish even if it is still connected.
 func (a *Access) readingsRole(s Session) (p serviceRole) {
 	a.viewTrusted(func(v *ledger.View) {
 		x, _ := v.Account(s.Account)

@@ -13,8 +13,8 @@ import (
 
 const listingKey = "edge:direct"
 
-// Listing is the part of a Thing Description that advertises a device's address and its prices for calls. If it differs
-// from the [Terms] that the device itself serves, the Terms apply.
+// Listing is the part of a Thing Description that advertises a device's address and its prices for calls. If the
+// listing differs from the [Terms] that the device itself serves, the Terms apply.
 type Listing struct {
 	// Address is host:port, or empty if the device is reachable only through its portal.
 	Address string `json:"address,omitempty"`
@@ -35,7 +35,8 @@ func ListingIn(description []byte) (l Listing) {
 	return l
 }
 
-// ApplyTo returns a description with this listing and its other fields unchanged. The zero value removes the listing.
+// ApplyTo returns a copy of the description that contains this listing. The description's other fields are unchanged. A
+// zero Listing removes the listing from the description.
 func (l Listing) ApplyTo(description []byte) (_ []byte, err error) {
 	if l.Equal(ListingIn(description)) {
 		return description, nil
@@ -72,9 +73,9 @@ type Peer struct {
 	Applied uint64 `json:"applied,string"`
 }
 
-// Find rereads a device's record and address, and returns an updated copy of the parameter old. At least old.Device
-// must be set. The address stays unchanged if the portal lacks the device's description. If the portal's state is older
-// than old.Applied, Find ignores everything except a revocation.
+// Find rereads a device's record and address, and returns an updated copy of the given peer. At least old.Device must
+// be set. The address stays unchanged if the portal lacks the device's description. If the portal's state is older than
+// old.Applied, Find ignores everything except a revocation.
 func Find(ctx context.Context, l Ledger, old Peer) (p Peer, err error) {
 	if err := l.Get(ctx, fmt.Sprintf("/v1/devices/%x", old.Device), &p); err != nil {
 		return old, err
@@ -89,7 +90,7 @@ func Find(ctx context.Context, l Ledger, old Peer) (p Peer, err error) {
 			p.TDHash, p.Address = hash, Printable(ListingIn(description).Address)
 		}
 	}
-	if p.Applied = old.Applied; p != old { // an unchanged peer keeps its connections
+	if p.Applied = old.Applied; p != old { // only a change updates Applied, so an unchanged peer keeps its connections
 		p.Applied = height
 	}
 	return p, nil

@@ -113,7 +113,8 @@ func routeCoversPath(route, path string) bool {
 
 // Match returns the route that applies to a request, or a Problem. The route with the longest matching path wins. If
 // the request differs from that route in its method or in the spelling of the path, Match rejects the request. It does
-// not fall back to a shorter route, because the upstream may ignore the difference.
+// not fall back to a shorter route, because the HTTP service behind the device (the upstream) may ignore the
+// difference.
 func (routes Routes) Match(method string, u *url.URL) (match Route, err error) {
 	if !isUnambiguousPath(u.Path) || strings.Contains(strings.ToLower(u.RawPath), "%2f") {
 		return match, httpserver.BadRequest.With("the path %.200q could leave its route or the upstream; "+

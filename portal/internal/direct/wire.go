@@ -29,7 +29,8 @@ const (
 	MaxBody = 8 << 20
 	// MaxStored is the size of the largest response body that a retry can fetch again.
 	MaxStored = 64 << 10
-	// UpstreamTimeout is the time in which the upstream must begin its response.
+	// UpstreamTimeout is the time within which the upstream, the HTTP service that the device sells, must begin its
+	// response.
 	UpstreamTimeout = time.Minute
 )
 
@@ -46,9 +47,10 @@ const (
 	HeaderPrefix = "Edgebft-"
 	// PromiseHeader has the wire form of a market.Promise in hexadecimal.
 	PromiseHeader = HeaderPrefix + "Promise"
-	// PriceHeader is the price that a request offers. In a response, it is the amount charged if the body is complete.
+	// PriceHeader, in a request, is the price that the payer offers. In a response, it is the amount that the device
+	// charges if it sends the whole body.
 	PriceHeader = HeaderPrefix + "Price"
-	// KeyHeader identifies a call among the calls of an account.
+	// KeyHeader is the idempotency key, which distinguishes a call from the other calls of the same account.
 	KeyHeader = "Idempotency-Key"
 	// RetryHeader is the time in ms since the first attempt that may have reached the device.
 	RetryHeader = HeaderPrefix + "Retry-Ms"
@@ -65,7 +67,7 @@ const (
 // Problem is an error response from the device itself, not from its upstream. The call is not charged.
 type Problem = httpserver.Problem
 
-// Problems in addition to httpserver's.
+// The kinds of Problem that this protocol adds to those of package httpserver.
 var (
 	PaymentRequired = Problem{Status: http.StatusPaymentRequired, Code: "payment_required"}
 	OtherKey        = Problem{Status: http.StatusForbidden, Code: "other_key"}
@@ -110,7 +112,8 @@ func (r Refusal) Respond(w http.ResponseWriter) {
 // Balance is a device's report on a payment channel. The device waits for any running call on the channel to end before
 // it reports.
 type Balance struct {
-	// Promise is the largest promise that the device has charged, as in PromiseHeader, or empty.
+	// Promise is the largest payment promise that the device has accepted as payment, encoded as in PromiseHeader, or
+	// empty.
 	Promise string `json:"promise"`
 	// Closed reports that the channel will accept no further promise.
 	Closed bool `json:"closed"`
@@ -128,7 +131,7 @@ func ParsePromise(text string) (market.Promise, error) {
 	return market.DecodePromise(b)
 }
 
-// Printable shortens a peer's text and removes its control characters.
+// Printable shortens a text that came from a peer, and removes the control characters in it.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -138,8 +141,8 @@ func Printable(text string) string {
 	}, fmt.Sprintf("%.500s", text))
 }
 
-// SetBodyOnce sets a request's body such that http.Transport does not resend the request after a broken connection,
-// which it otherwise does for safe methods and for requests with an idempotency key.
+// SetBodyOnce sets a request's body such that http.Transport does not resend the request after a broken connection. By
+// default, the transport does that for safe methods and for requests with an idempotency key.
 func SetBodyOnce(r *http.Request, body []byte) {
 	r.Body, r.GetBody, r.ContentLength = nil, nil, int64(len(body))
 	if len(body) > 0 || r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {

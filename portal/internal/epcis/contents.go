@@ -50,7 +50,7 @@ func countAndHash(sorted []string) (uint16, market.Hash) {
 }
 
 // Packed replays a parcel's packing and unpacking events up to the first shipping event, and returns the number and the
-// hash of the items that are then inside. The events must belong to one parcel and be in time order.
+// hash of the items that are in the parcel at that point. The events must belong to one parcel and be in time order.
 func Packed(events []*Event) (count uint16, root market.Hash, _ error) {
 	inside := make(map[string]bool)
 	for _, e := range events {

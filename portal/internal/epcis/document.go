@@ -23,7 +23,7 @@ const (
 
 var errTooManyEvents = fmt.Errorf("more than %d events, counted for each parcel: split the document", EventsMost)
 
-// Read returns the events of a document, a query result or a single event, in time order. An event that does not
+// Read returns the events of a document, a query result or a single event, sorted by time. An event that does not
 // concern the ledger is returned with Skip set. Any other event must be well formed.
 func Read(r io.Reader) ([]Event, error) {
 	text, err := io.ReadAll(io.LimitReader(r, DocumentMost+1))

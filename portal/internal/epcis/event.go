@@ -25,10 +25,10 @@ type Event struct {
 	// Parcel is the parcel's name. BizStep is the name of the business step, without its standard URI prefix.
 	Parcel, BizStep string
 	Time            time.Time
-	// Anchor is the ledger transaction, without a temperature. The caller must still set its ReadPoint to an account. Its
-	// BizStep is 0 if the ledger does not support the step.
+	// Anchor is the ledger transaction, without a temperature. The caller must still set Anchor.ReadPoint to an account.
+	// Anchor.BizStep is 0 if the ledger does not support the step.
 	Anchor market.EpcisAnchor
-	// Tenths is the highest temperature in the event in tenths of °C, if there is one.
+	// Tenths is the highest temperature in the event, in tenths of °C. It is nil if the event has no temperature.
 	Tenths *int
 	// Skip is the reason why the event does not concern the ledger, or empty. Parcel may be empty if Skip is set.
 	Skip string
@@ -72,7 +72,8 @@ var (
 	zonePattern   = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
 )
 
-// readEvent returns one Event for each parcel of an event, or a single one if the event is skipped.
+// readEvent parses an EPCIS event and returns one Event for each parcel in it. If the EPCIS event is to be skipped, the
+// result is a single Event.
 func readEvent(text []byte) (_ []Event, err error) {
 	var e event
 	if err := decode(text, &e); err != nil {

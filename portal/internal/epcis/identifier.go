@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// digitalLinkPrefix is the stem of a canonical GS1 Digital Link. It is never contacted.
+// digitalLinkPrefix is the start of a canonical GS1 Digital Link. No request is ever sent to this URL.
 const digitalLinkPrefix = "https://id.gs1.org/"
 
 var (
@@ -96,7 +96,7 @@ func parseElements(name string) map[string]string {
 		return map[string]string{"00": m[1]}
 	}
 	if strings.HasPrefix(name, "(") {
-		name = strings.ReplaceAll(name, " ", "") // labels group the digits
+		name = strings.ReplaceAll(name, " ", "") // printed labels separate groups of digits by spaces
 		values, parts := make(map[string]string), bracketedIDPattern.Split(name, -1)
 		for i, m := range bracketedIDPattern.FindAllStringSubmatch(name, -1) {
 			values[m[1]] = parts[i+1]
@@ -117,7 +117,8 @@ func parseElements(name string) map[string]string {
 	}
 }
 
-// urnElements converts an EPC URN, which omits the check digit and has the key's first digit after the company prefix.
+// urnElements converts the parts of an EPC URN into a map like that of parseElements. A URN omits the check digit, and
+// places the key's first digit after the company prefix.
 func urnElements(scheme, company, rest string) map[string]string {
 	reference, serial, _ := strings.Cut(rest, ".")
 	switch digits := len(company) + len(reference); {

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// lookupsPerSecond bounds the traffic that a site's users can cause on the uplink.
+	// lookupsPerSecond limits the destination lookups at the hub, and thus the traffic that a site's users can cause on
+	// the uplink.
 	lookupsPerSecond = 5
 	lookupTimeout    = 3 * time.Second
 )

@@ -23,12 +23,13 @@ import (
 
 var errSiteNotRegistered = errors.New("the hub has not opened chain")
 
-// hubPortal is the HTTP client of one portal of the hub, which is trusted only for availability.
+// hubPortal is the HTTP client for one of the hub's portals. That portal is trusted only for availability.
 type hubPortal struct {
 	baseURL *url.URL
 	client  http.Client
 	// confirmedHubChain is the hub's chain ID, stored after each successful request to this portal. A successful request
-	// shows that the hub has registered this site. That includes a lookup of another site, which queries this site first.
+	// shows that the hub has registered this site. This is also true of a lookup of another site, because such a lookup
+	// first asks the hub about this site.
 	confirmedHubChain atomic.Uint32
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Errors besides those of package federation.
+// The errors that this package adds to those of package federation.
 var (
 	ErrUnavailable = errors.New("this portal cannot relay")
 	ErrOtherChain  = errors.New("the portal serves another ledger")
@@ -109,7 +109,7 @@ func (l *Local) HasPeer(peer uint32) (ok bool) {
 	return ok
 }
 
-// Serve answers an exchange request. The result advanced is true if the request's operation was submitted and executed.
+// Serve answers an exchange request. The second result is true if the request's operation was submitted and executed.
 func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Response, advanced bool, err error) {
 	s, err := l.sourceForPeer(r.Peer)
 	if err != nil {
@@ -194,7 +194,7 @@ func (l *Local) submitAndAwait(peer uint32, op []byte) error {
 	}
 }
 
-// Identity returns the proof of the ledger's validators and hub.
+// Identity returns a proof of which validators and which hub this ledger has.
 func (l *Local) Identity() (x fedapi.LedgerIdentity, err error) {
 	unavailable := l.withSource(func(s *relay.Source) { x, err = fedapi.NewIdentity(s) })
 	return x, errors.Join(unavailable, err)

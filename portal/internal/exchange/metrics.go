@@ -44,7 +44,8 @@ func oneIf(condition bool) uint64 {
 	return 0
 }
 
-// WriteMetrics writes a status in Prometheus's text format. It writes nothing outside a federation.
+// WriteMetrics writes a ledger's federation status in Prometheus's text format. It writes nothing if the ledger is not
+// part of a federation.
 func WriteMetrics(w io.Writer, f *fedapi.Federation) {
 	const head = "# HELP edgebft_portal_%[1]s %[3]s\n# TYPE edgebft_portal_%[1]s %[2]s\n"
 	peers := distinctPeers(f.Peers)

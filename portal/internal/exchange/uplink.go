@@ -136,7 +136,7 @@ func (u *Uplink) Status() fedapi.Uplink {
 	case len(u.hubs) == 0:
 		s.State, s.Problem = fedapi.UplinkUnconfigured, "this portal relays no payments, because it runs without --hub"
 	case !slices.Contains(u.lastErrors, nil):
-		words := strings.Fields(warn.WithoutControls(u.lastErrors[0].Error())) // errors of TLS quote the hub's certificate
+		words := strings.Fields(warn.WithoutControls(u.lastErrors[0].Error())) // a TLS error may quote untrusted text
 		s.State, s.Problem = fedapi.UplinkDown, fmt.Sprintf("%.500s", strings.Join(words, " "))
 	}
 	return s

@@ -14,8 +14,8 @@ import (
 // recover the height from a service's SpecHash by trying each entry.
 var Resolutions = [...]uint16{240, 360, 480, 720, 1080, 2160}
 
-// WantFrames returns the ServicePost.SpecHash of a camera service that requires 16:9 frames. The parameter lines is
-// their minimum height. A zero device ID means that the service hires a provider's camera.
+// WantFrames returns the ServicePost.SpecHash of a camera service that requires 16:9 frames. The argument "lines" is
+// their minimum height in pixels. A zero device ID means that the service hires a provider's camera.
 func WantFrames(device market.ID, lines uint16) market.Hash {
 	name := fmt.Sprintf("camera/%dp", lines)
 	if device == (market.ID{}) {

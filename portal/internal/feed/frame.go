@@ -45,7 +45,7 @@ func (f *Frame) Format() string {
 	return ""
 }
 
-// Assembler joins parts into frames. It drops incomplete frames and repetitions of the latest image.
+// Assembler joins parts into frames. It drops incomplete frames, and frames that repeat the latest image.
 type Assembler struct {
 	Latest        Frame
 	partialFrame  Frame

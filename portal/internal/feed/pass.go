@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// PassMS is the maximum lifetime of a pass, in ms of ledger time. Established connections outlive the pass.
+// PassMS is the maximum lifetime of a pass, in ms of ledger time. A connection that was established with a pass stays
+// open after the pass has expired.
 const PassMS = 3_600_000
 
 // Pass is a device's login credential for one specific broker. The MQTT user name is the device ID, and the password is
@@ -76,7 +77,8 @@ func ParsePass(text string) (p Pass, err error) {
 	return Pass{binary.BigEndian.Uint64(b), market.Sig(b[8:])}, nil
 }
 
-// SignedBy reports whether a key signed the pass, either bound to the address or unbound.
+// SignedBy reports whether the given key signed the pass. It accepts a pass that is bound to the given broker address,
+// and a pass that is bound to no address.
 func (p Pass) SignedBy(
 	scheme protocols.AppScheme, key market.Key, chain uint32, device market.ID, broker [32]byte, address string,
 ) bool {

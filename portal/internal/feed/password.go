@@ -11,12 +11,13 @@ import (
 	"github.com/edgebft/edgebft/portal/seal"
 )
 
-// AccountPassword returns an MQTT password that is valid for all of an account's grants, whichever secrets they were
-// bought with. The account and the broker each derive the password by X25519 key agreement, so neither has to store it.
+// AccountPassword returns an MQTT password that is valid for all of an account's grants, regardless of the secrets with
+// which those grants were bought. The account and the broker each derive the password by X25519 key agreement, so
+// neither has to store it.
 //
-// The password also depends on the broker's address, as its portal advertises it. A seller who advertises the broker's
-// key under another address therefore captures only a password that the real broker rejects. An empty address gives the
-// address-independent password that older clients use.
+// The password also depends on the address that the portal advertises for the broker. A seller who advertises the
+// broker's key under another address therefore captures only a password that the real broker rejects. An empty address
+// gives the address-independent password that older clients use.
 func AccountPassword(own *ecdh.PrivateKey, peer *ecdh.PublicKey, chain uint32, account uint64, address string,
 ) (seal.Secret, error) {
 	shared, err := own.ECDH(peer)

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	fileName         = "ledger.json"
-	fileVersion      = 1
-	closedMarkSuffix = ".closed"
-	// closedMarkLifetime is how long the marker file of a closed channel is kept. The marker must outlive any outdated
+	fileName           = "ledger.json"
+	fileVersion        = 1
+	closedMarkerSuffix = ".closed"
+	// closedMarkerLifetime is how long the marker file of a closed channel is kept. The marker must outlive any outdated
 	// record that still shows the channel as open.
-	closedMarkLifetime = 30 * 24 * time.Hour
+	closedMarkerLifetime = 30 * 24 * time.Hour
 )
 
 type storedView struct {
@@ -40,7 +40,8 @@ type channelWithAge struct {
 }
 
 // bootClock is the time since boot, which measures elapsed time across process restarts. The wall clock is unsuitable,
-// because on a board without a battery it resumes where it stopped. bootClock is zero on systems other than Linux.
+// because on a board without a clock battery it resumes from the time of the shutdown. bootClock is zero on systems
+// other than Linux.
 type bootClock struct {
 	ID      string
 	Seconds float64
@@ -92,8 +93,8 @@ func (v *View) snapshot() storedView {
 }
 
 // Load restores the view from its file, and reports whether the file holds a view for this device's key. After a
-// reboot, the age of the stored channel records is unknown, so the device accepts no promise until it can reach the
-// ledger.
+// reboot, the age of the stored channel records is unknown, so the device accepts no payment promise until it can reach
+// the ledger.
 func (v *View) Load() bool {
 	var f storedView
 	data, err := os.ReadFile(filepath.Join(v.dir, fileName))
@@ -120,7 +121,7 @@ func (v *View) Load() bool {
 }
 
 func closedMarkerPath(dir string, channel direct.ID) string {
-	return filepath.Join(dir, fmt.Sprintf("%x%s", channel, closedMarkSuffix))
+	return filepath.Join(dir, fmt.Sprintf("%x%s", channel, closedMarkerSuffix))
 }
 
 // MarkClosed writes a marker file that makes every process with a view in dir refuse the channel. It does nothing if
@@ -144,10 +145,10 @@ func (v *View) isMarkedClosed(channel direct.ID) bool {
 func (v *View) pruneClosedMarkers() error {
 	entries, err := os.ReadDir(v.dir)
 	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), closedMarkSuffix) {
+		if !strings.HasSuffix(e.Name(), closedMarkerSuffix) {
 			continue
 		}
-		if info, failure := e.Info(); failure == nil && time.Since(info.ModTime()) > closedMarkLifetime {
+		if info, failure := e.Info(); failure == nil && time.Since(info.ModTime()) > closedMarkerLifetime {
 			err = errors.Join(err, os.Remove(filepath.Join(v.dir, e.Name())))
 		}
 	}

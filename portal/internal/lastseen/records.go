@@ -23,14 +23,14 @@ type Self struct {
 	Key, OwnerKey  direct.Key
 	Account, Owner uint64
 	Revoked        bool
-	// MaxSettleMS is the longest settlement period that the device accepts. The limit exists because, if the device
-	// claims a channel with its own key, the payer can delay that claim by the settlement period.
+	// MaxSettleMS is the longest settlement period that the device accepts. The limit exists because, if the device uses
+	// its own key to claim a channel's payments, the payer can delay the payout by the settlement period.
 	MaxSettleMS uint64
 	// OwnerCaller is the holder of OwnerKey. It is cached so that even the owner's first call works during an outage.
 	OwnerCaller Caller
 }
 
-// Caller identifies the account that has a given key. Device is zero unless a device has the same key.
+// Caller identifies the account that has a given key. The field Device is zero unless a device has the same key.
 type Caller struct {
 	Account uint64
 	Device  direct.ID

@@ -85,7 +85,7 @@ func newTable[K, V comparable](v *View, read func(context.Context, K) (V, time.T
 	return table[K, V]{v, make(map[K]*record[V]), read, rate.NewLimiter(readsPerSecond, 2*readsPerSecond)}
 }
 
-// New returns an empty view for the device with a public key. If dir exists, the view is stored there.
+// New returns an empty view for the device with the given public key. If dir exists, the view is stored there.
 func New(c Ledger, key direct.Key, dir string, log *slog.Logger) *View {
 	v := &View{client: c, key: key, dir: dir, log: log}
 	v.self, v.callers, v.channels = newTable(v, v.readSelf), newTable(v, v.readCaller), newTable(v, v.readChannel)
@@ -105,7 +105,7 @@ func (v *View) Start(ctx context.Context, device direct.ID) error {
 }
 
 // get returns the record for a key. It reads the ledger if the record is not cached, if a recheck is due, or if the
-// callback sufficient rejects the cached record.
+// callback "sufficient" returns false for the cached record.
 func (t *table[K, V]) get(ctx context.Context, key K, sufficient func(record[V]) bool) (record[V], error) {
 	t.recheck(ctx, key)
 	r, known := t.getAndMarkUsed(key)

@@ -118,7 +118,7 @@ func (h *eventRecorder) onSlotChange(v *View, id market.ID, before, now *market.
 	}
 }
 
-// Sides iterates over the sides on which an account has ordered, the buy side first.
+// Sides iterates over the non-empty sides of an energy order: first the buy side, then the sell side.
 func Sides(o *market.Order) iter.Seq2[market.Side, market.Limit] {
 	return func(yield func(market.Side, market.Limit) bool) {
 		if (o.Buy.Wh == 0 || yield(market.Buy, o.Buy)) && o.Sell.Wh != 0 {
@@ -127,7 +127,7 @@ func Sides(o *market.Order) iter.Seq2[market.Side, market.Limit] {
 	}
 }
 
-// onOrderChange records the events of an order, except for its fills, which are recorded with the slot.
+// onOrderChange records the events of an energy order. The order's fills are not included; onSlotChange records them.
 func (h *eventRecorder) onOrderChange(slot market.ID, account uint64, before, now *market.Order) {
 	if now == nil {
 		if before != nil && before.Collateral != 0 {
@@ -156,7 +156,7 @@ func (h *eventRecorder) onOrderChange(slot market.ID, account uint64, before, no
 	}
 }
 
-// onParcelChange records a parcel's newest event, which also concerns the buyer of its shipment.
+// onParcelChange records a parcel's newest event. The buyer in the parcel's shipment is also a party to that event.
 func (h *eventRecorder) onParcelChange(v *View, id market.ID, before, now *market.Parcel) {
 	if h == nil || now == nil || before != nil && before.Events == now.Events {
 		return

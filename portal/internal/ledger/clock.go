@@ -17,10 +17,10 @@ func (l *Ledger) publishClock() {
 	}
 }
 
-// TickArrived returns when this copy last executed a tick.
+// TickArrived returns the time at which this ledger copy last executed a clock tick.
 func (l *Ledger) TickArrived() time.Time { return time.Unix(0, l.tickArrived.Load()) }
 
-// Wall converts a ledger time to ms since the cluster's origin.
+// Wall converts a ledger time to wall-clock time, in ms since the cluster's time origin.
 func (l *Ledger) Wall(ms uint64) uint64 { return l.clock.Load().Wall(ms) }
 
 // TimeAt estimates the ledger time from the wall-clock time that has elapsed since the cluster's origin. Unlike ledger
@@ -32,9 +32,9 @@ func (l *Ledger) TimeAt(sinceOrigin time.Duration) uint64 {
 
 // Progress summarises the last trusted state for the event loop that submits transactions.
 type Progress struct {
-	// Tick is the number of the last clock tick, and Reading the validators' time at that tick in ms.
+	// Tick is the number of the last clock tick, and Reading is the time on the validators' clocks at that tick, in ms.
 	Tick, Reading uint64
-	// Paused is the total of all pauses in ms.
+	// Paused is the total duration for which ledger time has stood still, in ms.
 	Paused         uint64
 	AcceptsBundles bool
 }

@@ -85,8 +85,8 @@ type Event struct {
 	// Epoch is an epoch of a service, and Verdict is the verdict on it.
 	Epoch   uint32
 	Verdict market.Verdict
-	// OfferEnd is the cause of an OfferWithdrawn event. Slashed is the stake that was lost: through the verdict for an
-	// event on a verdict, or in total for an event on an offer.
+	// OfferEnd is the cause of an OfferWithdrawn event. Slashed is the stake that a provider has lost. In an event about
+	// a verdict, it is the loss from that verdict. In an event about an offer, it is the offer's total loss.
 	OfferEnd OfferEnd
 	Slashed  uint64
 	// Side and Wh describe traded energy. Temp is in tenths of °C. Number is a connector, version, feature or count.
@@ -115,8 +115,8 @@ type eventRecorder struct {
 	incomes    *incomes
 }
 
-// add records an event. For a cleared energy slot, it also records the results of the slot's orders (fills), which
-// follow the event.
+// add records an event. For a cleared energy slot, it also records the results of the slot's orders (fills), which come
+// directly after the event in the feed.
 func (h *eventRecorder) add(e Event, fills ...orderFill) {
 	if h == nil {
 		return

@@ -48,7 +48,7 @@ func (x *feedEntry) read(i int, e *Event) {
 	}
 }
 
-// eventFeed stores, in order, all events that follow the position completeAfter.
+// eventFeed stores, in order, all events that follow the position in the field completeAfter.
 type eventFeed struct {
 	list          []feedEntry
 	fillCount     int // the total number of fills in list
@@ -88,8 +88,9 @@ func (f *eventFeed) dropAboveHeight(applied uint64) {
 	}
 }
 
-// Events returns up to limit events that follow a position and satisfy want, and the position from which to continue.
-// complete is false if some events after the given position were evicted; the caller must then reload its state.
+// Events returns up to limit events that follow the given position and satisfy the predicate want. It also returns the
+// position from which to continue. The last result is false if some events after the given position were evicted; the
+// caller must then reload its state.
 func (l *Ledger) Events(after Place, limit int, want func(*Event) bool) (events []Event, next Place, complete bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -30,7 +30,8 @@ var incomeSourcesByMagic = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: i
 // maxCertificateBytes bounds an encoded certificate in bytes.
 const maxCertificateBytes = 1 << 20
 
-// maxResultBytes bounds the result of one transaction: a code for each device of a batch.
+// maxResultBytes bounds the result of one transaction. The largest result has a two-byte code for each device of a
+// batch.
 const maxResultBytes = 2 * market.MaxBatch
 
 // Save writes the ledger copy in the format that Load reads. The ledger keeps executing blocks and answering queries
@@ -44,7 +45,7 @@ func (l *Ledger) Save(w io.Writer) error {
 	return file.Encode(w)
 }
 
-// capture takes an immutable view of the file's contents.
+// capture takes an immutable snapshot of the data that Save writes.
 func (l *Ledger) capture(file *view.Snapshot) error {
 	l.mu.Lock() // exclusive, because this updates the Merkle tree
 	defer l.mu.Unlock()
@@ -95,7 +96,7 @@ func writeReceipts(b *bufio.Writer, list []Receipt) {
 	}
 }
 
-// Load returns the copy that Save wrote. The copy must have the genesis g.
+// Load returns the ledger copy that Save wrote. That copy must have started from the genesis g.
 func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 	l, err := New(g, scheme)
 	if err != nil {

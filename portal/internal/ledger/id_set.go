@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// IDSet is an ordered set for lists that are too long to shift on each insertion.
+// IDSet is an ordered set of IDs. It replaces a sorted slice where the slice would be too long to shift on each
+// insertion.
 type IDSet struct{ tree *btree.BTreeG[market.ID] }
 
 func newIDSet() IDSet {

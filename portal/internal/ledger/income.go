@@ -109,7 +109,7 @@ func (x *incomes) record(e *Event) {
 	}
 }
 
-// Income returns an account's earnings by day, and the ledger time since which they are complete.
+// Income returns an account's earnings by day, and the ledger time since which all earnings have been recorded.
 func (l *Ledger) Income(account uint64) (days []Income, since uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -18,11 +18,11 @@ type Index struct {
 	AllAuctions IDSet
 	// Described maps the hash of a Thing Description to the number of devices that use it.
 	Described map[market.Hash]int
-	// Free lists the public topics, and Freed counts the changes to that list.
+	// The field Free lists the public topics, and Freed counts the changes to that list.
 	Free  []market.ID
 	Freed uint64
-	// Owned lists devices by owner. Topics and Auctions are keyed by device. Requested lists auctions by the account that
-	// opened them, Posted lists services by client, and Channels lists channels by payer and by payee.
+	// The map Owned lists devices by owner. The maps Topics and Auctions are keyed by device. Requested lists auctions by
+	// the account that opened them, Posted lists services by client, and Channels lists channels by payer and by payee.
 	Owned     map[uint64][]market.ID
 	Topics    map[market.ID][]market.ID
 	Auctions  map[market.ID][]market.ID
@@ -36,7 +36,7 @@ type Index struct {
 	// Granted maps a device or topic to the accounts that have, or had, access to it.
 	Granted map[market.ID][]uint64
 	// Held lists the devices and topics that an account has, or had, access to. Bidders lists the bidders of an auction,
-	// and Providers the accounts with an offer for a service.
+	// and Providers lists the accounts with an offer for a service.
 	Held      map[uint64][]market.ID
 	Bidders   map[market.ID][]uint64
 	Providers map[market.ID][]uint64

@@ -15,12 +15,13 @@ type Tier2 struct {
 	// Stations lists the devices with a tariff. Occupied lists each station's reserved or charging connectors.
 	Stations []market.ID
 	Occupied map[market.ID][]uint16
-	// Sessions lists all charging sessions. SessionsAt lists them by station, and SessionsOf by driver and by operator.
+	// Sessions lists all charging sessions. SessionsAt lists them by station, and SessionsOf lists them by driver and by
+	// operator.
 	Sessions   []market.ID
 	SessionsAt map[market.ID][]market.ID
 	SessionsOf map[uint64][]market.ID
-	// Markets lists the markets that have a slot, and Slots lists each market's slot numbers. OrdersOf lists the slots
-	// (market.SlotID) in which an account has an order.
+	// Markets lists the energy markets that have a trading slot, and Slots lists each market's slot numbers. OrdersOf
+	// lists the slots (market.SlotID) in which an account has an order.
 	Markets  []uint64
 	AllSlots []market.ID
 	Slots    map[uint32][]uint64
@@ -29,7 +30,8 @@ type Tier2 struct {
 	// escrow names.
 	Parcels, Shipments     []market.ID
 	ParcelsOf, ShipmentsOf map[uint64][]market.ID
-	// CoversOf lists insurance policies by insurer and by insured account, and CoversOn by the device that triggers them.
+	// CoversOf lists insurance policies by insurer and by insured account, and CoversOn lists them by the device that
+	// triggers them.
 	Covers   []market.ID
 	CoversOf map[uint64][]market.ID
 	CoversOn map[market.ID][]market.ID
@@ -164,8 +166,8 @@ func (v *View) Tier2On() bool { return v.Param(market.Tier) >= 2 }
 // Tier2Known reports whether the ledger's rules version includes tier 2, so that administrators can enable it.
 func (v *View) Tier2Known() bool { return v.Param(market.RulesVersion) >= 4 }
 
-// EventsOf returns the sequence numbers of a parcel's retained events. The parameter from is the lowest number to
-// return, and limit is the maximum count.
+// EventsOf returns the sequence numbers of a parcel's retained events. The argument "from" is the lowest number to
+// return, and "limit" is the maximum count.
 func EventsOf(p *market.Parcel, from uint64, limit int) (numbers []uint64) {
 	for n := max(from, p.Kept); n < p.Events && len(numbers) < limit; n++ {
 		numbers = append(numbers, n)

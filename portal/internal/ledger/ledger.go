@@ -24,8 +24,8 @@ import (
 
 // Ledger is a copy of the marketplace. It is safe for concurrent use.
 type Ledger struct {
-	// Committee, if set, returns the validators that executed the operation after the given height. A nil result leaves
-	// the committee unchanged. Only the caller of Apply may access this field.
+	// Committee, if set, returns the validators that executed the operation at height applied+1. A nil result leaves the
+	// committee unchanged. Only the caller of Apply may access this field.
 	Committee func(applied uint64) *market.Committee
 
 	scheme           protocols.AppScheme
@@ -42,7 +42,7 @@ type Ledger struct {
 	events             eventFeed
 	incomes            incomes
 	trust              trustState
-	changed            chan struct{} // closed with the next block
+	changed            chan struct{} // closed when the next block has been executed
 	lastBlockAt        time.Time     // when the last block arrived
 	lastTransferHeight uint64        // the height of the last state transfer
 	divergenceErr      error         // set once the state has diverged from the cluster's
@@ -52,7 +52,7 @@ type Ledger struct {
 type View struct {
 	*market.State
 	*Index
-	// Certificate of the block, zero at genesis.
+	// Certificate is the certificate of the last block. It is zero at genesis.
 	Certificate smr.Certificate
 
 	standings map[market.ID]map[uint64][]Standing
@@ -80,8 +80,8 @@ func (l *Ledger) setState(s *market.State, known []Payment) {
 	l.view.timers.popDue(s.Now(), func(timer) {}) // discard the timers that expired before this state
 }
 
-// Diverged is the error for a copy whose state differs from the cluster's, because the two have different rules or a
-// different genesis.
+// Diverged is the error for a copy whose state differs from the cluster's, because the copy and the cluster have
+// different rules or a different genesis.
 type Diverged struct {
 	Applied   uint64
 	Own, Root protocols.Digest
@@ -105,7 +105,7 @@ func (l *Ledger) Applied() uint64 {
 	return l.view.Version()
 }
 
-// Apply executes the transactions of a certified block, which begins where the last one ended.
+// Apply executes the transactions of a certified block, which must begin where the previous block ended.
 func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	ops := make([][]byte, len(requests))
 	for i := range requests {
@@ -202,7 +202,7 @@ func (l *Ledger) Prove(query []byte) (answer []byte, c smr.Certificate) {
 	return l.view.Query(query), l.view.Certificate
 }
 
-// Certified returns when the last block arrived, or the zero time.
+// Certified returns the time at which the last block arrived, or the zero time.
 func (l *Ledger) Certified() time.Time {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -215,14 +215,14 @@ func (l *Ledger) notify() {
 	l.changed = make(chan struct{})
 }
 
-// Changed returns a channel that is closed when the next block was executed, or the state becomes trusted.
+// Changed returns a channel that is closed when the next block has been executed, or when the state becomes trusted.
 func (l *Ledger) Changed() <-chan struct{} {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.changed
 }
 
-// Try returns the code that a transaction would get now, without changing the state.
+// Try returns the result code that a transaction would get now, without changing the state.
 func (l *Ledger) Try(op []byte) market.Code {
 	// Verify the signatures without the lock, so that Apply is not delayed.
 	l.mu.Lock()
@@ -248,7 +248,7 @@ func (l *Ledger) Try(op []byte) market.Code {
 		return l.verify(c)
 	})
 	if err := s.Rollback(before); err != nil {
-		l.divergenceErr = err // unreachable: no later version has been released
+		l.divergenceErr = err // unreachable: the state still has the undo data for this operation
 	}
 	return market.CodeOf(result)
 }

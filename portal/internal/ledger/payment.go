@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/internal/service/fedapi"
 )
 
-// PaymentState is the progress of a payment between ledgers, from the viewpoint of one of them.
+// PaymentState is the progress of a payment between ledgers, as one of those ledgers records it.
 type PaymentState uint8
 
 // States of a Payment. They are stored in the ledger's file.
@@ -27,7 +27,7 @@ func (s PaymentState) String() string { return paymentStates[s] }
 
 // Payment is an entry in an account's history of payments to and from other ledgers.
 type Payment struct {
-	// ID orders the payments of one portal.
+	// ID is a sequence number that is local to this portal.
 	ID    uint64
 	Owner uint64 // the account on this ledger
 	State PaymentState
@@ -40,7 +40,7 @@ type Payment struct {
 	Time, Applied uint64
 }
 
-// Reason returns the cause of a return, or "".
+// Reason returns the name of the cause for which the payment was sent back, or "".
 func (p *Payment) Reason() string {
 	if p.State == Received && p.Kind != federation.Payment {
 		return "unmatchedReturn"
@@ -48,7 +48,7 @@ func (p *Payment) Reason() string {
 	return ReturnReason(p.Kind)
 }
 
-// ReturnReason returns the name of the cause for which a packet of kind k was returned. It returns "" if k is an
+// ReturnReason returns the name of the cause for which a packet of kind k was sent back. It returns "" if k is an
 // ordinary payment.
 func ReturnReason(k federation.Kind) string { return returnReasons[k] }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/internal/federation"
 )
 
-// paymentsKept is the maximum number of retained payments that the ledger state no longer stores. Each takes about 300
-// bytes. The oldest are evicted first.
+// paymentsKept limits how many payments the history retains after the ledger state has stopped storing them. Each takes
+// about 300 bytes. The oldest are evicted first.
 const paymentsKept = 1 << 15
 
 // paymentHistory holds the payments to and from other ledgers. Pending and frozen payments are never evicted, because
@@ -23,14 +23,14 @@ type paymentHistory struct {
 	byAccount          map[uint64][]*Payment          // each list is sorted by ID
 	unacked            map[federation.Pair][]*Payment // in the order of each stream
 	evictionQueue      []*Payment                     // in the order of eviction
-	handedOverByPacket map[federation.Packet]*Payment // those in the state HandedOver
+	handedOverByPacket map[federation.Packet]*Payment // the payments in the state HandedOver
 }
 
 // Payments returns the remote payments of an account, by ascending ID.
 func (v *View) Payments(account uint64) []*Payment { return v.payments.byAccount[account] }
 
-// newPaymentHistory builds the payment history from previously recorded payments. They may be outdated, so it updates
-// them from the current ledger state.
+// newPaymentHistory builds the payment history from previously recorded payments. These may be outdated, so
+// newPaymentHistory updates them from the current ledger state.
 func newPaymentHistory(v *View, known []Payment) *paymentHistory {
 	x := &paymentHistory{
 		byAccount: map[uint64][]*Payment{}, unacked: map[federation.Pair][]*Payment{},
@@ -56,7 +56,8 @@ func newPaymentHistory(v *View, known []Payment) *paymentHistory {
 				x.addSent(v, key)
 			}
 		}
-		// Peers under a former chain ID count as frozen, because a restored ledger freezes them in its first operation.
+		// A peer that was registered under a former chain ID of this ledger counts as frozen. A ledger that is restored
+		// from a backup freezes such peers in its first operation.
 		if peer.Frozen || k.Local != f.Chain() {
 			for _, p := range x.unacked[k] {
 				p.State = Frozen

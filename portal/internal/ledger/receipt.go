@@ -148,7 +148,8 @@ func (l *Ledger) Await(ctx context.Context, id market.Hash, after uint64) (Recei
 }
 
 // Remembered rebuilds a transaction's receipt from the sender's account record, so it works even after the receipt was
-// evicted. From rules version 2, each account stores the outcome of its last transaction, but not the height.
+// evicted. From rules version 2, each account record stores the outcome of the account's last transaction. It does not
+// store the height, so the receipt has none.
 func (l *Ledger) Remembered(x *market.Tx) (Receipt, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -16,7 +16,8 @@ import (
 // cofactoredRulesVersion is the first version of the rules that verifies signatures by ZIP-215.
 const cofactoredRulesVersion = 5
 
-// Signed reports whether g is a valid signature of a transaction, by the key that belongs to its role and signer.
+// Signed reports whether g is a valid signature of a transaction, by the key that belongs to the role and the signer in
+// g.
 func (l *Ledger) Signed(x *market.Tx, p market.Payload, g *market.Signature) bool {
 	l.mu.RLock()
 	key, ok := l.view.KeyOf(p, g.Role, g.Signer)
@@ -44,10 +45,12 @@ func (l *Ledger) verify(c protocols.SigCheck) bool {
 	return true
 }
 
-// Verify checks a signature and caches it for the execution of its operation. It does not lock the state.
+// Verify checks a signature and caches a positive result, so that executing the signed operation does not repeat the
+// check. Verify does not lock the state.
 func (l *Ledger) Verify(c protocols.SigCheck) bool { return l.verify(c) }
 
-// VerifyAhead verifies the unknown signatures of operations in one batch, and caches the valid ones.
+// VerifyAhead batch-verifies those signatures of the operations that are not in the cache yet, and caches the valid
+// ones.
 func (l *Ledger) VerifyAhead(ops [][]byte) {
 	scheme, ok := l.scheme.(protocols.BatchScheme)
 	if !ok || len(ops) == 0 || len(ops) == 1 && !bundle.Is(ops[0]) {
@@ -68,7 +71,7 @@ func (l *Ledger) VerifyAhead(ops [][]byte) {
 	}
 }
 
-// signatureID identifies a check by its rule, key, signature and message.
+// signatureID identifies a signature check by its verification rule, key, signature and message.
 func signatureID(c *protocols.SigCheck) [sha256.Size]byte {
 	b := make([]byte, 1, 256)
 	if c.Cofactored {

@@ -24,7 +24,8 @@ type Standing struct {
 	Lost uint64
 }
 
-// Standings returns the history of each provider of a service, oldest first. It is pruned with the service.
+// Standings returns the history of each provider of a service, oldest first. The histories are pruned together with the
+// service.
 func (v *View) Standings(service market.ID) map[uint64][]Standing { return v.standings[service] }
 
 // recordStanding appends a provider's current [Standing] to its history if any value has changed.
@@ -66,8 +67,8 @@ func (v *View) recordStanding(service market.ID, provider uint64) {
 }
 
 // rebuildStandings reconstructs the history of a provider's stake from the stored verdicts. It starts with the current
-// stake, walks backwards through the epochs, and undoes each slash. It stops once it has covered the verdicts and
-// losses that the offer o records. Earlier verdicts may belong to a previous offer.
+// stake, walks backwards through the epochs, and undoes each slash. It stops once it has accounted for all verdicts and
+// losses that are recorded in the offer o, because earlier verdicts may belong to a previous offer.
 func (v *View) rebuildStandings(id market.ID, s *market.Service, provider uint64, o *market.Offer) (list []Standing) {
 	stake, length := o.Stake, uint64(s.EpochMS)
 	if s.Active == provider && o.Verdicts == 0 && o.Lost == 0 {

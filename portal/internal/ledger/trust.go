@@ -106,7 +106,7 @@ func (l *Ledger) ViewCertified(f func(*View)) bool {
 	return ok
 }
 
-// truncate drops the receipts after a log position.
+// truncate drops the receipts above the given height.
 func (r *receipts) truncate(applied uint64) {
 	oldestFirst := slices.Concat(r.list[r.oldestIndex:], r.list[:r.oldestIndex])
 	*r = receipts{byID: make(map[market.Hash]int), waitersByID: r.waitersByID}

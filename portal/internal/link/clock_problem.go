@@ -11,7 +11,8 @@ import (
 // ClockProblem returns the likely cause of a lagging ledger time. It does not check whether the time actually lags. It
 // must not be used together with Config.Follow.
 func (l *Link) ClockProblem() monitor.ClockProblem {
-	// This duration covers three freshness challenges to the validators, and twice the timeout of a standby portal.
+	// This duration is long enough for three requests to the validators to confirm that the state is current. It also
+	// covers twice the timeout after which a standby portal starts sending clock ticks.
 	const recent = 6 * time.Second
 	collector, pending := l.collector.Load(), l.ticks.pendingSince.Load()
 	age, proved := l.ProvedAge()

@@ -25,8 +25,8 @@ const (
 // freshness holds the local follower's latest report on how current the state is. Code outside the follower's event
 // loop reads the report from here.
 type freshness struct {
-	// origin is the wall-clock time that stands for 0 on the host's clock. It is taken before that clock starts, so the
-	// age of the state is never underestimated.
+	// origin is the wall-clock time that corresponds to time 0 on the host's clock. origin is recorded before that clock
+	// starts, so the age of the state is never underestimated.
 	origin time.Time
 
 	mu           sync.Mutex
@@ -46,7 +46,8 @@ func (f *freshness) load() follow.Freshness {
 }
 
 // beforeStateChange is called before the ledger applies the state that c certifies. If the keys of retired validators
-// could have forged that state, it blocks reads and actions until the state is confirmed.
+// could have forged that state, beforeStateChange stops the portal from reading or acting on the state until the state
+// is confirmed.
 func (l *Link) beforeStateChange(c *smr.Certificate) {
 	if l.follower == nil { // the log is being replayed, and nothing is served yet
 		return
@@ -97,7 +98,8 @@ func (l *Link) requestBlocks() {
 	}
 }
 
-// ProvedAge returns the time since a quorum of validators vouched for the portal's state. ok is false without a proof.
+// ProvedAge returns the time since a quorum of validators confirmed that the portal's state was current. ok is false if
+// the portal has no such proof.
 func (l *Link) ProvedAge() (age time.Duration, ok bool) {
 	f := l.freshness.load()
 	return time.Since(l.freshness.origin) - time.Duration(f.Vouched), f.Proved
@@ -125,7 +127,7 @@ func (l *Link) CheckAge() error {
 	return s.CheckAge(gossip.MaxAge())
 }
 
-// Await waits until the state meets a read's height and age requirements.
+// Await waits until the state has the minimum height and the maximum age that a read request specifies.
 func (l *Link) Await(ctx context.Context, d followhost.Demand) error {
 	check := func() error { return errors.Join(l.Confirmed(), d.CheckHeight(l.ledger.Applied())) }
 	if d.MaxAge != nil {

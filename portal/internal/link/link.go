@@ -37,7 +37,8 @@ type Config struct {
 	Ledger *ledger.Ledger
 	// Store, if set, logs the certified blocks. At startup, the blocks already in its log are replayed on Ledger.
 	Store *followhost.Store
-	// Follow, if set, is the HTTP address of a follower that replaces the validators. Clock is then ignored.
+	// Follow, if set, is the HTTP address of a follower to which the portal connects instead of to the validators. The
+	// field Clock is then ignored.
 	Follow *url.URL
 	// Clock makes this portal advance ledger time.
 	Clock  bool
@@ -212,7 +213,8 @@ func (l *Link) Quorum() int {
 	return node.Quorum(l.system.Entry, len(r.Members), int(r.F))
 }
 
-// Epochs returns the founding membership record, and the links from it to the current record.
+// Epochs returns the membership record of the first epoch, and the signed reconfigurations (epoch.Link) that lead from
+// it to the current record.
 func (l *Link) Epochs() (*epoch.Record, []epoch.Link) {
 	_, links := l.system.Epoch()
 	if l.uplink != nil {

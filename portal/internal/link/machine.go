@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// followerConfig returns the configuration of the follower that feeds the portal's ledger, without its source.
+// followerConfig returns the configuration of the follower that feeds the portal's ledger. The caller must still
+// configure where the follower gets its blocks.
 func (l *Link) followerConfig(c *Config) follow.Config {
 	l.ledger.Distrust() // until the follower has checked the stored state
 	return follow.Config{
@@ -25,7 +26,8 @@ func (l *Link) followerConfig(c *Config) follow.Config {
 	}
 }
 
-// recoverMachine returns the portal's machine, after replaying the blocks that were logged since its last snapshot.
+// recoverMachine returns the portal's ledger as a follow.Machine, after replaying the blocks that were logged since its
+// last snapshot.
 func (l *Link) recoverMachine(c *Config) (m follow.Machine) {
 	x := l.system
 	if m = (&ledgerMachine{ledger: c.Ledger, system: x, logger: c.Logger, beforeStateChange: l.beforeStateChange}); c.Store == nil {

@@ -58,14 +58,15 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	}})
 }
 
-// bundlingVersion is the first cluster version whose replicas bound all their logs by the byte size of bundles.
+// bundlingVersion is the first cluster version whose replicas take the byte size of bundles into account when they
+// limit each of their logs.
 const bundlingVersion = 6
 
 // canBundle reports whether several transactions may be packed into one consensus operation, called a bundle.
 //
 // Bundling requires certified blocks. Without them, portals poll the validators' journal, which a few bundles would
-// fill. Bundling also requires one operation per block. Bundles reduce the number of operations, so a longer block
-// would not fill up.
+// fill. Bundling also requires a block size of one operation. Bundles reduce the number of operations, so a block with
+// room for several operations would not fill up.
 func (l *Link) canBundle() bool {
 	record, _ := l.system.Epoch()
 	if l.uplink != nil { // with an uplink, this runs on the follower's event loop and may read its state
@@ -89,7 +90,7 @@ func (l *Link) observeClock() clockview.Observation {
 	return o
 }
 
-// CaughtUp records that the ledger has all blocks from before the portal's start.
+// CaughtUp records that the ledger copy has applied all blocks that were ordered before the portal started.
 func (l *Link) CaughtUp() { l.caughtUp.Store(true) }
 
 // enqueue submits an operation, which must not change afterwards, and waits for its result.

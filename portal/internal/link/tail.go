@@ -66,8 +66,9 @@ func (t *journalPoller) follow(ctx context.Context) error {
 }
 
 // pollDelay returns the time until the next query. The delay is chosen so that new operations overwrite at most a
-// quarter of the validators' journal meanwhile. The write rate is estimated from the size of the last response. That
-// response may cover up to a whole idlePollInterval, but to be safe the estimate assumes only a brief moment.
+// quarter of the validators' journal meanwhile. The write rate is estimated from the size of the last response. The
+// operations in that response may have accumulated over a whole idlePollInterval. To be safe, the estimate assumes that
+// they arrived within 1/64 of that interval.
 func (t *journalPoller) pollDelay() time.Duration {
 	if t.lastJournalFraction <= 1./64 {
 		return idlePollInterval

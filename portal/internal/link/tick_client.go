@@ -37,7 +37,8 @@ type tickClient struct {
 }
 
 // CheckCommits returns an error if this portal's clock tick has waited longer than maxTickWait for its result. The
-// check also covers a standby portal, which starts sending ticks once it sees none from other portals.
+// check also applies to a standby portal, because a standby starts sending ticks once no ticks arrive from other
+// portals.
 func (l *Link) CheckCommits() error {
 	if since := l.ticks.pendingSince.Load(); since != nil && time.Since(*since) > maxTickWait {
 		return fmt.Errorf("the validators did not commit a clock tick within %v; check edgebft cluster status", maxTickWait)
@@ -83,7 +84,7 @@ func (c *tickClient) withIdleTime(op []byte) []byte {
 // Timeout implements protocols.Node.
 func (c *tickClient) Timeout(t protocols.Timer) {
 	if t.Path == c.env.Path() {
-		// Cap the step, so that the time in which the process was suspended does not count as deliberate idle time.
+		// Limit the increment, so that any time for which the process was suspended does not count as deliberate idle time.
 		c.withheldFor += min(c.env.Now().Sub(c.lastCheckAt), 5*releaseCheckInterval)
 		c.releaseResultIfDue()
 	} else {

@@ -31,8 +31,8 @@ const (
 	// remoteFollowerID is the peer ID of the follower at Config.Follow. The portal's own follower sends its messages to
 	// that ID.
 	remoteFollowerID = protocols.FirstClient
-	// Limits on concurrent HTTP requests. Follower messages beyond maxExchanges are dropped and time out. Operations
-	// beyond maxInvocations wait.
+	// Limits on concurrent HTTP requests. While maxExchanges messages of the local follower are in flight, further
+	// messages are dropped and time out. While maxInvocations operations are in flight, further operations wait.
 	maxExchanges, maxInvocations = 8, 16
 	probePeriod, probeTimeout    = time.Second, 5 * time.Second
 	requestTimeout               = time.Minute
@@ -47,7 +47,8 @@ type uplink struct {
 	epochLinks                        atomic.Pointer[[]epoch.Link]
 	state                             atomic.Value          // monitor.Uplink
 	lastExchangeErr                   atomic.Pointer[error] // the error of the last exchange
-	// lastRejection is the local follower's status at the first probe after it last rejected data.
+	// lastRejection is a copy of the local follower's status. It was taken at the first probe after the most recent time
+	// that the follower rejected data.
 	lastRejection follow.Status
 }
 
@@ -92,7 +93,8 @@ func (l *Link) setUpFollowerUplink(c *Config) error {
 	return l.addFollower(l.follower)
 }
 
-// storedLinks returns the chain of epochs in the files of the cluster and the portal.
+// storedLinks returns the chain of signed reconfigurations (epoch.Link) that is stored in the cluster's and the
+// portal's files.
 func storedLinks(x *node.System) (links []epoch.Link) {
 	for files := x.EpochExchange(); ; {
 		more, err := epoch.Saved(files.After(uint64(len(links))))
@@ -103,7 +105,8 @@ func storedLinks(x *node.System) (links []epoch.Link) {
 	}
 }
 
-// Uplink returns the state of the path through the follower. It requires Config.Follow and Start.
+// Uplink returns the state of the connection through the remote follower. It may be called only after Start, and only
+// if Config.Follow is set.
 func (l *Link) Uplink() monitor.Uplink { return l.uplink.state.Load().(monitor.Uplink) }
 
 // call sends an HTTP request to the remote follower, and returns the body of a successful response. If the follower
@@ -143,7 +146,7 @@ func (u *uplink) runOnEventLoop(f func()) {
 // reply to the local follower.
 func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
 	// Requests for a proof of the state's age have their own semaphore, so that they cannot delay blocks. Their errors
-	// are not recorded, because a correct follower of an earlier release rejects these requests.
+	// are not recorded, because a correct follower that runs an earlier release rejects these requests.
 	_, isProof := m.(*follow.GetProof)
 	slots := u.exchangeSemaphore
 	if isProof {

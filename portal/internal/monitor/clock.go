@@ -17,9 +17,10 @@ const (
 type ClockEvidence struct {
 	// Collects is true if the portal runs a clock collector, which starts submitting ticks whenever they are overdue.
 	Collects bool
-	// Unanswered is true if fewer than a quorum of validators are connected or answer the portal's clock collector.
+	// Unanswered is true if fewer than a quorum of validators are connected, or if fewer than a quorum answer the
+	// portal's clock collector.
 	Unanswered bool
-	// Pending is true if the collector's operation has been waiting for its result.
+	// Pending is true if a clock tick that the collector submitted has been waiting for its result for some time.
 	Pending bool
 	// TicksArrive is true if the portal's ledger has recently executed a tick.
 	TicksArrive bool

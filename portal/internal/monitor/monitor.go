@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package monitor keeps the recent history of consensus as a portal observes it: throughput, latency, view changes and
-// switches. The data is for display only; the validators' status reports are not authenticated.
+// Package monitor keeps the recent history of consensus as a portal observes it: throughput, latency, view changes, and
+// switches between sub-protocols. The data is for display only; the validators' status reports are not authenticated.
 package monitor
 
 import (
@@ -32,7 +32,7 @@ type Validator struct {
 	Height    uint64
 }
 
-// Sample covers the interval that ends at Time, in Unix seconds.
+// Sample holds the statistics of one interval. The field Time is the end of the interval, in Unix seconds.
 type Sample struct {
 	Time       float64 `json:"time"`
 	Throughput float64 `json:"throughput"`
@@ -74,8 +74,8 @@ type Monitor struct {
 	totalLatency        time.Duration
 }
 
-// New returns a monitor. For a composed protocol, the parameter instances names the sub-protocols in the order in which
-// the protocol cycles through them.
+// New returns a monitor. For a composed protocol, the second argument lists the sub-protocols in the order in which the
+// protocol cycles through them.
 func New(protocol string, instances []string) *Monitor {
 	return &Monitor{instanceKinds: instances, state: Snapshot{Protocol: protocol}}
 }
@@ -88,7 +88,8 @@ func (m *Monitor) Complete(latency time.Duration) {
 	m.totalLatency += latency
 }
 
-// Sample ends an interval. applied is the ledger's total number of transactions.
+// Sample ends the current interval and records its statistics. The argument "applied" is the total number of
+// transactions that the ledger has executed.
 func (m *Monitor) Sample(now time.Time, applied uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -157,7 +158,7 @@ func (m *Monitor) agreedPosition(f int, validators []Validator) (latest *Positio
 		if len(m.instanceKinds) > 0 {
 			p.View = max(p.View, 1) // validators report 0 until they first switch sub-protocols
 			if m.instanceKind(p.View) != "backup" {
-				p.Leader = -1 // only Backup has a leader; the reported one is from an earlier instance
+				p.Leader = -1 // only the Backup sub-protocol has a leader; this leader is from an earlier instance
 			}
 		}
 		if !slices.ContainsFunc(validators, func(x Validator) bool { return x.ID == p.Leader }) {

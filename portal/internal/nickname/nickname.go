@@ -24,10 +24,10 @@ const (
 	fileSuffix = ".name"
 )
 
-// ErrRevision reports a change that does not follow the stored revision.
+// ErrRevision reports a name change whose revision is not the successor of the stored revision.
 var ErrRevision = errors.New("the name has changed; read it again and sign the next revision")
 
-// Entry is an account's name. Revision counts its changes, so that a signed change cannot be replayed.
+// Entry is an account's name. Revision counts the changes of the name, so that a signed change cannot be replayed.
 type Entry struct {
 	Name     string `json:"name"`
 	Revision uint32 `json:"revision"`
@@ -40,7 +40,8 @@ func (e Entry) Message(chain uint32, account uint64) []byte {
 	return append(binary.BigEndian.AppendUint32(b, e.Revision), e.Name...)
 }
 
-// Check rejects a name that could disturb the surrounding text, or imitate the account number that follows it.
+// Check rejects a name that could disturb the surrounding text, or imitate the account number that is displayed after
+// the name.
 func (e Entry) Check() error {
 	if n := utf8.RuneCountInString(e.Name); n > maxLength {
 		return fmt.Errorf("the name has %d characters; the maximum is %d", n, maxLength)

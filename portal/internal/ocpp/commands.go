@@ -14,8 +14,8 @@ import (
 // ErrUnreachable is returned for a command to which the station sent no response.
 var ErrUnreachable = errors.New("the station is not connected or does not respond")
 
-// outcome is a response that consists of a status.
-type outcome struct {
+// statusResponse is the payload of an OCPP response that consists only of a status.
+type statusResponse struct {
 	Status Status `json:"status"`
 }
 
@@ -25,7 +25,8 @@ type pendingCommand struct {
 	response chan frame
 }
 
-// RequestStart asks the station to start a transaction for a token at an EVSE. It returns nil if the station accepts.
+// RequestStart asks the station to start a charging transaction at an EVSE (charge point) for the driver who has the
+// given token. It returns nil if the station accepts.
 func (e *Endpoint) RequestStart(ctx context.Context, evse int, token string) error {
 	return e.sendCommand(ctx, "RequestStartTransaction", map[string]any{
 		"evseId": evse, "remoteStartId": 1 + rand.Int32N(math.MaxInt32), "idToken": Token{token, "Central"},
@@ -61,7 +62,7 @@ func (e *Endpoint) sendCommand(ctx context.Context, action string, payload any) 
 		if f.err != nil {
 			return fmt.Errorf("the station rejected %s: %.300q", action, f.err.Error())
 		}
-		if o := new(outcome); json.Unmarshal(f.payload, o) != nil || o.Status != Accepted {
+		if o := new(statusResponse); json.Unmarshal(f.payload, o) != nil || o.Status != Accepted {
 			return fmt.Errorf("the station rejected %s", action)
 		}
 		return nil
@@ -71,7 +72,7 @@ func (e *Endpoint) sendCommand(ctx context.Context, action string, payload any) 
 	return ErrUnreachable
 }
 
-// deliver passes a response to its command. Unsolicited and repeated responses are dropped.
+// deliver passes a response to the command that awaits it. Unsolicited and repeated responses are dropped.
 func (c *connection) deliver(f frame) {
 	if p := c.pendingCommand.Load(); p != nil && p.id == f.id && c.pendingCommand.CompareAndSwap(p, nil) {
 		p.response <- f

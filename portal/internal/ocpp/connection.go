@@ -27,7 +27,7 @@ type connection struct {
 	pendingCommand atomic.Pointer[pendingCommand]
 }
 
-// write sends the message that compose returns, unless it is nil.
+// write calls the function compose, and sends the resulting message unless it is nil.
 func (c *connection) write(compose func() []any) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
@@ -55,7 +55,7 @@ func (e *Endpoint) serveConnection(ctx context.Context, socket *websocket.Conn) 
 		if err != nil {
 			return err
 		}
-		socket.SetPingHandler(pong) // pings do not extend the deadline of a message
+		socket.SetPingHandler(pong) // pings do not extend the deadline for reading a message
 		if err := e.receive(ctx, c, message); err != nil {
 			return err
 		}

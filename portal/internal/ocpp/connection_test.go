@@ -77,7 +77,7 @@ func TestCommandsReportTheResponse(t *testing.T) {
 		go func() { done <- e.RequestStop(t.Context(), "t1") }()
 		var call []any
 		require.NoError(t, c.ReadJSON(&call))
-		require.NoError(t, c.WriteJSON([]any{kindResult, "unsolicited", outcome{Accepted}}))
+		require.NoError(t, c.WriteJSON([]any{kindResult, "unsolicited", statusResponse{Accepted}}))
 		if x[0] == "" {
 			require.NoError(t, c.Close())
 		} else {

@@ -52,11 +52,12 @@ type Endpoint struct {
 	// Name is the station's identity: the last element of its URL path, and its user name. Without a Password, the
 	// endpoint can listen only on a loopback address.
 	Name, Password string
-	// Certificate and Key are files in PEM, for TLS.
+	// Certificate and Key are the paths of the PEM files for TLS.
 	Certificate, Key string
 	Biller           Biller
 	Logger           *slog.Logger
-	// Drivers, if set, serves POST requests. It must authenticate them: drivers do not have the station's password.
+	// Drivers, if set, serves POST requests. The handler must authenticate these requests itself, because the drivers who
+	// send them do not have the station's password.
 	Drivers http.Handler
 
 	listener    net.Listener
@@ -125,7 +126,8 @@ func (e *Endpoint) Serve(ctx context.Context) (err error) {
 
 // mayBeFromWebPage reports whether a web page may have made the request. An Origin header alone does not prove that,
 // because some websocket libraries send the server's own host as Origin. A page has that origin only if this machine
-// serves it. Such a page is recognised by its browser's headers, which it cannot remove.
+// serves the page. Requests from such a page are recognised by the headers that the browser adds, which the page cannot
+// remove.
 func mayBeFromWebPage(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" {
@@ -229,7 +231,7 @@ func (e *Endpoint) handleCall(ctx context.Context, f *frame) (any, *Error) {
 	case "Heartbeat":
 		return timeResponse{CurrentTime: now()}, readRequest(f.payload, new(ignoredPayload))
 	case "DataTransfer":
-		return outcome{"UnknownVendorId"}, readRequest(f.payload, new(ignoredPayload))
+		return statusResponse{"UnknownVendorId"}, readRequest(f.payload, new(ignoredPayload))
 	case "Authorize":
 		var a Authorize
 		if err := readRequest(f.payload, &a); err != nil {

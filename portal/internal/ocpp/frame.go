@@ -43,7 +43,7 @@ func newError(code, format string, args ...any) *Error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
-// frame is a message. Only a call has an action, and an error has no payload.
+// frame is an OCPP message: a call, a result or an error. Only a call has an action, and an error has no payload.
 type frame struct {
 	kind    int
 	id      string

@@ -16,7 +16,7 @@ type BootNotification struct {
 	} `json:"chargingStation"`
 }
 
-// ignoredPayload is a payload none of whose fields is used.
+// ignoredPayload is the payload of a call whose fields are all ignored.
 type ignoredPayload struct{}
 
 // lenientString is a string that is decoded as empty if the station sends another type.
@@ -42,7 +42,7 @@ type Token struct {
 	Type  lenientString `json:"type"`
 }
 
-// Authorize asks whether a token may charge.
+// Authorize asks whether the driver who presented a token may charge a car.
 type Authorize struct {
 	Token *Token `json:"idToken"`
 }

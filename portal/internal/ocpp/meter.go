@@ -88,8 +88,8 @@ func (s *Sample) meterAndPhase() (at Location, phase int, ok bool) {
 	return at, phase % 4, at >= 0 && phase >= 0 && cmp.Or(s.Measurand, billedMeasurand) == billedMeasurand
 }
 
-// Reading is the value of the energy register at one time. Begins is set if the station marks it as the first of the
-// transaction.
+// Reading is the value of the energy register at one time. The field Begins is true if the station marks the reading as
+// the first of the transaction.
 type Reading struct {
 	Wh       uint64
 	Time     time.Time
@@ -111,7 +111,7 @@ func (e *TransactionEvent) Readings() (list []Reading, err error) {
 			return cmp.Or(cmp.Compare(contextOrder[a.context], contextOrder[b.context]), a.time.Compare(b.time))
 		})
 		for _, g := range groups {
-			if wh := g.totalWh(); g.phaseCount() == phases && !math.IsNaN(wh) { // a partial sum is not a reading
+			if wh := g.totalWh(); g.phaseCount() == phases && !math.IsNaN(wh) { // a reading must cover all phases
 				list = append(list, Reading{uint64(math.Round(wh)), g.time, g.context == Begin, at})
 			}
 		}
@@ -119,8 +119,9 @@ func (e *TransactionEvent) Readings() (list []Reading, err error) {
 	return list, err
 }
 
-// contextOrder gives the sort rank of a sample's context: Begin comes first and End comes last. The rank takes
-// precedence over timestamps, because stations repeat the first sample with the timestamp of the last sample.
+// contextOrder gives the sort rank of the OCPP field "context" of a sample: Begin comes first and End comes last. The
+// rank takes precedence over timestamps, because stations repeat the first sample with the timestamp of the last
+// sample.
 var contextOrder = map[string]int{Begin: -1, End: 1}
 
 // maxPhaseSkew is the longest time between the samples of one reading.
@@ -148,7 +149,7 @@ func (g *sampleGroup) totalWh() float64 {
 	return g.wh[1] + g.wh[2] + g.wh[3]
 }
 
-// groupSamples collects the register samples of one meter.
+// groupSamples collects the samples of one meter's energy register, grouped by reading.
 func (e *TransactionEvent) groupSamples(at Location) (list []*sampleGroup, err error) {
 	values := slices.Clone(e.MeterValues)
 	for i := range values {

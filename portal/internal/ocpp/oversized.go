@@ -12,7 +12,7 @@ import (
 // Bounds on the memory that an oversized message can occupy.
 const (
 	maxPartBytes = 256 << 10 // one field or meter value
-	maxParts     = 32        // the number of fields, and of meter values kept from each end of the list
+	maxParts     = 32        // limits the fields, and the meter values that are kept from each end of their list
 )
 
 // rejectOversized returns the error response for a message that exceeds the size limit. If the message is a transaction

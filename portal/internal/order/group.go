@@ -38,9 +38,9 @@ func (g *Group) Join(ctx context.Context) context.Context {
 // does nothing if ctx belongs to no group.
 func Leave(ctx context.Context) { markMemberReady(ctx, nil, nil) }
 
-// Enqueue calls the function add and then the function flush. It is meant for implementations of Cluster.Submit. If ctx
-// belongs to a group, both calls are postponed until every member has called Enqueue or Leave. All add functions then
-// run, followed by a single flush.
+// Enqueue calls add() and then flush(). It is meant for implementations of Cluster.Submit. If ctx belongs to a group,
+// both calls are postponed until every member has called Enqueue or Leave. All add functions then run, followed by a
+// single flush.
 func Enqueue(ctx context.Context, add, flush func()) {
 	if !markMemberReady(ctx, add, flush) {
 		add()
@@ -75,7 +75,7 @@ func markMemberReady(ctx context.Context, add, flush func()) bool {
 	return true
 }
 
-// withMember returns a copy of ctx that carries the group membership of the second context.
+// withMember returns a copy of ctx that carries the same group membership as the second argument.
 func withMember(ctx, of context.Context) context.Context {
 	return context.WithValue(ctx, memberKey{}, of.Value(memberKey{}))
 }

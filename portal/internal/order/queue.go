@@ -78,8 +78,8 @@ func (q *Queue) Close() {
 	q.submissionTasks.Wait()
 }
 
-// Send implements Sender. A transaction that the ledger would always reject without changing its state is rejected
-// locally, at no cost to the cluster. Its receipt has no ledger position.
+// Send implements Sender. If the ledger would certainly reject a transaction and leave its state unchanged, Send
+// rejects the transaction locally, at no cost to the cluster. The receipt then has no ledger position.
 func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	x, _, err := market.DecodeTx(op)
 	if err != nil {
@@ -139,7 +139,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	// Read the height before the nonce. Otherwise the same transaction, submitted through another portal, could execute
 	// between the two reads, and Await would miss its receipt.
 	before := q.ledger.Applied()
-	// another client of this account has used the nonce first
+	// Another client of this account may already have used the nonce.
 	if used, ok := q.ledger.Nonce(x.Sender); ok && x.Nonce <= used {
 		return q.refuse(x, market.ErrNonceReplay), nil
 	}
@@ -182,7 +182,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 
 // refuse returns the receipt of a transaction that is not submitted.
 func (q *Queue) refuse(x *market.Tx, code market.Code) ledger.Receipt {
-	if code == market.ErrNonceReplay { // this very transaction may have been ordered a moment ago
+	if code == market.ErrNonceReplay { // the same transaction may have been ordered a moment ago
 		r, ok := q.ledger.Receipt(x.ID())
 		if !ok {
 			r, ok = q.ledger.Remembered(x)

@@ -125,8 +125,8 @@ func (s *server) describeEvent(e *ledger.Event) string {
 	).Replace(eventTemplateFor(e))
 }
 
-// recentActivity returns the latest events that satisfy want, newest first. It omits readings, which would crowd out
-// all other events.
+// recentActivity returns the latest events that satisfy want, newest first. It omits the events for sensor readings,
+// which would crowd out all other events.
 func (s *server) recentActivity(want func(*ledger.Event) bool) (list []activityItem) {
 	events := s.ledger.Recent(eventsShown, func(e *ledger.Event) bool {
 		return e.Type != ledger.ReadingAppended && (want == nil || want(e))

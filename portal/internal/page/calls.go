@@ -22,7 +22,7 @@ const (
 	// A description may be hand-written, so the page enforces the same limits on routes as a device does.
 	maxListedRoutes    = 64
 	maxListedPathBytes = 200
-	// routesInSummary is the number of a device's routes in a list of devices.
+	// routesInSummary is the maximum number of routes that a list of devices shows for each device.
 	routesInSummary = 3
 )
 

@@ -35,11 +35,11 @@ type channelCard struct {
 	ID     market.ID
 	Status string
 	Seller *titledDevice // nil unless the payee is a device
-	// Direct reports that the seller also accepts promises that no portal sees.
+	// Direct is true if the seller also accepts payment promises directly from payers, in which case no portal sees them.
 	Direct bool
 	// Promises holds the channel's latest payment promises that passed through this portal, newest first.
 	Promises []relay.Payment
-	// Steps are the channel's changes in the ledger.
+	// Steps lists the changes to the channel's ledger record.
 	Steps []channelStep
 }
 
@@ -85,7 +85,7 @@ func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
 		}
 		x.Channels = paginate(x.sectorPageContext, "channels", ids, func(id market.ID) uint64 {
 			if c, _ := v.Channel(id); c.State != market.ChannelClosed {
-				return activeFirstRank(true, c.Payer) // a stable order while promises arrive
+				return activeFirstRank(true, c.Payer) // sort by payer, so that new payments do not reorder the list
 			}
 			return activeFirstRank(false, uint64(max(0, active[id])))
 		}, func(id market.ID) *channelCard { return s.channelCard(v, id, traffic[id], events) })

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 )
 
-// consensus is the upper part of the operator's page.
+// consensus is the template data for the upper part of the operator's page, which shows the state of consensus.
 type consensus struct {
 	monitor.Snapshot
 	Throughput, Latency string

@@ -104,8 +104,8 @@ func (s *server) displayTime(ms uint64) displayTime {
 // ISO returns the time in RFC 3339 format.
 func (m displayTime) ISO() string { return m.at.Format(time.RFC3339) }
 
-// NowISO returns the time at which the page was rendered, in RFC 3339 format. The method String omits the date of a
-// time on that same day.
+// NowISO returns the time at which the page was rendered, in RFC 3339 format. For times on that same day, the method
+// String omits the date.
 func (m displayTime) NowISO() string { return m.now.UTC().Format(time.RFC3339) }
 
 // String returns the time in UTC, in the layouts that static/times.js converts to local time.
@@ -169,7 +169,7 @@ func tradeVerb(side market.Side) string {
 }
 
 // slotStart returns the start time of an energy trading slot. By convention, a slot's number is its start in Unix
-// seconds, but the ledger accepts any number. slotStart therefore returns nil for an implausible start, which is one
+// seconds, but the ledger accepts any number. slotStart therefore returns nil if the start is implausible, that is,
 // more than a week away from the given ledger time.
 func (s *server) slotStart(number, near uint64) *displayTime {
 	m := s.displayTime(near)

@@ -35,7 +35,7 @@ type gridLine struct {
 	Text                         string
 }
 
-// mapDot is a device on the map. Label is empty if it does not fit.
+// mapDot is a device on the map. Label is empty if there is no room for it on the map.
 type mapDot struct {
 	image.Point
 	Title, Label string
@@ -116,7 +116,7 @@ func (d *mapDot) placeLabel(taken []image.Rectangle) {
 // Centre returns the middle of the label.
 func (d mapDot) Centre() image.Point { return d.Box.Min.Add(d.Box.Max).Div(2) }
 
-// niceStep returns 1, 2 or 5 times a power of ten, at least v.
+// niceStep returns the smallest number that is at least v and equals 1, 2 or 5 times a power of ten.
 func niceStep(v float64) float64 {
 	power := math.Pow(10, math.Floor(math.Log10(v)))
 	for _, m := range []float64{1, 2, 5} {

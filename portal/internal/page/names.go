@@ -68,7 +68,7 @@ func (s *server) namedAccount(account uint64) namedAccount {
 	if name == "" {
 		return namedAccount{account, fmt.Sprintf("account %d", account), ""}
 	}
-	// A user chose this name, so the number stays to prevent impersonation.
+	// A user chose this name, so show the account number too, to prevent impersonation.
 	return namedAccount{account, fmt.Sprintf("%s (account %d)", name, account), name}
 }
 

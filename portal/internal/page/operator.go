@@ -57,7 +57,7 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case up < need:
 			f.Good, f.Meaning = false, fmt.Sprintf("No quorum: ordering needs %d validators. Committed transactions are safe and can still be read here.", need)
-		case x.Stall != nil && x.Stall.Silent: // the finding on the ledger's clock explains the cause
+		case x.Stall != nil && x.Stall.Silent: // the finding "Ledger clock" below explains the cause
 			f.Meaning = "They are connected, but make no progress."
 		case up < all:
 			f.Good, f.Meaning = false, fmt.Sprintf("The marketplace is still available: the quorum is %d. Restart the other validators.", need)

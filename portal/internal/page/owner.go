@@ -34,7 +34,8 @@ type monthlyIncome struct {
 
 type incomePart struct{ Source, Amount string }
 
-// incomeSources names the parts of a ledger.Income. The first four get a column even if they are zero.
+// incomeSources holds the display names of the amounts in a ledger.Income. The first four amounts get a table column
+// even if they are zero.
 var incomeSources = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Insurance", "Features"}
 
 type ownerSummary struct {

@@ -42,8 +42,8 @@ func (s *server) detailFieldsOf(d *market.Device) (f detailFields) {
 	return f
 }
 
-// serveSensorDescription generates the description for the registration form, in the format that the device program
-// maintains. It stores nothing.
+// serveSensorDescription generates a Thing Description for the form that registers a device. The description has the
+// same format as those that the device program writes. The handler stores nothing.
 func (s *server) serveSensorDescription(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	device, ok := parseID(q.Get("device"))
@@ -66,7 +66,7 @@ func (s *server) serveSensorDescription(w http.ResponseWriter, r *http.Request) 
 	_, _ = w.Write(description)
 }
 
-// serveSampleDevice serves the contents of the registration form's two files.
+// serveSampleDevice serves a sample device's certificate and key, the two files that the registration form asks for.
 func (s *server) serveSampleDevice(w http.ResponseWriter, _ *http.Request) {
 	var files map[string]string // encoded as null without a sample
 	if s.options.SampleDevice != nil {

@@ -67,15 +67,17 @@ type Options struct {
 	// LastHeard returns the time of a device's last message, or zero if none is recorded, and the time at which the
 	// broker's records begin. It is nil without a broker.
 	LastHeard func(market.ID) (at, since time.Time)
-	// Means returns a device's latest free one-minute means; nil without a broker.
+	// Means returns the latest one-minute averages of a device's readings, which are free of charge. It is nil without a
+	// broker.
 	Means func(market.ID) []feed.Mean
-	// Relay has the offers and promises of payment channels.
+	// Relay provides the connected devices' offers, and the latest payment promises of each payment channel.
 	Relay *relay.Relay
 	// Certificates returns the TLS certificates that this portal depends on.
 	Certificates func() []Certificate
 	// Origin returns the wall-clock time from which ledger time is counted. It defaults to the Unix epoch.
 	Origin func() time.Time
-	// Description returns the Thing Description with the given hash. If it is nil, devices have no titles of their own.
+	// Description returns the Thing Description with the given hash. If the function is nil, devices have no titles of
+	// their own.
 	Description func(market.Hash) ([]byte, error)
 	// Log receives internal errors. It defaults to slog.Default().
 	Log *slog.Logger
@@ -161,7 +163,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	return s, s.addFiles()
 }
 
-// addFiles serves the static assets. A file's ETag is its hash, so browsers cache it until it changes.
+// addFiles serves the static assets. A file's ETag is its hash, so browsers cache the file until its content changes.
 func (s *server) addFiles() error {
 	return fs.WalkDir(staticFiles, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -191,8 +193,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // layoutData is the template data of the layout that all pages share.
 type layoutData struct {
 	Title string
-	// Here is the section of the site that the page belongs to. Address is the URL that htmx polls, and Every is the
-	// polling interval.
+	// The field Here names the section of the site that the page belongs to. Address is the URL that htmx polls, and the
+	// field Every is the polling interval.
 	Here, Address, Every string
 	Applied              uint64
 	Unproven             string

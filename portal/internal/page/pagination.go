@@ -18,9 +18,9 @@ type tablePage[R any] struct {
 	Before, Next, Note string
 }
 
-// paginate returns one page of a table. The argument name is the name of the query parameter that selects the page. If
-// rank is set, paginate considers only the first maxScanned keys, and sorts them by descending rank. Otherwise it keeps
-// the order of the keys.
+// paginate returns one page of a table. The argument "name" is the query parameter that selects the page. If rank is
+// set, paginate considers only the first maxScanned keys, and sorts them by descending rank. Otherwise it keeps the
+// order of the keys.
 func paginate[K, R any](x *sectorPageContext, name string, keys []K, rank func(K) uint64, row func(K) R) (p tablePage[R]) {
 	if rank != nil {
 		if len(keys) > maxScanned {

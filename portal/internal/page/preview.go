@@ -27,7 +27,7 @@ type preview struct {
 // sensor describes a device's readings, according to its Thing Description.
 type sensor struct{ Quantity, Unit, Broker string }
 
-// sensorCache caches up to maxCachedTitles parsed descriptions.
+// sensorCache caches the parsed sensors of at most maxCachedTitles Thing Descriptions.
 type sensorCache struct {
 	mu     sync.Mutex
 	byHash map[market.Hash]sensor
@@ -62,7 +62,8 @@ func (s *server) sensorOf(hash market.Hash) sensor {
 	return c.byHash[hash]
 }
 
-// sensorIn returns the property that is published under a topic name.
+// sensorIn finds the property of a Thing Description that is published under the given topic name, and returns it as a
+// sensor.
 func sensorIn(description []byte, topic string) sensor {
 	var d struct {
 		Properties map[string]struct {
@@ -87,7 +88,7 @@ func sensorIn(description []byte, topic string) sensor {
 	return sensor{}
 }
 
-// Latest returns the rounded last mean without its unit, or "" if there is none.
+// Latest returns the most recent one-minute mean, rounded and without its unit, or "" if there is none.
 func (p preview) Latest() string {
 	if len(p.Means) == 0 {
 		return ""

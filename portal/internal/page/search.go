@@ -158,11 +158,12 @@ type device struct {
 	Floor, Hour                    string       // the minimum price at auction, and the price of live data
 	Live                           *displayTime // the end of bidding in the running auction, if any
 	Owner                          namedAccount
-	// Least and Rate are prices as numbers, for use in forms. Least is the owner's minimum price. Rate is the hourly
-	// price of live data, or 0 if that data is not sold by the hour.
+	// The fields Least and Rate are unformatted prices, for use in forms. Least is the owner's minimum price. Rate is the
+	// hourly price of live data, or 0 if that data is not sold by the hour.
 	Least, Rate uint64
 	lat, lon    int32
-	// CallPrices is empty unless the device sells calls. CallsOnly is set if it neither describes nor sells readings.
+	// CallPrices is empty unless the device sells calls. CallsOnly is set if the device sells calls, and neither sells
+	// readings nor lists any in its Thing Description.
 	CallPrices string
 	CallsOnly  bool
 }
@@ -212,8 +213,8 @@ func cheapestTopic(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
 	return best, ok
 }
 
-// isChargingOnly reports whether a device is a charging station that sells no live data. A station checks in to accept
-// reservations, not to offer an auction.
+// isChargingOnly reports whether a device is a charging station that sells no live data. For such a station, being
+// checked in means that it accepts reservations, not that it is offered at auction.
 func isChargingOnly(v *ledger.View, id market.ID) bool {
 	if _, ok := v.Tariff(id); !ok {
 		return false
@@ -274,7 +275,8 @@ func (s *server) serveSearch(w http.ResponseWriter, r *http.Request) {
 }
 
 // findDevices returns the devices of one page, and sets x.Found and x.Next. It searches the maxScanned devices whose
-// IDs follow the parameter "after". Unless the results are sorted by ID, "skip" counts the matches on earlier pages.
+// IDs follow the ID in the query parameter "after". Unless the results are sorted by ID, the query parameter "skip" is
+// the number of matches on earlier pages.
 func (s *server) findDevices(x *searchPage) []deviceMatch {
 	cursor, more := market.ID{}, ""
 	if from, ok := parseID(x.query.Get("after")); ok {

@@ -23,7 +23,7 @@ const (
 	minIDPrefix = 6
 )
 
-// Orders returns the choices for sorting.
+// Orders returns the sort orders from which the user can choose.
 func (f *searchForm) Orders() []option {
 	list := []option{
 		{Text: "Sort by ID"},
@@ -81,8 +81,8 @@ func (f *searchForm) matchOf(v *ledger.View, id market.ID, d *market.Device) dev
 	return m
 }
 
-// narrowAndSort keeps the matches that contain every word of the search text. It may read descriptions from disk, so
-// it runs outside a ledger view.
+// narrowAndSort keeps the matches that contain every word of the search text. It may read descriptions from disk, so it
+// runs without the ledger's lock.
 func (s *server) narrowAndSort(f *searchForm, matches []deviceMatch) []deviceMatch {
 	wanted := strings.Fields(strings.ToLower(f.Text))
 	if len(wanted) == 0 && f.Sort == "" {

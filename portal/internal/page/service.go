@@ -15,14 +15,15 @@ import (
 // epochsShown is the number of verdicts that the ledger retains for a service.
 const epochsShown = 64
 
-// epochRow is an epoch that has ended.
+// epochRow is the table row for a service epoch that has ended.
 type epochRow struct {
 	market.Judgement
 	Number  uint32
 	Status  statusBadge
 	Quality string
 	Outcome string
-	// Reason explains an epoch that did not pass. Served is the paid time, if that is less than the epoch.
+	// Reason explains why the epoch did not get the verdict Pass. Served is the duration for which the provider was paid,
+	// if that is shorter than the epoch.
 	Reason, Served string
 	// Successor is the provider of the next epoch if the provider changed, and 0 otherwise.
 	Successor uint64
@@ -99,7 +100,7 @@ func epochFailureReason(s *market.Service, j *market.Judgement) string {
 	return "the verifiers reported no cause"
 }
 
-// providerRow is a current or former offer.
+// providerRow is the table row for a provider's current or former offer.
 type providerRow struct {
 	market.Offer
 	Account    uint64

@@ -40,8 +40,8 @@ func (c standingCharts) JSON() (string, error) {
 	return string(b), err
 }
 
-// standingCharts returns the chart data of a service. If it has too many providers, those that served most recently are
-// charted.
+// standingCharts returns the chart data of a service. If the service has too many providers, only those that served
+// most recently are charted.
 func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers []uint64) (c standingCharts) {
 	served := map[uint64]uint64{service.Active: uint64(service.Epoch) + 1}
 	for _, e := range service.History {

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxServiceOptions bounds a list in the forms of services.
+// maxServiceOptions is the maximum number of options in a selection list of the web forms for services.
 const maxServiceOptions = 1000
 
 type serviceOption struct {

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// serviceSubject is the device and the resolution that a Service.SpecHash stands for. Lines is 0 for numeric readings.
+// serviceSubject is the device and the resolution that a Service.SpecHash stands for. The field Lines is the image
+// height, or 0 for numeric readings.
 type serviceSubject struct {
 	Subject market.ID
 	Lines   uint16

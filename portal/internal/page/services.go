@@ -35,17 +35,18 @@ type serviceCard struct {
 	// Running is set while the service has epochs to come.
 	Running bool
 	History []epochRow
-	// Source is the device that the service names, or else the hired device of the active offer.
+	// Source is the device that is named in the service's record. If the record names none, Source is the device in the
+	// active provider's offer.
 	Source *titledDevice
-	// Owner is the owner of the device that the service names, if it names another account's device. Sensor is true if
-	// the service requests that device's live readings.
+	// Owner is set if the service requests a device that does not belong to the client, and is then that device's owner.
+	// Sensor is true if the service requests that device's live readings.
 	Owner  uint64
 	Sensor bool
 	// Enrolments counts the voters that have not left.
 	Enrolments int
 }
 
-// formatBasisPoints formats a share of 10,000 as a percentage.
+// formatBasisPoints formats a value in units of 1/10,000 as a percentage.
 func formatBasisPoints(bps uint64) string {
 	return strconv.FormatFloat(float64(bps)/100, 'f', -1, 64) + "\u00a0%"
 }
@@ -140,7 +141,7 @@ func (s *server) serveServices(w http.ResponseWriter, r *http.Request) {
 		Resolutions    []uint16
 		BadSamples     uint64
 		Hiring, Queues bool
-		// Demand is the device from whose page the user came.
+		// Demand is the device for which the user wants to post a service, having followed a link on that device's page.
 		Demand *serviceOption
 	}{sectorPageContext: sectorPageContext{Path: r.URL.Path, query: r.URL.Query()}, Resolutions: feed.Resolutions[:]}
 	var missing string

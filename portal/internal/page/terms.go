@@ -15,7 +15,7 @@ import (
 
 const (
 	hourMS = 3_600_000
-	// maxSilence is the time without a message after which buyers are warned.
+	// maxSilence is how long a device may publish nothing before the pages warn buyers.
 	maxSilence = time.Minute
 )
 
@@ -79,7 +79,8 @@ type terms struct {
 	Silent bool
 }
 
-// reserveOf returns the minimum bid of the running auction, or else of the next one.
+// reserveOf returns the minimum bid of the device's running auction. If none is running, it returns the minimum bid of
+// the next auction.
 func reserveOf(v *ledger.View, d *market.Device) uint64 {
 	if a, ok := v.Auction(d.LiveAuction); ok {
 		return a.Reserve
@@ -110,7 +111,7 @@ func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
 	return t
 }
 
-// hasMeter reports whether a meter can report for an account.
+// hasMeter reports whether an account has an energy meter that can submit readings for it.
 func hasMeter(v *ledger.View, account uint64) bool {
 	return v.MeteredBy(account) == account || slices.ContainsFunc(v.Owned[account], func(id market.ID) bool {
 		d, _ := v.Device(id)

@@ -18,7 +18,8 @@ import (
 // sectorPageContext is the template data that the charging, energy, parcel and insurance pages share: the filters in
 // the URL, and the features that the ledger supports.
 type sectorPageContext struct {
-	// Off is set if tier 2 is disabled, and Old if enabling it first requires a newer rules version.
+	// The field Off is true if these markets (tier 2) are disabled. The field Old is true if they can be enabled only
+	// after an upgrade to a newer rules version.
 	Off, Old bool
 	Now      uint64
 	// Fair is true if the ledger runs rules version 5 or later. HoldPrice is 0 under earlier versions.

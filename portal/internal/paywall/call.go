@@ -19,10 +19,11 @@ import (
 
 const (
 	bodyTimeout = time.Minute
-	// Bodies of up to smallBodyBytes bytes bypass the memory budgets, so that slow uploads cannot delay commands.
+	// Bodies of up to smallBodyBytes bytes bypass the memory budgets, so that slow uploads cannot delay small requests
+	// such as commands to the device.
 	smallBodyBytes = 16 << 10
-	// maxRetryTransitTime is the assumed limit of the time between sending a retry and its arrival, including connection
-	// setup.
+	// maxRetryTransitTime is the longest time that a retried request is assumed to take from the caller to the device,
+	// including connection setup.
 	maxRetryTransitTime = 15 * time.Second
 )
 
@@ -145,7 +146,7 @@ func (c *call) readBody() (err error) {
 		c.releaseBody = func() { budget.Release(size) }
 	}
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	encoded := *c.r // hide the headers from ReadBody: the upstream decodes the body
+	encoded := *c.r // hide the headers, so that ReadBody leaves decoding the body to the upstream
 	encoded.Header = nil
 	c.body, err = httpserver.ReadBody(c.w, &encoded, "request", direct.MaxBody)
 	return err
@@ -220,9 +221,9 @@ func (c *call) verifyPromise() (err error) {
 	return nil
 }
 
-// admit verifies the payment promise, and locks its channel until release is called. It checks the channel's record
-// twice. The check before locking keeps other accounts from blocking the channel. The check after locking detects
-// changes that occurred during the wait.
+// admit verifies the payment promise, and locks the promise's channel until the returned function is called. It checks
+// the channel's record twice. The check before locking keeps other accounts from blocking the channel. The check after
+// locking detects changes that occurred during the wait.
 func (c *call) admit(interrupt func()) (release func(), err error) {
 	if err := c.verifyPromise(); err != nil {
 		return nil, err

@@ -24,7 +24,8 @@ const (
 	retryGrace = time.Second
 )
 
-// errAbandoned ends a call whose caller has disconnected or closed the channel. A response that has begun is charged.
+// errAbandoned ends a call whose caller has disconnected or closed the payment channel. If the response has already
+// begun, the call is still charged.
 var errAbandoned = errors.New("the caller abandoned the call")
 
 // responseBuffer holds the first direct.MaxStored bytes of a response for the journal, followed by space for the part
@@ -37,8 +38,8 @@ func extendWriteDeadline(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 }
 
-// priceOf returns the charge for a response status. Errors are free, as are redirects that repeat the same request
-// elsewhere.
+// priceOf returns the price of the call, given the HTTP status of its response. Errors are free, as are redirects that
+// repeat the same request elsewhere.
 func (c *call) priceOf(status int) uint64 {
 	if status >= http.StatusTemporaryRedirect || status == http.StatusMovedPermanently {
 		return 0

@@ -22,14 +22,14 @@ import (
 )
 
 // A journal file holds a ring buffer of an account's latest calls, followed by the account's last unpaid response and
-// its last paid response. Each account has its own file, so that it cannot evict the calls of other accounts. Writes
-// are unbuffered, so they survive a crash of the process.
+// its last paid response. Each account has its own file, so that one account's calls cannot evict those of other
+// accounts. Writes are unbuffered, so they survive a crash of the process.
 const (
 	journalNameFormat = "%d.journal1" // account and format version
 	callsPerJournal   = 1024
 	entrySize         = 64
 	responseAreaBytes = 2 * direct.MaxStored
-	// maxIdleJournals bounds the open journals without a call in progress.
+	// maxIdleJournals is the maximum number of journals that stay open although they have no call in progress.
 	maxIdleJournals = 64
 )
 
@@ -86,7 +86,7 @@ func (all *journals) release(j *journal) {
 	j.refCount--
 }
 
-// closeIdle closes unused journals while the number of open journals exceeds the parameter keep. The caller holds mu.
+// closeIdle closes unused journals while the number of open journals exceeds the argument "keep". The caller holds mu.
 func (all *journals) closeIdle(keep int) {
 	for account, j := range all.openByAccount {
 		if len(all.openByAccount) > keep && j.refCount == 0 {
@@ -144,7 +144,7 @@ func (j *journal) lockCall(ctx context.Context, key digest) (unlock func(), err 
 }
 
 // find returns the entry for an idempotency key, or the zero value. It also returns the time since which the journal is
-// complete: a later call that has no entry was not executed.
+// complete. If a call was made after that time and has no entry, it was not executed.
 func (j *journal) find(key digest) (e journalEntry, completeSince time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -187,8 +187,8 @@ func responseOffset(paid bool) int64 {
 	return callsPerJournal * entrySize
 }
 
-// putResponse stores length, CRC-32, the call's sequence number, the headers as a line of JSON, and the body. It skips
-// a response that does not fit.
+// putResponse stores a call's response as a record with these fields: the record's length, a CRC-32, the call's
+// sequence number, the headers as a line of JSON, and the body. It skips a response that does not fit.
 func (j *journal) putResponse(e journalEntry, paid bool, h http.Header, body []byte) error {
 	header, err := json.Marshal(h)
 	b := slices.Concat(binary.BigEndian.AppendUint64(make([]byte, 8), e.Sequence), header, []byte{'\n'}, body)

@@ -20,13 +20,14 @@ import (
 )
 
 const (
-	// maxConnections is the limit of each listener. Further connections wait.
+	// maxConnections is the maximum number of open connections per listener. Further connections wait.
 	maxConnections = 512
-	// maxPerAddress keeps one host from taking all connections. Tunnels are limited by the portal instead.
-	maxPerAddress = maxConnections / 4
+	// maxConnectionsPerAddress keeps one host from taking all connections. Tunnels are limited by the portal instead.
+	maxConnectionsPerAddress = maxConnections / 4
 )
 
-// limitAddresses returns an http.Server.ConnState that closes the connections above maxPerAddress.
+// limitAddresses returns a callback for http.Server.ConnState. The callback closes a new connection if its remote
+// address already has maxConnectionsPerAddress connections.
 func limitAddresses() func(net.Conn, http.ConnState) {
 	var mu sync.Mutex
 	open := make(map[netip.Addr]int)
@@ -39,7 +40,7 @@ func limitAddresses() func(net.Conn, http.ConnState) {
 		defer mu.Unlock()
 		switch host := remote.AddrPort().Addr(); state {
 		case http.StateNew:
-			if open[host]++; open[host] > maxPerAddress {
+			if open[host]++; open[host] > maxConnectionsPerAddress {
 				_ = c.Close()
 			}
 		case http.StateClosed:
@@ -50,7 +51,8 @@ func limitAddresses() func(net.Conn, http.ConnState) {
 	}
 }
 
-// Serve serves the listeners with the device's private key until the server's context ends, and closes them.
+// Serve accepts TLS connections on the listeners until the server's context ends, and then closes the listeners. seed
+// is the device's private key.
 func (s *Server) Serve(seed [32]byte, listeners ...net.Listener) error {
 	defer s.closeIdle()
 	server, config := httpserver.New(s), direct.ServerTLS(seed)
@@ -78,7 +80,7 @@ type Tunnels struct {
 // NewTunnels returns an open listener.
 func NewTunnels() *Tunnels { return &Tunnels{connections: make(chan net.Conn)} }
 
-// Add passes a connection to Accept, or closes it when ctx ends.
+// Add passes a connection to Accept. If ctx ends first, Add closes the connection.
 func (t *Tunnels) Add(ctx context.Context, c net.Conn) {
 	select {
 	case t.connections <- c:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package paywall sells the responses of an HTTP service for promises. A device calls New and Server.Serve.
+// Package paywall sells the responses of an HTTP service (the upstream) in exchange for signed payment promises. A
+// device calls New and Server.Serve.
 //
 // A call passes these steps, whose order determines what a crash can cost:
 //
@@ -145,10 +146,10 @@ func (s *Server) handle(pattern string, handler func(*http.Request) (any, error)
 	})
 }
 
-// ChannelHandler serves a caller whose key belongs to an account. Its result is encoded as JSON.
+// ChannelHandler serves a caller whose key belongs to an account. The handler's result is encoded as JSON.
 type ChannelHandler func(r *http.Request, channel direct.ID, caller direct.Key) (any, error)
 
-// HandleChannel adds a route below a channel's reserved path.
+// HandleChannel adds a route below the URL path that the device reserves for each payment channel.
 func (s *Server) HandleChannel(method, suffix string, handler ChannelHandler) {
 	s.handle(method+" "+direct.ChannelsPath+"{channel}"+suffix, func(r *http.Request) (any, error) {
 		var id direct.ID

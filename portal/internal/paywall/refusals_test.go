@@ -170,7 +170,7 @@ func TestOneAddressCannotTakeAllConnections(t *testing.T) {
 		return !c.closed
 	}
 	for i := range maxConnections {
-		require.Equal(t, i < maxPerAddress, admits(1))
+		require.Equal(t, i < maxConnectionsPerAddress, admits(1))
 	}
 	require.True(t, admits(2))
 	report(&hostConn{host: 1}, http.StateClosed)

@@ -24,8 +24,8 @@ type Upstream struct {
 	transport *http.Transport
 }
 
-// ParseUpstream accepts an HTTP or HTTPS URL. Its path is prepended to each call's, and its credentials are sent with
-// basic authentication.
+// ParseUpstream accepts an HTTP or HTTPS URL. The URL's path is prepended to the path of each call, and the URL's
+// credentials are sent with basic authentication.
 func ParseUpstream(text string) (*Upstream, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery+u.Fragment != "" {
@@ -36,7 +36,7 @@ func ParseUpstream(text string) (*Upstream, error) {
 		DialContext:        (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 		DisableCompression: true, MaxIdleConnsPerHost: 16, MaxResponseHeaderBytes: 32 << 10,
 		// This is shorter than the idle timeouts of common servers, so that the device closes the connection first. If the
-		// server closed it just as a call was sent, that call could not safely be resent.
+		// server closed the connection just as a call was sent, that call could not safely be resent.
 		IdleConnTimeout: time.Second,
 	}}, nil
 }
@@ -92,7 +92,7 @@ func stripHeaders(h http.Header) {
 		}
 	}
 	for original := range h {
-		name := strings.Map(func(r rune) rune { // CGI and its descendants treat all punctuation alike
+		name := strings.Map(func(r rune) rune { // CGI-style servers treat all punctuation alike
 			if unicode.IsLetter(r) || unicode.IsDigit(r) {
 				return unicode.ToLower(r)
 			}

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// addedFields lists the fields that versions 5 to 7 of the rules added. They are omitted when zero, so that payloads and
-// records of earlier versions keep their JSON.
+// addedFields lists the fields that were added in rules versions 5 to 7. They are omitted when zero, so that payloads
+// and records of earlier versions keep their JSON.
 var addedFields = map[reflect.Type][]string{
 	reflect.TypeFor[market.DeviceCheckIn]():     {"WindowMS"},
 	reflect.TypeFor[market.OwnershipTransfer](): {"GrantsUntil"},

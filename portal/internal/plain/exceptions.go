@@ -21,13 +21,13 @@ type fieldKey struct {
 // customEncoding is a custom encoding for a field, which then appears in JSON as a value of the type encodedAs.
 type customEncoding struct {
 	encodedAs   reflect.Type
-	wholeStruct bool // write and read receive the enclosing struct instead of the field
+	wholeStruct bool // if true, the functions below receive the enclosing struct instead of the field
 	write       func(dst []byte, v reflect.Value) []byte
 	read        func(data []byte, v reflect.Value) error
 }
 
 // newCustomEncoding builds a customEncoding from two conversion functions. The type parameter T is the field or its
-// struct, and the type parameter As is the type that appears in JSON.
+// struct, and the type parameter "As" is the type that appears in JSON.
 func newCustomEncoding[T, As any](wholeStruct bool, out func(*T) As, in func(As, *T) error) *customEncoding {
 	return &customEncoding{
 		encodedAs: reflect.TypeFor[As](), wholeStruct: wholeStruct,
@@ -93,7 +93,7 @@ func parseRoles(names []string, roles *uint16) error {
 	return nil
 }
 
-// binaryMemoPrefix marks a memo that is not text.
+// binaryMemoPrefix marks a transaction memo that is not text, and is therefore encoded in base64url.
 const binaryMemoPrefix = "base64url:"
 
 func formatMemo(b []byte) string {

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// enum maps the values of a type to their names. Some payloads may carry a value without a name, which is encoded as
-// its number in quotes.
+// enum maps the values of a type to their names. Some payloads may carry a value that has no name. Such a value is
+// encoded as its number in quotes.
 type enum struct {
 	names  []string // in the order of the values
 	byName map[string]uint64

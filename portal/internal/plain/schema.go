@@ -14,7 +14,8 @@ import (
 
 const refPrefix = "#/components/schemas/"
 
-// Schemas describes types as this package writes them. It is the registry of an OpenAPI document.
+// Schemas generates the schemas of the JSON that this package writes for Go types. It is the schema registry of an
+// OpenAPI document.
 type Schemas struct {
 	huma.Registry
 	types   map[string]reflect.Type

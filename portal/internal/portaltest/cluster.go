@@ -21,7 +21,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Replicas is the cluster's size and Faults is its f. Each block is signed by f+1 replicas.
+// Replicas is the cluster's size, and Faults is f, the number of faulty replicas that it tolerates. Each block is
+// signed by f+1 replicas.
 const (
 	Replicas = 4
 	Faults   = 1

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Site is implemented by browser.Site. Look opens a page in a window of the given width, runs a script in it and
-// returns the script's result.
+// Site is implemented by browser.Site. Its method Look opens a page in a window of the given width, runs a script in it
+// and returns the script's result.
 type Site interface {
 	Look(path string, width int, script string) string
 }
@@ -32,9 +32,9 @@ func Restore(site Site, seed [32]byte) string {
 		return $('number').textContent`, seed))
 }
 
-// bid enters bids in the device table and stays on the page, which manages them. It then runs the script steps, which
-// can call all(state) to wait until every bid has a state. It returns the page's first message and the bids' final
-// states.
+// bid enters bids in the device table and stays on the page, whose scripts manage the bids. It then runs the JavaScript
+// in the argument "steps", which can call all(state) to wait until every bid has the given state. It returns the page's
+// first message and the bids' final states.
 func bid(site Site, bids map[market.ID]uint64, steps string) (message, states string) {
 	var all strings.Builder
 	for device, amount := range bids {

@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Sell makes an offer at a portal and handles requests concurrently, until the connection breaks or ctx ends.
+// Sell connects a device to a portal, announces the device's offer there, and handles requests concurrently, until the
+// connection breaks or ctx ends.
 func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, onLogin func(),
 	handle func(context.Context, *Request) Reply,
 ) error {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package relay carries the promises of payment channels from payers to devices, and readings back.
+// Package relay carries signed payment promises from payers to devices, and carries the purchased readings back.
 //
 // A device keeps one outgoing WebSocket connection to its portal, so it needs no open port and browsers can reach it.
-// The portal (Relay) adds the channel's ledger record to each promise. The device (Sell) verifies and stores it. The
-// portal stores nothing that either party needs after a restart. For paid calls, it forwards an encrypted tunnel.
+// The portal (Relay) adds the channel's ledger record to each promise. The device (Sell) verifies and stores the
+// promise. The portal stores nothing that either party needs after a restart. For paid calls, the portal forwards an
+// encrypted tunnel.
 package relay
 
 import (
@@ -26,7 +27,8 @@ const MinSettle = time.Hour
 type Offer struct {
 	Device       market.ID
 	Payee, Price uint64
-	// Calls reports that the device accepts tunnels. Price is then 0 unless it also sells readings.
+	// The field Calls is true if the device accepts tunnels for paid calls. Price is then 0 unless the device also sells
+	// readings.
 	Calls bool
 }
 
@@ -42,14 +44,15 @@ type Request struct {
 	Tunnel string `json:",omitempty"`
 }
 
-// Reply holds the channel's largest promise and the reading that it bought, or a refusal.
+// Reply is a device's answer to a Request. It holds either a refusal, or the channel's largest promise and the reading
+// that this promise bought.
 type Reply struct {
 	ID      uint64
 	Refusal *Refusal `json:",omitempty"`
 	// Sold reports that this request bought the reading.
 	Sold        bool
 	Promise     []byte
-	Count, Time uint64 // readings sold; Unix time of the last in ms
+	Count, Time uint64 // the number of readings sold, and the Unix time of the last reading in ms
 	Value       float64
 }
 
@@ -66,7 +69,7 @@ func Refuse(status int, format string, args ...any) *Refusal {
 	return &Refusal{status, fmt.Sprintf(format, args...)}
 }
 
-// login answers the portal's challenge. The portal confirms it with an empty Reply.
+// login is a device's answer to the portal's challenge. The portal confirms the login with an empty Reply.
 type login struct {
 	Price     uint64
 	Signature []byte

@@ -40,8 +40,9 @@ type Seller struct {
 	pendingReplies map[uint64]chan *Reply
 }
 
-// Serve upgrades a device's request to a WebSocket, verifies that the peer has the device's key, and relays to it until
-// it disconnects. The connection replaces the device's earlier one, which may linger after a power cut.
+// Serve upgrades a device's request to a WebSocket, verifies that the peer has the device's key, and relays requests to
+// the device until it disconnects. The new connection replaces any earlier connection of the device, which may linger
+// after a power cut.
 func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, device market.ID, key market.Key, payee uint64) {
 	ws, err := new(websocket.Upgrader).Upgrade(w, request, nil)
 	if err != nil {
@@ -112,7 +113,7 @@ func (s *Seller) Authorize(current market.Key) bool {
 	return s.key == current
 }
 
-// Offers lists the connected devices by account.
+// Offers returns the offers of the connected devices, sorted by account.
 func (r *Relay) Offers() (list []Offer) {
 	r.mu.Lock()
 	for _, s := range r.sellers {

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const maxChannels = 1024
+const maxTrackedChannels = 1024
 
 // Payment is the public part of an accepted promise, as the device reported it.
 type Payment struct {
@@ -31,7 +31,7 @@ func (r *Relay) Record(channel market.ID, p Payment) {
 	}
 	t := r.traffic[channel]
 	if t == nil {
-		if len(r.traffic) == maxChannels {
+		if len(r.traffic) == maxTrackedChannels {
 			delete(r.traffic, slices.MinFunc(slices.Collect(maps.Keys(r.traffic)), func(a, b market.ID) int {
 				return r.traffic[a][0].Time.Compare(r.traffic[b][0].Time)
 			}))

@@ -18,7 +18,8 @@ import (
 )
 
 // A tunnel carries a byte stream between a payer and a device in binary WebSocket messages. The payer connects to the
-// portal, the portal sends the device a token, and the device opens a second connection with it.
+// portal, the portal sends the device a token, and the device uses that token to open a second connection to the
+// portal.
 const (
 	maxTunnels  = 256 // per device
 	maxIdleTime = 5 * time.Minute
@@ -80,12 +81,13 @@ func dialTunnelEnd(ctx context.Context, portal, path string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	near, far := net.Pipe() // unlike a WebSocket, a pipe survives the expired deadlines that net/http relies on
+	near, far := net.Pipe() // net/http lets deadlines expire on purpose, which would break a WebSocket but not a pipe
 	go copyBothWays(ws, far)
 	return near, nil
 }
 
-// copyBothWays copies in both directions, and closes both connections when either ends or they are idle.
+// copyBothWays copies in both directions, and closes both connections when either of them ends, or when no data flows
+// for maxIdleTime.
 func copyBothWays(ws *websocket.Conn, pipe net.Conn) {
 	stop := func() { _, _ = ws.Close(), pipe.Close() }
 	idle := time.AfterFunc(maxIdleTime, stop)

@@ -40,8 +40,8 @@ type Budget struct {
 
 func dayOf(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// Update returns today's allowance. If change is not nil, Update first applies it, and stores the result unless change
-// returns an error.
+// Update returns today's allowance. If the callback "change" is not nil, Update first calls it on the allowance, and
+// stores the result unless the callback returns an error.
 func (b *Budget) Update(ctx context.Context, change func(*Allowance) error) (Allowance, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -72,7 +72,7 @@ func (b *Budget) Update(ctx context.Context, change func(*Allowance) error) (All
 	return a, save()
 }
 
-// Take adds an amount to the total promised today. The parameter price is the most that the call can cost. Take returns
+// Take adds an amount to the total promised today. The argument "price" is the maximum cost of the call. Take returns
 // ErrLimit if the price exceeds PerCall, or if the new total would exceed PerDay.
 func (a *Allowance) Take(price, amount uint64) error {
 	const remedy = `raise it on this machine with "edgebft portal spending limit"`

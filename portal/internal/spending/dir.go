@@ -3,8 +3,8 @@
 // Package spending stores a payer's limits, channels and payments in a directory. Several processes, and the Python
 // client, share it through file locks. docs/reference/paid-calls.md specifies the files.
 //
-// The daily limit counts a promise when it is signed, because a device can claim it whether or not the call succeeds.
-// The log has what devices charged.
+// A payment promise counts towards the daily limit as soon as it is signed, because a device can redeem the promise
+// whether or not the call succeeds. The payment log, in contrast, records the amounts that devices actually charged.
 package spending
 
 import (

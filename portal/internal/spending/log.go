@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
-// Payment is a charge of a device, or a transaction fee.
+// Payment is an amount that a device has charged, or a transaction fee.
 type Payment struct {
 	Time    time.Time `json:"time"`
 	Device  string    `json:"device"`
@@ -27,21 +27,21 @@ type Payment struct {
 	Amount uint64 `json:"amount,string"`
 	// Total is the channel's total after the payment, or 0 for a fee.
 	Total uint64 `json:"total,string"`
-	// Unconfirmed reports that the call is running or was interrupted. The next paid call to the device determines
-	// whether it was charged.
+	// Unconfirmed reports that the call is running or was interrupted. The payer finds out whether the device charged for
+	// this call when it makes the next paid call to that device.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // Seller is the record that a payer keeps about one selling device. The record's file stays locked during a paid call.
 type Seller struct {
-	// Channel is zero if the payer has none.
+	// Channel is the ID of the payment channel to the device, or zero if the payer has none.
 	Channel direct.ID `json:"channel"`
 	Chain   uint32    `json:"chain"`
 	Opened  int64     `json:"opened"` // Unix time
 	// Opening is the encoded transaction that opens Channel. It is stored until the transaction's outcome is known.
 	Opening []byte `json:"opening,omitempty"`
 	Deposit uint64 `json:"deposit,string"`
-	// Funded is the unspent deposit after the last transaction.
+	// Funded is the deposit that was unspent just after the channel was last opened or refilled.
 	Funded uint64 `json:"funded,string"`
 	// Failed is the Unix time of the last refill that failed.
 	Failed int64 `json:"failed"`
@@ -49,18 +49,19 @@ type Seller struct {
 	// has promised.
 	Total  uint64 `json:"total,string"`
 	Signed uint64 `json:"signed,string"`
-	// Pending is the call for which the payer does not know yet whether the device has charged it.
+	// Pending is the payment for a call whose outcome is still unknown: the device may or may not have charged for that
+	// call.
 	Pending *Payment `json:"pending,omitempty"`
 }
 
-// File names begin with the device's ID or the day.
+// Suffixes of file names. The part before the suffix is a device's ID or a date.
 const (
 	SellerSuffix = ".channel.json"
 	logSuffix    = ".jsonl"
 )
 
 // Append adds a payment to the log. After a crash, a payment may be logged twice; [Dir.Payments] recognises the
-// duplicate by its equal Total.
+// duplicate because both entries have the same Total.
 func (d Dir) Append(p Payment) error {
 	line, err := json.Marshal(p)
 	if err != nil {

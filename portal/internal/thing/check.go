@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package thing validates and stores descriptions of devices: W3C Thing Descriptions 1.1, which say what a device
+// Package thing validates and stores descriptions of devices: W3C Thing Descriptions 1.1, which specify what a device
 // offers and where. The ledger has only the SHA-256 of the exact bytes, under the device's tdHash.
 package thing
 
@@ -85,11 +85,11 @@ func summariseViolations(err error) string {
 
 // description holds the fields that need checks beyond the schema.
 type description struct {
-	ID                  string `json:"id"`
-	Security            names  `json:"security"`
+	ID                  string       `json:"id"`
+	Security            stringOrList `json:"security"`
 	SecurityDefinitions map[string]struct {
-		OneOf names `json:"oneOf"`
-		AllOf names `json:"allOf"`
+		OneOf stringOrList `json:"oneOf"`
+		AllOf stringOrList `json:"allOf"`
 	} `json:"securityDefinitions"`
 	Forms      []form                 `json:"forms"`
 	Properties map[string]interaction `json:"properties"`
@@ -102,16 +102,16 @@ type interaction struct {
 }
 
 type form struct {
-	Security names `json:"security"`
+	Security stringOrList `json:"security"`
 }
 
-// names decodes from either a JSON string or a list of strings.
-type names []string
+// stringOrList is a list of strings whose JSON form is either a single string or an array of strings.
+type stringOrList []string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (n *names) UnmarshalJSON(b []byte) error {
+func (n *stringOrList) UnmarshalJSON(b []byte) error {
 	if b[0] == '"' {
-		*n = make(names, 1)
+		*n = make(stringOrList, 1)
 		return json.Unmarshal(b, &(*n)[0])
 	}
 	return json.Unmarshal(b, (*[]string)(n))

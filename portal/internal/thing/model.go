@@ -10,8 +10,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// A device model may have its own schema. The descriptions of its devices must satisfy that schema as well as the
-// W3C's.
+// A device model may have its own schema. The descriptions of its devices must satisfy that schema as well as the W3C's
+// schema.
 
 // CheckSchema validates the schema of a model.
 func CheckSchema(b []byte) error {

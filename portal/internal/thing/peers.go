@@ -22,14 +22,14 @@ import (
 const OnlyStored = "only-if-cached"
 
 const (
-	peerTimeout = 5 * time.Second
-	maxFetches  = 8 // concurrent
-	maxMisses   = 4096
-	missTTL     = 30 * time.Second
+	peerTimeout     = 5 * time.Second
+	maxFetches      = 8 // concurrent
+	maxCachedMisses = 4096
+	missTTL         = 30 * time.Second
 )
 
-// Peers fetches descriptions from the portals that the operator configured. It follows no redirect, so neither a user
-// nor a peer can make it contact another address.
+// Peers fetches descriptions from the portals that the operator configured. It does not follow redirects, so neither a
+// user nor a peer can make this portal contact another address.
 type Peers struct {
 	urls           []*url.URL
 	client         http.Client
@@ -84,7 +84,7 @@ func (p *Peers) Missed(h market.Hash) bool {
 	return time.Since(p.lastMissAt[h]) < missTTL
 }
 
-// Fetch downloads the description with hash h from a peer, passes it to the callback store, and returns it. The error
+// Fetch downloads the description with hash h from a peer, passes it to the callback "store", and returns it. The error
 // is fs.ErrNotExist if no peer delivers the description, or if the callback fails.
 func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) error) ([]byte, error) {
 	select {
@@ -106,7 +106,7 @@ func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.lastMissAt) >= maxMisses {
+	if len(p.lastMissAt) >= maxCachedMisses {
 		clear(p.lastMissAt)
 	}
 	if ctx.Err() == nil {

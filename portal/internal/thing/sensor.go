@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Sensor is a device that sells one quantity through a broker. Empty labels default to those of a smart plug.
+// Sensor is a device that sells readings of one physical quantity through a broker. Empty labels default to those of a
+// smart plug.
 type Sensor struct {
 	Title, Quantity, Unit string
 	Source                string // "simulated", "relayed", or empty if unknown
@@ -32,7 +33,7 @@ func (s Sensor) Describe(chain uint32, device market.ID) ([]byte, error) {
 	}
 	reading := func(name, topic string, form object) object {
 		var forms []any
-		if s.Source != "" { // node-wot uses the first form, and takes the topic only from href
+		if s.Source != "" { // the node-wot client uses the first entry of "forms", and takes the topic only from "href"
 			first := maps.Clone(form)
 			first["href"] = strings.TrimSuffix(s.Broker, "/") + "/" + feed.Topic(device, topic)
 			forms = append(forms, first)

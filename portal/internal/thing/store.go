@@ -101,7 +101,8 @@ func (s *Store) Put(b []byte, now time.Time, used func() map[market.Hash]bool) (
 	return h, nil
 }
 
-// evict frees space for size bytes. It frees a little extra, because each call scans all descriptions.
+// evict frees space for size bytes. It frees a little extra so that it is called less often, because each call scans
+// all descriptions.
 func (s *Store) evict(size int64, used map[market.Hash]bool) error {
 	var unused []market.Hash
 	for h := range s.files {

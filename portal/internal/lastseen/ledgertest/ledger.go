@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ledgertest has the records of a selling device in memory, for tests that use testing/synctest.
+// Package ledgertest provides an in-memory fake ledger with the records that a selling device needs, for tests that use
+// testing/synctest.
 package ledgertest
 
 import (
@@ -39,10 +40,10 @@ var (
 // Key returns an account's public key.
 func Key(account byte) direct.Key { return auth.RealApp().Public([32]byte{account}) }
 
-// AccountPath returns the path of the account with a key.
+// AccountPath returns the API path that looks up an account by the public key Key(key).
 func AccountPath(key byte) string { return fmt.Sprintf("/v1/accounts?key=%x", Key(key)) }
 
-// DeviceKeyPath returns the path of the device with a key.
+// DeviceKeyPath returns the API path that looks up a device by the public key Key(key).
 func DeviceKeyPath(key byte) string { return fmt.Sprintf("/v1/device-keys/%x", Key(key)) }
 
 // Ledger implements lastseen.Ledger. Each read takes a millisecond.
