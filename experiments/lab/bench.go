@@ -27,7 +27,7 @@ type BenchOptions struct {
 	// Pairs is the number of paired measurements. Each measurement lasts for Duration.
 	Pairs    int
 	Duration time.Duration
-	// Profile prints where both sides spend their CPU time.
+	// Profile prints a CPU profile for each of the two sides that a benchmark compares.
 	Profile bool
 	// Results is the directory of results.
 	Results string

@@ -45,7 +45,8 @@ func ninesTargets() []calculatedTarget {
 	return out
 }
 
-// compareNines counts the numbers of a table that the calculation reproduces, and lists the misprints.
+// compareNines counts how many entries of a published table the calculation reproduces, and lists the table's
+// misprints.
 func compareNines(t *nines.Table, text string) ([]stats.Beside, error) {
 	var out, misprints []stats.Beside
 	for _, model := range ninesModels {

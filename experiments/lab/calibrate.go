@@ -28,8 +28,8 @@ type CalibrateOptions struct {
 	Real bool
 }
 
-// calibrateWithReplicas measures this host with real replicas. They store their files in o.Dir, where syncs are
-// measured.
+// calibrateWithReplicas measures this host with real replicas. They store their files in o.Dir, which is also the
+// directory in which the cost of a disk sync is measured.
 func calibrateWithReplicas(w IO, o profile.Options) (*profile.Profile, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -66,7 +66,7 @@ func canCreateIn(dir string) bool {
 	return err == nil && errors.Join(f.Close(), os.Remove(f.Name())) == nil
 }
 
-// Calibrate measures this host into a profile.
+// Calibrate measures this host and writes the results as a cost profile.
 func Calibrate(w IO, o CalibrateOptions) error {
 	opt := profile.Options{Name: o.Name, Rounds: o.Rounds, Force: o.Force}
 	if !w.Quiet {

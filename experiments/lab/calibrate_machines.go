@@ -150,7 +150,7 @@ func (o *CalibrateOptions) measureBench(ctx context.Context, w IO, b *remote.Ben
 	})
 	if err == nil {
 		for _, warning := range b.Warnings() {
-			// Print the warning only in quiet mode. In other modes, the check of the machines has already printed it.
+			// Print the warning only in quiet mode. In other modes, it was already printed while the machines were checked.
 			if c.Warnings = append(c.Warnings, warning); w.Quiet {
 				fmt.Fprintln(w.Err, "warning:", warning)
 			}

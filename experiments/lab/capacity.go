@@ -31,7 +31,7 @@ type CapacityOptions struct {
 	// Percentile names the latency percentile (p50, p95 or p99) that must not exceed Limit.
 	Percentile string
 	Limit      time.Duration
-	// Interval is the time between two requests of one device. The scenario's key interval takes precedence, unless
+	// Interval is the time between two requests of one device. The scenario key "interval" takes precedence, unless
 	// IntervalGiven is set.
 	Interval      time.Duration
 	IntervalGiven bool

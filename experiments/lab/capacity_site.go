@@ -28,13 +28,14 @@ func (o *CapacityOptions) asksForDevices() bool {
 	return slices.ContainsFunc(o.Sim.Set, func(set string) bool { return strings.HasPrefix(set, "devices=") })
 }
 
-// isSiteScenario reports whether an unresolved scenario has the keys of a site, or a marketplace on a shared channel.
+// isSiteScenario reports whether an unresolved scenario describes a site. It does if it sets radios, portals or a
+// request interval, or if it runs a marketplace on a topology with a shared channel.
 func isSiteScenario(c *scenario.Catalog, s *scenario.Scenario) bool {
 	if s.Radios > 0 || s.Portals > 0 || s.Interval > 0 || s.Gateways.Options().Portals {
 		return true
 	}
 	s, err := s.Clone("workload.kind=open", "devices=64", "radios=1", "interval=1s")
-	// Ignore errors. The scenario then goes to the search for the highest rate, which reports them.
+	// Treat an invalid scenario as not a site. The search for the highest request rate then reports the error.
 	if err != nil || s.Resolve(c) != nil {
 		return false
 	}

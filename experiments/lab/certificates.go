@@ -21,11 +21,13 @@ import (
 type CertOptions struct {
 	// Dir is the directory of the cluster.
 	Dir string
-	// All also renews certificates that are not due yet. Check only reports which certificates are due.
+	// If All is set, certificates are renewed even if they are not due yet. If Check is set, the due certificates are
+	// only reported.
 	All, Check bool
 	// Retire removes the old certificate authorities (CAs) instead of adding a new CA.
 	Retire bool
-	// Copied confirms, for Retire, that the moved identities have received their new certificates.
+	// Copied is used with Retire. It confirms that the identities that were moved to other machines have received their
+	// new certificates.
 	Copied bool
 	// If SSH names a user, machines or a configuration, the changed files are deployed. SSH.Look requests a dry run.
 	SSH *remote.Options

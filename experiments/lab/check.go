@@ -29,17 +29,17 @@ type CheckOptions struct {
 	KeepGoing  bool
 	// NoPoints disables all failpoints.
 	NoPoints bool
-	// Benign omits Byzantine replicas and log losses.
+	// Benign omits Byzantine replicas, and faults in which a replica loses its log.
 	Benign bool
 	// Harm checks only user-visible behaviour (order, replies, progress), not the messages between replicas.
 	Harm bool
-	// Options fixes protocol options in all schedules. Each entry has the form name=value.
+	// Options sets protocol options to the same values in all schedules. Each entry has the form name=value.
 	Options []string
 	// Shrink is the maximum number of runs spent on shrinking a finding. 0 disables shrinking.
 	Shrink int
 	// Show prints the schedules as scenarios and runs nothing.
 	Show bool
-	// Scenario is one schedule to run instead: a file, or JSON text.
+	// Scenario is a single schedule to run instead of random schedules. It is a file name or JSON text.
 	Scenario string
 	// Twins, if not 0, enumerates the Twins schedules with this number of rounds. A seed is then the index of a schedule,
 	// and Seeds = 0 runs all schedules.
@@ -47,7 +47,8 @@ type CheckOptions struct {
 	// Zoo searches for the injected bugs named in Mistakes, or for all injected bugs if Mistakes is empty.
 	Zoo      bool
 	Mistakes []string
-	// Workload names an application of the program, which all schedules then run.
+	// Workload is the name of a custom application that the program adds. If it is set, all schedules run that
+	// application.
 	Workload string
 }
 
@@ -181,7 +182,8 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 }
 
 // campaignVerdict converts the findings of a campaign to an error that lists each finding with its replay command. The
-// worst finding determines the exit code. The first finding is minimized in at most shrink runs.
+// worst finding determines the exit code. The first finding is minimized, and the parameter shrink limits the number of
+// runs spent on that.
 func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, shrink int) error {
 	var codes []int
 	var lines []string

@@ -28,8 +28,8 @@ import (
 
 // ChooseOptions are the flags of edgebft choose.
 type ChooseOptions struct {
-	// File describes the cluster: a file, the name of an example, or "" for the defaults.
-	// Set are overrides key=value.
+	// File describes the cluster: a file, the name of an example, or "" for the defaults. Set holds overrides of the form
+	// key=value.
 	File string
 	Set  []string
 	// Sweep holds the options for running the generated suite. Sweep.Suite is ignored.
@@ -53,7 +53,8 @@ type chooseOutput struct {
 	Tuning   *tune.Report    `json:"tuning,omitempty"`
 	Warning  string          `json:"warning,omitempty"`
 
-	// Site and Command are set only if the description has devices. Command repeats the run with the crash.
+	// Site and Command are set only if the cluster description includes devices. Command is the command line that repeats
+	// the site's simulation with a crash.
 	Site    *choose.SiteAdvice `json:"site,omitempty"`
 	Command string             `json:"command,omitempty"`
 
@@ -195,7 +196,7 @@ func (x *openedSuite) announceChooseDuration(ctx context.Context, w IO, o SweepO
 	return nil
 }
 
-// withTunedOptions returns a candidate with the options that it was measured with.
+// withTunedOptions returns a copy of best that also has the tuned options with which best was measured.
 func (c *chooseOutput) withTunedOptions(best choose.Candidate) *choose.Candidate {
 	if c.Tuning == nil {
 		return &best

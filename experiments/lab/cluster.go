@@ -33,7 +33,7 @@ import (
 type ClusterOptions struct {
 	// Dir is the directory of the cluster.
 	Dir string
-	// File is a scenario, Set are overrides, as in SimOptions; only init and up read them.
+	// File is a scenario and Set holds overrides, as in SimOptions. Only the commands "init" and "up" use them.
 	File string
 	Set  []string
 	// Fsync is the sync policy of the write-ahead logs. Port is the first replica's port; 0 picks free ports.
@@ -152,7 +152,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	}
 	w.updatePrometheusTargets(o.Dir)
 	w.warnNoFaultTolerance(s, o.ClusterVersion)
-	w.warnOfPublicKeys(s)
+	w.warnOfDerivablePrivateKeys(s)
 	if w.JSON {
 		return w.printJSON(struct {
 			Cluster string `json:"cluster"`
@@ -167,8 +167,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// warnNoFaultTolerance warns if a new cluster has f = 0, which a small n implies without any error. It also warns if
-// the cluster version is too old for fast failover.
+// warnNoFaultTolerance warns if a new cluster has f = 0. That is easy to miss, because a small n silently results in f
+// = 0. It also warns if the cluster version is too old for fast failover.
 func (w IO) warnNoFaultTolerance(s *scenario.Scenario, version int) {
 	const fastFailoverVersion = 5
 	if s.F == 0 {
@@ -305,10 +305,10 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 	return nil
 }
 
-// startTimeout bounds the wait for a replica in edgebft cluster fault start.
+// startTimeout bounds how long the command "edgebft cluster fault start" waits for a replica.
 const startTimeout = 5 * time.Second
 
-// networkOutput describes the network in the output of edgebft cluster status and fault.
+// networkOutput describes the network in the output of the commands "cluster status" and "cluster fault".
 type networkOutput struct {
 	Revision  int64    `json:"revision"`
 	Topology  string   `json:"topology,omitempty"`
@@ -420,7 +420,7 @@ func loadProgress(w IO) func(elapsed, total time.Duration, answered int64) {
 	}
 }
 
-// Load drives the clients of a cluster against it, prints the result and records it.
+// Load sends load to a cluster through the cluster's clients. It then prints and records the result.
 func Load(ctx context.Context, w IO, o LoadOptions) error {
 	c, catalog, err := openToRead(ctx, w, o.Dir)
 	if err != nil {

@@ -26,7 +26,8 @@ type BackupOptions struct {
 	// Cluster is the directory of the cluster that the backup must belong to. Anchor identifies that cluster by its trust
 	// anchor instead. If both are empty, the keys inside the backup are trusted.
 	Cluster, Anchor string
-	// Offline is the directory of a stopped replica to read the state from. TrustReplica accepts such a backup.
+	// Offline is the directory of a stopped replica to read the state from. TrustReplica lets the verification accept a
+	// backup that was taken this way.
 	Offline      string
 	TrustReplica bool
 	// SSHConfig is a file for ssh -F, to fetch the files of deployed portals.
@@ -91,8 +92,8 @@ func BackupVerify(w IO, o BackupOptions) error {
 	return printBackup(w, b, trustNote)
 }
 
-// anchor returns the trust anchor of the cluster that the backup must belong to, and a note for the user on which keys
-// the verification trusts.
+// anchor returns the trust anchor of the cluster that the backup must belong to, and a note that tells the user which
+// keys the verification trusts.
 func (o *BackupOptions) anchor(w IO) (anchor, trustNote string, err error) {
 	switch {
 	case o.Cluster != "":

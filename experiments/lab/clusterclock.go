@@ -13,8 +13,8 @@ import (
 // maxTickDelay is how late a tick may be before ledger time counts as stopped.
 const maxTickDelay = 10 * time.Second
 
-// describeStoppedClock returns why ledger time stands still. It returns "" if time advances at any replica, or if too
-// few replicas report it, as during an upgrade.
+// describeStoppedClock returns why ledger time has stopped advancing. It returns "" if ledger time advances at any
+// replica, or if too few replicas report their ledger time, as during an upgrade.
 func describeStoppedClock(list []deploy.Status, h clusterHealth) string {
 	var overdue []uint64
 	signed, requested := 0, false

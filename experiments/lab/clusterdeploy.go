@@ -108,7 +108,8 @@ func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]
 // usesSSH reports whether the options specify SSH access to the machines.
 func usesSSH(o *remote.Options) bool { return o.User != "" || o.SSHConfig != "" || len(o.Machines) > 0 }
 
-// deployTimeout is how long a replica may take to catch up when another command deploys.
+// deployTimeout is how long a replica may take to catch up when the deployment is a step of another command (see
+// deployStep).
 const deployTimeout = 5 * time.Minute
 
 // deployStep deploys the cluster as a step of another command. It does nothing without SSH options.

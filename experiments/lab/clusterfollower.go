@@ -36,8 +36,8 @@ type FollowerOptions struct {
 	Hosts []string
 	// If SSH names a user or a configuration, the new followers are installed on their machines.
 	SSH remote.Options
-	// Force attempts the change even if no quorum answers or a relay's machine cannot reach the relay's address. DryRun
-	// only checks and prints the change.
+	// If Force is set, the change is attempted even if no quorum answers, or if a relay's machine cannot reach the
+	// relay's address. DryRun only checks and prints the change.
 	Force, DryRun bool
 	// KeepBlocks leaves certified blocks enabled when the last relay is removed.
 	KeepBlocks bool
@@ -204,8 +204,8 @@ func summarizeNames(names []string) string {
 // longBlocksVersion is the cluster version from which replicas can enable blocks of more than one operation.
 const longBlocksVersion = 5
 
-// minVersionForBlockLength returns the version that a cluster must have before it can adopt a block length, or 0 for
-// any.
+// minVersionForBlockLength returns the version that a cluster must have before it can adopt the given block length, or
+// 0 if any version suffices.
 func minVersionForBlockLength(c *deploy.Cluster, length int) uint32 {
 	switch {
 	case length == cluster.BlockLength(c.Cluster):
@@ -267,8 +267,8 @@ func isStateMachine(c *deploy.Cluster) bool {
 	return ok
 }
 
-// explainBlockLengthCost prints the drawbacks of the new block length. The parameter before is the previous length, or
-// 0 if blocks were disabled.
+// explainBlockLengthCost prints the drawbacks of the new block length. The parameter "before" is the previous length,
+// or 0 if blocks were disabled.
 func explainBlockLengthCost(w IO, c *deploy.Cluster, before, block int) {
 	if before != block {
 		fmt.Fprintf(w.Err, "relays need certified blocks: every replica will compute and sign a state root for each block "+
@@ -351,7 +351,8 @@ func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 	return w.printJSONSummary(map[string]any{"revoked": o.Names, "epoch": c.Record().Epoch})
 }
 
-// changeFollowers submits a plan, unless it is nil, and then starts or stops the named local relays.
+// changeFollowers submits the reconfiguration plan, unless plan is nil, and then starts or stops the named local
+// relays.
 func changeFollowers(
 	ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions, plan *epoch.Plan, verb string,
 ) error {

@@ -16,8 +16,8 @@ import (
 )
 
 // checkFollowerHosts validates o.Hosts. It refuses to assign an existing leaf to a second machine, because a leaf must
-// not run twice. The host may still be changed if the first machine was never reached, since its name may have been a
-// typo.
+// not run twice. The host may still be changed if the first machine was never reached, since that machine's name may
+// have been a typo.
 func checkFollowerHosts(c *deploy.Cluster, o *FollowerOptions) error {
 	if len(o.Hosts) == 0 {
 		return nil
@@ -38,8 +38,9 @@ func checkFollowerHosts(c *deploy.Cluster, o *FollowerOptions) error {
 	return err
 }
 
-// checkFollowerMachines checks the machines on which the named followers would run, and changes nothing. plan enrols the
-// relays among them, or is nil. It returns the followers that get a new machine.
+// checkFollowerMachines checks the machines on which the named followers would run, and changes nothing. The parameter
+// plan is the reconfiguration that enrols the named relays, or nil. The function returns the followers that get a new
+// machine.
 func checkFollowerMachines(
 	ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions, plan *epoch.Plan,
 ) (placed []string, err error) {
@@ -103,7 +104,7 @@ func relayIsUp(ctx context.Context, c *deploy.Cluster, name string) bool {
 	return slices.ContainsFunc(c.RelayStatus(ctx), up)
 }
 
-// checkOneFollowerPerHost rejects hosts that repeat, or that belong to a follower other than the named ones.
+// checkOneFollowerPerHost rejects a host that is listed twice, or that belongs to a follower that is not in names.
 func checkOneFollowerPerHost(hosts []remote.FollowerHost, all []followerdir.Follower, names []string) error {
 	taken := slices.DeleteFunc(all, func(f followerdir.Follower) bool { return slices.Contains(names, f.Name) })
 	for _, h := range hosts {

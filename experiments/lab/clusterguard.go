@@ -74,8 +74,8 @@ func checkReplicasRunFromThisDir(ctx context.Context, c *deploy.Cluster, list []
 	return nil
 }
 
-// healthAfter predicts the health after a change. join is the number of new replicas, and absent is how many of them
-// are not running.
+// healthAfter predicts the health after a change. The parameter join is the number of new replicas, and absent is how
+// many of them are not running.
 func (g *toleranceGuard) healthAfter(join, absent int, leave []int) clusterHealth {
 	members := g.healthBefore.members + join - len(leave)
 	f := g.c.Most(members)
@@ -133,8 +133,8 @@ func (g *toleranceGuard) checkRestart(ids []int) error {
 }
 
 // chooseLeader selects a running member as leader of the next epoch, because a stopped leader would force a view
-// change. except lists the members that leave or restart. A plan that needs further approvals is left unchanged,
-// because it must be identical in every run of the command.
+// change. The parameter "except" lists the members that must not be chosen, because they leave or restart. A plan that
+// needs further approvals is left unchanged, because it must be identical in every run of the command.
 func (g *toleranceGuard) chooseLeader(plan *epoch.Plan, except ...int) {
 	for _, m := range g.c.Record().Members {
 		if slices.Contains(g.runningIDs, int(m.ID)) && !slices.Contains(except, int(m.ID)) {

@@ -227,8 +227,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	expected := guard.healthAfter(len(join), len(absent), leave)
 	feeAccounts := make(map[int]int64)
-	// Pair the joining replicas with the accounts from the end of both lists, because the first replicas may have joined
-	// in an earlier attempt.
+	// Pair the joining replicas with the accounts, starting at the end of both lists, because the first replicas may have
+	// joined in an earlier attempt.
 	for i := range min(len(join), len(accounts)) {
 		feeAccounts[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
 	}
@@ -254,7 +254,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for _, st := range absent {
 		fmt.Fprintf(w.Err, "warning: replica %d counts as a fault until it is installed: edgebft cluster deploy %s\n", st.Replica, o.Dir)
 	}
-	// Skip the copy if Machines is set, because that list has only the new members' machines.
+	// Do not copy the membership to the remote machines if Machines is set, because that list has only the new members'
+	// machines.
 	if len(o.SSH.Machines) == 0 {
 		w.shareMembership(ctx, c, o.SSH)
 	}

@@ -18,7 +18,7 @@ import (
 
 // testSiteDefaults returns the overrides that let a test cluster with portals serve repeated loads and real devices.
 func testSiteDefaults(s *scenario.Scenario) []string {
-	// Fix client_hosts at its current value, because its default depends on the topology.
+	// Pin client_hosts to its current value, because its default depends on the topology.
 	set := []string{fmt.Sprint("client_hosts=", s.ClientHosts)}
 	app, err := s.Application()
 	if err != nil || !app.Ledger || s.Spec().Own != nil || s.Workload.Process.Kind == arrival.Timetable {
@@ -39,7 +39,7 @@ func testSiteDefaults(s *scenario.Scenario) []string {
 	return set
 }
 
-func (w IO) warnOfPublicKeys(s *scenario.Scenario) {
+func (w IO) warnOfDerivablePrivateKeys(s *scenario.Scenario) {
 	if s.Gateways != nil {
 		fmt.Fprintln(w.Err, "warning: this is a test cluster: anyone can derive the keys of its accounts, and its portals "+
 			"have no rate limits; for production, create a cluster with --genesis")

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 )
 
-// inheritAddresses gives each replacement that is installed over SSH its predecessor's address, unless the command
-// names another host or port.
+// inheritAddresses lets each replacement replica that is installed over SSH reuse its predecessor's address, unless the
+// command names another host or port.
 func (o *MemberOptions) inheritAddresses(c *deploy.Cluster, incoming []newMember) {
 	for i, s := range incoming {
 		if !o.Replace || !usesSSH(&o.SSH) || !c.Elsewhere(s.replacedID) {
@@ -30,7 +30,7 @@ func (o *MemberOptions) inheritAddresses(c *deploy.Cluster, incoming []newMember
 	}
 }
 
-// memberAt returns the member with an address, or -1.
+// memberAt returns the id of the member with the given address, or -1.
 func memberAt(c *deploy.Cluster, address string) int {
 	for _, id := range c.Present() {
 		if c.Replicas[id].Address == address {
@@ -83,7 +83,7 @@ func (w IO) sshOptionsFor(c *deploy.Cluster, ids []int, o *MemberOptions) remote
 }
 
 // installNewReplicas installs the joining replicas over SSH. If the machine checks fail, it discards the replicas that
-// this command created. before lists the replicas that existed earlier.
+// this command created. The parameter "before" lists the replicas that existed before this command.
 func (w IO) installNewReplicas(ctx context.Context, c *deploy.Cluster, join []int, before []node.Replica, o *MemberOptions) error {
 	if !usesSSH(&o.SSH) || !slices.ContainsFunc(join, c.Elsewhere) {
 		return nil
@@ -108,7 +108,7 @@ func (w IO) reinstallServices(ctx context.Context, c *deploy.Cluster, o *MemberO
 		return nil
 	}
 	ssh := w.sshOptionsFor(c, ids, o)
-	// Drop the list if it does not match ids. That happens if some of the replacements are on new machines.
+	// Drop the list of machines if it does not match ids. That happens if some of the replacements are on new machines.
 	if len(ssh.Machines) != len(ids) {
 		ssh.Machines = nil
 	}

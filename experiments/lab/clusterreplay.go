@@ -19,12 +19,12 @@ const (
 	replayTailTimeout = time.Second
 )
 
-// awaitReplay waits until restarted replicas have replayed their logs, or ctx is done. A ready quorum does not imply
-// that: the other replicas may be slower, and some protocols join their view before they execute the log.
+// awaitReplay waits until restarted replicas have replayed their logs, or ctx is done. It is not enough that a quorum
+// is ready: the other replicas may be slower, and some protocols join their view before they execute the log.
 func awaitReplay(ctx context.Context, quorum int, status func(context.Context) ([]deploy.Status, error)) {
 	var previous uint64
 	for progressAt, replayed := time.Now(), false; ctx.Err() == nil; time.Sleep(replayPollInterval) {
-		list, _ := status(ctx) // the caller's own query reports an error
+		list, _ := status(ctx) // the caller queries the status again, and reports any error
 		var executed uint64
 		var starting, replaying bool
 		ready := len(list)

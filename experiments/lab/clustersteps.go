@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// memberSteps divides a membership change into the reconfigurations that the members accept.
+// memberSteps divides a membership change into a sequence of reconfigurations, each small enough for the members to
+// accept.
 type memberSteps struct {
 	*toleranceGuard
 	join, leave    []int // replicas that have yet to join or leave

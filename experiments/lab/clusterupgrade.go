@@ -79,7 +79,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		if err := restartLocalReplicas(ctx, w, c, daemon, o.Wait); err != nil {
 			return err
 		}
-		if err := restartLocalRelays(ctx, w, c, daemon, o.Wait); err != nil {
+		if err := restartLocalRelaysAndPortals(ctx, w, c, daemon, o.Wait); err != nil {
 			return err
 		}
 	}
@@ -143,8 +143,8 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 		fmt.Fprintf(w.textWriter(), "%s already runs with %s\n", o.Dir, options)
 		return w.printUpgradeResult(c, false)
 	}
-	// Force skips the guard's quorum check, because its error suggests --force, a flag that "upgrade" does not have. The
-	// quorum is checked below instead.
+	// Set Force to skip the guard's quorum check, because the error of that check suggests --force, a flag that "upgrade"
+	// does not have. The quorum is checked below instead.
 	guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: true})
 	if err != nil {
 		return err
@@ -173,8 +173,9 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 	return w.printUpgradeResult(c, true)
 }
 
-// checkRulesSupported returns an error unless every member reports that it implements these rules of a custom
-// application. A marketplace's rules follow from the cluster version, which the members confirm through consensus.
+// checkRulesSupported returns an error unless every member reports that it implements the given version of a custom
+// application's rules. A marketplace's rules follow from the cluster version, which the members confirm through
+// consensus.
 func checkRulesSupported(ctx context.Context, c *deploy.Cluster, rules int) error {
 	if c.Genesis() != nil {
 		return nil
@@ -190,8 +191,9 @@ func checkRulesSupported(ctx context.Context, c *deploy.Cluster, rules int) erro
 	return err
 }
 
-// missingSwitchingSetting returns the setting that gives an Abstract composition of an older release the default
-// switching rule. It returns nil if the scenario or the membership record has chosen a rule.
+// missingSwitchingSetting returns the setting that enables the default switching rule for a composition of the Abstract
+// framework that was created by an older release. It returns nil if the scenario or the membership record has chosen a
+// rule.
 func missingSwitchingSetting(c *deploy.Cluster) []epoch.Setting {
 	const name = "switching"
 	s := c.Resolved()
@@ -263,9 +265,9 @@ func restartLocalReplicas(ctx context.Context, w IO, c *deploy.Cluster, daemon s
 	return nil
 }
 
-// restartLocalRelays performs a rolling restart of the relays and of a scenario's portals on this machine. Both execute
-// the ledger, so they need the new binary before its rules change.
-func restartLocalRelays(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
+// restartLocalRelaysAndPortals performs a rolling restart of the relays and the scenario's portals on this machine.
+// Both execute the ledger's transactions, so they need the new binary before the ledger's rules change.
+func restartLocalRelaysAndPortals(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
 	for _, f := range followerdir.Relays(c.Cluster) {
 		wait, cancel := context.WithTimeout(ctx, bound)
 		restarted, err := c.RestartRelay(wait, f.Name, daemon)

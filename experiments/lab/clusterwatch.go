@@ -45,7 +45,7 @@ type replicaSnapshot struct {
 	Replica int    `json:"replica"`
 	Address string `json:"address"`
 	State   string `json:"state"`
-	// Role is leader, follower, or learner if it may not vote.
+	// Role is "leader", "follower", or "learner" for a replica that may not vote.
 	Role   string  `json:"role,omitempty"`
 	View   *uint64 `json:"view"`
 	Height *uint64 `json:"height"`
@@ -186,7 +186,7 @@ func newReplicaSnapshot(before, l *deploy.Look) replicaSnapshot {
 	return r
 }
 
-// print writes one block of text.
+// print writes the snapshot as text, in a single write.
 func (x *clusterSnapshot) print(w io.Writer, redraw bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %s: %d of %d replicas have caught up, %s\n", x.Time.Format("15:04:05"), x.Cluster, x.CaughtUp, len(x.Replicas), describeSpareFaults(x.Spare))

@@ -25,9 +25,9 @@ type CompareOptions struct {
 	A, B string
 	// Metrics names the metrics to compare. It defaults to DefaultCompared.
 	Metrics []string
-	// Manifest compares scenarios, program and host instead of numbers.
+	// Manifest makes the command compare the scenarios, the program and the host, instead of the metrics.
 	Manifest bool
-	// Fail returns an error if a metric is worse in B by more than Tolerance, a share such as 2%.
+	// Fail makes the command return an error if a metric is worse in B by more than Tolerance, a share such as 2%.
 	Fail      bool
 	Tolerance string
 }
@@ -152,7 +152,7 @@ type comparedRow struct {
 	// Change is "~" if the difference is not statistically significant.
 	Change string  `json:"change"`
 	P      float64 `json:"p"`
-	// Verdict is better, worse, different, no difference shown, or too few runs.
+	// Verdict is "better", "worse", "different", "no difference shown" or "too few runs".
 	Verdict string `json:"verdict"`
 	// exceedsTolerance is set if B is worse by more than the tolerance.
 	exceedsTolerance bool
@@ -176,8 +176,8 @@ func runsOf(s stats.Summary) comparedRuns {
 
 // Verdicts for one row of the comparison.
 const (
-	better, worse, different = "better", "worse", "different"
-	noDifference, tooFewRuns = "no difference shown", "too few runs"
+	better, worse, different      = "better", "worse", "different"
+	noDifferenceShown, tooFewRuns = "no difference shown", "too few runs"
 )
 
 // comparison is the output of edgebft compare --json.
@@ -190,7 +190,7 @@ type comparison struct {
 	Rows      []comparedRow       `json:"rows"`
 	Identical int                 `json:"identical"`
 	Matched   int                 `json:"matched"`
-	// LeftOut names the metrics that could not be compared, with the configurations.
+	// LeftOut lists the metrics that could not be compared, and the configurations that lack a value for them.
 	LeftOut  []string `json:"left_out"`
 	Verdicts []string `json:"verdicts"`
 	// Regressions describe the metrics that are worse in B.
@@ -312,7 +312,7 @@ func compare(a, b *comparedSide, match stats.Matching, metrics []stats.Metric, t
 		}
 		c.tables = append(c.tables, table)
 		var parts []string
-		for _, verdict := range []string{worse, better, different, noDifference, tooFewRuns} {
+		for _, verdict := range []string{worse, better, different, noDifferenceShown, tooFewRuns} {
 			if n := counts[verdict]; n > 0 {
 				parts = append(parts, fmt.Sprintf("%s in %d", verdict, n))
 			}
@@ -348,7 +348,7 @@ func groupLabels(groups []*stats.Group) []string {
 }
 
 func newComparedRow(m stats.Metric, s stats.Comparison, tolerance float64) comparedRow {
-	row := comparedRow{Metric: m.Name, Unit: m.Unit, A: runsOf(s.A), B: runsOf(s.B), Change: s.Delta, P: s.P, Verdict: noDifference}
+	row := comparedRow{Metric: m.Name, Unit: m.Unit, A: runsOf(s.A), B: runsOf(s.B), Change: s.Delta, P: s.P, Verdict: noDifferenceShown}
 	up := s.B.Median > s.A.Median
 	switch {
 	case s.TooFew:
@@ -372,7 +372,7 @@ func (r comparedRow) formatCells(a, b stats.Summary) []string {
 	switch verdict {
 	case tooFewRuns:
 		p = "-"
-	case noDifference:
+	case noDifferenceShown:
 		verdict = "" // the change column already shows "~"
 	}
 	if a.N != b.N {
@@ -381,7 +381,7 @@ func (r comparedRow) formatCells(a, b stats.Summary) []string {
 	return []string{r.Configuration, stats.Cell(a), stats.Cell(b), r.Change, p, runs, verdict}
 }
 
-// newFailures lists the runs that passed in a and did not in b.
+// newFailures lists the runs that passed on side A of the comparison, but not on side B.
 func newFailures(p stats.Pair, label string) (out []string) {
 	passed := map[int64]bool{}
 	for _, r := range p.A.Records {

@@ -70,7 +70,7 @@ func TestCompare(t *testing.T) {
 		verdict    string // expected verdict for the latency with 2 clients
 		wantOutput string
 	}{
-		{name: "same", change: func(*store.Manifest, *result.Result) bool { return true }, verdict: noDifference, wantOutput: "2 of 2 configurations ran the same traces"},
+		{name: "same", change: func(*store.Manifest, *result.Result) bool { return true }, verdict: noDifferenceShown, wantOutput: "2 of 2 configurations ran the same traces"},
 		{name: "slower", change: slower(50), code: exit.Liveness, verdict: worse, wantOutput: "latency_p50: worse in 2 of 2 configurations"},
 		{name: "tolerated", change: slower(50), tolerance: "60%", verdict: worse, wantOutput: "claim C1 (quick) holds in both"},
 		{name: "faster", change: slower(-50), verdict: better, wantOutput: "latency_p50: better in 2 of 2"},
@@ -81,14 +81,14 @@ func TestCompare(t *testing.T) {
 				r.LatencyMS = result.Latency{}
 			}
 			return true
-		}, verdict: noDifference, wantOutput: "omitted because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
-		{name: "lacking", change: func(_ *store.Manifest, r *result.Result) bool { return r.Clients == 2 }, code: exit.Incomplete, verdict: noDifference, wantOutput: "only in A: clients=4"},
+		}, verdict: noDifferenceShown, wantOutput: "omitted because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
+		{name: "lacking", change: func(_ *store.Manifest, r *result.Result) bool { return r.Clients == 2 }, code: exit.Incomplete, verdict: noDifferenceShown, wantOutput: "only in A: clients=4"},
 		{name: "unsafe", change: func(m *store.Manifest, r *result.Result) bool {
 			if m.Seed == 3 {
 				r.Safety.Agreement = result.Fail
 			}
 			return true
-		}, code: exit.Liveness, verdict: noDifference, wantOutput: "12 cells, 2 violation"},
+		}, code: exit.Liveness, verdict: noDifferenceShown, wantOutput: "12 cells, 2 violation"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := copyStoreWithChange(t, a, c.name, c.change)
@@ -108,7 +108,7 @@ func TestCompare(t *testing.T) {
 			require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 			require.Equal(t, "clients=2", got.Rows[0].Configuration)
 			require.Equal(t, c.verdict, got.Rows[0].Verdict)
-			require.Equal(t, c.verdict == noDifference || c.verdict == tooFewRuns, got.Rows[0].Change == "~")
+			require.Equal(t, c.verdict == noDifferenceShown || c.verdict == tooFewRuns, got.Rows[0].Change == "~")
 			require.Equal(t, c.code == exit.Liveness, len(got.Regressions) > 0)
 			require.Empty(t, got.Differ)
 		})

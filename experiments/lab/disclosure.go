@@ -24,7 +24,7 @@ func compareDisclosure() ([]stats.Beside, error) {
 	for _, x := range []struct {
 		monitors int
 		model    disclosure.Model
-		known    map[float64]float64 // our known results that differ from the paper, by coalition size
+		known    map[float64]float64 // our known deviating results, by coalition size in % of the members
 		reason   string
 	}{
 		{3, disclosure.Faithful, map[float64]float64{10: 28.5, 20: 58.1, 30: 79.3}, "two monitors find all secrets as common divisors of what they hold, and a successor with one monitor can test guesses; the published curve has neither"},

@@ -27,8 +27,8 @@ type evidenceResult struct {
 	Why      string `json:"why,omitempty"` // why the proof is invalid
 }
 
-// Evidence verifies files with gossip verdicts. A directory in paths selects all verdict files in it. group is the file
-// with the public data of the gossip nodes; it defaults to the group file next to each verdict.
+// Evidence verifies files with gossip verdicts. A directory in paths selects all verdict files in it. The parameter
+// group names the file with the public data of the gossip nodes; it defaults to the group file next to each verdict.
 func Evidence(w IO, paths []string, group string) error {
 	var files []string
 	for _, p := range paths {

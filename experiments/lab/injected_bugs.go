@@ -107,7 +107,7 @@ func allInjectedBugs() []zoo.Mistake {
 }
 
 func selectInjectedBugs(names, strategies []string) ([]zoo.Mistake, error) {
-	if len(names) == 0 && len(strategies) > 0 { // federations have other strategies
+	if len(names) == 0 && len(strategies) > 0 { // omit the federation bugs: these strategies do not apply to them
 		return catalog.Mistakes(), nil
 	}
 	all := allInjectedBugs()

@@ -71,7 +71,8 @@ type listedOption struct {
 // Listable are the possible arguments of List.
 var Listable = []string{"protocols", "attacks", "member-attacks", "faults", "points", "workloads", "topologies", "profiles", "suites", "metrics", "mistakes"}
 
-// List prints the names of one kind, one line each. With a name it prints the details.
+// List prints the entries of one category (see Listable), one line each. If name is not empty, it prints the details of
+// that entry.
 func List(w IO, what, name string) error {
 	if what == "topologies" && strings.ContainsAny(name, `./\`) {
 		return ListTopology(w, name)
@@ -340,7 +341,8 @@ func Schema(w IO, what string) error {
 	return exit.Errorf(exit.Usage, "unknown schema %q%s", what, protocols.Suggest(what, []string{"scenario", "suite", "result", "topology", "choose", "cluster", "node", "genesis", "founders", "entry"}))
 }
 
-// withOwnInstances adds the program's own instances to every enumeration of composition instances in a schema.
+// withOwnInstances adds the custom protocol instances of the program to each enum in a JSON Schema that lists the
+// instances available to a composition.
 func (w IO) withOwnInstances(schema map[string]any) map[string]any {
 	if w.Own == nil {
 		return schema

@@ -43,7 +43,8 @@ func describeAttacks(attacks []protocols.Attack) (all []listEntry) {
 }
 
 // listAttacks resolves the argument of "list attacks": a generic attack, PROTOCOL or PROTOCOL/ATTACK. It returns the
-// attacks in scope and the name of the requested attack, if any. Protocols may use one name for different attacks.
+// attacks in scope and the name of the requested attack, if any. Different protocols may use the same name for
+// different attacks.
 func listAttacks(c *scenario.Catalog, argument string) (all []listEntry, name string, err error) {
 	requested := func(a protocols.Attack) bool { return a.Name == argument }
 	if argument == "" || slices.ContainsFunc(c.Attacks, requested) {

@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 )
 
-// briefListNames has the entries that a brief list shows, in that order. Other categories are always listed completely.
+// briefListNames maps a category to the entries that a brief list shows, in display order. Categories that are not in
+// the map are always listed completely.
 var briefListNames = map[string][]string{
 	"protocols":  {"quorum", "chain", "rbft", "xpaxos", "pbft"},
 	"workloads":  {"market", "registrations", "auctions", "savs", "channels", "kv", "micro"},

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/topofile"
 )
 
-// ListTopology prints the topology file for a topology or a latency table. The parameter set may hold an override
+// ListTopology prints the topology file for a topology or a latency table. The parameter "set" may hold an override
 // "sites=..." that selects some of the sites.
 func ListTopology(w IO, name string, set ...string) error {
 	s, err := readScenario("", set)

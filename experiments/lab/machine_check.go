@@ -28,9 +28,9 @@ func (w IO) sshOptionsForCells(o remote.Options, cells []*suite.Cell) remote.Opt
 	return w.sshOptions(o)
 }
 
-// runDryRunCheck runs a check of machines for a dry run that prints a plan. Problems are only a warning, so that
+// checkMachinesOrWarn checks the machines during a dry run that prints a plan. Problems only cause a warning, so that
 // scripts can still obtain the plan while the machines are off.
-func (w IO) runDryRunCheck(ctx context.Context, check func(context.Context) error) error {
+func (w IO) checkMachinesOrWarn(ctx context.Context, check func(context.Context) error) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := check(ctx); ctx.Err() != nil {
@@ -46,7 +46,7 @@ func (w IO) checkMachinesForDryRun(ctx context.Context, o *MachineOptions, cells
 	if !o.hasMachines() || machinesNeeded(cells) == 0 {
 		return nil
 	}
-	return w.runDryRunCheck(ctx, func(ctx context.Context) error {
+	return w.checkMachinesOrWarn(ctx, func(ctx context.Context) error {
 		c, err := o.openCluster(ctx, w)
 		if err != nil {
 			return err
@@ -60,7 +60,7 @@ func (w IO) checkNewHostsForDryRun(ctx context.Context, c *deploy.Cluster, o rem
 	if !usesSSH(&o) || len(hosts) == 0 || slices.Contains(hosts, "") {
 		return nil
 	}
-	return w.runDryRunCheck(ctx, func(ctx context.Context) error {
+	return w.checkMachinesOrWarn(ctx, func(ctx context.Context) error {
 		return remote.CheckNewHosts(ctx, c.Cluster, w.sshOptions(o), hosts)
 	})
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// withMachineInfo wraps run so that cells in mode cluster also record their machines. b may be nil.
+// withMachineInfo wraps run so that cells in mode "cluster" also record their machines. b may be nil.
 func withMachineInfo(b *remote.Bench, run sweep.Run) sweep.Run {
 	return func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if b == nil || c.Scenario.Mode != scenario.Cluster {
@@ -102,8 +102,8 @@ func machineDifference(s *store.Store, machines []result.Machine) (difference st
 	return "", unknown
 }
 
-// recordedMachines returns the machines of a store's calibration or largest cluster. Unreadable files are skipped,
-// because the sweep reports them.
+// recordedMachines returns the longest list of machines that a store has recorded, either in its calibration or in one
+// of its cells. Unreadable files are skipped, because the sweep reports them.
 func recordedMachines(s *store.Store) (list []result.Machine, unknown bool) {
 	list = calibratedMachines(s)
 	cells, _ := os.ReadDir(s.CellDir(""))

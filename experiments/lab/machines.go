@@ -15,20 +15,20 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// MachineOptions select the machines for scenarios in mode cluster.
+// MachineOptions select the machines for scenarios in mode "cluster".
 type MachineOptions struct {
 	// Cluster is the directory of a cluster whose machines are used. If it is empty, Machines lists them.
 	Cluster string
 	remote.Options
 
-	cachedCluster *node.Cluster // opening waits for unreachable replicas, so it is done once
+	cachedCluster *node.Cluster // cached, because opening a cluster waits for its unreachable replicas
 }
 
 // hasMachines reports whether the options specify any machines.
 func (o *MachineOptions) hasMachines() bool { return o.Cluster != "" || len(o.Machines) > 0 }
 
-// openBench connects to the machines that the due cells in mode cluster need. It returns nil if no such cell is due.
-// The caller must close the result.
+// openBench connects to the machines for the cells in mode "cluster". The parameter due lists the cells that still have
+// to run, and openBench returns nil if none of them is in that mode. The caller must close the returned Bench.
 func (w IO) openBench(ctx context.Context, o *MachineOptions, cells, due []*suite.Cell) (*remote.Bench, error) {
 	isRemote := func(c *suite.Cell) bool { return c.Scenario.Mode == scenario.Cluster }
 	if o.hasMachines() && !slices.ContainsFunc(cells, isRemote) {
@@ -45,7 +45,7 @@ func (w IO) openBench(ctx context.Context, o *MachineOptions, cells, due []*suit
 	return remote.OpenBench(ctx, c, need, w.sshOptionsForCells(o.Options, due))
 }
 
-// machinesNeeded returns the largest number of replicas among the cells of mode cluster.
+// machinesNeeded returns the largest number of replicas among the cells in mode "cluster".
 func machinesNeeded(cells []*suite.Cell) (need int) {
 	for _, c := range cells {
 		if c.Scenario.Mode == scenario.Cluster {

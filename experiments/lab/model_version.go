@@ -38,7 +38,8 @@ func warnOfOtherModelVersions(w IO, st *store.Store) {
 	}
 }
 
-// warnOfModelMismatch warns before a record of another model version is run again.
+// warnOfModelMismatch warns that the result at path, which is about to be rerun, was recorded with another version of
+// the network and hardware model.
 func warnOfModelMismatch(w IO, path string, version int) {
 	fmt.Fprintf(w.Err, "%s was recorded with model version %d, and this program has version %d; to get the same results, "+
 		"use the revision in the manifest\n", path, version, scenario.ModelVersion)

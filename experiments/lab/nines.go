@@ -23,7 +23,7 @@ type NinesOptions struct {
 	Benign, Correct, Sync, Avail string
 	// Digits, if positive, adds the failure probabilities with this number of digits.
 	Digits int
-	// Plot is a file to draw; its extension is the format.
+	// Plot names the file to which a figure is written. The file's extension selects the format.
 	Plot string
 }
 

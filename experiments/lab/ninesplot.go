@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// plotNines draws both properties of the three models against the parameter that has
-// more than one value.
+// plotNines plots the consistency and availability of CFT, XFT and BFT against the parameter that has more than one
+// value.
 func plotNines(path string, params []*ninesParam, points []ninesPoint) error {
 	format := strings.TrimPrefix(filepath.Ext(path), ".")
 	if !slices.Contains(figure.Formats(), format) {

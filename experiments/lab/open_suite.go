@@ -36,7 +36,7 @@ type openedSuite struct {
 	otherModelStatuses []store.CellStatus
 	// expandErr is set if this program cannot expand a recorded suite. The results can still be plotted.
 	expandErr error
-	// bench is the connection to the machines of mode cluster, while it is open.
+	// bench is the connection to the machines for mode "cluster", or nil if no connection is open.
 	bench *remote.Bench
 	lock  *os.File // see lockMachines
 	// cellLimitFlag is SweepOptions.CellLimit.
@@ -106,7 +106,8 @@ func openToInspect(w IO, o SweepOptions) (*openedSuite, error) {
 	return openSuite(w, o)
 }
 
-// openResults reads the suite of a directory of results, with the files that it was run with.
+// openResults reads the suite that is recorded in a results directory, together with the input files that the suite was
+// run with.
 func openResults(w IO, o SweepOptions) (*openedSuite, error) {
 	if o.Profile != "" || o.Mode != "" {
 		return nil, exit.Errorf(exit.Usage, "%s holds results of one profile and one mode; omit --profile and --mode", o.Suite)
@@ -141,8 +142,8 @@ func openForRerun(w IO, o SweepOptions) (*openedSuite, error) {
 	return x, x.selectCells(o.Only, o.Where)
 }
 
-// selectCells selects the cells that the named claims and figures need and that meet the conditions. Without names and
-// conditions, all cells are selected.
+// selectCells selects the cells that meet the conditions and are needed by one of the claims or figures in names.
+// Without names and conditions, all cells are selected.
 func (x *openedSuite) selectCells(names, conditions []string) error {
 	if len(names) > 0 {
 		var err error
@@ -169,7 +170,7 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 		s, err = s.With(o.Set)
 	}
 	if err == nil && o.Mode == "" && o.Machines.hasMachines() && len(s.Cells) == 0 {
-		// Default to mode cluster, unless the suite already selects that mode for some of its cells.
+		// Default to mode "cluster", unless the suite already selects that mode for some of its cells.
 		if cells, _ := s.Expand(w.catalog()); machinesNeeded(cells) == 0 {
 			o.Mode = scenario.Cluster
 		}

@@ -29,7 +29,8 @@ func (x *openedSuite) staleWarning(records []*store.Record, n int) string {
 		"(sweep --rerun stale renews them).", n, len(records))
 }
 
-// knownCells returns the cells of the suite or, if this program cannot expand it, the cells of the records.
+// knownCells returns the cells of the suite. If this program cannot expand the suite, it returns the cells of the
+// records.
 func (x *openedSuite) knownCells(records []*store.Record) []*suite.Cell {
 	if x.expandErr == nil {
 		return x.cells

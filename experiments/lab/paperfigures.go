@@ -15,8 +15,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// draw writes the figures of the reproduced targets into dir. Each target with published numbers gets a comparison
-// figure. Each target also gets the suite's figures that show its cells or its published points.
+// draw writes the figures for the reproduced targets (published figures and tables) into dir. Each target with
+// published numbers gets a comparison figure. Each target also gets the suite's figures that show its cells or its
+// published points.
 func (p *paperSuite) draw(x *paperOutcome, data *figure.Data, dir string) error {
 	if err := loadFonts(); err != nil {
 		return err

@@ -18,7 +18,7 @@ type paperTarget struct {
 	ID     string `json:"id"`
 	Text   string `json:"text"`
 	Source string `json:"source"`
-	// Quick and Full are estimates in minutes on two cores.
+	// Quick and Full are the estimated run times of the profiles "quick" and "full", in minutes on two cores.
 	Quick float64 `json:"quick_minutes"`
 	Full  float64 `json:"full_minutes"`
 
@@ -76,8 +76,8 @@ func listPapers(w IO, ids []string) error {
 	return sweep.WriteTable(w.Out, []string{"id", "description", "source", "quick, minutes", "full, minutes"}, rows)
 }
 
-// checkPapers verifies that each claim and published number can be reproduced from its id. That requires a quick
-// profile, cells in both profiles, a source, a time estimate and a figure.
+// checkPapers verifies that each claim and published number can be reproduced from its id. That requires a profile
+// named "quick", cells in both the "quick" and the "full" profile, a source, a time estimate and a figure.
 func checkPapers(w IO, ids []string) error {
 	problems := []string{}
 	checked := 0

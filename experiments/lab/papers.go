@@ -28,11 +28,12 @@ import (
 
 // PapersOptions are the flags of edgebft reproduce.
 type PapersOptions struct {
-	// IDs are suites, or targets of them such as xpaxos:fig7a; none means all.
+	// IDs lists the suites to reproduce, or individual targets (published figures and tables) such as xpaxos:fig7a. An
+	// empty list selects all suites.
 	IDs []string
 	// Full runs at the scale of the papers, instead of the quick profile that takes minutes.
 	Full bool
-	// List prints the targets. Check verifies that each can be repeated.
+	// List prints the targets. Check verifies that each target can be reproduced.
 	List, Check bool
 	Results     string
 	Rerun       string
@@ -167,7 +168,7 @@ func announceDuration(w IO, total time.Duration, results string) {
 	}
 }
 
-// selectPapers reduces papers to the given ids.
+// selectPapers keeps only the suites and targets that ids names. If ids is empty, it keeps all of them.
 func selectPapers(all []paperSuite, ids []string) ([]paperSuite, error) {
 	if len(ids) == 0 {
 		return all, nil
@@ -199,7 +200,8 @@ func selectPapers(all []paperSuite, ids []string) ([]paperSuite, error) {
 	return out, nil
 }
 
-// Papers runs the cells of published figures and tables, prints published and measured numbers and draws both.
+// Papers runs the cells that reproduce published figures and tables. It then prints and plots the measured numbers next
+// to the published numbers.
 func Papers(ctx context.Context, w IO, o PapersOptions) error {
 	profile := quickProfile
 	if o.Full {
@@ -269,8 +271,8 @@ type reproduceOutput struct {
 	Figures  []string              `json:"figures"`
 }
 
-// describeFailures summarizes how many published numbers differ and how many claims fail. It names the deviations that
-// are new, worse or gone, compared with the known deviations.
+// describeFailures summarizes how many measured numbers differ from the published numbers, and how many claims fail. It
+// names the deviations that are new, worse or gone, compared with the known deviations.
 func (r *reproduceOutput) describeFailures() string {
 	counts := map[string]int{}
 	var changes []string

@@ -43,7 +43,7 @@ func placementRows(p *result.Placement) [][]string {
 	return rows
 }
 
-// formatReplicaNumbers abbreviates an ascending list.
+// formatReplicaNumbers formats an ascending list of replica ids, and abbreviates a long list.
 func formatReplicaNumbers(ids []int) string {
 	n := len(ids)
 	switch {
@@ -55,8 +55,8 @@ func formatReplicaNumbers(ids []int) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
 }
 
-// printPlacements prints each distinct placement of replicas among the cells once. It writes to w.Err, because programs
-// parse the standard output of a dry run.
+// printPlacements prints the replica placements that the cells use, without duplicates. It writes to w.Err, because
+// programs parse the standard output of a dry run.
 func (w IO) printPlacements(cells ...*suite.Cell) {
 	seen := map[string]bool{}
 	for _, cell := range cells {

@@ -30,7 +30,7 @@ type DrawOptions struct {
 	Figure  string
 	Formats []string
 	Style   string
-	// Mixed allows results of several revisions in one figure.
+	// Mixed allows one figure to combine results from several revisions of the program.
 	Mixed bool
 	// Set overrides keys of the suite's figure definitions. Each entry has the form key=value.
 	Set []string
@@ -90,9 +90,9 @@ func (x *openedSuite) readGroups() ([]*store.Record, []*stats.Group, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// Select the cells that were actually run, because a later release may expand the suite to different cells. If the id
-	// of a cell that searches for a load has changed, the search's trial runs cannot be identified. In that case all
-	// records are included.
+	// Select the cells that were actually run, because a later release may expand the suite to different cells. Some
+	// cells search for the peak load. If the id of such a cell has changed, its trial runs cannot be identified. In that
+	// case all records are included.
 	mine := map[string]bool{}
 	for _, id := range x.recordedIDs {
 		mine[id] = true
@@ -195,8 +195,8 @@ func countStaleRecords(records []*store.Record, env *store.Environment) int {
 	return n
 }
 
-// countMissingCells counts the suite's cells that have no record. It ignores searches, and cells that the suite did not
-// have when it was recorded.
+// countMissingCells counts the suite's cells that have no record. It ignores cells that search for the peak load, and
+// cells that were not part of the suite when the results were recorded.
 func (x *openedSuite) countMissingCells(records []*store.Record) int {
 	have := map[string]bool{}
 	for _, r := range records {

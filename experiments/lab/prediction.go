@@ -41,7 +41,7 @@ type predictedMetric struct {
 	Measured  float64 `json:"measured"`
 	// Error is predicted / measured - 1, or nil if either run accepted no transaction.
 	Error *float64 `json:"error"`
-	// Verdict is empty for the tail latency, which a short run does not determine.
+	// Verdict is empty for the tail latency, because a short run cannot measure that latency reliably.
 	Verdict string `json:"verdict,omitempty"`
 
 	label string
@@ -147,7 +147,7 @@ func (p *prediction) printComparison(w IO) error {
 	return nil
 }
 
-// err returns the verdict as the command's error.
+// err converts the prediction's verdict to the command's error.
 func (p *prediction) err() error {
 	switch p.Verdict {
 	case predictionMissed:

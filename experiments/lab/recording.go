@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// warnOfLongRecordedLoads warns once, before any run starts, of each recorded load that takes long to replay.
+// warnOfLongRecordedLoads prints one warning for each recorded load (arrival trace) that takes long to replay. It is
+// called before any run starts.
 func (w IO) warnOfLongRecordedLoads(cells ...*suite.Cell) {
 	seen := map[string]bool{"": true}
 	for _, cell := range cells {

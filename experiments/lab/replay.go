@@ -81,13 +81,13 @@ type replayOutput struct {
 	Recorded string `json:"recorded_trace_hash"`
 	Replayed string `json:"replayed_trace_hash"`
 	Events   int64  `json:"events"`
-	// Revisions holds the record's revision and this program's revision, if they differ.
+	// Revisions holds the revision that recorded the cell and this program's revision, if they differ.
 	Revisions  []string          `json:"revisions,omitempty"`
 	Divergence *replayDivergence `json:"divergence,omitempty"`
 }
 
-// replayDivergence locates a divergence by node, range of steps and window of virtual time. Records holds the node's
-// first trace records of that window in the replay.
+// replayDivergence locates a divergence by node, range of steps and window of virtual time. The field Records holds the
+// first trace records that the node produced in that window during the replay.
 type replayDivergence struct {
 	Node    protocols.NodeID `json:"node"`
 	After   uint64           `json:"after_step"`
@@ -97,8 +97,8 @@ type replayDivergence struct {
 	Records []string         `json:"records"`
 }
 
-// locateDivergence finds where a replay diverged from its record, and stores that in seen.Divergence. It always returns
-// an error, with which the command exits.
+// locateDivergence finds where a replay diverged from the recorded run, and stores that in seen.Divergence. It always
+// returns an error, with which the command exits.
 func locateDivergence(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayOutput) error {
 	data, err := rec.Read(run.ChainsFile)
 	if err != nil {

@@ -107,7 +107,8 @@ func shellQuote(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// writeReport writes the HTML report. figures must be in SVG format; if it is nil, the figures are rendered first.
+// writeReport writes the HTML report. The given figures must be in SVG format. If the parameter figures is nil,
+// writeReport renders them first.
 func writeReport(x *openedSuite, out string, figures []*figure.Rendered, noJS bool) error {
 	in, err := x.reportInput(figures)
 	if err != nil {

@@ -139,8 +139,8 @@ func contentionRows(c *result.Contention) [][]string {
 	return rows
 }
 
-// goodputRows returns the rows that describe the work that the application accepted. A workload without outcomes and
-// rejected requests, such as micro, needs no such rows.
+// goodputRows returns the rows that describe the work that the application accepted. A workload that has neither
+// outcomes nor rejected requests, such as micro, needs no such rows.
 func goodputRows(r *result.Result) (rows [][]string) {
 	if r.Committed > 0 && (len(r.Outcomes) > 0 || r.Rejected > 0) {
 		rows = append(rows, []string{"goodput", fmt.Sprintf("%s requests/s (%.3g %% rejected)", formatShort(r.GoodputTPS), 100*r.RejectedShare().Float())})
@@ -219,7 +219,8 @@ func priceRows(c *result.Cost) [][]string {
 // maxShownSwitches limits the number of printed instance switches. The JSON result lists more.
 const maxShownSwitches = 8
 
-// instanceRows describes which instances of a composition served, and when they changed.
+// instanceRows describes which protocol instances of a composition served the requests, and when the composition
+// switched between them.
 func instanceRows(r *result.Result) [][]string {
 	if len(r.Instances) == 0 {
 		return nil

@@ -27,12 +27,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// IO holds the output streams of a subcommand, its output format, and the names that the program adds.
+// IO holds the output streams of a subcommand, its output format, and the custom protocols, applications and topologies
+// that the program adds.
 type IO struct {
 	Out, Err io.Writer
 	// Terminal is set if Err is a terminal.
 	Terminal bool
-	// JSON asks for machine-readable results, Quiet for no progress.
+	// JSON requests machine-readable results. Quiet suppresses progress output.
 	JSON, Quiet bool
 	// Brief limits the tables of List to the main entries.
 	Brief bool
@@ -43,7 +44,7 @@ type IO struct {
 // catalog returns the catalog that scenarios are resolved against.
 func (w IO) catalog() *scenario.Catalog { return run.CatalogOf(w.Own) }
 
-// printOwnApplicationHint reminds the user that the program's application is not the default.
+// printOwnApplicationHint reminds the user that the program's custom application is not selected by default.
 func (w IO) printOwnApplicationHint() {
 	if w.Own != nil && len(w.Own.Applications) > 0 {
 		fmt.Fprintf(w.Err, "note: using a built-in workload; select this program's application with --workload %s\n",
@@ -64,9 +65,9 @@ func (w IO) printJSON(v any) error {
 type SimOptions struct {
 	// File is a scenario file, a scenario as JSON text, or "" for the defaults.
 	File string
-	// Set are overrides path=value, applied in order.
+	// Set holds overrides of the form path=value, which are applied in order.
 	Set []string
-	// Machines selects the machines for a scenario in mode cluster.
+	// Machines selects the machines for a scenario in mode "cluster".
 	Machines MachineOptions
 	// DryRun prints the resolved scenario and does not run it.
 	DryRun bool
@@ -94,8 +95,7 @@ func loadScenario(c *scenario.Catalog, file string, set []string) (*scenario.Sce
 	return s, err
 }
 
-// Sim runs one scenario in the simulator, or on real processes in mode local, and prints its
-// result.
+// Sim runs one scenario in the simulator, or on real processes in mode "local", and prints its result.
 func Sim(ctx context.Context, w IO, o SimOptions) error {
 	c := w.catalog()
 	s, err := loadScenario(c, o.File, o.Set)

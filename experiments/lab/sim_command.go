@@ -24,8 +24,8 @@ func simCommand(file string, overrides []string) string {
 	for i, o := range overrides {
 		key, value, _ := strings.Cut(o, "=")
 		replaces := func(later string) bool {
-			// Only a later workload.kind replaces an earlier one. The override is otherwise still needed, because it removes
-			// the other workload kind's keys from the file.
+			// An override of workload.kind can be replaced only by a later override of the same key. In all other cases it is
+			// still needed, because it removes the other workload kind's keys from the scenario file.
 			return strings.HasPrefix(later, key+"=") || key != "workload.kind" && slices.Contains(scenario.Displaced(later), key)
 		}
 		switch {

@@ -78,7 +78,8 @@ func mergeTwinReport(rep, twin *sweep.Report) {
 	rep.Interrupted, rep.Halted = twin.Interrupted, twin.Halted
 }
 
-// readTwinResults reads the results of the simulated twin of recorded real processes, if there are any.
+// readTwinResults reads the results of the simulated counterpart ("twin") of a suite that ran on real processes, if
+// such results exist.
 func (x *openedSuite) readTwinResults() ([]*store.Record, []*stats.Group, error) {
 	dir := x.siblingDir(x.simulatedTwinDirName())
 	if parent := filepath.Dir(x.store.Dir); store.At(parent).ModelDir(x.otherModelVersion) == x.store.Dir {
@@ -90,7 +91,8 @@ func (x *openedSuite) readTwinResults() ([]*store.Record, []*stats.Group, error)
 	catalog := *x.catalog
 	twin, err := openRecorded(&catalog, x.env, dir)
 	if err == nil && twin.otherModelVersion != x.otherModelVersion && slices.ContainsFunc(x.cells, usesModel) {
-		// Shaped links are compared only with a simulation of the same model version.
+		// Real runs with traffic shaping depend on the model, so compare them only with a simulation of the same model
+		// version.
 		if dir = twin.store.ModelDir(cmp.Or(x.otherModelVersion, scenario.ModelVersion)); !store.IsStore(dir) {
 			return nil, nil, nil
 		}

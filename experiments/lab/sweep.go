@@ -36,13 +36,14 @@ type SweepOptions struct {
 	// Suite is the name of an embedded suite, a suite file, or a results directory. For a results directory, the recorded
 	// suite is run again, and the new results are stored elsewhere. Profile selects one of the suite's profiles.
 	Suite, Profile string
-	// Only names claims, figures and published tables; cells that none of them needs are left out.
+	// The field Only restricts the sweep to the cells that are needed for the listed claims, figures and published
+	// tables.
 	Only []string
 	// Where holds conditions of the form key=value[,value...]; cells that do not meet all of them are left out.
 	Where []string
 	// Mode, if not empty, overrides the suite's mode.
 	Mode string
-	// Machines selects the machines for the cells in mode cluster.
+	// Machines selects the machines for the cells in mode "cluster".
 	Machines MachineOptions
 	// Results is the directory of results.
 	Results string
@@ -51,7 +52,7 @@ type SweepOptions struct {
 	// Both may be empty.
 	Shard, Rerun string
 	FailFast     bool
-	// NoFigures leaves figures and report out.
+	// NoFigures skips writing the figures and the report.
 	NoFigures bool
 	// DryRun prints the cells that would run, and runs nothing.
 	DryRun bool
@@ -60,7 +61,7 @@ type SweepOptions struct {
 	Stop    *chansync.SetOnce
 	// Set holds assignments of the form key=value for all cells; see suite.Suite.With.
 	Set []string
-	// Summary prints one screen instead of all tables.
+	// Summary prints a one-screen summary instead of all tables.
 	Summary bool
 	// CellLimit, if not nil, replaces the cell_limit of the suite; see sweep.Config.CellLimit.
 	CellLimit *time.Duration
@@ -68,7 +69,7 @@ type SweepOptions struct {
 	estimatePrinted bool // an estimate for several suites has been printed
 }
 
-// check validates Jobs and CellLimit, and returns the statuses of Rerun.
+// check validates Jobs and CellLimit, and returns the set of cell statuses that o.Rerun lists.
 func (o *SweepOptions) check() (rerun map[store.Status]bool, err error) {
 	if o.Jobs < 0 {
 		return nil, exit.Errorf(exit.Usage, "--jobs is %d; it must be 0 (one per core) or more", o.Jobs)
@@ -114,7 +115,7 @@ func parallelJobs(cells []*suite.Cell, jobs int) (int, error) {
 	return 1, nil
 }
 
-// Sweep runs the cells of a suite that are not recorded, prints the table, draws the figures and writes the
+// Sweep runs a suite's cells that have no recorded result yet, prints the table, draws the figures and writes the
 // report.
 func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if o.Suite == AllSuites || o.Suite == PaperSuites {
@@ -299,7 +300,7 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	return nil
 }
 
-// runSuite runs the cells of a suite that are not recorded.
+// runSuite runs a suite's cells that have no recorded result yet.
 func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (rep *sweep.Report, err error) {
 	jobs, err := parallelJobs(x.cells, o.Jobs)
 	if err != nil {
@@ -362,7 +363,7 @@ func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard s
 	})
 	if err == nil {
 		rep.FaultNote = stats.FaultNote(x.catalog, rep.Groups, nil)
-		// The suites that tuning generates have no document, and get no warning.
+		// Skip the warning for the suites that the tuning generates, which have no source document.
 		if x.suite.Document() != nil {
 			warnOfOtherModelVersions(w, x.store)
 		}

@@ -27,12 +27,12 @@ var loadFonts = sync.OnceValue(func() error {
 
 // figureIndex records the figures that the latest sweep generated together with its report.
 type figureIndex struct {
-	// Of is the hash of the results and the program; see figureInputsHash.
+	// The field Of is the hash of the results and the program; see figureInputsHash.
 	Of      string   `json:"of"`
 	Figures []string `json:"figures"`
 }
 
-// figureIndexFile holds a figureIndex, in the figures directory.
+// figureIndexFile is the file in the figures directory that holds a figureIndex.
 const figureIndexFile = "drawn.json"
 
 // figureInputsHash hashes everything that figures and report depend on.

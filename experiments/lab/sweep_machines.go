@@ -24,15 +24,16 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// A results directory keeps the calibration of its machines, so that a resumed sweep has the same cells.
+// A results directory stores the calibration of its machines. The cells' ids depend on the calibration, so a resumed
+// sweep must reuse it.
 const (
 	calibrationDir   = "calibration"
 	machinesFile     = "machines.json"
 	machinesLockFile = ".machines.lock"
 )
 
-// Allowances in the expected duration of a sweep: for copying the daemon and calibrating, and for starting, checking
-// and simulating one cell.
+// Overheads in the expected duration of a sweep. setupTime covers copying the daemon and calibrating the machines.
+// overheadPerCell covers starting, checking and simulating one cell.
 const (
 	setupTime       = 2 * time.Minute
 	overheadPerCell = 5 * time.Second
@@ -130,7 +131,8 @@ func (x *openedSuite) shouldRecalibrate(w IO, shard suite.Shard, rerun map[store
 	return all && !partial
 }
 
-// lockMachines keeps a second sweep into the same directory from disturbing the measurements, until closeBench.
+// lockMachines takes a file lock, so that a second sweep with the same results directory cannot disturb the
+// measurements. closeBench releases the lock.
 func (x *openedSuite) lockMachines() (err error) {
 	if err := os.MkdirAll(x.store.Dir, 0o755); err != nil {
 		return err
@@ -182,7 +184,7 @@ func (x *openedSuite) calibrate(ctx context.Context, w IO, dir string) error {
 	return store.Replace(filepath.Join(dir, machinesFile), append(data, '\n'))
 }
 
-// announceMachineTime prints how long the due cells are expected to take on real machines.
+// announceMachineTime prints how long the pending cells are expected to take on real machines.
 func announceMachineTime(w IO, due []*suite.Cell, onlySimulated int, calibrates bool) {
 	if w.Quiet || len(due) == 0 {
 		return

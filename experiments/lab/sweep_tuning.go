@@ -30,7 +30,7 @@ func (x *openedSuite) tune(ctx context.Context, w IO, o SweepOptions, rerun map[
 	if x.suite.Tune == nil {
 		return nil, nil
 	}
-	// Errors that would stop the sweep must not wait for the end of the tuning.
+	// Check now for errors that would stop the sweep, so that they are reported before the tuning instead of after it.
 	if err := stats.CheckMetrics(x.suite); err != nil {
 		return nil, err
 	}
@@ -104,7 +104,8 @@ func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, 
 type tuningRuns struct {
 	openedSuite
 	rerun map[store.Status]bool
-	// ranIDs and staleIDs hold the ids of the cells that this command ran, and of the stale cells that it used.
+	// ranIDs holds the ids of the cells that this command ran. staleIDs holds the ids of the cells whose stale results it
+	// reused.
 	ranIDs, staleIDs map[string]bool
 }
 

@@ -52,8 +52,8 @@ func (t *tuningRuns) runStage(ctx context.Context, w IO, o SweepOptions, shard s
 	}
 }
 
-// lockAndRunPart runs the pending tuning cells that belong to the given partition. It returns disk.ErrLocked if another
-// shard of the sweep is running that partition.
+// lockAndRunPart runs the pending tuning cells that belong to the given part of a stage (see runStage). It returns
+// disk.ErrLocked if another shard of the sweep is running that part.
 func (t *tuningRuns) lockAndRunPart(ctx context.Context, w IO, o SweepOptions, part suite.Shard) error {
 	if !slices.ContainsFunc(t.cells, func(c *suite.Cell) bool { return part.Has(c.ID) && t.isPending(c) }) {
 		return nil

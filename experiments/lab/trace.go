@@ -23,8 +23,8 @@ import (
 
 // TraceOptions are the flags of edgebft trace.
 type TraceOptions struct {
-	// Cells names one run, or two runs to compare. Each is the directory of a recorded cell or a scenario as for Sim. If
-	// Cells is empty, the scenario is built from Set alone.
+	// Cells names one run, or two runs to compare. Each is the directory of a recorded cell or a scenario, as in
+	// SimOptions.File. If Cells is empty, the scenario is built from the overrides in Set alone.
 	Cells []string
 	Set   []string
 	// Beside holds overrides (path=value) that derive a second run from the first, for comparison.
@@ -40,10 +40,11 @@ type TraceOptions struct {
 	Limit int
 	Bytes int64
 	// Check runs the scenario in the same way as the command "edgebft check". It is implied if the scenario has settings
-	// that only this command supports. BlackBox also implies Check, but limits the checks to user-visible behaviour
+	// that only "edgebft check" supports. BlackBox also implies Check, but limits the checks to user-visible behaviour
 	// (order, replies, progress), like CheckOptions.Harm.
 	Check, BlackBox bool
-	// Nodes, Messages and Events select by name the contents of an SVG diagram. Hide omits messages or events.
+	// Nodes, Messages and Events list the names of the items that an SVG diagram shows. Hide lists the messages or events
+	// to omit.
 	Nodes, Messages, Events, Hide []string
 }
 
@@ -143,7 +144,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 		}
 	}
 	if err != nil {
-		return errors.Join(err, removeAll(o.Files))
+		return errors.Join(err, removeUnfinishedFiles(o.Files))
 	}
 	if err := w.printTraceFiles(o.Files, out.result); err != nil {
 		return err
@@ -151,7 +152,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	return out.verdict
 }
 
-// traceTwoRuns writes a page with two runs.
+// traceTwoRuns writes an HTML page that compares two runs.
 func traceTwoRuns(ctx context.Context, w IO, runs []tracedRun, o TraceOptions, page export.Options) (err error) {
 	f, err := createNewFile(o.Files[0])
 	if err != nil {
@@ -162,7 +163,7 @@ func traceTwoRuns(ctx context.Context, w IO, runs []tracedRun, o TraceOptions, p
 			err = e
 		}
 		if err != nil {
-			err = errors.Join(err, removeAll(o.Files))
+			err = errors.Join(err, removeUnfinishedFiles(o.Files))
 		}
 	}()
 	left, right := export.Beside(f, page, export.Options{Limit: o.Bytes, Title: runs[1].title})
@@ -207,7 +208,7 @@ func (w IO) printTraceFiles(files []string, results ...any) error {
 	return nil
 }
 
-// Number of trace records to keep before and after the event of --around.
+// Number of trace records to keep before and after the event that --around selects.
 const (
 	recordsBeforeEvent = 600
 	recordsAfterEvent  = 300
@@ -301,13 +302,13 @@ func createTraceFiles(names []string, o export.Options) ([]*export.File, error) 
 		for _, f := range files {
 			err = errors.Join(err, f.Close())
 		}
-		return nil, wrapCreateError(errors.Join(err, removeAll(names[:i])))
+		return nil, wrapCreateError(errors.Join(err, removeUnfinishedFiles(names[:i])))
 	}
 	return files, nil
 }
 
-// removeAll removes files that this process has created and not finished.
-func removeAll(names []string) error {
+// removeUnfinishedFiles removes files that this process has created and not finished.
+func removeUnfinishedFiles(names []string) error {
 	var err error
 	for _, name := range names {
 		err = errors.Join(err, os.Remove(name))

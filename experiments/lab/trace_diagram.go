@@ -62,7 +62,7 @@ func traceDiagram(ctx context.Context, w IO, t *tracedRun, o TraceOptions, focus
 	}
 	_, err = f.Write(svg)
 	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, removeAll(o.Files))
+		return errors.Join(err, removeUnfinishedFiles(o.Files))
 	}
 	if err := w.printTraceFiles(o.Files, out.result); err != nil {
 		return err

@@ -83,7 +83,7 @@ func (t *transcript) linesUntilFocus() int {
 	return sort.Search(len(t.lines), func(i int) bool { return t.lines[i].at > t.focusTime })
 }
 
-// print writes the lines, and marks the event with its name.
+// print writes the lines. At focusTime it inserts a marker with the given event name.
 func (t *transcript) print(w io.Writer, event string) {
 	t.trim()
 	mark := t.linesUntilFocus()

@@ -19,9 +19,10 @@ import (
 
 // TuneOptions are the flags of edgebft tune.
 type TuneOptions struct {
-	// Sweep.Suite is a suite with the key tune, a scenario file, or "" for a marketplace on Raspberry Pis.
+	// Sweep.Suite is a suite with a "tune" section, a scenario file, or "" for a marketplace on Raspberry Pis.
 	Sweep SweepOptions
-	// Set overrides keys of the scenario. protocol may be a comma-separated list, and seed is the seed of the search.
+	// Set overrides keys of the scenario. The key "protocol" may be a comma-separated list, and the key "seed" sets the
+	// seed of the search.
 	Set []string
 	// Objective names a metric. Min and Max are constraints of the form metric=value.
 	Objective string
@@ -34,7 +35,8 @@ var defaultTuneScenario = []string{
 	"duration=5s", "checks.linearizability=false",
 }
 
-// The default scenario's clients under a closed load, and the maximum number of their hosts.
+// The number of clients in the default scenario under a closed-loop load, and the maximum number of hosts for those
+// clients.
 const (
 	defaultTuneClients = "clients=256"
 	defaultTuneHosts   = 64
@@ -150,7 +152,8 @@ func (o *TuneOptions) openScenario(w IO) (*openedSuite, error) {
 	return x, nil
 }
 
-// overridesPerProtocol returns one list of overrides for each name in the last override of protocol or compose.
+// overridesPerProtocol expands an override "protocol=a,b" into one list of overrides per protocol. Only the last
+// override of the keys "protocol" and "compose" counts.
 func overridesPerProtocol(set []string) (lists [][]string) {
 	var rest, names []string
 	for _, s := range set {

@@ -35,19 +35,19 @@ const (
 
 // ValidateOptions are the flags of edgebft validate.
 type ValidateOptions struct {
-	// N lists numbers of replicas.
+	// N lists the cluster sizes (numbers of replicas) to measure.
 	N []int
-	// Set are overrides of the scenario of all rows.
+	// Set holds scenario overrides that apply to all rows of the comparison.
 	Set []string
 	// Costs is a cost profile of this machine. If it is empty, the machine is calibrated first.
 	Costs string
-	// Rounds is how often every row runs on real processes; the medians are shown.
+	// Rounds is the number of times that each row is measured on real processes. The table shows the medians.
 	Rounds int
 	// Duration is the length of each measured window.
 	Duration time.Duration
 	// Clients is the number of closed-loop clients that measure the peak throughput.
 	Clients int
-	// Floor measures the echo baseline instead; see [Floor].
+	// Floor measures the echo baseline instead of validating the simulator; see [Floor].
 	Floor bool
 }
 
@@ -64,12 +64,12 @@ type validationRow struct {
 	ThroughputError int64 `json:"throughput_error_permille"`
 	P50Error        int64 `json:"latency_p50_error_permille"`
 	P99Error        int64 `json:"latency_p99_error_permille"`
-	// A spread is the maximum minus the minimum over the rounds, in thousandths of the median.
+	// A spread is the maximum minus the minimum over the repeated real runs, in thousandths of the median.
 	ThroughputSpread int64 `json:"throughput_spread_permille"`
 	P50Spread        int64 `json:"latency_p50_spread_permille"`
-	// Others is the CPU share of unrelated processes in thousandths, as the median over the rounds.
+	// Others is the CPU share of unrelated processes in thousandths, as the median over the repeated real runs.
 	Others int `json:"others_cpu_permille"`
-	// LagP99 is the 99th percentile of the real load generator's send lag, as the median over the rounds.
+	// LagP99 is the 99th percentile of the real load generator's send lag, as the median over the repeated real runs.
 	LagP99 result.Millis `json:"generator_lag_p99_ms"`
 	// Judged is set if the row is checked against the targets. Otherwise Why gives the reason.
 	Judged bool   `json:"judged"`
@@ -117,7 +117,7 @@ type simulatorValidator struct {
 	daemon  string
 }
 
-// ownProfileFile is the name of the profile in the scenarios that are simulated.
+// ownProfileFile is the file name by which the simulated scenarios refer to this machine's cost profile.
 const ownProfileFile = "./this-machine.yaml"
 
 // Validate runs the same scenarios in the simulator and on real processes, and prints the errors of the
@@ -303,7 +303,7 @@ func (v *simulatorValidator) scenario(set []string) (*scenario.Scenario, error) 
 	return loadScenario(v.c, "", set)
 }
 
-// compare takes the medians of the rounds and checks the row against the targets.
+// compare takes the medians of the repeated real runs, and checks the row against the accuracy targets.
 func (r *validationRow) compare(rounds []measurement, others []int) {
 	var spread int64
 	pick := func(of func(*measurement) int64) (median int64) {

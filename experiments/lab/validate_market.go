@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxGoodputErrorPermille bounds the error of peak goodput, in thousandths. Protocols whose real goodput differs by
-	// more must rank in the same order in the simulator.
+	// maxGoodputErrorPermille bounds the simulator's error in peak goodput, in thousandths. If the real goodputs of two
+	// protocols differ by more than this bound, the simulator must also rank the two in the same order.
 	maxGoodputErrorPermille = 200
 	// marketClientsFactor multiplies --clients for the marketplace runs, because signature batches fill only with many
 	// clients.
@@ -44,7 +44,8 @@ type marketRow struct {
 
 type marketRows []marketRow
 
-// measureMarketplace runs all protocols in each round, so that a change of the machine's speed affects them alike.
+// measureMarketplace runs all protocols once before it repeats any of them, so that a change of the machine's speed
+// affects them alike.
 func (v *simulatorValidator) measureMarketplace(ctx context.Context) (marketRows, error) {
 	for _, set := range v.o.Set {
 		if !strings.HasPrefix(set, "window.") && !strings.HasPrefix(set, "seed=") {
@@ -99,8 +100,8 @@ func sortedValues[T cmp.Ordered](runs []*result.Result, value func(*result.Resul
 	return list
 }
 
-// rescaleProfile scales the profile to the CPU time that the reference protocol took during the rounds. The speed of a
-// virtual machine can change by more than the tolerance between the calibration and these runs.
+// rescaleProfile scales the profile to the CPU time that the reference protocol took during the repeated marketplace
+// runs. The speed of a virtual machine can change by more than the tolerance between the calibration and these runs.
 func (v *simulatorValidator) rescaleProfile(ctx context.Context, reference []*result.Result) error {
 	cpu := func(r *result.Result) int64 { return int64(*cmp.Or(r.Cost.CPUMSPerReq, new(result.Fixed))) }
 	real := sortedValues(reference, cpu)[(len(reference)-1)/2]
@@ -158,8 +159,8 @@ func (v *simulatorValidator) runMarketOnProcesses(
 	return out.Result, nil
 }
 
-// describeMissedTarget describes the target that a row misses, or returns "". Rows that other processes disturbed are
-// not checked.
+// describeMissedTarget describes the target that a row misses, or returns "". A row is not checked if unrelated
+// processes disturbed its measurement.
 func (rows marketRows) describeMissedTarget(r *marketRow) string {
 	switch {
 	case r.Others > maxOtherCPUPermille:

@@ -21,10 +21,10 @@ type adjustments struct{ wakeMicros, flushMicros, applyMicros, clientMicros, idl
 
 // fit adjusts a profile until the simulated reference runs match the measured costs in goal, as closely as possible.
 //
-// Each parameter dominates one of these costs. Each iteration corrects all parameters by the remaining error, divided
-// by how often the parameter contributes to it. With one client, each of four replicas wakes once per Quorum request;
-// for a PBFT request it wakes twice and makes eleven reads and writes. The steps are damped, because each parameter
-// also affects the other costs.
+// Each parameter dominates one of these costs. Each iteration corrects all parameters by the remaining error of the
+// cost that each dominates, divided by the number of times that the parameter contributes to that cost. With one
+// client, each of four replicas wakes once per Quorum request; for a PBFT request it wakes twice and makes eleven reads
+// and writes. The steps are damped, because each parameter also affects the other costs.
 func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference int) (cost, error)) error {
 	const replicas, damping = 4, 0.7
 	before, x := *p, adjustments{idleFactor: 1}
@@ -68,7 +68,7 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 	return nil
 }
 
-// applyTo adds the adjustments to the costs of the original profile (the parameter before), and stores the sums in p.
+// applyTo adds the adjustments to the costs of the original profile (the parameter "before"), and stores the sums in p.
 // Negative costs are clamped to zero.
 func (x *adjustments) applyTo(p, before *profile.Profile) {
 	adjusted := func(ps int64, us float64) int64 { return max(ps+int64(us*1e6), 0) }

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// marketSettings is the reference run for the costs of the ledger. Its windows are longer than the others, to include
-// several state roots.
+// marketSettings holds the overrides of the reference run for the costs of the ledger. Its windows are longer than in
+// the other reference runs, so that they include several computations of the state root.
 const marketSettings = "workload.app=market protocol=pbft clients=512 window.measure=2s "
 
 // measureLedger calibrates the ledger's CPU costs in p. The other costs of p must already be calibrated.

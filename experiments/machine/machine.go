@@ -124,7 +124,7 @@ func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs de
 	return nil, fmt.Errorf("profile %s was not measured with real replicas", p.Name)
 }
 
-// runReal runs a reference on real replicas.
+// runReal executes a reference run on real replicas.
 func runReal(ctx context.Context, c *scenario.Catalog, set string, runs deploy.RunOptions) (cost, error) {
 	s, err := resolve(c, realSettings+set)
 	if err != nil {
@@ -197,7 +197,7 @@ func median(list []cost) cost {
 	}
 }
 
-// measurementPrefix starts the name of each measurement from a reference run.
+// measurementPrefix is the prefix of the name of each measurement from a reference run.
 const measurementPrefix = "request/"
 
 // newMeasurement returns the minimum and the median of the replicas' CPU time per request, over the runs in list.

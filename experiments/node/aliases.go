@@ -40,7 +40,7 @@ type (
 	Key = cluster.Key
 	// Keys are the public keys of a node.
 	Keys = cluster.Keys
-	// Liars are the adversaries of a run on real processes. A nil value has none.
+	// Liars holds the adversaries of a run on real processes. A nil value means that there are no adversaries.
 	Liars = cluster.Liars
 	// Link is one path in network.yaml.
 	Link = cluster.Link
@@ -94,25 +94,25 @@ const (
 	FirstBackup = cluster.FirstBackup
 	// FirstOperator is the client id of the first process that submits reconfigurations.
 	FirstOperator = cluster.FirstOperator
-	// FirstPortal is the first client id of the first portal. It is well above the ids of a load generator, which uses
-	// at most a million from protocols.FirstClient.
+	// FirstPortal is the first client id of the first portal. It is well above the ids of a load generator, which uses at
+	// most a million ids, starting at protocols.FirstClient.
 	FirstPortal = cluster.FirstPortal
-	// GossipFile contains the start time of the first gossip round, in ns since 1970. It is written once all gossip
-	// processes are connected, and they wait for it.
+	// GossipFile contains the start time of the first gossip round, in ns since 1970. The gossip processes wait for this
+	// file, which is written once they are all connected.
 	GossipFile = cluster.GossipFile
 	// JoinedFile has the addresses and keys of all replicas added later, whether or not they are currently members.
 	JoinedFile = cluster.JoinedFile
 	// LastDays is the period before a certificate's expiry in which warnings are logged.
 	LastDays = cluster.LastDays
-	// LoadFile contains the start time of the load, in ns since 1970. Adversaries do not attack until it exists, and
-	// their schedules are relative to that time.
+	// LoadFile contains the start time of the load, in ns since 1970. Adversaries do not attack until this file exists,
+	// and their schedules are relative to that time.
 	LoadFile = cluster.LoadFile
 	// MaxPortals bounds the portals of a cluster.
 	MaxPortals = cluster.MaxPortals
-	// NextSuffix marks the seed and certificate files to which a replica switches once the members agree on its new
-	// key.
+	// NextSuffix is the file name suffix of the seed and certificate to which a replica switches once the members agree
+	// on its new key.
 	NextSuffix = cluster.NextSuffix
-	// PortalIDs is the number of client ids of a portal. The first fetches certified blocks (Reader), the second
+	// PortalIDs is the number of client ids of a portal. The first id fetches certified blocks (Reader), the second
 	// advances ledger time (Collector), and the others submit users' transactions.
 	PortalIDs = cluster.PortalIDs
 	// RulesSetting is the name of the epoch.AppSetting that holds the minimum version of the ledger's rules.
@@ -130,7 +130,7 @@ var (
 	ErrRunning = cluster.ErrRunning
 )
 
-// Apps describes the applications for scenarios.
+// Apps describes the applications that a scenario can select.
 func Apps() []scenario.App { return cluster.Apps() }
 
 // BLSKey derives Replica.BLS from a replica's seed. It returns "" in the daemon for edge nodes.
@@ -151,7 +151,8 @@ func DefaultNode() *Node { return cluster.DefaultNode() }
 // Ends returns the earlier of the expiry times of a certificate and of its CA, which may be nil.
 func Ends(x, authority *x509.Certificate) time.Time { return cluster.Ends(x, authority) }
 
-// IdentityOf is the inverse of ClientIdentity.Setting, without the client ids. ok is false for other settings.
+// IdentityOf decodes a setting that ClientIdentity.Setting has created, but does not restore the client ids. ok is
+// false for any other setting.
 func IdentityOf(s epoch.Setting) (x ClientIdentity, ok bool) { return cluster.IdentityOf(s) }
 
 // Issuer returns the CA that signed a certificate, or nil if it is not among the given CAs.
@@ -180,7 +181,7 @@ func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (
 }
 
 // NewState creates an empty state on the file system of dir. Its file is unlinked, so it disappears when the process
-// exits. Write reports any error from the creation.
+// exits. If the file cannot be created, the state's Write method returns that error.
 func NewState(dir string) *FileState { return cluster.NewState(dir) }
 
 // NewSystem builds the application and its clients for a scenario that agrees with the
@@ -205,8 +206,8 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	return cluster.ReadCertificates(path)
 }
 
-// Tell makes the process in a directory reread network.yaml, and returns the revision that it has applied. It returns
-// ErrNotRunning if there is no such process.
+// Tell makes the process that owns the node directory dir reread network.yaml, and returns the revision of that file
+// that the process has applied. It returns ErrNotRunning if there is no such process.
 func Tell(ctx context.Context, dir string) (int64, error) { return cluster.Tell(ctx, dir) }
 
 // Write writes a tagged struct as YAML.

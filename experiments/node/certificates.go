@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 )
 
-// Name returns the name of a certificate in [Certificates].
+// Name returns the name by which [Certificates] refers to a certificate.
 func Name(x *x509.Certificate) string {
 	sum := sha256.Sum256(x.Raw)
 	return hex.EncodeToString(sum[:8])
@@ -20,7 +20,8 @@ func Name(x *x509.Certificate) string {
 
 // Certificates is the response at /certificates, which describes the certificates that a process uses.
 type Certificates struct {
-	// Own names the certificate that the process presents to peers. Ends is when it or its CA expires.
+	// Own names the certificate that the process presents to peers. The field Ends is the time at which that certificate
+	// or its CA expires.
 	Own  string    `json:"own"`
 	Ends time.Time `json:"ends"`
 	// Authority names the CA that issued Own. Trusts names all CAs that the process trusts.

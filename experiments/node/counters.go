@@ -38,7 +38,7 @@ type Counters struct {
 	Threads int `json:"threads"`
 	// Executed counts executed requests, including re-executions after a rollback or restart.
 	Executed uint64 `json:"executed"`
-	// View is the view in which the replica participates, and Primary is its leader.
+	// View is the view in which the replica participates, and Primary is that view's leader.
 	View    uint64 `json:"view"`
 	Primary int64  `json:"primary"`
 	// Dropped counts the frames lost to a full queue or a broken connection.
@@ -71,7 +71,8 @@ func (c *Counters) Count(s *nettcp.Stats) {
 // CPUTime returns the CPU time used by this process, in ns.
 func CPUTime() int64 { return int64(proc.CPUTime()) }
 
-// executionRecorder records a replica's order, roots, views and switches, for comparison with other replicas.
+// executionRecorder records a replica's execution order, state roots, views and instance switches, for comparison with
+// other replicas.
 type executionRecorder struct {
 	startUnixNanos int64
 	order          executionOrderLog

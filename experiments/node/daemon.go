@@ -29,8 +29,8 @@ import (
 // process exits for any reason.
 const WithParent = "--with-parent"
 
-// EndEarly is the flag that makes the daemon exit on the first error during startup, for callers that wait for it. It
-// has no effect once the node is up.
+// EndEarly is the flag that makes the daemon exit on the first error during startup, instead of retrying. It is for
+// callers that wait for the node to come up, and has no effect once the node is up.
 const EndEarly = "--end-early"
 
 // Daemon implements edgebftd. It parses its arguments, runs a replica or followers until it is told to stop, and

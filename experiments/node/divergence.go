@@ -46,8 +46,8 @@ func (m *metrics) observeDivergence(ev *protocols.Event) {
 	}
 }
 
-// triggerSelfTests wraps cfg.NewApplication, so that each application that has a self-test runs it when the alarm is
-// raised.
+// triggerSelfTests wraps cfg.NewApplication, so that raising the alarm triggers the self-test of each application that
+// has a self-test.
 func (a *divergenceAlarm) triggerSelfTests(cfg *protocols.Config) {
 	newApplication := cfg.NewApplication
 	cfg.NewApplication = func() protocols.Application {

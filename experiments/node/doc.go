@@ -51,22 +51,22 @@
 // # Followers
 //
 // A relay has a node directory like a replica's, relay-0/. For a leaf, the flag --join unpacks a leaf file into such a
-// directory. Each runs package internal/follow on one event loop, and finds its peers in the epoch records
+// directory. Each follower runs package internal/follow on one event loop, and finds its peers in the epoch records
 // ([Cluster.Followers]). Every replica's process contains a source agent, which passes certified blocks to the relays
-// and stores their convictions. In network.yaml, relay-0 is m0. docs/reference/followers.md lists the flags, files and
-// routes.
+// and stores their convictions. In network.yaml, relay-0 has the name m0. docs/reference/followers.md lists the flags,
+// files and routes.
 //
 // # Gossip members
 //
 // If the scenario gossips a stream, the source, the registrar and each member are processes. They form their own
 // network, with keys and connections separate from the replicas', and store nothing: a killed member restarts as a new
-// member and asks to join. All of them wait for the file gossip-start, which is written once all are connected and
-// contains the start time of the first round. At /gossip, each serves its message counts, received updates and proofs
-// ([Gossip]).
+// member and asks to join. All gossip processes wait for the file gossip-start, which is written once all are connected
+// and contains the start time of the first round. At /gossip, each serves its message counts, received updates and
+// proofs ([Gossip]).
 //
 // # Gateways and Byzantine nodes
 //
-// Both exist only in experiments of mode local, and the daemon built for edge nodes rejects them. A gateway is a
+// Both exist only in experiments in mode "local", and the daemon built for edge nodes rejects them. A gateway is a
 // process with one client; it listens for devices and reports at /gateway ([Gateway]). Only the flag [Adversaries]
 // makes a process Byzantine. Its attacks begin when the file load-start appears.
 //

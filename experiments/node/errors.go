@@ -16,9 +16,9 @@ import (
 // or stored data. It is EX_CONFIG from sysexits.h, which the Go runtime never uses; a panic exits with code 2.
 const NoRestart = 78
 
-// classifyError marks an error about a file or identity as permanent, unless it comes from the operating system. Such
-// errors are transient: a missing file's file system may not be mounted yet, and an address may be in use or not yet
-// assigned.
+// classifyError marks an error about a file or identity as permanent, unless it comes from the operating system.
+// Operating system errors are transient: a missing file's file system may not be mounted yet, and an address may be in
+// use or not yet assigned.
 func classifyError(err error) error {
 	if err == nil {
 		return nil

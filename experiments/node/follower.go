@@ -246,7 +246,8 @@ func (f *follower) config() follow.Config {
 	}
 }
 
-// buildRelay creates a relay's host. Its first client is the follower, and the others submit transactions.
+// buildRelay creates a relay's host. The first client on that host is the follower, and the other clients submit
+// transactions.
 func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	x, c := f.system, cluster.Of(f.system)
 	slot, _ := enrol.Slot(f.id)
@@ -353,7 +354,8 @@ func (l *leafNode) updatePeers(r *epoch.Record) {
 	protocols.Admit(l.env, peers)
 }
 
-// enterEpoch applies an epoch that the follower or one of a relay's clients has verified.
+// enterEpoch switches to an epoch that has been verified, either by the follower itself or by one of the clients on a
+// relay's host.
 func (f *follower) enterEpoch(r *epoch.Record, links []epoch.Link) {
 	if r.Epoch <= f.epoch {
 		return
@@ -393,7 +395,7 @@ func (f *follower) status() (follow.Status, error) {
 	return s, nil
 }
 
-// logCounters logs the follower's traffic so far. Experiments of mode local read these debug lines to measure
+// logCounters logs the follower's traffic so far. Experiments in mode "local" read these debug lines to measure
 // followers.
 func (f *follower) logCounters(s *follow.Status) {
 	var traffic pag.Traffic

@@ -60,7 +60,7 @@ type statusSummary struct {
 	empty, isolated                      bool
 }
 
-// openFollowerFiles creates the directory, and advances c to the last epoch that is stored there.
+// openFollowerFiles creates the directory, and updates the cluster c to the last epoch that is stored there.
 func openFollowerFiles(n *localNode, c *Cluster, logger *slog.Logger) (*followerFiles, error) {
 	d := &followerFiles{dir: n.resolvePath(n.Data), logger: logger}
 	if err := os.MkdirAll(d.dir, 0o700); err != nil {
@@ -96,8 +96,8 @@ func (d *followerFiles) loadEpochs(c *Cluster) error {
 	return err
 }
 
-// loadState returns a state machine with the saved state, or else with the initial state. Later changes of the state
-// are saved in d.store.
+// loadState returns a state machine with the saved state, or with the initial state if no saved state can be loaded.
+// Later changes of the state are saved in d.store.
 func (d *followerFiles) loadState(x *System, lane followhost.Lane) follow.Machine {
 	founding, path := cluster.Of(x).Founding(), filepath.Join(d.dir, followerStateFile)
 	trail := epoch.NewTrail(founding)

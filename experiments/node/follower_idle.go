@@ -63,7 +63,8 @@ func (f *follower) orderNoOps(n int) {
 	})
 }
 
-// retiresKey reports whether a later record lacks the key of a member of an earlier one.
+// retiresKey reports whether any member of the earlier epoch record has been removed, or has a different key, in the
+// later record.
 func retiresKey(earlier, later *epoch.Record) bool {
 	return slices.ContainsFunc(earlier.Members, func(then epoch.Member) bool {
 		now := later.Member(then.ID)

@@ -28,7 +28,7 @@ type Gateway struct {
 	Invoked  uint64 `json:"invoked"`
 	Accepted uint64 `json:"accepted"`
 	Sum      uint64 `json:"sum"`
-	// Served counts the gateway's committed requests and transactions for each instance of a composition.
+	// The field Served counts the gateway's committed requests and transactions for each instance of a composition.
 	Served *shares.Gateway `json:"served,omitempty"`
 }
 
@@ -44,7 +44,7 @@ type gatewayProcess struct {
 	report Gateway
 }
 
-// observe counts the requests of the protocol's client.
+// observe counts the requests that the gateway's protocol client has invoked and accepted.
 func (r *gatewayProcess) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -22,7 +22,8 @@ import (
 // GossipConfig returns the configuration that all gossip processes share.
 func GossipConfig(s *scenario.Scenario) (*member.Config, error) { return member.NewConfig(s) }
 
-// delayedStartNode wraps a gossip node, and starts it once all gossip processes are connected. It runs on one lane.
+// delayedStartNode wraps a gossip node, and starts it once all gossip processes are connected. It runs on a single lane
+// (event loop).
 type delayedStartNode struct {
 	protocols.Node
 	member        *member.Node
@@ -34,10 +35,10 @@ type delayedStartNode struct {
 	hasStarted bool
 }
 
-// A waiting node uses startTimerKind to check every startInterval whether it may start.
+// A waiting node sets a timer of the kind startTimerKind, and checks once per startPollInterval whether it may start.
 const (
-	startTimerKind = 1 << 31
-	startInterval  = 50 * time.Millisecond
+	startTimerKind    = 1 << 31
+	startPollInterval = 50 * time.Millisecond
 )
 
 // Start implements protocols.Node.
@@ -56,7 +57,7 @@ func (l *delayedStartNode) tryStart() {
 		return
 	}
 	if at == 0 {
-		l.env.SetTimer(startInterval, startTimerKind, 0)
+		l.env.SetTimer(startPollInterval, startTimerKind, 0)
 		return
 	}
 	l.member.BeginAt(at)

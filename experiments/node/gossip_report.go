@@ -24,16 +24,17 @@ type Gossip struct {
 	// SentBytes counts frame bytes, excluding TLS. CPU is the CPU time on all cores, in ns.
 	SentBytes uint64 `json:"sent_bytes"`
 	CPU       int64  `json:"cpu_ns"`
-	// Encoded counts the traffic with the actual encoded sizes, and Published with the sizes given in the paper.
+	// Encoded is the traffic counted with the actual message sizes. Published is the traffic counted with the sizes given
+	// in the PAG paper.
 	Encoded   member.Traffic `json:"encoded"`
 	Published member.Traffic `json:"published"`
 	// Deliveries holds the latest deliveries. Forgotten counts the older deliveries that were evicted.
 	Deliveries []Delivery `json:"deliveries"`
 	Forgotten  int        `json:"forgotten"`
-	// Suspicions are the nodes for which the process found a proof of misbehaviour, each once.
+	// Suspicions has one entry for each node against which the process found a proof of misbehaviour.
 	Suspicions []Suspicion `json:"suspicions"`
-	// Epochs and Verdicts are set only by the registrar. Verdicts holds the verdicts that it has verified, in the file
-	// format of package evidence.
+	// Epochs and Verdicts are set only by the registrar. Verdicts holds the verdicts that the registrar has verified, in
+	// the file format of package evidence.
 	Epochs   []*member.Epoch `json:"epochs,omitempty"`
 	Verdicts [][]byte        `json:"verdicts,omitempty"`
 }
@@ -59,7 +60,8 @@ type Suspicion struct {
 // maxDeliveries bounds the deliveries that a process keeps. Each takes 24 bytes.
 const maxDeliveries = 1 << 16
 
-// gossipRecorder builds the report of a gossip process. The node's lane writes it, and /gossip reads it.
+// gossipRecorder builds the report of a gossip process. The node's event loop writes the report, and the handler of
+// /gossip reads it.
 type gossipRecorder struct {
 	id        protocols.NodeID
 	startedAt time.Time

@@ -26,7 +26,8 @@ const (
 	CaughtUp = "caught-up"
 )
 
-// Starting is the answer of a running replica before it is up, and while it stops.
+// Starting is the response to a health check while the replica's process is running, but the replica is still starting
+// or is shutting down.
 const Starting = "starting or stopping"
 
 // healthCheckPaths maps each health check to its HTTP path.
@@ -91,11 +92,12 @@ func newHealthChecker(e *protocols.Entry, c *protocols.Config, h probedHost, s *
 }
 
 // peerThresholds returns the number of peers that the replica needs for a quorum, and the number of peers that must
-// report a height before it is trusted.
+// report a height before the replica trusts that height.
 func (x *healthChecker) peerThresholds() (peers, weak int) {
 	at := x.epochInfo.Load()
 	peers = at.quorum - 1
-	// Require no more reports than a quorum has peers. If f of 2f+1 replicas are down, only f peers can report.
+	// Never require more reports than the number of peers in a quorum. If f of 2f+1 replicas are down, only f peers can
+	// report.
 	return peers, min(protocols.WeakQuorum(at.f), peers)
 }
 
@@ -133,13 +135,14 @@ func (x *healthChecker) watch(ctx context.Context) {
 	}
 }
 
-// probeAge returns the time since the last answer to a probe, and whether it is too long.
+// probeAge returns the time since the last answer to a probe, and whether that time exceeds probeTimeout.
 func (x *healthChecker) probeAge(at *atomic.Int64) (time.Duration, bool) {
 	ago := time.Since(x.startedAt) - time.Duration(at.Load())
 	return ago.Truncate(time.Second), at.Load() > 0 && ago > probeTimeout
 }
 
-// checkAlive checks that the lanes respond. It also passes while the replica replays its log, however long that takes.
+// checkAlive checks that the lanes respond. The check also passes while the replica replays its log, however long that
+// takes.
 func (x *healthChecker) checkAlive() error {
 	if ago, late := x.probeAge(&x.lanesAnsweredAt); late && x.isUp.Load() {
 		return fmt.Errorf("a lane has not responded for %s", ago)
@@ -208,7 +211,7 @@ var errNoPeerHeights = errors.New("have not reported their height yet")
 // caught up while its peers report no height.
 func (x *healthChecker) lagReason() string {
 	err := x.checkCaughtUp()
-	if err == nil || errors.Is(err, errNoPeerHeights) && x.views.neverRan() && x.height.Load() == 0 {
+	if err == nil || errors.Is(err, errNoPeerHeights) && x.views.isFirstIncarnation() && x.height.Load() == 0 {
 		return ""
 	}
 	return err.Error()

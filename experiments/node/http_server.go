@@ -33,7 +33,8 @@ func (c closers) Close() error {
 	return err
 }
 
-// startHTTPServer starts an HTTP server. key names the address's setting in node.yaml, for error messages.
+// startHTTPServer starts an HTTP server. The parameter key is the key in node.yaml that sets the address. It is used in
+// error messages.
 func (n *localNode) startHTTPServer(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
 	ln, err := netaddr.Listen(context.Background(), net.ListenConfig{}, address, logger)
 	if err != nil && enrol.IsLeaf(protocols.NodeID(n.Node)) {
@@ -54,7 +55,8 @@ func (n *localNode) startHTTPServer(key, address string, mux *http.ServeMux, log
 			logger.Error("the HTTP server failed", "key", key, "error", err)
 		}
 	}()
-	// Close the listener explicitly: a server that is closed before Serve runs leaves it open for a moment.
+	// Close the listener explicitly: if the server is closed before its Serve method runs, the listener would otherwise
+	// stay open for a moment.
 	return closers{ln, srv}, nil
 }
 

@@ -95,8 +95,8 @@ func readLeaf(path string) (*enrol.LeafFile, error) {
 	return enrol.DecodeLeaf(data)
 }
 
-// unpack locks the leaf's directory and makes it an ordinary node directory. The leaf file takes precedence over
-// earlier copies of its content, so a renewed file needs only a restart.
+// unpack locks the leaf's directory and makes it an ordinary node directory. It overwrites the files from an earlier
+// unpacking, so a restart is enough to apply a renewed leaf file.
 func (j *joinFlags) unpack(l *leaf, open *closers) error {
 	if err := os.MkdirAll(filepath.Join(l.dir, leafClusterDir), 0o700); err != nil {
 		return fmt.Errorf("cannot create the directory of %s: %w; choose another with --data", l.Name, err)

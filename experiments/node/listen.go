@@ -17,7 +17,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
-// openListener opens the node's listen address if one overrides the address in the cluster file. Otherwise it returns nil.
+// openListener opens a listener if the node has its own listen address, which overrides the address in the cluster
+// file. Otherwise it returns nil.
 func (n *localNode) openListener(ctx context.Context, logger *slog.Logger) (net.Listener, error) {
 	if n.Listen == "" {
 		return nil, nil
@@ -60,8 +61,8 @@ func (v machineNetwork) resolve(ctx context.Context, address string) (list []net
 }
 
 // chooseListenAddresses makes the node listen on all interfaces if binding to its advertised address would make it
-// unreachable, for example behind NAT. Explicit listen addresses are not changed, nor is a metrics address with a
-// different host.
+// unreachable, for example behind NAT. Explicit listen addresses are not changed, nor is a metrics address whose host
+// differs from the advertised host.
 func (n *localNode) chooseListenAddresses(
 	ctx context.Context, c *Cluster, address string, v machineNetwork, logger *slog.Logger,
 ) {
@@ -115,7 +116,8 @@ func (n *localNode) chooseListenAddresses(
 	logger.Log(ctx, level, reason, "host", host, "listen", n.Listen, "metrics_listen", n.MetricsListen)
 }
 
-// preferIPv4 returns the addresses from which net.Listen chooses.
+// preferIPv4 returns only the IPv4 addresses if the list has any, and otherwise the whole list. net.Listen has the same
+// preference.
 func preferIPv4(list []netip.Addr) []netip.Addr {
 	if slices.ContainsFunc(list, netip.Addr.Is4) {
 		return slices.DeleteFunc(slices.Clone(list), netip.Addr.Is6)

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/memory"
 )
 
-// limitMemory makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set.
-// A tenth is left for the binary and for kernel buffers.
+// limitMemory makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set. A tenth of the limit is
+// reserved for the binary and for kernel buffers.
 func limitMemory(limit int64) {
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(min(limit-limit/10, debug.SetMemoryLimit(-1)))

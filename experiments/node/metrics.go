@@ -132,13 +132,15 @@ func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 
 // State is a replica's status report for operators, served at /status.
 type State struct {
-	// View is the replica's view or instance, and Primary is the id of its leader.
+	// View is the number of the replica's view, or of a composition's current instance. Primary is the id of the leader
+	// in that view or instance.
 	View    uint64 `json:"view"`
 	Primary int64  `json:"primary"`
-	// Instance is the kind of a composition's current instance, such as quorum, chain or backup. View is its number.
+	// Instance is the kind of a composition's current instance, such as quorum, chain or backup. The field View holds
+	// that instance's number.
 	Instance string `json:"instance,omitempty"`
-	// Learns is true if the replica lost its disk. It may not vote until it has recovered its earlier votes from its
-	// peers.
+	// The field Learns is true if the replica lost its disk. Such a replica may not vote until it has recovered its
+	// earlier votes from its peers.
 	Learns bool `json:"learns,omitempty"`
 	// Unready is true if the replica fails the check CanServe; Behind then has the reason.
 	Unready bool `json:"unready,omitempty"`
@@ -162,13 +164,13 @@ type State struct {
 	Release        string `json:"release,omitempty"`
 	Epoch          uint64 `json:"epoch"`
 	ClusterVersion uint32 `json:"cluster_version,omitempty"`
-	// ModelVersion is the model version of the binary's link shaper. Binaries with version 1 omit it.
+	// ModelVersion is the model version of the binary's link shaper. Binaries with model version 1 omit this field.
 	ModelVersion int `json:"model_version,omitempty"`
 	// DivergedAt is the position at which the replica found that its state differs from the states of f+1 peers. It is
 	// reset to 0 once a quorum agrees with the replica on a later checkpoint.
 	DivergedAt uint64 `json:"diverged_at,omitempty"`
-	// Panics has the positions of recent operations that panicked in a custom application. It is complete for the
-	// positions above PanicsAfter and up to PanicsUpTo, which the replica has executed itself.
+	// Panics has the positions of recent operations that panicked in a custom application. The list is complete for the
+	// range (PanicsAfter, PanicsUpTo], which are the positions that the replica has executed itself.
 	Panics      []uint64 `json:"panics,omitempty"`
 	PanicsAfter uint64   `json:"panics_after,omitempty"`
 	PanicsUpTo  uint64   `json:"panics_up_to,omitempty"`
@@ -342,7 +344,7 @@ func (x metricsWriter) writeHostReadings(r *nettcp.Readings) {
 	x.writeCounter("log_written_bytes_total", "bytes written to log files", r.Written)
 }
 
-// writeHostStats writes the counts of the host.
+// writeHostStats writes the host's counters.
 func (x metricsWriter) writeHostStats(s *nettcp.Stats) {
 	for _, f := range []struct {
 		name, help string

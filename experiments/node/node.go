@@ -23,9 +23,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// Serve runs a replica, follower, gateway or gossip process until ctx is done. It sets level from the node file at
-// path, and calls ready, if set, once the node is up. Serve closes all its resources, even after an error, so it can be
-// called again. Errors with the code exit.Usage are permanent.
+// Serve runs a replica, follower, gateway or gossip process until ctx is done. It sets the log level (the parameter
+// level) from the node file at path. Once the node is up, it calls the callback ready, unless that is nil. Serve closes
+// all its resources, even after an error, so it can be called again. Errors with the code exit.Usage are permanent.
 func Serve(ctx context.Context, path string, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func()) error {
 	return serve(ctx, path, launchOptions{}, catalog, logger, level, ready, nil)
 }

@@ -37,7 +37,7 @@ type Block struct {
 	Late uint64 `json:"late,omitempty"`
 }
 
-// add puts an execution at the next position.
+// add appends an execution to the block, at the position To+1.
 func (b *Block) add(e execution) {
 	b.To++
 	b.Hash += mixBits(e.hash ^ mixBits(b.To))
@@ -82,8 +82,8 @@ type View struct {
 type Order struct {
 	// Began is the process's start time in Unix nanoseconds. The report excludes executions of earlier incarnations.
 	Began int64 `json:"began"`
-	// Form is the version of the hashes of blocks; only blocks of equal Form can be compared. It is 0 for
-	// releases that had no such field, whose hashes differ.
+	// The field Form is the version of the block hash algorithm; only blocks of equal Form can be compared. Older
+	// releases omit the field, so it reads as 0, and they compute different hashes.
 	Form int `json:"form"`
 	// Next is the serial number of the block that will follow the list Blocks. That list starts at the serial number that
 	// the caller requested.
@@ -92,8 +92,8 @@ type Order struct {
 	// Open is the block being filled. After a restart or state transfer it may start between block boundaries, because
 	// the replica has no record of the executions up to From.
 	Open Block `json:"open"`
-	// Tail holds the executions after the block Open, which may still be rolled back. If Tail is not empty, Ahead holds
-	// the executions of both Open and Tail, split at block boundaries.
+	// Tail holds the executions that come after the block Open and may still be rolled back. If Tail is not empty, Ahead
+	// holds the executions of both Open and Tail, split at block boundaries.
 	Tail  Block   `json:"tail"`
 	Ahead []Block `json:"ahead,omitempty"`
 	// Roots holds the latest state roots. Views holds the latest views, excluding the initial view.
@@ -101,10 +101,11 @@ type Order struct {
 	Views []View `json:"views"`
 	// Switches are the latest instance switches of a composition. Releases up to 0.3 report none.
 	Switches []Switch `json:"switches,omitempty"`
-	// Breaches counts executions that skip or repeat a position; Breach describes the first.
+	// Breaches counts executions that skip or repeat a position. Breach describes the first such execution.
 	Breaches uint64 `json:"breaches"`
 	Breach   string `json:"breach,omitempty"`
-	// Lost is true if blocks are missing because the speculative executions exceeded the replica's bound.
+	// Lost is true if blocks are missing because the speculative executions exceeded the number that the replica keeps
+	// (maxTentativeExecutions).
 	Lost bool `json:"lost"`
 }
 
@@ -135,7 +136,7 @@ type executionOrderLog struct {
 	speculative   bool
 	lastPosition  uint64 // last executed position
 	finalPosition uint64 // last position that cannot be rolled back
-	// tentative holds the executions after openBlock, which may still be rolled back.
+	// tentative holds the executions that come after openBlock and may still be rolled back.
 	tentative           []execution
 	openBlock           Block
 	blocks              []Block
@@ -170,7 +171,7 @@ func (o *executionOrderLog) recordExecution(ev *protocols.Event) {
 	o.tentative = append(o.tentative, e)
 }
 
-// appendFinal puts the execution at the next position into its block.
+// appendFinal appends the next final execution to the open block.
 func (o *executionOrderLog) appendFinal(e execution) {
 	o.openBlock.add(e)
 	if o.openBlock.To%BlockLength != 0 {

@@ -91,6 +91,6 @@ func ledgerQueryHandler(query func([]byte) []byte) http.HandlerFunc {
 			http.Error(w, "the path does not end with a read operation in hexadecimal", http.StatusBadRequest)
 			return
 		}
-		_, _ = w.Write(query(q)) // the client reports a short response
+		_, _ = w.Write(query(q)) // if the write fails, the client reports the truncated response
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// serveStdio runs the measurement probe, or one of the echo servers that it starts, and returns the exit code.
+// serveStdio runs the measurement probe, or one of the echo servers that the probe starts, and returns the exit code.
 func serveStdio(serve func(io.Reader, io.Writer) error) int {
 	if err := serve(os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "edgebftd:", err)

@@ -19,7 +19,7 @@ type recentPanics struct {
 	enabled bool // the replica has a custom application and a journal, so it reports its panics
 
 	mu                          sync.Mutex
-	completeAfter, completeUpTo uint64   // positions lists every panic in the range (after, completeUpTo]
+	completeAfter, completeUpTo uint64   // positions lists every panic in (completeAfter, completeUpTo]
 	positions                   []uint64 // ascending
 }
 

@@ -87,7 +87,7 @@ func (a *sourceAgent) addToHost(h *nettcp.Host, replica protocols.NodeID, advers
 
 // loadConvictions reads the stored convictions, which the agent verifies again.
 func (a *sourceAgent) loadConvictions() (encoded [][]byte) {
-	entries, _ := os.ReadDir(a.dir) // the host creates the directory, and reports an unreadable one
+	entries, _ := os.ReadDir(a.dir) // the host creates the directory, and reports it if it is unreadable
 	for _, entry := range entries {
 		if !strings.HasSuffix(entry.Name(), convictionSuffix) {
 			continue

@@ -44,8 +44,8 @@ func (s *checkpointTracker) observe(ev *protocols.Event) {
 			return
 		}
 		for i := range s.recentSlots {
-			// A composed protocol numbers checkpoints per instance, so their slots cannot be matched. Use the last slot
-			// instead, whose EventFinal directly precedes the checkpoint.
+			// A composed protocol numbers checkpoints per instance, so the checkpoint's slot number cannot be looked up in
+			// recentSlots. Use the last slot instead, whose EventFinal directly precedes the checkpoint.
 			if f := &s.recentSlots[i]; f.slot == ev.Seq && !s.isComposition || s.isComposition && i == len(s.recentSlots)-1 {
 				s.height, s.hasHeight = max(s.height, f.height), true
 			}

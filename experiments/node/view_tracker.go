@@ -19,8 +19,8 @@ type viewTracker struct {
 	view              uint64
 	primary           protocols.NodeID
 	isInView          bool                // the replica takes part in the view; false if a lost disk prevents it
-	backupRecovering  bool                // the replica may not vote in the Backup of its composition yet
-	pathsInViewChange map[string]struct{} // paths of the orderers that are in a view change
+	backupRecovering  bool                // the replica may not yet vote in its composition's Backup instance
+	pathsInViewChange map[string]struct{} // paths of the protocol instances that are in a view change
 	isFirstBoot       bool                // the replica never ran before
 	diskLost          bool                // the replica lost its disk and may not vote yet
 	// diskLossReported is set if the protocol itself reported the disk loss in this epoch. In that case, only the event
@@ -36,7 +36,8 @@ func newViewTracker(e *protocols.Entry) *viewTracker {
 }
 
 // recordBoot records the replica's boot kind. A fresh replica is in view 0, unless the first leader must be elected. A
-// restarted replica reports its view with an event. A composition resumes its instance unless an event changes that.
+// restarted replica reports its view with an event. A replica of a composition is assumed to take part in its current
+// instance, until an event reports otherwise.
 func (s *viewTracker) recordBoot(kind protocols.BootKind) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +101,7 @@ func (s *viewTracker) observe(ev *protocols.Event) {
 	}
 }
 
-// observeComposition handles an event of a composition, whose Backup has its own views.
+// observeComposition handles an event of a composition, whose Backup instance has its own views.
 func (s *viewTracker) observeComposition(ev *protocols.Event) {
 	switch {
 	case ev.Kind == protocols.EventNewView && ev.Index == 0:
@@ -117,7 +118,8 @@ func (s *viewTracker) observeComposition(ev *protocols.Event) {
 	}
 }
 
-// lastJoinedView returns the last view in which this incarnation participated and its leader, or zeros if there is none.
+// lastJoinedView returns the last view in which this incarnation participated, and that view's leader. It returns zeros
+// if there is no such view.
 func (s *viewTracker) lastJoinedView() (view uint64, primary protocols.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,8 +136,8 @@ func (s *viewTracker) currentView() (view uint64, primary protocols.NodeID, part
 	return s.view, s.primary, s.isInView && !s.backupRecovering && !s.diskLost && len(s.pathsInViewChange) == 0
 }
 
-// neverRan reports whether this is the replica's first incarnation.
-func (s *viewTracker) neverRan() bool {
+// isFirstIncarnation reports whether this is the replica's first incarnation.
+func (s *viewTracker) isFirstIncarnation() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.isFirstBoot

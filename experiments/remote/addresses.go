@@ -113,7 +113,8 @@ func (m *machine) findTarget(ctx context.Context) error {
 func (f *addressFacts) chooseAddress(others []*addressFacts) netip.Addr {
 	shared := slices.ContainsFunc(others, func(o *addressFacts) bool { return o.sshTarget == f.sshTarget || o.hasAddress(f.sshTarget) })
 	switch {
-	// The machine is the local machine itself, so use the address from which the other machines saw it connect.
+	// This machine is the one from which ssh is run, so use the source address that the other machines saw on their SSH
+	// connections.
 	case !f.targetIsLiteralIP && f.hasAddress(f.client) && f.addressSeenBy(others).IsValid():
 		return f.addressSeenBy(others)
 	case f.hasAddress(f.sshTarget):
@@ -133,8 +134,8 @@ func (f *addressFacts) chooseAddress(others []*addressFacts) netip.Addr {
 	return netip.Addr{}
 }
 
-// isSoleOwnerOf reports whether f's machine has an address that no other machine has. This rules out container bridges,
-// which have the same address everywhere.
+// isSoleOwnerOf reports whether f's machine has the address a, and no other machine has it. This rules out container
+// bridges, which have the same address everywhere.
 func (f *addressFacts) isSoleOwnerOf(a netip.Addr, others []*addressFacts) bool {
 	return f.hasAddress(a) && !slices.ContainsFunc(others, func(o *addressFacts) bool { return o.hasAddress(a) })
 }

@@ -36,7 +36,7 @@ type Bench struct {
 	machinesInUse int // number of machines that the current cluster uses
 	options       Options
 	disconnect    func() error
-	// machineLostCtx is cancelled when the first machine is lost, with the reason.
+	// machineLostCtx is cancelled as soon as any machine is lost. Its cause is the reason for the loss.
 	machineLostCtx context.Context
 	markLost       context.CancelCauseFunc
 	// compressedDaemons maps each daemon binary to a function that compresses the binary once and caches the result.
@@ -45,12 +45,13 @@ type Bench struct {
 
 var _ deploy.Machines = (*Bench)(nil)
 
-// defaultBenchPort is the port of an experiment's replicas, if it and the next three ports are free on all machines.
+// defaultBenchPort is the port that an experiment's replicas use, provided that this port and the next three are free
+// on all machines.
 const defaultBenchPort = 7100
 
-// These keepalive settings make SSH report a dead machine within 12 s. They leave time for queueing on a saturated
-// link, and for the silence during withTrafficPaused.
-const benchKeepalive, benchKeepaliveCount = 4, 2
+// These keepalive settings make SSH report a dead machine within 12 s. The interval benchKeepaliveSeconds is long
+// enough for queueing on a saturated link, and for the silence during withTrafficPaused.
+const benchKeepaliveSeconds, benchKeepaliveCount = 4, 2
 
 // OpenBench connects to the machines of a cluster, or to o.Machines if c is nil, and copies the daemon to them. The
 // parameter need is the largest number of replicas in any run; further machines are not used. o.Wait bounds the
@@ -93,7 +94,7 @@ func connectAndCheckBench(ctx context.Context, c *node.Cluster, need int, o Opti
 	b.machines = b.machines[:need]
 	for i, m := range b.machines {
 		m.Replica = i // experiments number their replicas from 0
-		m.keepalive, m.keepaliveCount = benchKeepalive, benchKeepaliveCount
+		m.keepaliveSeconds, m.keepaliveCount = benchKeepaliveSeconds, benchKeepaliveCount
 	}
 	b.sessions = make([]*session, need)
 	if b.disconnect, err = shareConnections(b.machines); err != nil {
@@ -113,7 +114,8 @@ func connectAndCheckBench(ctx context.Context, c *node.Cluster, need int, o Opti
 // Guard calls f with a context that is cancelled once a machine is lost, through a power cut, a broken link or a full
 // disk. It then returns an error that names the machine, instead of the error of f.
 func (b *Bench) Guard(ctx context.Context, f func(context.Context) error) error {
-	// Derive the context from machineLostCtx, so that it is already cancelled when a call fails on a lost machine.
+	// Derive the context from machineLostCtx, so that the derived context is already cancelled when a call fails on a
+	// lost machine.
 	guarded, cancel := context.WithCancel(b.machineLostCtx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
@@ -142,7 +144,8 @@ func machinesByDestination(o *Options) (list []*machine, err error) {
 	return list, nil
 }
 
-// ensureSession starts a session on a machine that has none, or has lost it, and copies the daemon there.
+// ensureSession starts a session on a machine and copies the daemon there, unless the machine already has a running
+// session.
 func (b *Bench) ensureSession(ctx context.Context, m *machine) error {
 	if h := b.sessions[m.Replica]; h != nil && !h.hasEnded() {
 		return nil
@@ -303,7 +306,7 @@ func (b *Bench) Logs(maxBytes int) ([][]byte, error) {
 func (b *Bench) Down() error {
 	return forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
 		if h := b.sessions[m.Replica]; h != nil {
-			return h.runCommand("end") // it fails if the machine was lost, which invalidates the run
+			return h.runCommand("end") // this fails if the machine was lost, which invalidates the run
 		}
 		return nil
 	})

@@ -15,7 +15,7 @@ import (
 // benchPortCount is the number of ports that experiments reserve: for a replica, a gateway and the metrics of each.
 const benchPortCount = 4
 
-// CheckBench runs the check of OpenBench, and leaves nothing on the machines.
+// CheckBench checks the machines as OpenBench does, and leaves nothing on the machines.
 func CheckBench(ctx context.Context, c *node.Cluster, need int, o Options) error {
 	b, err := connectAndCheckBench(ctx, c, need, o)
 	if err != nil {
@@ -55,7 +55,8 @@ func (m *machine) inspectForBench(ctx context.Context) (*Found, error) {
 	return m.inspect(ctx, directoryScript+scratchScript, strconv.Itoa(minFreeKB))
 }
 
-// assignPortsAndListRoutes moves the machines' addresses to ports that are free on all of them, and returns the routes to those ports.
+// assignPortsAndListRoutes changes the machines' addresses to use ports that are free on all machines, and returns the
+// routes to those ports.
 func (b *Bench) assignPortsAndListRoutes(all []*machine) (list []route) {
 	port := defaultBenchPort
 	taken := func(m *machine) bool {

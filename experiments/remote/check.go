@@ -18,8 +18,8 @@ import (
 type preflightCheck struct {
 	machines []*machine
 	programs []string
-	// inspect inspects one machine, and findProblems evaluates the result in the machine's field Found. Both are called
-	// concurrently for all machines.
+	// inspect inspects one machine, and findProblems evaluates the result, which is stored in the machine's field Found.
+	// Both are called concurrently for all machines.
 	inspect      func(*machine, context.Context) (*Found, error)
 	findProblems func(*machine) []string
 	// requiredRoutes returns the TCP connections that must work for the command to succeed. It considers only the

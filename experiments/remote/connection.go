@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// shareConnections lets the scripts of each machine share one connection, and returns a function that ends the connections.
-// Without a directory for the sockets, every script logs in.
+// shareConnections lets the scripts of each machine share one connection, and returns a function that ends the
+// connections. If no directory is suitable for the SSH control sockets, each script opens its own connection instead.
 func shareConnections(all []*machine) (func() error, error) {
 	home, _ := os.UserHomeDir()
 	dir := makeSocketDir(os.Getenv("XDG_RUNTIME_DIR"), os.TempDir(), "/tmp", home)
@@ -39,7 +39,8 @@ func shareConnections(all []*machine) (func() error, error) {
 // that ssh expands. It must also be short, because a socket path, including ssh's suffix, is limited to 104 bytes.
 var socketParentPattern = regexp.MustCompile(`^/[\w./-]{0,63}$`)
 
-// makeSocketDir creates a private directory in the first parent that can hold sockets, or returns "".
+// makeSocketDir creates a private directory under the first of the parents that can hold sockets. It returns "" if none
+// can.
 func makeSocketDir(parents ...string) string {
 	for _, parent := range parents {
 		if runtime.GOOS == "windows" || !socketParentPattern.MatchString(parent) { // ssh for Windows cannot share connections

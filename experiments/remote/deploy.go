@@ -16,11 +16,11 @@ import (
 type Options struct {
 	// Machines are the replicas' SSH destinations, in order. If it is nil, the hosts of their addresses are used.
 	Machines []string
-	// User is the SSH user of every destination that names none.
+	// User is the SSH user for destinations that do not specify a user.
 	User string
 	// SSHConfig is a file for ssh -F, or "" for the default configuration.
 	SSHConfig string
-	// Without lists replicas to skip because their machines are lost.
+	// The field Without lists the replicas to skip because their machines are lost.
 	Without []int
 	// Programs lists the candidate daemon binaries. Each machine gets the first that it can run. See Programs.
 	Programs []string
@@ -33,9 +33,10 @@ type Options struct {
 	// Portals lists the SSH destinations of portal 0, portal 1 and so on, for DeployPortals. The destinations are saved
 	// for later calls.
 	Portals []string
-	// Gateways maps identities clients-N to SSH destinations, for DeployGateways. They are remembered for later calls.
+	// Gateways maps client identities (named clients-N) to SSH destinations, for DeployGateways. The destinations are
+	// saved for later calls.
 	Gateways map[string]string
-	// Installed requires that every machine already has its replica's data.
+	// If Installed is set, every machine must already have its replica's data.
 	Installed bool
 	// Ports is the number of consecutive ports that OpenBench tests on each machine; 0 means 1.
 	Ports int

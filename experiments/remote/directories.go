@@ -41,9 +41,9 @@ func parseDirectory(line string) (d testedDirectory) {
 	return d
 }
 
-// unsuitableReason returns the reason why the directory cannot hold data or programs of the given size in kB, or "" if
+// whyUnsuitable returns the reason why the directory cannot hold data or programs of the given size in kB, or "" if
 // it can.
-func (d testedDirectory) unsuitableReason(need int64, programs bool) string {
+func (d testedDirectory) whyUnsuitable(need int64, programs bool) string {
 	switch {
 	case d.freeKB < need:
 		return fmt.Sprintf("%s has %d MB free, but %d MB are needed", d.path, d.freeKB>>10, (need+1023)>>10)
@@ -55,7 +55,8 @@ func (d testedDirectory) unsuitableReason(need int64, programs bool) string {
 	return ""
 }
 
-// storageRank orders directories by their suitability for measurements: local disks, RAM disks, network file systems.
+// storageRank orders directories by their suitability for measurements: first local disks, then RAM disks, then network
+// file systems.
 func (d testedDirectory) storageRank() int {
 	switch disk.FileSystemName(d.fileSystem) {
 	case "tmpfs", "ramfs":
@@ -72,7 +73,7 @@ func (f *Found) chooseScratchDir() []string {
 	var faults []string
 	byRank := func(a, b testedDirectory) int { return cmp.Compare(a.storageRank(), b.storageRank()) }
 	for _, d := range slices.SortedStableFunc(slices.Values(f.directories), byRank) {
-		fault := d.unsuitableReason(minFreeKB, true)
+		fault := d.whyUnsuitable(minFreeKB, true)
 		if fault == "" {
 			f.scratchDir = d
 			return nil
@@ -90,7 +91,7 @@ func (f *Found) scratchDirWarning() string {
 	}
 	return fmt.Sprintf("using %s (%s), because %s", f.scratchDir.path,
 		cmp.Or(disk.FileSystemName(f.scratchDir.fileSystem), "unknown file system"),
-		f.directories[0].unsuitableReason(minFreeKB, true))
+		f.directories[0].whyUnsuitable(minFreeKB, true))
 }
 
 // installDirProblems checks the directories that the machine's service is installed into.
@@ -106,9 +107,9 @@ func (m *machine) installDirProblems(ctx context.Context) (list []string) {
 		switch {
 		case m.Found.rootAccess == "": // experiments install nothing
 		case isState || d.path == path.Dir(unitFile):
-			fault = d.unsuitableReason(0, false)
+			fault = d.whyUnsuitable(0, false)
 		case strings.HasPrefix(program, d.path+"/"):
-			fault = d.unsuitableReason(info.Size()>>10, true)
+			fault = d.whyUnsuitable(info.Size()>>10, true)
 		}
 		// Ignore problems with the binary's directory if the binary is already installed, because operators may make the
 		// system read-only after the installation.

@@ -46,7 +46,8 @@ func dropStaleFirstStartMarkers(c *node.Cluster, all []*machine) error {
 	return nil
 }
 
-// hasPlaceholderKeys reports whether the directory's keys are placeholders for those that the machines will generate.
+// hasPlaceholderKeys reports whether the directory's keys are placeholders for the keys that the machines will
+// generate.
 func hasPlaceholderKeys(c *node.Cluster, o *Options) (bool, error) {
 	fresh, err := (&deploy.Cluster{Cluster: c}).NeverRan()
 	return fresh && !o.CopySecrets && c.Genesis() == nil, err
@@ -74,7 +75,7 @@ func generateKeysRemotely(ctx context.Context, c *node.Cluster, all []*machine, 
 
 // moveFirstStartMarker moves a new replica's first-start marker to its machine. Without the marker, the replica would
 // assume a disk loss. The marker is delivered only once, because a second fresh start would discard the replica's
-// earlier promises.
+// earlier votes.
 func (m *machine) moveFirstStartMarker(ctx context.Context, c *node.Cluster) error {
 	storage := localStorage(c, m.Replica)
 	name, content, err := storage.Fresh()

@@ -48,7 +48,7 @@ const maxParallelLeafLogins = 8
 // DeployFollowers installs or updates the named followers as systemd services. Without names, it deploys all remote
 // relays and all leaves that have a host. Relays restart one at a time. A machine that fails its checks is skipped and
 // reported, whereas a relay that does not come up aborts the deployment. An offline leaf is an error only if it is
-// named.
+// listed in names.
 func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...string) ([]Machine, error) {
 	followers, err := followerdir.All(c)
 	if app := c.Resolved().Spec().Own; app != nil {
@@ -150,7 +150,8 @@ func (m *machine) followerProblems(c *node.Cluster, f *followerdir.Follower, o *
 
 // followerHostProblems lists the problems that do not depend on the follower's key.
 func (m *machine) followerHostProblems(c *node.Cluster, o *Options) []string {
-	// Clear Due and Active, because they describe the machine's replica and not the service that is being deployed.
+	// Clear the fields Due and Active, because they describe the machine's replica and not the service that is being
+	// deployed.
 	m.Found.Due, m.Found.Active = false, false
 	found := *m.Found
 	if strings.HasPrefix(m.Follower, followerdir.LeafPrefix) {
@@ -183,7 +184,7 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 	if m.Started = strings.Contains(out, "started"); m.Started {
 		o.Say("%s: waiting until it is %s", m.label(), node.CanServe)
 	} else if len(m.Changed) > 0 {
-		_, _ = m.run(ctx, "systemctl reload "+followerUnit, nil) // otherwise it reads certificates within a minute
+		_, _ = m.run(ctx, "systemctl reload "+followerUnit, nil) // if this fails, it reloads certificates within a minute
 	}
 	args := relayArgs
 	if f.Relay == nil {

@@ -65,7 +65,8 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 			"if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
-		// Clear Due and Active, because they describe the machine's replica and not the service that is being deployed.
+		// Clear the fields Due and Active, because they describe the machine's replica and not the service that is being
+		// deployed.
 		if m.Found.Due, m.Found.Active = false, false; !o.Look {
 			if err := m.installGateway(ctx, c, &o); err != nil {
 				return list, resumableError(ctx, m.wrapError(err))
@@ -76,7 +77,8 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 	return list, nil
 }
 
-// gatewayMachines returns the machines of the gateways that are deployed or named in the options, and not revoked.
+// gatewayMachines returns the machines of all unrevoked gateways that are either already deployed or named in the
+// options.
 func gatewayMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	unknown := maps.Clone(o.Gateways)
 	for i, g := range c.Clients {
@@ -197,8 +199,8 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 	return err
 }
 
-// gatewayFiles returns the files of a gateway's machine. Before the first start they include the identity's local
-// state.
+// gatewayFiles returns the files of a gateway's machine. Before the gateway's first start, the files include the state
+// that its identity has in the local cluster directory.
 func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file {
 	files := []file{{path: gatewayStateDir + "/identity", data: []byte(gatewayIdentity(c, m.Gateway) + "\n")}}
 	for _, name := range c.Files() {

@@ -85,8 +85,9 @@ func (f *file) hashLarge() error {
 	return errors.Join(err, r.Close())
 }
 
-// replicaFiles returns the files for a replica's machine. The binary comes last, so that the old binary can still start until
-// then. The private key is included only if it exists locally; otherwise it is already on the machine.
+// replicaFiles returns the files for a replica's machine. The binary comes last, so that the old binary can still be
+// started while the other files are copied. The private key is included only if it exists locally; otherwise it is
+// already on the machine.
 func (m *machine) replicaFiles(c *node.Cluster) ([]file, error) {
 	own := c.Path(deploy.ReplicaName(m.Replica)) + "/"
 	if x, err := node.ReadCertificates(own + node.TLSFile); err != nil {
@@ -131,8 +132,8 @@ func loadFiles(list []file) ([]file, error) {
 	return list, nil
 }
 
-// findChangedFiles returns the files that are absent or different on the machine. It also returns the checksums of the machine's
-// copies and of its private key, by path.
+// findChangedFiles returns the files that are absent or different on the machine. It also returns a map from path to
+// checksum, for the machine's copies of these files and for the machine's private key.
 func (m *machine) findChangedFiles(ctx context.Context, files []file) ([]file, map[string]string, error) {
 	paths := []string{privateKeyFile}
 	for _, f := range files {

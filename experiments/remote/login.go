@@ -65,7 +65,7 @@ func (s *sshClient) connectTimeout() time.Duration {
 }
 
 // failedLogins maps SSH destinations to a failedLogin. A resumed sweep logs in twice in a row, first to identify its
-// machines and then to check them. This map keeps it from waiting twice for an unreachable machine.
+// machines and then to check them. This map keeps the sweep from waiting twice for an unreachable machine.
 var failedLogins sync.Map
 
 type failedLogin struct {

@@ -131,7 +131,7 @@ func replicaMachines(c *node.Cluster, o *Options) ([]*machine, error) {
 	return out, nil
 }
 
-// machineReports returns the public part of each machine.
+// machineReports returns the exported report (the embedded Machine) of each machine.
 func machineReports(all []*machine) (list []Machine) {
 	for _, m := range all {
 		list = append(list, m.Machine)

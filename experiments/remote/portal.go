@@ -32,7 +32,7 @@ var (
 	portalFilesScript string
 )
 
-// Paths on a portal's machine. The flags are outside the state directory, because systemd reads them as root.
+// Paths on a portal's machine. The flags file is outside the state directory, because systemd reads it as root.
 const (
 	portalStateDir  = "/var/lib/edgebft-portal"
 	portalNodeDir   = portalStateDir + "/node"
@@ -44,11 +44,12 @@ const (
 // Files in a portal's directory on the operator's machine.
 const (
 	machineFile    = "machine"    // holds the portal's SSH destination
-	flagsFile      = "portal.env" // the flags of portal serve
+	flagsFile      = "portal.env" // the flags of "edgebft portal serve"
 	deployedSuffix = ".deployed"  // suffix of the local copy of the most recently deployed flags file
 )
 
-// portalMachines returns the machines of the portals that are deployed or named in the options, and not revoked.
+// portalMachines returns the machines of all unrevoked portals that are either already deployed or named in the
+// options.
 func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	if cluster.HasScenarioPortals(c) {
 		return scenarioPortalMachines(c, o)
@@ -89,7 +90,8 @@ func deployedDestination(c *node.Cluster, identity string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// destination adds User to a host that names no user. An invalid host is unchanged, so that it is still rejected.
+// destination adds o.User to a host that does not specify a user. An invalid host is returned unchanged, so that later
+// validation still rejects it.
 func (o *Options) destination(host string) string {
 	if o.User == "" || checkDestination(host) != nil || strings.Contains(host, "@") {
 		return host
@@ -133,7 +135,8 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 		return machineReports(all), fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
-		// Clear Due and Active, because they describe the machine's replica and not the service that is being deployed.
+		// Clear the fields Due and Active, because they describe the machine's replica and not the service that is being
+		// deployed.
 		if m.Found.Due, m.Found.Active = false, false; !o.Look {
 			if err := m.installPortal(ctx, c, &o); err != nil {
 				return list, resumableError(ctx, m.wrapError(err))
@@ -197,8 +200,8 @@ func checkIdentityKey(c *node.Cluster, name string, grants []node.Grant) error {
 	return checkExpiry(c, filepath.Join(c.Path(name), node.TLSFile))
 }
 
-// portalPrograms returns the full binary next to each daemon binary, for example edgebft-arm64 for edgebftd-arm64.
-// Daemons without a full binary are left out.
+// portalPrograms returns, for each daemon binary, the full edgebft binary in the same directory, for example
+// edgebft-arm64 for edgebftd-arm64. Daemons without such a binary are left out.
 func portalPrograms(programs []string) (list []string) {
 	for _, p := range programs {
 		p = filepath.Join(filepath.Dir(p), strings.Replace(filepath.Base(p), node.DaemonName, "edgebft", 1))

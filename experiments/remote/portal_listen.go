@@ -4,10 +4,11 @@ package remote
 
 import "net"
 
-// listenNote explains why other machines may not reach a portal with this environment file, or returns "".
+// listenNote explains why other machines might be unable to reach a portal, or returns "". The parameter env is the
+// content of the portal's flags file.
 func listenNote(env string) string {
 	address := flagValue(splitFlags(env), "--listen")
-	host, _, _ := net.SplitHostPort(address) // the check has rejected an invalid address
+	host, _, _ := net.SplitHostPort(address) // the preflight check has already validated the address
 	switch ip := net.ParseIP(host); {
 	case address == "" || host == "localhost" || ip.IsLoopback():
 		return "listens on loopback only"

@@ -4,7 +4,7 @@ package remote
 
 import "github.com/edgebft/edgebft/internal/measure/survey"
 
-// Warnings lists the settings of the machines that distort measurements.
+// Warnings lists the machines' settings that would distort measurements.
 func (b *Bench) Warnings() []string {
 	var interfaces []string
 	for _, m := range b.machines {
@@ -22,8 +22,8 @@ func (b *Bench) Warnings() []string {
 }
 
 // withTrafficPaused calls f while heartbeats and scripts wait, so that the machine's radio can fall asleep. SSH
-// keepalives cannot be suspended, but a reply from the machine postpones the next one by at least benchKeepalive-1
-// seconds.
+// keepalives cannot be suspended, but a reply from the machine postpones the next keepalive by at least
+// benchKeepaliveSeconds-1 seconds.
 func (s *sshClient) withTrafficPaused(h *session, f func() error) error {
 	s.trafficMu.Lock()
 	defer s.trafficMu.Unlock()

@@ -39,5 +39,5 @@ func TestMachineCheckWarnsOfPowerSaving(t *testing.T) {
 }
 
 func TestKeepalivesLeaveTimeForIdlePings(t *testing.T) {
-	require.Greater(t, (benchKeepalive-1)*time.Second, survey.MaxIdle) // ssh counts whole seconds
+	require.Greater(t, (benchKeepaliveSeconds-1)*time.Second, survey.MaxIdle) // ssh counts whole seconds
 }

@@ -50,8 +50,8 @@ type Found struct {
 	// Cluster and Node are the ids in the installed files, or "".
 	Cluster string `json:"cluster,omitempty"`
 	Node    string `json:"node,omitempty"`
-	// Data, Active and CaughtUp report whether a replica has data on the machine, is running and has caught up. Behind is
-	// the reason why it has not caught up.
+	// Data is true if a replica has data on the machine, Active if the replica is running, and CaughtUp if it has caught
+	// up. Behind is the reason why it has not caught up.
 	Data     bool   `json:"data"`
 	Active   bool   `json:"active"`
 	CaughtUp bool   `json:"caught_up"`
@@ -72,7 +72,8 @@ type Found struct {
 	rootAccess   string
 	bootIdentity string // boot id and network namespace, which identify the machine
 	publicKeys   string // the replica's current and next public keys; empty if the installed binary cannot print them
-	// hasOrphanedFiles is true if systemd's directory with the replica's files exists, but the link to it does not.
+	// hasOrphanedFiles is true if systemd's directory with the replica's files exists, but the symbolic link to that
+	// directory does not.
 	hasOrphanedFiles  bool
 	portalIdentity    string // cluster id and first client id of the installed portal
 	followerIdentity  string // cluster id, name and public key of the installed follower
@@ -97,7 +98,7 @@ func (m *machine) inspectServices(ctx context.Context) (*Found, error) {
 	return m.inspect(ctx, rootScript, directoryScript+installedScript)
 }
 
-// inspect runs inspectScript and then another script with arguments.
+// inspect runs inspectScript, followed by the given script with its arguments.
 func (m *machine) inspect(ctx context.Context, script string, args ...string) (*Found, error) {
 	begun := time.Now()
 	out, err := m.run(ctx, inspectScript+script, nil, args...)
@@ -208,8 +209,8 @@ func parseInspection(out string, begun, ended time.Time) (*Found, error) {
 	return f, lines.Err()
 }
 
-// basicProblems lists the problems that prevent a machine from running any replica. tool names a command that is
-// required in addition to the common commands.
+// basicProblems lists the problems that prevent a machine from running any replica. The parameter tool names a command
+// that is required in addition to the common commands.
 func (f *Found) basicProblems(tool string) (list []string) {
 	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	if f.OS != "Linux" {
@@ -290,11 +291,11 @@ func (f *Found) rootProblem() (list []string) {
 }
 
 // cleanupAdvice tells the operator how to remove an existing installation. It names two directories, because systemd
-// makes the first a link to the second.
+// makes the first a symbolic link to the second.
 const cleanupAdvice = "if its data and private key are no longer needed, run edgebft cluster uninstall for this host, which deletes /var/lib/edgebft and /var/lib/private/edgebft"
 
-// keyProblem returns a problem if the key on the machine differs from the key recorded in the cluster directory. The
-// replica could not start with the directory's certificate.
+// keyProblem returns a problem if the key on the machine differs from the key recorded in the cluster directory. With
+// that key, the replica would be unable to start with the directory's certificate.
 func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 	if !f.Data || f.publicKeys == "" || strings.Contains(f.publicKeys, hex.EncodeToString(key[:])) {
 		return nil

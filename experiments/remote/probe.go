@@ -24,7 +24,7 @@ import (
 const probeExitTimeout = 3 * time.Second
 
 // WithProbes runs the daemon as a measurement probe on every machine until the callback returns. The probes use the
-// replicas' port, so no cluster may be up.
+// replicas' port, so no cluster may be running on the machines at the same time.
 func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error) error {
 	machines, probes := make([]survey.Machine, len(b.machines)), make([]*probe, len(b.machines))
 	defer func() {

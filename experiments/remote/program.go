@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
-// buildTarget describes the programs that a processor runs.
+// buildTarget is the architecture of the binaries that a processor can run.
 type buildTarget struct {
 	machine elf.Machine
 	goarch  string
@@ -33,9 +33,9 @@ var targetsByProcessor = map[string]buildTarget{
 	"riscv64": {elf.EM_RISCV, "riscv64"}, "ppc64le": {elf.EM_PPC64, "ppc64le"}, "s390x": {elf.EM_S390, "s390x"},
 }
 
-// Programs returns the candidate daemon binaries in order: the given files, the files edgebftd and edgebftd-* next to
-// this program, and this program, which can act as the daemon. The parameter own means that this program has extensions
-// that edgebftd lacks, so the edgebftd files are omitted.
+// Programs returns the candidate daemon binaries in order of preference: the given files, the files edgebftd and
+// edgebftd-* next to this program, and this program itself, which can act as the daemon. The parameter "own" is true if
+// this program has extensions that edgebftd lacks. The edgebftd files are then omitted.
 func Programs(given []string, own bool) []string {
 	list := slices.Clone(given)
 	self, err := os.Executable()
@@ -52,7 +52,7 @@ func Programs(given []string, own bool) []string {
 	return append(append(list, beside...), self)
 }
 
-// stockCommandPrefix begins the import paths of edgebft and edgebftd.
+// stockCommandPrefix is the common prefix of the import paths of edgebft and edgebftd.
 const stockCommandPrefix = "github.com/edgebft/edgebft/cmd/"
 
 // rejectStockBinaries returns an error if one of the programs is an unextended edgebft or edgebftd. Such a binary

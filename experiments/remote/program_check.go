@@ -44,7 +44,7 @@ func (m *machine) programProblems(ctx context.Context, c *node.Cluster, o *Optio
 }
 
 // isOtherProgram reports whether a binary rejects --version as a usage error, or answers with another name. Other
-// failures prove nothing, because a wrapper may work only on its machine.
+// failures prove nothing, because the binary may be a wrapper that works only on the target machine.
 func isOtherProgram(ctx context.Context, program string) bool {
 	program, err := filepath.Abs(program)
 	if err != nil {

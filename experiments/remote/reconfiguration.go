@@ -13,8 +13,8 @@ import (
 )
 
 // NextKeys makes a replica's machine generate its next private key, unless one is already pending. The replica switches
-// to that key once the members agree on it. certify returns the certificate for the new public keys, which is then
-// copied to the machine.
+// to that key once the members agree on it. The callback certify returns the certificate for the new public keys, and
+// NextKeys copies that certificate to the machine.
 func NextKeys(ctx context.Context, c *node.Cluster, replica int, o Options, certify func(k node.Keys) ([]byte, error)) (err error) {
 	all, err := replicaMachines(c, &o)
 	if err != nil {

@@ -61,7 +61,7 @@ func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 		return []string{err.Error()}
 	}
 	m.hasRun = remoteSums[incarnationFile] != ""
-	vacant := len(remoteSums) == 0 && !f.Data // any files are from an incomplete installation
+	vacant := len(remoteSums) == 0 && !f.Data // if so, any leftovers are from an incomplete installation
 	list := f.serviceProblems()
 	switch old, err := strconv.Atoi(f.Node); {
 	case k.o.Installed && !f.Data && !m.isJoining:
@@ -190,7 +190,8 @@ func (k *replicaCheck) genesisProblems(ctx context.Context, m *machine) []string
 		"edgebft cluster upgrade --set", node.ClusterFile, k.c.Dir, stateDir)}
 }
 
-// settingProblems reports edits after which a restarted replica could not work with the running ones.
+// settingProblems reports edits to the cluster's files that would make a restarted replica incompatible with the
+// running replicas.
 func (k *replicaCheck) settingProblems(ctx context.Context, m *machine) (list []string) {
 	// Skip the comparison unless the replica is serving with its installed files. Otherwise those files may themselves be
 	// wrong.

@@ -91,7 +91,8 @@ func (r *rollout) mayBeServing(ctx context.Context) bool {
 	return len(r.membersWhere(ready)) >= need
 }
 
-// startTogether updates a cluster without a quorum, in which no replica can catch up before the others run.
+// startTogether updates and starts all replicas at once. It is for a cluster that has no quorum, in which no replica
+// can catch up before the others are running.
 func (r *rollout) startTogether(ctx context.Context) error {
 	if err := forEachMachine(r.machines, func(m *machine) error {
 		if err := m.install(ctx, r.c, r.o); err != nil {
@@ -124,7 +125,7 @@ func (r *rollout) update(ctx context.Context, m *machine) error {
 	return m.awaitHealth(ctx, node.CaughtUp, r.o)
 }
 
-// awaitQuorumWithout waits until the cluster can serve without a replica.
+// awaitQuorumWithout waits until the cluster can serve without the replica on machine m.
 func (r *rollout) awaitQuorumWithout(ctx context.Context, m *machine) error {
 	if m.ready && r.lacksSpareReplica() {
 		return errNoSpareReplica
@@ -159,7 +160,7 @@ func (m *machine) pollHealth(ctx context.Context, healthCheck string, timeout ti
 func (m *machine) start(ctx context.Context, o *Options) error {
 	if m.Found.Active && !m.Found.Due {
 		if slices.ContainsFunc(m.Changed, func(file string) bool { return filepath.Ext(file) == ".crt" }) {
-			_, _ = m.run(ctx, "systemctl reload edgebft", nil) // else certificates reload within a minute
+			_, _ = m.run(ctx, "systemctl reload edgebft", nil) // if this fails, it reloads certificates within a minute
 		}
 		return nil
 	}

@@ -111,7 +111,7 @@ func withRouteRemedy(failures []string) string {
 	return text
 }
 
-// memberAddresses returns the addresses of the members, except one.
+// memberAddresses returns the addresses of all members, omitting the address in the parameter "except".
 func memberAddresses(c *node.Cluster, except string) (list []string) {
 	for _, id := range c.Present() {
 		if address := c.Replicas[id].Address; address != except {

@@ -23,7 +23,8 @@ func portalIdentities(c *node.Cluster) (list []node.ClientIdentity) {
 	return list
 }
 
-// scenarioPortalMachines puts portal i on the machine of replica i, or of its successor at the same address.
+// scenarioPortalMachines puts portal i on the machine of replica i, or of the replica that replaced replica i at the
+// same address.
 func scenarioPortalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	if len(o.Portals) > 0 {
 		return nil, exit.Errorf(exit.Usage, "the portals of a test cluster run on the first replicas' hosts; omit --portals")

@@ -110,8 +110,8 @@ func sampleAll(ctx context.Context, all []*machine, list []sensorReadings) {
 	group.Wait()
 }
 
-// Identify describes up to n of the machines that OpenBench would use, and changes nothing on them. A machine that
-// cannot be reached has only its Host. With o.Look, no machine is contacted.
+// Identify describes up to n of the machines that OpenBench would use, and changes nothing on them. For a machine that
+// cannot be reached, only the field Host is set. In a dry run (o.Look), no machine is contacted.
 func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []result.Machine, err error) {
 	var all []*machine
 	if c != nil {
@@ -150,8 +150,8 @@ func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []r
 	return found, nil
 }
 
-// Observe calls run while it samples the first n machines. It sets the outcome's Machines, also if run fails, and adds
-// a warning to the result for each machine that was throttled.
+// Observe calls run, and meanwhile samples the sensors of the first n machines. It sets the outcome's Machines, even if
+// run fails, and adds a warning to the result for each machine that was throttled.
 func (b *Bench) Observe(ctx context.Context, n int, run func() (*result.Outcome, error)) (*result.Outcome, error) {
 	all := b.machines[:min(n, len(b.machines))]
 	list, err := newSensors(ctx, all)

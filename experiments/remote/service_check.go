@@ -82,7 +82,7 @@ func (s *service) files(dir string) (files []file) {
 	return files
 }
 
-// problems checks the flags in an identity's directory, and the files that they name.
+// The method problems checks the flags file in an identity's directory, and the files that the flags refer to.
 func (s *service) problems(ctx context.Context, m *machine, dir string, o *Options) (list []string) {
 	source := filepath.Join(dir, s.flagsFile)
 	text, err := os.ReadFile(source)

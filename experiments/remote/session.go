@@ -26,8 +26,8 @@ var runScript string
 
 const (
 	heartbeatInterval = 3 * time.Second
-	// A machine cleans up after heartbeatTimeoutSeconds without a heartbeat. Heartbeats can queue behind the daemon's
-	// upload.
+	// A machine cleans up after heartbeatTimeoutSeconds without a heartbeat. The timeout is long, because heartbeats can
+	// queue behind the upload of the daemon binary.
 	heartbeatTimeoutSeconds = 90
 	// closeTimeout is how long a machine may take to stop its replica and to remove the files.
 	closeTimeout = 30 * time.Second

@@ -26,9 +26,9 @@ type sshClient struct {
 	configFile    string // file for ssh -F; "" uses the user's configuration
 	controlSocket string // socket of the shared connection
 	needsSudo     bool   // scripts need sudo to run as root
-	// keepalive is the interval of SSH keepalives in seconds, 15 by default. The connection ends after
-	// keepaliveCount unanswered ones, 3 by default.
-	keepalive, keepaliveCount int
+	// keepaliveSeconds is the interval between SSH keepalives, 15 by default. The connection ends after keepaliveCount
+	// unanswered keepalives, 3 by default.
+	keepaliveSeconds, keepaliveCount int
 	// trafficMu is held for reading by scripts and heartbeats, and for writing by withTrafficPaused.
 	trafficMu sync.RWMutex
 	// loggedIn is set once a script has started.
@@ -63,7 +63,7 @@ func (s *sshClient) sshCommand(ctx context.Context, options []string, command ..
 // scriptCommand returns an ssh command that runs a script with arguments.
 func (s *sshClient) scriptCommand(ctx context.Context, script string, args ...string) *exec.Cmd {
 	options := []string{
-		"-T", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepalive, 15)),
+		"-T", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepaliveSeconds, 15)),
 		"-o", "ControlPath=" + cmp.Or(s.controlSocket, "none"),
 		"-o", fmt.Sprint("ConnectTimeout=", int(s.connectTimeout().Seconds())),
 	}
@@ -104,7 +104,7 @@ func (s *sshClient) run(ctx context.Context, script string, in io.Reader, args .
 	return stdout.String(), err
 }
 
-// errorText returns an error output without banners and the messages of login scripts.
+// errorText returns the text of stderr, without SSH banners and without the messages of login scripts.
 func errorText(stderr *bytes.Buffer) string {
 	return strings.TrimSpace(remotesh.Output(stderr.String()))
 }

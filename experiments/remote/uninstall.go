@@ -26,7 +26,7 @@ var uninstallScript string
 // Uninstalled describes what Uninstall found on a machine.
 type Uninstalled struct {
 	Destination string `json:"machine"`
-	// Had lists the installed services.
+	// The field Had lists the services that were installed.
 	Had []string `json:"had"`
 	// Offline is true if a leaf's machine was skipped because SSH could not reach it. Explicitly named hosts are never
 	// skipped.
@@ -48,7 +48,7 @@ type UninstallOptions struct {
 }
 
 // Uninstall removes services, binaries, keys and data from hosts. It first copies the device descriptions and broker
-// keys of the cluster's portals into its directory.
+// keys of the cluster's portals into the cluster directory.
 func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list []Uninstalled, err error) {
 	followers, err := followerdir.All(c)
 	if err != nil {

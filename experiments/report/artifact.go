@@ -61,8 +61,8 @@ type badCell struct{ Cell, What, Status, Reason string }
 
 type checksum struct{ SHA256, Name string }
 
-// Artifact returns ARTIFACT.md: for each claim and figure the command, the time and the expected output.
-// Everything is derived from the suite and the recorded cells.
+// Artifact returns ARTIFACT.md: for each claim and figure, the command that reproduces it, the time that this takes,
+// and the expected output. Everything is derived from the suite and the recorded cells.
 func Artifact(in ArtifactInput) ([]byte, error) {
 	t, err := template.New("artifact").Funcs(template.FuncMap{"cell": markdownCell}).Parse(artifactPage)
 	if err != nil {
@@ -138,7 +138,8 @@ func (v *artifactView) setRevision(records []*store.Record) {
 	}
 }
 
-// findFastestRun finds the fastest run to repeat, among those that passed.
+// findFastestRun finds the simulation that took the least wall-clock time among those that passed, so that a reviewer
+// can repeat it quickly.
 func (v *artifactView) findFastestRun(in ArtifactInput) {
 	var fastest *store.Record
 	for _, r := range in.Records {
@@ -188,7 +189,7 @@ func failedCells(in Input) []badCell {
 	return out
 }
 
-// matchingRuns returns the runs that belong to one of the matches.
+// matchingRuns returns the runs that at least one of the given filters selects.
 func matchingRuns(groups []*stats.Group, matches ...suite.Match) []*store.Record {
 	var out []*store.Record
 	seen := map[string]bool{}

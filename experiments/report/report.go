@@ -40,16 +40,16 @@ type Input struct {
 	Groups   []*stats.Group
 	Claims   []stats.ClaimVerdict
 	Breaches []stats.Breach
-	// Compared pairs published numbers with the suite's results.
+	// Compared holds the comparisons of published numbers with the suite's results.
 	Compared []stats.Beside
 	// FaultNote explains how the protocols' fault models differ, or is empty if they do not.
 	FaultNote string
-	// Catalog gives the scorecards their fault models; it may be nil.
+	// Catalog provides the protocols' fault models for the scorecards. It may be nil.
 	Catalog *scenario.Catalog
 	// Simulated holds the simulated counterparts of the Groups that ran on real processes.
 	Simulated []*stats.Group
 	Figures   []*figure.Rendered
-	// Commands reproduce the results.
+	// Commands lists the command lines that reproduce the results.
 	Commands []string
 	// Dir is the results directory, and Sweep the command that runs the suite. The page uses them in the commands that
 	// redraw a figure or rerun failed cells.
@@ -71,7 +71,7 @@ type table struct {
 	Closed      bool
 }
 
-// conclusion is a scorecard with the sentences that follow from it.
+// conclusion is a scorecard, together with the conclusions that are drawn from it, as sentences.
 type conclusion struct {
 	stats.Section
 	Sentences []string
@@ -85,7 +85,7 @@ type view struct {
 	JS                            template.JS
 	Verdicts                      []verdict
 	Overview                      conclusion
-	// Omitted states how many runs the figures and conclusions leave out.
+	// Omitted is a note on how many runs are left out of the figures and conclusions.
 	Omitted     string
 	Conclusions []conclusion
 	// CardNote and SideBySideNote explain the tables of Conclusions and SideBySide.
@@ -146,7 +146,7 @@ func HTML(in Input) ([]byte, error) {
 		if len(data) <= maxInlineCSVBytes {
 			fv.CSV = string(data)
 			if !in.NoJS {
-				// json.Marshal escapes <, > and &, so the block cannot end its element.
+				// json.Marshal escapes <, > and &, so the JSON cannot close the enclosing <script> element.
 				fv.Block = template.JS(block)
 			}
 		}

@@ -58,7 +58,7 @@ func verdicts(in Input) []verdict {
 // problem groups the runs that are excluded or doubtful for the same reason.
 type problem struct {
 	Level, Status, Reason string
-	// Some holds the runs that are always shown, and Rest the runs that are shown on demand.
+	// The field Some holds the runs that are always shown, and Rest holds the runs that are shown on demand.
 	Some, Rest []run
 	// Fix is the command that repairs the runs, or shows more about them.
 	Fix string
@@ -72,7 +72,7 @@ func (p problem) Count() int { return len(p.Some) + len(p.Rest) }
 // maxShownRuns is the number of a problem's runs that are shown initially.
 const maxShownRuns = 3
 
-// problems gathers the runs with the same status and reason, the worst first.
+// problems groups the runs by status and reason, and returns the most severe group first.
 func problems(in Input) []problem {
 	var out []problem
 	for _, want := range statusOrder[:len(statusOrder)-1] {
@@ -120,7 +120,7 @@ func fixCommand(in Input, s store.CellStatus, simulated bool) string {
 }
 
 // rerunGivesSameVerdict reports whether running a cell again would give the same verdict, because the simulator is
-// deterministic. A failed run and an undecided check can depend on the machine.
+// deterministic. The exceptions are a failed run and an undecided check, which can depend on the machine.
 func rerunGivesSameVerdict(s store.CellStatus, simulated bool) bool {
 	verdict := s.Status == store.Status(result.NoProgress) || s.Status == store.Status(result.Invalid)
 	return verdict && simulated && !s.Stale

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// labelSparseLoad labels an open load as sparse if it has less than one request per second or per ledger clock tick.
+// labelSparseLoad labels an open-loop load as sparse if it has fewer than one request per second, or fewer than one per
+// tick of the ledger clock.
 func (r *Result) labelSparseLoad(s *scenario.Scenario) {
 	period := time.Second
 	isTick := func(o protocols.Option) bool { return o.Name == "tick" && o.Kind == protocols.OptionDuration }

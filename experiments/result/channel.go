@@ -16,7 +16,7 @@ type Channel struct {
 	LimitTPS            Fixed  `json:"limit_tps,omitempty" doc:"marketplace transactions per second that the channel would carry if each reached every replica once, in full aggregates, with one reply"`
 }
 
-// ChannelLimit returns the lowest LimitTPS of the channels, or 0 if none has one.
+// ChannelLimit returns the lowest LimitTPS of the channels, or 0 if no channel has a limit.
 func (r *Result) ChannelLimit() (limit Fixed) {
 	for _, c := range r.Channels {
 		if c.LimitTPS > 0 && (limit == 0 || c.LimitTPS < limit) {

@@ -84,8 +84,8 @@ func (c *Cost) clearPerRequest() {
 	*c = Cost{MsgsPerReq: None, BytesPerReq: None, MACOpsBottleneckPerReq: None, SignPerReq: None, VerifyPerReq: None, CPUBusiestCores: cores}
 }
 
-// WithoutWallTimes returns r without the values that depend on the simulating machine, so that a scenario always
-// produces the same summary.
+// WithoutWallTimes returns r without the values that depend on the speed of the machine that ran the simulation, so
+// that a scenario always produces the same summary.
 func (r *Result) WithoutWallTimes() *Result {
 	if r.Sim == nil {
 		return r

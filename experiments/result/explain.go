@@ -11,7 +11,7 @@ type LatencyBreakdown struct {
 	Disk     Millis `json:"disk" doc:"waiting until log records are durable"`
 }
 
-// Bottleneck is the outcome of repeating a run with one resource doubled at a time.
+// Bottleneck is the outcome of repeating a run several times, each time with a different resource doubled.
 type Bottleneck struct {
 	Resource string  `json:"resource,omitempty" doc:"the resource of the first rerun, if that raised goodput by at least a quarter; otherwise absent"`
 	Reruns   []Rerun `json:"reruns" doc:"one rerun for each resource that the scenario has, the highest goodput first"`

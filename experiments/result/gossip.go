@@ -3,7 +3,7 @@
 package result
 
 // Gossip describes the dissemination of content to the members outside the committee. It covers the correct members
-// that no fault stopped, and the updates that were created in the window and expired within the run.
+// that were not stopped by a fault, and the updates that were created in the window and expired within the run.
 type Gossip struct {
 	Way     string `json:"way" doc:"pag, push, ledger or unicast"`
 	Members int    `json:"members" doc:"all of them"`
@@ -14,7 +14,7 @@ type Gossip struct {
 	Delivery Delivery `json:"delivery"`
 	// Coverage has one entry each for 50, 90, 99 and 100 %.
 	Coverage []Coverage `json:"coverage" doc:"time until a given share of all deliveries was complete"`
-	// Reached is the share of the deliveries after 1, 2, 3, ... rounds.
+	// Reached holds the share of the deliveries that had taken place after 1, 2, 3, ... rounds.
 	Reached []Fixed `json:"reached" doc:"share of the deliveries that had taken place after 1, 2, 3, ... rounds"`
 	// Timeline covers the whole run, not only the window.
 	Timeline []GossipRound `json:"timeline" doc:"delivery of the updates of each round, from the first of the run on"`
@@ -22,14 +22,14 @@ type Gossip struct {
 	// Upload is the distribution of the members' upload rates. Causes breaks down its mean.
 	Upload UploadKbps `json:"upload_kbps" doc:"upload of the members in the window, packets and frames included"`
 	Causes CausesKbps `json:"upload_causes_kbps" doc:"mean upload by cause"`
-	// Published is nil unless Way is pag.
+	// Published is the upload with the message sizes given in the PAG paper. It is nil unless Way is "pag".
 	Published       *UploadKbps `json:"published_upload_kbps,omitempty" doc:"upload with the message sizes of the PAG authors' simulator, for comparison with their results"`
 	PublishedCauses *CausesKbps `json:"published_upload_causes_kbps,omitempty"`
 	SourceKbps      Fixed       `json:"source_kbps" doc:"upload of the source, or of all validators"`
 	Copies          Fixed       `json:"copies" null:"all members were excluded, or they are relays and leaves" doc:"how often an update was sent to a member that was not excluded, on average"`
 	CPUMS           *Fixed      `json:"cpu_ms_per_round" doc:"CPU time of a member in a round; null if that costs nothing"`
 
-	// Blocks is nil for a stream.
+	// Blocks is nil if the members disseminate a stream of updates instead of blocks.
 	Blocks *GossipBlocks `json:"blocks,omitempty" doc:"dissemination of the committee's blocks; each update is a block, and counts as delivered when the member has the resulting state"`
 	// Followers is nil unless the members are relays and leaves.
 	Followers *Followers `json:"followers,omitempty" doc:"relays and leaves, by tier"`
@@ -47,8 +47,8 @@ type GossipBlocks struct {
 	Roots    bool  `json:"roots_equal" doc:"in the whole run, no two nodes had different states after the same block"`
 }
 
-// Followers describes the correct relays and leaves that no fault stopped. Uploads are means over the nodes of a tier
-// in the measured window, in 1000 bits per second on the link.
+// Followers describes the correct relays and leaves that were not stopped by a fault. Uploads are means over the nodes
+// of a tier in the measured window, in 1000 bits per second on the link.
 type Followers struct {
 	Relays int `json:"relays" doc:"number of relays"`
 	Leaves int `json:"leaves" doc:"number of leaves"`
@@ -66,7 +66,7 @@ type Followers struct {
 	Transfers int64 `json:"transfers" doc:"state transfers until the end of the window"`
 }
 
-// Delivery is the share of the updates that a member had before they expired.
+// Delivery is the share of the updates that a member received before they expired.
 type Delivery struct {
 	Mean  Fixed `json:"mean" null:"there were no updates, or no receivers"`
 	Least Fixed `json:"least" null:"there were no updates" doc:"minimum over all members"`
@@ -107,7 +107,7 @@ type CausesKbps struct {
 	Transport  Fixed `json:"transport" null:"no member was counted" doc:"frames and packets around messages; for relays and leaves also all traffic outside the gossip, such as pulled blocks"`
 }
 
-// Verdicts counts the members that were convicted, each once.
+// Verdicts counts the members that were convicted. Each member counts only once.
 type Verdicts struct {
 	Right int64 `json:"right" doc:"correct convictions: members that run an attack, or were stopped by a fault and found unresponsive"`
 	Wrong int64 `json:"wrong" doc:"all others"`

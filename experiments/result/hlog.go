@@ -67,8 +67,8 @@ func WindowHistogram(intervals []Interval) *hdrhistogram.Histogram {
 	return Merge(hs...)
 }
 
-// Merge returns a new histogram with all values of hs; nil if there is none. Distributions of several runs are
-// combined in this way.
+// Merge returns a new histogram with the values of all histograms in hs, or nil if there are no histograms.
+// Distributions of several runs are combined in this way.
 func Merge(hs ...*hdrhistogram.Histogram) *hdrhistogram.Histogram {
 	var highest int64
 	for _, h := range hs {

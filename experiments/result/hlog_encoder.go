@@ -21,7 +21,7 @@ type logEncoder struct {
 }
 
 const (
-	// Cookies of version 2 of the HdrHistogram format.
+	// Magic numbers ("cookies") of version 2 of the HdrHistogram format.
 	plainCookie, compressedCookie = 0x1c849313, 0x1c849314
 	indexOffset                   = 0
 	// mantissaBits is the resolution of a histogram with three significant digits.

@@ -2,7 +2,8 @@
 
 package result
 
-// Machine describes the remote machine of one replica during a run. Values that its system does not report are omitted.
+// Machine describes the remote machine of one replica during a run. Values that the machine's operating system does not
+// report are omitted.
 type Machine struct {
 	// Host is the host name or address that ssh connects to.
 	Host string `json:"host"`

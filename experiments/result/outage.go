@@ -41,8 +41,9 @@ func (o *outageTracker) add(intended, finished int64, censored bool) {
 	}
 }
 
-// closeGap ends the current gap. It discards preceding sub-second gaps that are at most as long: a pending request that
-// waited during those gaps also waited during this gap, so they cannot hold the longest outage.
+// closeGap ends the current gap. It discards the preceding sub-second gaps that are no longer than the current gap. A
+// request that is still pending and waited during those gaps also waited during the current gap, so those gaps cannot
+// hold the longest outage.
 func (o *outageTracker) closeGap(to int64) {
 	if length := to - o.lastAnswerAt; length > o.longestOutage || length >= Second {
 		n := len(o.gaps)
@@ -92,9 +93,9 @@ func (o *outageTracker) finish(rows []LoadRow) (list []Outage) {
 // Length returns the duration of the outage.
 func (o Outage) Length() Millis { return Millis(o.ToS - o.FromS) }
 
-// OutagesIncomplete reports whether the longest outage is missing from Outages, or is listed more than 5 % too short.
-// Earlier releases recorded such lists if the first answer after an outage was for a recent request. LongestOutageMS is
-// correct in these results.
+// OutagesIncomplete reports whether the longest outage is missing from Outages, or is listed with a length that is more
+// than 5 % too short. Earlier releases recorded such lists if the first answer after an outage was for a recent
+// request. LongestOutageMS is correct in these results.
 func (r *Result) OutagesIncomplete() bool {
 	return int64(r.LongestOutageMS) >= Second && len(r.Outages) < maxOutages &&
 		!slices.ContainsFunc(r.Outages, func(o Outage) bool { return 20*o.Length() >= 19*r.LongestOutageMS })

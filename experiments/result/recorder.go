@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Second is the width of a bin of the tables, in nanoseconds.
+// Second is one second in nanoseconds, the time span that one row of the per-second tables covers.
 const Second = int64(time.Second)
 
 // significantDigits is the number of significant digits of the histograms.
@@ -24,8 +24,8 @@ const significantDigits = 3
 
 // RecorderConfig configures a Recorder.
 type RecorderConfig struct {
-	// Classes names the classes of operations by their index; at most 64. Empty
-	// means one class, "all".
+	// Classes holds the names of the operation classes, by class index. There may be at most 64. An empty list means a
+	// single class, "all".
 	Classes []string
 	// Outcomes names the kinds of useful work, in the order of protocols.Sample.Work.
 	Outcomes []string
@@ -283,7 +283,7 @@ func (r *Recorder) write(h *hdrhistogram.PackedHistogram, tag string, fromMS, to
 	fmt.Fprintf(&r.log, "%f,%f,%f,%s\n", from, to-from, float64(h.Max())/1e6, r.encoder.encode(h))
 }
 
-// Load is the load of one run as its clients saw it.
+// Load holds the client-side measurements of one run.
 type Load struct {
 	// Total covers all classes together. Classes has one entry per class, in the configured order.
 	Total      Class
@@ -311,13 +311,14 @@ type Load struct {
 	// Outages of the window, at most maxOutages.
 	Outages       []Outage
 	longestOutage Millis
-	// Stalled counts the requests of the window that could not be submitted because no client got an answer.
+	// Stalled counts the requests of the window that could not be submitted because all clients were blocked, waiting for
+	// an answer.
 	Stalled int64
-	// LagP99 is the 99th percentile of the delay from the intended to the actual send time. Requests that waited because
-	// no client got an answer count as sent on time. It is None if no request was sent.
+	// LagP99 is the 99th percentile of the delay from the intended to the actual send time. Requests that were delayed by
+	// such a stall count as sent on time. LagP99 is None if no request was sent.
 	LagP99 Millis
-	// MeanService and MinService are times from sending a request to its answer, over the whole run; 0 if no request
-	// was answered.
+	// MeanService and MinService are the mean and the minimum time from sending a request to its answer, over the whole
+	// run. They are 0 if no request was answered.
 	MeanService, MinService time.Duration
 	// Rows has one row per class and second. The totals (class "") come first, followed by each class in the order of
 	// Classes. Within a class, rows are ordered by second.
@@ -403,8 +404,8 @@ func (r *Recorder) dispersion() *Fixed {
 	if sum == 0 {
 		return nil
 	}
-	// The mean is sum/n and the variance the sum of (x - sum/n)^2 over n-1; the ratio
-	// in integers is (n * sum of x^2 - sum^2) / ((n-1) * sum).
+	// The mean is sum/n, and the variance is the sum of (x - sum/n)^2, divided by n-1. In integer arithmetic, the ratio
+	// of variance to mean is (n * sum of x^2 - sum^2) / ((n-1) * sum).
 	var numerator, square, x big.Int
 	for s := first; s < last; s++ {
 		x.SetInt64(count(s))
@@ -420,15 +421,15 @@ func (r *Recorder) dispersion() *Fixed {
 	return &f
 }
 
-// perSecond returns the rate of count events in ns nanoseconds. It does not overflow, because a run has fewer than 9e9
-// requests.
+// perSecond converts a count of events over a duration (ns, in nanoseconds) to a rate per second. It does not overflow,
+// because a run has fewer than 9e9 requests.
 func perSecond(count, ns int64) Fixed { return FixedRatio(count*Second, ns) }
 
 // noLatency is the summary of an empty distribution.
 var noLatency = Latency{Mean: None, P50: None, P95: None, P99: None, P999: None, Max: None}
 
-// Summarise turns a histogram of nanoseconds with its exact sum and maximum into
-// a summary.
+// Summarise returns the summary of a histogram of latencies in nanoseconds. The parameters sum and maximum give the
+// exact sum and maximum of the latencies, which the histogram only approximates.
 func Summarise(h *hdrhistogram.Histogram, sum, maximum, censored int64) Latency {
 	n := h.TotalCount()
 	if n == 0 {
@@ -439,9 +440,8 @@ func Summarise(h *hdrhistogram.Histogram, sum, maximum, censored int64) Latency 
 	return Latency{Mean: Millis(sum / n), P50: at(0), P95: at(1), P99: at(2), P999: at(3), Max: Millis(maximum), Count: n, Censored: censored}
 }
 
-// Quantile returns the value below which permille/1000 of the recorded values
-// lie, to the precision of the histogram; 0 if it is empty. The rank is computed
-// with integers, so that every architecture returns the same.
+// Quantile returns the value below which permille/1000 of the recorded values lie, to the precision of the histogram; 0
+// if it is empty. The rank is computed with integers, so that the result is the same on every architecture.
 func Quantile(h *hdrhistogram.Histogram, permille int64) int64 { return Quantiles(h, permille)[0] }
 
 // Quantiles is like Quantile, but returns several quantiles.
@@ -462,7 +462,7 @@ func quantiles(h histogram, permilles ...int64) []int64 {
 		return out
 	}
 	for i, permille := range permilles {
-		// The histogram rounds the percentage to the nearest rank, so floating-point error cannot select another one.
+		// The histogram rounds the percentage to the nearest rank, so floating-point error cannot select a different rank.
 		rank := max((total*permille+999)/1000, 1)
 		out[i] = h.ValueAtPercentile(100 * float64(rank) / float64(total))
 	}

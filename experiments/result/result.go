@@ -10,11 +10,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// Schema is the version of the summary. Keys are only ever added; a change of
-// meaning raises it.
+// Schema is the version of the summary. Keys are only ever added. The version is raised if the meaning of a key
+// changes.
 const Schema = 1
 
-// Result is the summary of one run. Keys carry their units.
+// Result is the summary of one run. The JSON keys include their units.
 type Result struct {
 	Schema     int    `json:"schema" doc:"version of this format"`
 	Cell       string `json:"cell" doc:"first 12 hex digits of config_hash"`
@@ -22,7 +22,7 @@ type Result struct {
 	Mode       string `json:"mode" doc:"sim, local or cluster"`
 	Protocol   string `json:"protocol"`
 	Edge       bool   `json:"edge,omitempty" doc:"the protocol ran with options.edge, and so not as published"`
-	// Compose is empty for a registered protocol.
+	// Compose lists the instances of a composition that the scenario defines. It is empty for a registered protocol.
 	Compose   []Part  `json:"compose,omitempty" doc:"the instances of a composition that the scenario describes"`
 	N         int     `json:"n" doc:"replicas"`
 	F         int     `json:"f" doc:"tolerated faults"`
@@ -51,14 +51,14 @@ type Result struct {
 	TimedOut      int64   `json:"timed_out" doc:"requests of the window without a result in time"`
 	Classes       []Class `json:"classes" doc:"results by class of operation"`
 
-	// LatencyBreakdownMS, Bottleneck and Traffic are nil unless the scenario's key explain asks for them.
+	// LatencyBreakdownMS, Bottleneck and Traffic are nil unless the scenario key "explain" requests them.
 	LatencyBreakdownMS *LatencyBreakdown `json:"latency_breakdown_ms,omitempty" doc:"parts of the mean latency along the critical path; with explain"`
 	Bottleneck         *Bottleneck       `json:"bottleneck,omitempty" doc:"reruns with each resource doubled, and the bottleneck that they confirm; with explain: bottleneck"`
 	Traffic            []Traffic         `json:"traffic,omitempty" doc:"cost by message type, the largest first; with explain"`
 
 	// Outcomes is empty for a workload that defines none, such as micro.
 	Outcomes []WorkloadOutcome `json:"outcomes,omitempty" doc:"useful work that the workload completed in the window, such as auctions settled"`
-	// StoryEvents is empty unless the workload has the option stories.
+	// StoryEvents is empty unless the workload option "stories" is set.
 	StoryEvents []StoryEvent `json:"story_events,omitempty" doc:"events that the ledger confirmed in the window; with workload.options.stories"`
 
 	// Counters holds the workload's counters for the whole run, for example off-ledger payments ("promises") or the
@@ -97,7 +97,8 @@ type Result struct {
 
 	Federation *Federation `json:"federation,omitempty" doc:"sites, uplinks and remote payments of a federation"`
 
-	// Derived is empty if every default was long enough for the topology.
+	// Derived holds the options that were derived from the topology. It is empty if every default timeout was long enough
+	// for that topology.
 	Derived map[string]string `json:"derived,omitempty" doc:"options that the scenario left out and that were derived from the topology, by key"`
 	// Warnings do not make a run invalid.
 	Warnings []string `json:"warnings,omitempty" doc:"signs that a setting distorts the result, such as a short timeout or too few client hosts, with the remedy"`
@@ -108,7 +109,7 @@ type Result struct {
 	Validity Validity `json:"validity" doc:"whether the measurement may be used"`
 	Sim      *Sim     `json:"sim,omitempty" doc:"simulator only"`
 	Real     *Real    `json:"real,omitempty" doc:"real processes only"`
-	// Labels must accompany every figure, for example "network-only model".
+	// Labels are caveats, such as "network-only model", that must accompany every figure of this result.
 	Labels []string `json:"labels" doc:"caveats that every figure repeats"`
 }
 
@@ -121,7 +122,7 @@ type Part struct {
 	Cap    int64  `json:"cap,omitempty" doc:"maximum number of requests that one instance commits"`
 }
 
-// Latency summarises a latency distribution. Times are in nanoseconds, or None if it covers no request.
+// Latency summarises a latency distribution. Times are in nanoseconds, or None if the distribution is empty.
 type Latency struct {
 	Mean Millis `json:"mean" null:"no request"`
 	P50  Millis `json:"p50" null:"no request"`
@@ -129,7 +130,7 @@ type Latency struct {
 	P99  Millis `json:"p99" null:"no request"`
 	P999 Millis `json:"p999" null:"no request"`
 	Max  Millis `json:"max" null:"no request"`
-	// Count is how many requests it covers, censored ones included.
+	// Count is the number of requests in the distribution, including the censored (unanswered) requests.
 	Count    int64 `json:"count"`
 	Censored int64 `json:"censored" doc:"requests whose latency is recorded as the timeout"`
 }
@@ -168,7 +169,8 @@ type Switch struct {
 	// Instance is numbered from 1. History counts requests since genesis.
 	Instance int64 `json:"instance" doc:"number of the instance that ended"`
 	History  int64 `json:"history" doc:"requests in the history of that replica, from the first one of the run"`
-	// TookMS is the time until the next commit by any instance. It includes intermediate instances that commit nothing.
+	// TookMS is the time until the next commit by any instance. It includes the time spent in intermediate instances that
+	// commit nothing.
 	TookMS *Millis `json:"took_ms" doc:"until a client had the first result of a later instance; null if none had"`
 }
 
@@ -198,7 +200,8 @@ type FaultInterval struct {
 }
 
 // Outage is an interval in which requests were waiting and no client got an answer. BeforeTPS and AfterTPS are the
-// median throughputs of the whole seconds up to the adjacent outage or the edge of the window.
+// median per-second throughputs before and after the outage. Each covers the whole seconds between this outage and the
+// adjacent outage, or the edge of the window.
 type Outage struct {
 	FromS     Seconds `json:"from_s"`
 	ToS       Seconds `json:"to_s"`
@@ -343,7 +346,7 @@ type Sim struct {
 	Events     int64   `json:"events"`
 	EventsPerS Fixed   `json:"events_per_s,omitempty" doc:"events per wall-clock second; omitted from stored results"`
 	TraceHash  string  `json:"trace_hash"`
-	// Mode and Streams describe how the kernel ran; traces do not depend on it.
+	// Mode and Streams describe how the simulator kernel ran. The trace does not depend on them.
 	Mode    string `json:"mode" doc:"kernel mode: exact, fast or mixed; the trace is the same"`
 	Streams bool   `json:"streams" doc:"broadcasts were one queue entry per place; the trace is the same"`
 	// TopologyHash identifies the content of the topology. Profiles lists the CPU profiles of the hosts.
@@ -440,7 +443,7 @@ func (r *Result) goodput() Fixed {
 	return perSecond(r.Committed-r.Rejected, int64(r.DurationS))
 }
 
-// Attachment is a further file of a cell, for example trace.jsonl.zst.
+// Attachment is an additional result file of a cell, for example trace.jsonl.zst.
 type Attachment struct {
 	// Name is a relative path with slashes.
 	Name string
@@ -455,6 +458,6 @@ type Outcome struct {
 	// Timeline has one row per second and replica, ascending.
 	Timeline    []ReplicaRow
 	Attachments []Attachment
-	// Machines lists the machine of each replica in mode cluster.
+	// Machines lists the machine of each replica in mode "cluster".
 	Machines []Machine
 }

@@ -2,7 +2,8 @@
 
 package result
 
-// BackupKind is the kind of instance that orders requests with a complete protocol when the others abort.
+// BackupKind is the kind of instance that orders requests with a complete consensus protocol when the other instances
+// of a composition abort.
 const BackupKind = "backup"
 
 // InstanceShare is the share of the answered requests that one kind of instance served, from 0 to 1.
@@ -52,7 +53,8 @@ func (r *Result) Share(kind string) Fixed {
 	return 0
 }
 
-// RejectedShare returns the share of the answered requests that the application rejected, None if there were none.
+// RejectedShare returns the share of the answered requests that the application rejected, or None if no request was
+// answered.
 func (r *Result) RejectedShare() Fixed { return FixedRatio(r.Rejected, r.Committed) }
 
 // MainOutcome returns the workload's first kind of useful work, such as auctions settled, or nil if the workload

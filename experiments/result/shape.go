@@ -64,7 +64,7 @@ func (x *Shape) describe(host string) string {
 	return count(x.Devices, "device") + " on " + count(x.Radios, host) + ", " + entry
 }
 
-// DescribeShape returns the shape in words, or "" for direct clients without radios.
+// DescribeShape returns a text on how the devices reach the replicas, or "" for direct clients without radios.
 func (r *Result) DescribeShape() string {
 	switch {
 	case r.Shape == nil:
@@ -76,7 +76,7 @@ func (r *Result) DescribeShape() string {
 	return ""
 }
 
-// hasMoreRadios reports whether a channel has more than n device radios.
+// hasMoreRadios reports whether any channel has more than n device radios.
 func (r *Result) hasMoreRadios(n int) bool {
 	return slices.ContainsFunc(r.Channels, func(c Channel) bool { return c.DeviceRadios > n })
 }

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// shortWindowPrefix starts the warnings that ShortWindow looks for. Stored results contain it too.
+	// shortWindowPrefix is the prefix of the warnings that ShortWindow looks for. It must not change, because stored
+	// results contain it too.
 	shortWindowPrefix = "the window is too short for "
 	// ampleAnswersPerClient is the minimum number of answers per client at which the boundaries of the window hardly
 	// affect the measured throughput.
 	ampleAnswersPerClient = 10
-	// littlesLawPercent is the tolerated difference between throughput × latency and the outstanding requests of a closed
-	// loop.
-	littlesLawPercent = 25
+	// littlesLawTolerancePercent bounds the difference between throughput × latency and the number of outstanding
+	// requests in a closed loop.
+	littlesLawTolerancePercent = 25
 	// Throughput counts as even if the window has at least minEvenAnswers answers, and the goodput of each time slice is
 	// within maxSliceDeviationPercent percent of the mean.
 	minEvenAnswers, maxSliceDeviationPercent = 100, 20
@@ -72,5 +73,5 @@ func (r *Result) violatesLittlesLaw(s *scenario.Scenario) bool {
 		return false
 	}
 	implied := int64(s.Window.Measure) / r.Committed * users
-	return max(int64(l.Mean)-implied, implied-int64(l.Mean)) > implied/100*littlesLawPercent
+	return max(int64(l.Mean)-implied, implied-int64(l.Mean)) > implied/100*littlesLawTolerancePercent
 }

@@ -37,8 +37,8 @@ func (s *Spike) DrainTPS() Fixed {
 	return perSecond(s.Backlog, max(int64(*s.RecoveryS), Second))
 }
 
-// SetSpike fills in Spike if the highest step of a piecewise load begins and ends within the window, and requests
-// were answered in the window before it.
+// SetSpike fills in Spike if the highest step of a piecewise load begins and ends within the window, and some requests
+// were answered in the window before that step began.
 func (r *Result) SetSpike(s *scenario.Scenario, l *Load) {
 	r.Spike = findSpike(s.Workload.Process.Steps, s.Window.Start(), s.Window.End(), l.Rows)
 }
@@ -75,8 +75,8 @@ func findSpike(steps []arrival.Step, start, end time.Duration, rows []LoadRow) *
 	normal := medians[len(medians)/2]
 	s := &Spike{FromS: Seconds(from), ToS: Seconds(to), OfferedTPS: Fixed(steps[top].Rate), NormalMS: Millis(normal)}
 
-	// A system that serves new requests first has a normal latency while old requests still wait. So recovery also
-	// requires a small backlog: at most the requests that arrive during a normal latency plus one second.
+	// If a system gives priority to new requests, its latency can be normal while old requests are still waiting. So
+	// recovery also requires a small backlog: at most the requests that arrive during a normal latency plus one second.
 	maxBacklog := (int64(steps[top+1].Rate)/1_000_000 + 1) * (normalLatencyFactor*normal/Second + 1)
 	backlog, streak := int64(0), 0
 	for _, row := range rows {

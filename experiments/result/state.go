@@ -82,7 +82,7 @@ func (r *Result) Judge() (State, string) {
 			}
 		}
 		return Violated, reason
-	case !r.Validity.Valid && s.livenessBroken():
+	case !r.Validity.Valid && s.isLivenessViolated():
 		return Invalid, s.livenessReason() + "; the measurement is also invalid: " + strings.Join(r.Validity.Reasons, "; ")
 	case !r.Validity.Valid:
 		return Invalid, strings.Join(r.Validity.Reasons, "; ")
@@ -102,18 +102,20 @@ func (r *Result) Judge() (State, string) {
 	return OK, ""
 }
 
-// ExitCode returns the exit code of the run. Broken liveness takes precedence over an invalid measurement, because
+// ExitCode returns the exit code of the run. A liveness violation takes precedence over an invalid measurement, because
 // unanswered requests often make the load generator late. The state of such a run is still Invalid, which keeps its
 // numbers out of statistics.
 func (r *Result) ExitCode() int {
 	state, _ := r.Judge()
-	if state == Invalid && r.Safety.livenessBroken() {
+	if state == Invalid && r.Safety.isLivenessViolated() {
 		return exit.Liveness
 	}
 	return state.Code()
 }
 
-func (s *Safety) livenessBroken() bool { return s.Liveness == Fail && !contains(s.Excused, "liveness") }
+func (s *Safety) isLivenessViolated() bool {
+	return s.Liveness == Fail && !contains(s.Excused, "liveness")
+}
 
 func (s *Safety) livenessReason() string {
 	for _, v := range s.Violations {

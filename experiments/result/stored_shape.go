@@ -4,7 +4,8 @@ package result
 
 import "github.com/edgebft/edgebft/experiments/scenario"
 
-// ShapeFrom derives the shape and its labels from the run's scenario, so it also serves results of earlier releases.
+// ShapeFrom returns how the devices reach the replicas, and the warning labels for that setup. It derives both from the
+// run's scenario, so it also works for results of earlier releases.
 func (r *Result) ShapeFrom(s *scenario.Scenario) (shape *Shape, labels []string) {
 	marked := Result{Channels: r.Channels}
 	marked.markShape(s)

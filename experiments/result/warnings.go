@@ -24,9 +24,9 @@ var (
 	resendOptions = []string{"client_timeout"}
 )
 
-// Warn fills in Warnings. It warns if the window is misplaced or too short, if the gossip settings are deprecated, or
-// if timeouts expired in a run without faults. The texts contain no counts, so that a sweep can merge the warnings of
-// many runs.
+// Warn fills in Warnings. It warns if the window misses a fault or is too short, if the gossip settings are deprecated,
+// or if timeouts expired in a run without faults. The texts contain no counts, so that a sweep can merge the warnings
+// of many runs.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
 	r.warnOfShortWindow(s, l)

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// reportAnarchy records the intervals in which a cross-fault (XFT) protocol was in anarchy, where it gives no
-// guarantees, and marks the resulting violations as excused.
+// reportAnarchy records the intervals in which a cross-fault (XFT) protocol was in anarchy, that is, faced more faults
+// than it tolerates and gave no guarantees. It marks the resulting violations as excused.
 func (x *run) reportAnarchy(r *result.Result, found []protocols.Violation) {
 	if x.anarchy == nil {
 		if x.Entry.FaultModel == protocols.CrossFault {
@@ -34,7 +34,9 @@ func (x *run) reportAnarchy(r *result.Result, found []protocols.Violation) {
 	since := result.Seconds(void)
 	s := &r.Safety
 	s.VoidS = &since
-	// Violations are listed in the order in which they were found, and the list is bounded.
+	// Anarchy does not excuse a violation from before the guarantees became void, or of a local invariant, which a
+	// correct node must keep however many other nodes are faulty. The list "found" is bounded, but it is in order of
+	// discovery, so it keeps the earliest violations.
 	inexcusable := func(v protocols.Violation) bool { return v.At < void || observe.Personal(v.Invariant) }
 	tryExcuse := func(name string, v result.Verdict) {
 		if v == result.Pass || slices.Contains(s.Unchecked, name) || slices.Contains(s.Excused, name) {

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// transmitTime returns the time in nanoseconds to send bytes at rate bit/s, with microsecond precision.
+// transmitTime returns the time in nanoseconds to send a number of bytes at a rate in bit/s, with microsecond
+// precision.
 func transmitTime(bytes, rate int64) int64 {
 	if rate == 0 {
 		return 0
@@ -18,7 +19,7 @@ func transmitTime(bytes, rate int64) int64 {
 	return bytes * 8_000_000 / rate * 1000
 }
 
-// isSaturated reports whether a busy time covers nine tenths of the measured window.
+// isSaturated reports whether a busy time covers at least nine tenths of the measured window.
 func (x *run) isSaturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Measure)*9 }
 
 // findBottleneck returns the busiest resource of a correct replica between two counter readings, and its busy time in
@@ -45,8 +46,9 @@ func (x *run) findBottleneck(from, to counters) (resource string, busy int64) {
 		consider("cpu", (to.cpuByHost[h]-from.cpuByHost[h])/x.Cores[h])
 	}
 	consider("site-uplink", x.uplinkBusyTime(from, to))
-	// A channel or a disk looks busy well below its capacity, because Wi-Fi frame aggregates and group commits grow with
-	// the load. Channels and disks therefore count only if no other resource is saturated.
+	// A channel or a disk looks busy well below its capacity, because both batch their work (Wi-Fi frame aggregation,
+	// group commit), and the batches grow with the load. Channels and disks therefore count only if no other resource is
+	// saturated.
 	if !x.isSaturated(busy) {
 		for i, c := range to.channels {
 			consider("channel", c.Airtime+c.Neighbours-from.channels[i].Airtime-from.channels[i].Neighbours)

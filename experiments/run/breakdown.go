@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// addCriticalPath adds the critical path of a just completed operation to criticalPathSum. It skips operations that do
-// not count towards the mean latency.
+// addCriticalPath adds the critical path of an operation that has just completed to criticalPathSum. It skips
+// operations that do not count towards the mean latency.
 func (x *run) addCriticalPath(sample *protocols.Sample) {
 	at := time.Duration(sample.Intended)
 	answered := sample.Outcome == protocols.Done || sample.Outcome == protocols.Rejected

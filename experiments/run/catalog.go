@@ -18,7 +18,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Catalog returns the catalog that scenarios are resolved against: all names that this program knows.
+// Catalog returns the catalog that scenarios are resolved against: all protocols, applications, topologies and other
+// names that a scenario may use in this program.
 func Catalog() *scenario.Catalog { return CatalogOf(nil) }
 
 // CatalogOf is like Catalog, but includes the protocols, applications and topologies that a program adds.

@@ -20,13 +20,14 @@ import (
 // ChainsFile holds checkpoints of each node's trace hash chain, which locate the point where a replay diverges.
 const ChainsFile = "chains.csv.zst"
 
-// Chains are the checkpoints of a run by node, in the order of Nodes.
+// Chains holds the checkpoints of each node's trace hash chain in one run. The field Nodes gives the order of the
+// nodes.
 type Chains struct {
 	Nodes []protocols.NodeID
 	Of    map[protocols.NodeID][]netsim.Checkpoint
 }
 
-// ChainsOf reads the checkpoints of a simulation.
+// ChainsOf reads the checkpoints of a simulation's trace hash chains.
 func ChainsOf(sim *netsim.Sim) Chains {
 	c := Chains{Of: make(map[protocols.NodeID][]netsim.Checkpoint)}
 	st := sim.Stats()
@@ -92,8 +93,8 @@ func DecodeChains(data []byte) (Chains, error) {
 // Divergence is the point at which two runs start to differ.
 type Divergence struct {
 	Node protocols.NodeID
-	// After and Before bound the node's steps in which the runs diverge. From and Until are the corresponding virtual
-	// times. Before is 0 if one run never reached the later checkpoint.
+	// The runs diverge between the node's step number After and its step number Before. From and Until are the
+	// corresponding virtual times. Before is 0 if one run never reached the later checkpoint.
 	After, Before uint64
 	From, Until   protocols.Time
 }

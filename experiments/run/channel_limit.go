@@ -19,7 +19,7 @@ func (p *payloadTotals) add(st *load.Stats) {
 	p.results, p.resultBytes = p.results+int64(st.Completed), p.resultBytes+int64(st.ResultBytes)
 }
 
-// countHostsOn counts the hosts of the selected nodes that are on a channel, and those that are not.
+// countHostsOn counts how many of the selected nodes' hosts are on the given channel, and how many are not.
 func (x *run) countHostsOn(channel string, selected func(protocols.NodeID) bool) (on, off int64) {
 	seen := make(map[string]bool)
 	for _, n := range x.Sim.Nodes() {

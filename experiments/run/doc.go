@@ -18,7 +18,7 @@
 // # Decisions
 //
 //   - Client hosts are not the bottleneck under study (see package assembly). A run is therefore invalid if their event
-//     loop is too busy. Its utilisation is measured in thousandths of one core.
+//     loop is too busy. The utilisation of that loop is measured in thousandths of one core.
 //   - The default liveness bound is one minute of virtual time. For each request, it counts from the invocation or from
 //     the end of the last fault, whichever is later. A late answer fails the run, but does not stop it.
 //   - view_changes counts the views above 0 that some correct replica took part in.

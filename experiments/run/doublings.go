@@ -24,13 +24,13 @@ type resourceDoubling struct {
 }
 
 // inFlightOptionPatterns match the options that bound the requests in flight: the size of a batch, and the number of
-// batches. Each gets its own rerun, because doubling both would quadruple the window.
+// batches. Each gets its own rerun, because doubling both would quadruple the number of requests in flight.
 var inFlightOptionPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`(^|_)(batch|batch_max|batch_bytes)$`),
 	regexp.MustCompile(`(^|_)(pipeline|window|batches|history_max)$`),
 }
 
-// maxGatewayBatch is the upper bound of the key gateways.batch.
+// maxGatewayBatch is the upper bound of the scenario key gateways.batch.
 const maxGatewayBatch = 4096
 
 // resourceDoublings returns one entry for each resource of the scenario that can be doubled.
@@ -63,7 +63,7 @@ func (x *run) resourceDoublings() []resourceDoubling {
 }
 
 // modifiedProfiles wraps a profile lookup function. The wrapper returns copies of the profiles, modified by the
-// callback change.
+// callback "change".
 func modifiedProfiles(at func(place int) *profile.Profile, change func(*profile.Profile)) func(int) *profile.Profile {
 	return func(place int) *profile.Profile {
 		p := at(place)

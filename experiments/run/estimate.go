@@ -12,9 +12,9 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Assumptions of the estimates. closedLoopRatePerRequest is the number of operations per second for each outstanding request of a
-// closed loop without think time, and maxClosedLoopRate bounds the total rate. The bytes constants are memory sizes measured
-// with PBFT, and the work constants are relative costs.
+// Assumptions of the estimates. closedLoopRatePerRequest is the number of operations per second for each outstanding
+// request of a closed loop without think time, and maxClosedLoopRate bounds the total rate. The constants with "bytes"
+// in their names are memory sizes measured with PBFT, and those with "work" are relative costs.
 const (
 	closedLoopRatePerRequest = 700
 	maxClosedLoopRate        = 50_000
@@ -34,7 +34,7 @@ const (
 
 // Estimate forecasts the cost of simulating a resolved scenario. It returns an amount of work, which is proportional to
 // the run time, and the peak memory usage in bytes. The memory figure is accurate to about a factor of two. Sweeps use
-// the estimate only to schedule their runs; no measurement depends on it.
+// the estimate only to schedule their runs and to forecast their duration; no measurement depends on it.
 func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	if s.Federation != nil {
 		for _, l := range s.Ledgers() {

@@ -64,7 +64,7 @@ type requestFile struct {
 	compressor      *zstd.Encoder
 	classes         []string
 	bytesLeft       int64 // uncompressed bytes until the limit
-	omittedRequests int   // requests beyond the bound
+	omittedRequests int   // requests beyond the size limit
 	row             []byte
 }
 

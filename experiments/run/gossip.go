@@ -27,7 +27,8 @@ func Evidence(c *pag.Config, cluster uint64, epochs []*pag.Epoch, verdicts []*pa
 	return gossip.Evidence(c, cluster, epochs, verdicts, keys)
 }
 
-// gossipEvidence attaches the verdicts of simulated gossip for third parties to verify, if the signatures are real.
+// gossipEvidence attaches the verdicts of simulated gossip to the result, so that third parties can verify them. It
+// does so only if the simulation used real signatures.
 type gossipEvidence struct{ x *run }
 
 func (p gossipEvidence) attach(out *result.Outcome) error {

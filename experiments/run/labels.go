@@ -7,7 +7,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// profilesOf describes the profiles for the result.
+// profilesOf returns the result's entries for the CPU profiles that the run used.
 func profilesOf(c *assembly.Costs) []result.Profile {
 	list := make([]result.Profile, 0, len(c.Used))
 	for i, p := range c.Used {

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Loopback is the topology of results whose nodes talk over the loopback interface of one
+// Loopback is the topology name that a result records if the nodes communicated over the loopback interface of one
 // machine.
 const Loopback = setup.Loopback
 
@@ -35,8 +35,8 @@ func OfNetwork(kind string) bool { return setup.OfNetwork(kind) }
 // NamesPrimary reports whether a fault targets the role "primary" rather than a fixed replica.
 func NamesPrimary(f *scenario.Fault) bool { return setup.NamesPrimary(f) }
 
-// checkMode refuses settings that the mode of a scenario cannot apply. Settings that describe simulated
-// machines (costs, cores, placement, nic, crypto, wire) have no effect on real ones.
+// checkMode refuses settings that the mode of a scenario cannot apply. Settings that describe simulated machines
+// (costs, cores, placement, nic, crypto, wire) have no effect on real machines.
 func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 	if s.Mode == scenario.Sim {
 		if s.Fsync != "" {
@@ -106,7 +106,8 @@ func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args 
 	return nil
 }
 
-// checkMachines rejects settings that mode cluster cannot apply, because it uses real machines and unshaped links.
+// checkMachines rejects settings that mode "cluster" cannot apply, because that mode uses real machines and unshaped
+// links.
 func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 	switch {
 	case s.TopologyFile == nil && !slices.Contains(setup.Unshaped, s.Topology):
@@ -200,7 +201,7 @@ func checkPartitions(s *scenario.Scenario, fail func(path, format string, args .
 			if b.At > a.At {
 				a, b = b, a
 			}
-			// the partitions overlap if the earlier one, b, is still active when a starts
+			// The partitions overlap if the earlier partition (b) is still active when the later partition (a) starts.
 			if b.For == 0 || b.At+b.For > a.At {
 				return fail(fmt.Sprintf("faults[%d].at", i), "mode local supports one %s at a time, and faults[%d] is still active at that time; remove the overlap, or write mode: sim", s.Faults[i].Kind, j)
 			}

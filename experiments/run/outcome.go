@@ -62,7 +62,7 @@ func (x *run) readCounters() counters {
 		}
 	}
 	if g := x.workload.Gateways; g != nil {
-		c.operationBytes = g.Stats().Bytes // replicas store only the gateways' requests
+		c.operationBytes = g.Stats().Bytes // the replicas store the gateways' requests, not the devices'
 	}
 	c.gossip = x.gossip.Count(&st)
 	for i := range st.Nodes {
@@ -242,8 +242,8 @@ func (x *run) sumLoadCounters() map[string]uint64 {
 	return all
 }
 
-// checkAnyAnswered fails a run in which requests were submitted but none completed. Observers see requests only through
-// client events, so a protocol whose clients emit no events would otherwise pass all checks.
+// checkAnyAnswered marks a run as failed if requests were submitted but none completed. Observers see requests only
+// through client events, so a protocol whose clients emit no events would otherwise pass all checks.
 func (x *run) checkAnyAnswered(r *result.Result) {
 	if !x.s.Checks.Liveness || x.s.Gateways != nil || r.Safety.Liveness != result.Pass {
 		return
@@ -280,7 +280,8 @@ func (x *run) checkDeviceLiveness(r *result.Result) {
 	}
 }
 
-// checkLateAnswers fails a run that answered all requests, but some after the liveness bound. It returns the violation.
+// checkLateAnswers marks a run as failed if all its requests were answered, but some only after the liveness bound. It
+// returns the violation.
 func (x *run) checkLateAnswers(r *result.Result) []protocols.Violation {
 	if x.liveness == nil || r.Safety.Liveness == result.Fail {
 		return nil

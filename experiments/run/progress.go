@@ -19,8 +19,8 @@ type progressTracker struct {
 	faulty         []bool
 	primary        protocols.NodeID
 	views          map[viewKey]bool
-	// unansweredAgentOps holds the unanswered operations that the ledger-time collector and the gossip agents invoked
-	// before loadEnd. These operations must be answered like those of any client.
+	// collector is the id of the ledger-time collector. unansweredAgentOps holds the unanswered operations that this
+	// collector and the gossip agents invoked before loadEnd. These operations must be answered like those of any client.
 	collector          protocols.NodeID
 	loadEnd            protocols.Time
 	unansweredAgentOps map[protocols.RequestKey]bool

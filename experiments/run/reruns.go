@@ -17,7 +17,8 @@ import (
 // this factor.
 const minBottleneckSpeedup = result.Fixed(1_250_000)
 
-// confirmBottleneck repeats a finished run with each resource doubled, if the scenario asks for that.
+// confirmBottleneck repeats a finished run once per resource, with that resource doubled. It does so only if the
+// scenario requests such reruns.
 func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *result.Result) error {
 	if x.s.Explain != scenario.ExplainBottleneck || r.GoodputTPS == 0 || loadcheck.Failure(r) != "" {
 		return nil
@@ -46,7 +47,7 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 	return nil
 }
 
-// run simulates a copy of a scenario with the resource doubled, over the same window. The parameter following is the
+// run simulates a copy of a scenario with the resource doubled, over the same window. The parameter "following" is the
 // number of reruns that remain after this one.
 func (d resourceDoubling) run(
 	ctx context.Context, c *scenario.Catalog, s scenario.Scenario, following int,

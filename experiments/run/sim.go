@@ -44,12 +44,14 @@ const (
 	livenessBound = time.Minute
 	chainID       = 7
 	clusterID     = 1
-	// minTransactionsBetweenAudits is the minimum number of transactions between two audits of the marketplace. A large ledger has
-	// far more rows than a checkpoint interval changes, so an audit at every checkpoint would dominate the run.
+	// minTransactionsBetweenAudits is the minimum number of transactions between two audits of the marketplace. A large
+	// ledger has far more rows than are changed between two checkpoints, so an audit at every checkpoint would dominate
+	// the run.
 	minTransactionsBetweenAudits = 10_000
 )
 
-// netsim notifies the checker of restarts, which observe.Config.Restarts relies on.
+// The checker must implement netsim.Restarter, so that netsim notifies it of restarts. observe.Config.Restarts relies
+// on that.
 var _ netsim.Restarter = (*observe.Checker)(nil)
 
 // run is one simulation of a scenario.
@@ -309,7 +311,7 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 	l := clientProcess{Load: x.workload.Loads[i], isByzantine: x.Lies(first)} // a Byzantine client has a process of its own
 	x.loads = append(x.loads, l)
 	var driver protocols.Load = l
-	// with gateways, the history records the gateways' requests, because those are the requests that get ordered
+	// With gateways, the history records the gateways' requests instead, because those are the requests that get ordered.
 	if x.history != nil && x.s.Gateways == nil {
 		driver = x.history.LoadFrom(first, driver)
 	}
@@ -372,7 +374,8 @@ func (x *run) runToEnd(ctx context.Context) (*result.Outcome, error) {
 	return x.outcome()
 }
 
-// advance simulates up to a time, unless an observer stops the run. It reads the counters at the ends of the window.
+// advance simulates up to the given time, unless an observer stops the run. It reads the counters at the start and at
+// the end of the measurement window.
 func (x *run) advance(ctx context.Context, until protocols.Time) error {
 	for _, mark := range []time.Duration{x.s.Window.Start(), x.s.Window.End()}[len(x.windowCounters):] {
 		if protocols.Time(mark) <= until {

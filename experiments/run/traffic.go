@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// transportTrafficLabel names the airtime that belongs to no message.
+// transportTrafficLabel labels the airtime that cannot be attributed to any message type.
 const transportTrafficLabel = "TCP acknowledgements and losses"
 
 // trafficByMessageType returns the cost of each message type between two counter readings, if the scenario sets the key

@@ -44,8 +44,8 @@ func markDoc(doc string, reasons ...string) string {
 	return doc
 }
 
-// Measure calls measure. If the measurements are too noisy and o.Force is set, it returns the profile marked as
-// doubtful instead of an error.
+// Measure calibrates a profile by calling the parameter measure. Measurements that are too noisy normally cause an
+// error. If o.Force is set, Measure returns the profile anyway, marked as doubtful.
 func Measure(measure func(profile.Options) (*profile.Profile, error), o profile.Options) (*profile.Profile, error) {
 	forced := o.Force
 	o.Force = false

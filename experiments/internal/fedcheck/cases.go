@@ -55,8 +55,8 @@ func (c *Check) Reach(name string, reached bool) {
 	}
 }
 
-// onFinal records the coverage cases that a finalised transaction reaches. If the transaction is a rejected payment, it
-// is also made available to the attackers.
+// onFinal records the coverage cases that a finalised transaction reaches. If the transaction is a rejected payment,
+// onFinal also makes that payment available to the attackers.
 func (l *Ledger) onFinal(tx, result []byte) {
 	c, code := l.check, market.CodeOf(result)
 	if kind, ok := c.actionByOperation[string(tx)]; ok {

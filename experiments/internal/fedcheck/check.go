@@ -118,13 +118,13 @@ func (c *Check) Unsettled() string {
 	return ""
 }
 
-// Index returns the index in Ledgers of the ledger with a chain id, or -1.
+// Index returns the index in Ledgers of the ledger with the given chain id, or -1.
 func (c *Check) Index(chain uint32) int {
 	return slices.IndexFunc(c.Ledgers, func(l *Ledger) bool { return l.Chain == chain })
 }
 
 // wasOrderedButRejected implements bugs.Ordered. It reports whether the sender's ledger has ordered the payment p and
-// rejected it. Only positions up to the parameter applied count.
+// rejected it. The parameter applied is the last position in that ledger's order to consider.
 func (c *Check) wasOrderedButRejected(p federation.Packet, applied uint64) bool {
 	i := c.Index(p.From)
 	return i >= 0 && slices.ContainsFunc(c.Ledgers[i].attackerView.Rejected, func(r hostile.Rejected) bool {

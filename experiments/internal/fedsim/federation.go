@@ -7,7 +7,8 @@
 //  3. Advance all simulations by one [Step], in any order or with [Parallel]. Call [Federation.Exchange], and repeat.
 //
 // Simulations share nothing during a step, so results do not depend on goroutine scheduling. The uplinks are part of
-// the hub's simulation. A response waits for the next step, which delays a payment by half a step on average.
+// the hub's simulation. A response from one ledger to another is held until the next step, which delays a payment by
+// half a step on average.
 package fedsim
 
 import (
@@ -56,7 +57,7 @@ func New(s *scenario.Scenario) *Federation {
 // Connect adds the uplinks and their outages, and submits the transactions that open the sites.
 func (f *Federation) Connect() error {
 	for _, site := range f.Ledgers[1:] {
-		if err := f.signOpening(site); err != nil {
+		if err := f.signSiteOpenTxs(site); err != nil {
 			return err
 		}
 	}
@@ -95,5 +96,5 @@ func (f *Federation) Settled() bool {
 	return true
 }
 
-// LastEnd returns the latest time at which a payment of the load has ended.
+// LastEnd returns the latest time at which one of the load's payments was credited, returned or rejected.
 func (f *Federation) LastEnd() protocols.Time { return f.meter.lastEnd }

@@ -42,7 +42,7 @@ type Ledger struct {
 	uplink      *portalsim.Uplink // nil at the hub
 	siteOpenTxs [][]byte
 	keys        []market.Key // public keys of the added accounts; constant after NewWorkload
-	version     uint64       // the highest version that any portal's copy has reached
+	version     uint64       // the highest state version of any portal's copy of the ledger
 	events      events
 }
 
@@ -100,7 +100,7 @@ func (l *Ledger) Source() *relay.Source {
 	return nil
 }
 
-func (f *Federation) signOpening(site *Ledger) error {
+func (f *Federation) signSiteOpenTxs(site *Ledger) error {
 	hub := f.Ledgers[0]
 	terms := &market.SiteOpen{
 		Hub: hub.Chain, HubValidators: hub.assembly.Federation.Founding.Digest(),

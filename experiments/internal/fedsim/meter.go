@@ -135,8 +135,8 @@ func (m *meter) endStep(now protocols.Time) {
 	}
 }
 
-// Payments returns the measurements. Call it once, at the end of the run. skipped reports whether the portals of a
-// ledger have skipped blocks, in which payments may have ended.
+// Payments returns the measurements. Call it once, at the end of the run. The parameter skipped is true if the portals
+// of a ledger have skipped blocks. Payments may have completed unobserved in those blocks.
 func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments {
 	m := f.meter
 	p := &result.Payments{
@@ -154,7 +154,7 @@ func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments
 	}
 	p.Unobserved = p.Sent - p.Credited - p.Returned - p.Pending
 	if p.SettlementMS = result.Summarise(m.settlementTimes, m.sumMicros, m.maxNanos, p.Pending); p.SettlementMS.Count > 0 {
-		p.SettlementMS.Mean *= result.Millis(time.Microsecond) // a sum of nanoseconds overflows after long outages
+		p.SettlementMS.Mean *= result.Millis(time.Microsecond) // back to ns; a sum in ns could overflow
 	}
 	return p
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// LocalDevices returns the device constructor (Crew.Device) for the baseline Federation.OneCluster. Each device prefers
-// its own site's portal.
+// LocalDevices returns the device constructor (Crew.Device) for the single-cluster baseline (Federation.OneCluster).
+// Each device prefers its own site's portal.
 func LocalDevices(cluster *scenario.Scenario, c *gateway.Config) func(protocols.NodeID) protocols.Client {
 	hosts := cluster.ClientProcesses()
 	return func(id protocols.NodeID) protocols.Client {

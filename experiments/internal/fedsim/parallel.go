@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 )
 
-// Parallel calls the function do with each ledger's index, using all cores. It returns the error of the failed ledger
-// with the lowest index. If a call panics, Parallel panics on the caller's goroutine.
+// Parallel calls do(i) for the index i of each ledger, using all cores. It returns the error of the failed ledger with
+// the lowest index. If a call panics, Parallel panics on the caller's goroutine.
 func (f *Federation) Parallel(do func(i int) error) error {
 	errs, panics := make([]error, len(f.Ledgers)), make([]string, len(f.Ledgers))
 	call := func(i int) {
@@ -26,7 +26,7 @@ func (f *Federation) Parallel(do func(i int) error) error {
 		}
 	}
 	var next atomic.Int32
-	var calls sync.WaitGroup // counts calls instead of workers, so that a short step waits for no thread to wake
+	var calls sync.WaitGroup // counts calls, not workers, so that a short step need not wait for idle workers to wake
 	calls.Add(len(errs))
 	work := func() {
 		for i := int(next.Add(1)) - 1; i < len(errs); i = int(next.Add(1)) - 1 {

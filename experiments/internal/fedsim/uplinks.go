@@ -25,7 +25,7 @@ var (
 	backbone = topology.Path{Floor: 10_000, Burst: 1}
 )
 
-// CheckUplinks validates the uplinks of a federation, which may be nil.
+// CheckUplinks validates the uplinks of a federation. f may be nil.
 func CheckUplinks(f *scenario.Federation, fail func(path, format string, args ...any) error) error {
 	if f == nil {
 		return nil

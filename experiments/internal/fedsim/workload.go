@@ -115,7 +115,8 @@ func (g *generator) Next(user int, now protocols.Time) (class uint8, op []byte, 
 	return g.class, op, true
 }
 
-// drawDestination draws another site. The only site of a federation pays the hub.
+// drawDestination picks a random other site to receive a payment. If the federation has only one site, it returns the
+// hub.
 func (g *generator) drawDestination() *Ledger {
 	ledgers := g.ledger.federation.Ledgers
 	sites := ledgers[1:]

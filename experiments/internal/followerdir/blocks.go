@@ -8,14 +8,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// OptionalBlocks reports whether the cluster certifies blocks only for its relays: it began without blocks, and has no
-// portals that would depend on them.
+// OptionalBlocks reports whether the cluster certifies blocks only for its relays. That is the case if the cluster was
+// created without certified blocks, and has no portals that would depend on such blocks.
 func OptionalBlocks(c *node.Cluster) bool {
 	return c.Resolved().Certifies() && !c.CertifiesBlocks(c.Founding()) && c.Genesis() == nil
 }
 
-// DisableBlocks returns the settings that turn block certification off again, after enrolling the first relay has
-// turned it on. It returns nil if certification is already off, or is needed even without relays.
+// DisableBlocks returns the settings that turn off block certification, which was turned on when the first relay was
+// enrolled. It returns nil if certification is already off, or is needed even without relays.
 func DisableBlocks(c *node.Cluster) (settings []epoch.Setting) {
 	if !OptionalBlocks(c) || Option(c, scenario.BlockOption) == 0 {
 		return nil

@@ -49,7 +49,8 @@ type Follower struct {
 	// Relay is nil for a leaf, and Certificate is nil for a relay.
 	Relay       *enrol.Relay
 	Certificate *x509.Certificate
-	// Revoked is true for a leaf that the record revokes, and Retired if its CA is no longer trusted.
+	// Revoked is true for a leaf that the epoch record revokes. Retired is true for a leaf whose certificate authority
+	// (CA) is no longer trusted.
 	Revoked, Retired bool
 }
 
@@ -107,7 +108,7 @@ func SameMachine(a, b string) bool {
 	return a[strings.LastIndex(a, "@")+1:] == b[strings.LastIndex(b, "@")+1:]
 }
 
-// Leaves lists the leaves by name, including revoked ones.
+// Leaves lists all leaves, including the revoked leaves, sorted by name.
 func Leaves(c *node.Cluster) (list []Follower, err error) {
 	entries, err := os.ReadDir(c.Path(Dir))
 	if errors.Is(err, fs.ErrNotExist) {

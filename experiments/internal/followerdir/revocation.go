@@ -32,8 +32,8 @@ func Revocation(c *node.Cluster, names []string) (*enrol.Change, error) {
 			revoked = append(revoked, f.ID)
 		}
 	}
-	// Prune the revocations of leaves with a retired CA only when the list overflows, because a relay may not have
-	// received the new list of CAs yet.
+	// A leaf whose CA is retired no longer needs an entry in the revocation list. Prune such entries only when that list
+	// overflows, because a relay may not have received the new list of CAs yet.
 	for _, f := range all {
 		if len(revoked) > enrol.MaxRevokedLeaves && f.Revoked && f.Retired {
 			change.PruneLeaves = append(change.PruneLeaves, f.ID)

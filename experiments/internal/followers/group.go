@@ -34,13 +34,13 @@ type Config struct {
 
 // Group holds the followers of one run. Members are numbered from 0, relays first.
 type Group struct {
-	// Rosters are the rosters that correct source agents have seen certified, by ascending term.
+	// Rosters holds the certified rosters that correct source agents have reported, by ascending term.
 	Rosters []relay.Report
 	// Convictions holds the convictions that correct source agents have reported, one per relay and offence.
 	Convictions []relay.Conviction
 
 	config          Config
-	round           time.Duration
+	roundLength     time.Duration
 	ledger          *follow.Ledger
 	gossip          *relay.Config
 	relays          protocols.Group
@@ -58,12 +58,12 @@ type Group struct {
 func New(c Config) *Group {
 	s, entry := c.Scenario, c.Scenario.Entry()
 	g := &Group{
-		config:  c,
-		round:   c.Gossip.Round,
-		relays:  scenario.Members(0, s.Gossip.Nodes).IDs(),
-		members: make([]member, s.Gossip.Nodes+s.Gossip.Leaves),
-		sources: make([]sourceState, s.Machines()),
-		roots:   make(map[uint64]protocols.Digest),
+		config:      c,
+		roundLength: c.Gossip.Round,
+		relays:      scenario.Members(0, s.Gossip.Nodes).IDs(),
+		members:     make([]member, s.Gossip.Nodes+s.Gossip.Leaves),
+		sources:     make([]sourceState, s.Machines()),
+		roots:       make(map[uint64]protocols.Digest),
 	}
 	g.ledger = Ledger(entry, c.Replicas, c.Founding)
 	enrolled := make([]relay.Enrolled, len(g.relays))
@@ -88,8 +88,8 @@ func (g *Group) Readers(r *epoch.Record) protocols.Group {
 	return enrol.Readers(g.relays, cmp.Or(r, g.ledger.Founding))
 }
 
-// Round returns the length of a gossip round that a correct source agent has last reported.
-func (g *Group) Round() time.Duration { return g.round }
+// Round returns the length of a gossip round, as last reported by a correct source agent.
+func (g *Group) Round() time.Duration { return g.roundLength }
 
 // SharesExecution reports whether the leaves share one execution of the blocks.
 func (g *Group) SharesExecution() bool { return g.sharedExecution != nil }

@@ -28,7 +28,7 @@ func (g *Group) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 	}
 }
 
-// checkRoot compares the roots that correct followers and replicas have after a number of operations.
+// checkRoot checks that correct followers and replicas have the same state root after the same number of operations.
 func (g *Group) checkRoot(at protocols.Time, node protocols.NodeID, applied uint64, root protocols.Digest) {
 	if g.config.Byzantine(node) {
 		return
@@ -44,7 +44,7 @@ func (g *Group) checkRoot(at protocols.Time, node protocols.NodeID, applied uint
 // Finish implements protocols.Observer. It returns the first violation of each invariant.
 func (g *Group) Finish(protocols.Time) []protocols.Violation { return g.violations }
 
-// RootsEqual reports whether all correct followers have had the certified states so far.
+// RootsEqual reports whether the state roots of all correct followers have matched the certified roots so far.
 func (g *Group) RootsEqual() bool { return !g.isViolated(invariantRoot) }
 
 func (g *Group) isViolated(invariant string) bool {

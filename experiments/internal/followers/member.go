@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// NoteApplied is the note of the EventProtocol that a member emits when its state advances. Index is the number of
-// operations in the state, and Digest its root.
+// NoteApplied is the note of the EventProtocol that a member emits when its state advances. The event's Index is the
+// number of operations applied to the state, and its Digest is the state root.
 const NoteApplied = "block applied"
 
 // hostInstancePath is the instance path of the timers and events of this package.

@@ -15,9 +15,10 @@ import (
 // sharedExecution executes each request once for all leaves, on behalf of the first leaf that receives it.
 type sharedExecution struct {
 	machine follow.Machine
-	// signatures holds the signatures that each executed request verified.
+	// signatures holds, for each executed request, the signatures that were verified during its execution.
 	signatures [][]protocols.SigCheck
-	// rootBytes holds, for each executed request, the number of bytes that were hashed for a state root after it.
+	// rootBytes holds, for each executed request, the number of bytes that were hashed to compute a state root after that
+	// request.
 	rootBytes []int
 }
 
@@ -83,8 +84,8 @@ func (m *sharedMachine) Apply(
 	return err
 }
 
-// apply applies a block for one leaf. It executes only the requests that no other leaf has executed yet. For the other
-// requests, it just charges the recorded CPU cost to the parameter a.
+// apply applies a block for one leaf. It executes only the requests that no other leaf has executed yet. For requests
+// that were already executed, it just charges the recorded CPU cost to the parameter a.
 func (s *sharedExecution) apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {

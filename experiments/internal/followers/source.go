@@ -96,7 +96,7 @@ func (g *Group) onConviction(c relay.Conviction) {
 }
 
 func (g *Group) onRoster(now protocols.Time, r relay.Report) {
-	g.round = r.Round
+	g.roundLength = r.Round
 	if n := len(g.Rosters); n == 0 || g.Rosters[n-1].Term < r.Term {
 		g.Rosters = append(g.Rosters, r)
 	}

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// These constants limit the CPU time of all pilot runs together. Once it exceeds pilotBudgetShare of the forecast
-	// total, only cells that resemble no earlier pilot get a pilot run. Without those runs, an expensive protocol could
-	// be estimated from a cheap protocol. No pilot run starts after maxTotalPilotCPU.
+	// These constants limit the CPU time of all pilot runs together. Once that time exceeds pilotBudgetShare of the total
+	// estimate, only cells that resemble no earlier pilot get a pilot run. Without those runs, an expensive protocol
+	// could be estimated from a cheap protocol. No pilot run starts after maxTotalPilotCPU.
 	pilotBudgetShare, maxTotalPilotCPU = 0.04, 4 * time.Second
 	// dissimilarDistance is the distance between cells of different protocols.
 	dissimilarDistance = 2
@@ -117,8 +117,8 @@ func leastCertainCell(cells []Cell, onlyDissimilar bool) (next *Cell) {
 	return next
 }
 
-// estimateFromPilot estimates the CPU time of c by scaling p, a pilot run of the cell in the parameter from. It does
-// nothing if c already has an estimate from a cell that is at least as similar.
+// estimateFromPilot estimates the CPU time of c by scaling p, which is a pilot run of the cell "from". It does nothing
+// if the current estimate of c is based on a cell that is at least as similar to c.
 func (c *Cell) estimateFromPilot(from *Cell, p pilot) {
 	d := distance(c, from)
 	if d >= c.pilotDistance {

@@ -13,7 +13,8 @@ import (
 )
 
 // A pilot run processes events for at least minPilotCPU. The start of a run is not typical, so the pilot continues
-// until it has simulated pilotWindowShare of the window and seen an answer, up to maxPilotCPU.
+// until it has simulated pilotWindowShare of the window and a request has been answered, or until it has used
+// maxPilotCPU.
 const minPilotCPU, maxPilotCPU, pilotWindowShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
 
 // pilot holds the CPU times from a short trial run of a cell.
@@ -24,7 +25,7 @@ type pilot struct {
 	failed    bool
 }
 
-// sample is the CPU time since the first event at a simulated time.
+// sample records how much CPU time a pilot run needed to get from its first event to the simulated time "at".
 type sample struct{ cpu, at time.Duration }
 
 func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario) (p pilot) {
@@ -53,15 +54,16 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 	return p
 }
 
-// shouldContinue reports whether a pilot that has spent cpu on events should keep running. After a long setup it may
-// exceed maxPilotCPU, because the first events of a large site also have a one-time cost that grows with its size.
+// shouldContinue reports whether a pilot that has spent cpu on events should keep running. After a long setup the pilot
+// may exceed maxPilotCPU, because the first events of a large site also have a one-time cost that grows with the site's
+// size.
 func (p *pilot) shouldContinue(r *simwatch.Run, cpu time.Duration) bool {
 	typical := r.Answered > 0 && r.Now.Seconds() > pilotWindowShare*r.Total.Seconds()
 	return !r.Done && cpu < max(maxPilotCPU, p.setupCPU) && (cpu < minPilotCPU || !typical)
 }
 
-// extrapolate returns the CPU time at the end of a window. The speed in the first quarter of the simulated time is
-// ignored, because all clients start at once.
+// extrapolate estimates the CPU time that the run needs to reach the simulated time "end". The speed in the first
+// quarter of the simulated time is ignored, because all clients start at once.
 func extrapolate(samples []sample, end time.Duration) time.Duration {
 	first, last := samples[0], samples[len(samples)-1]
 	for _, s := range samples {

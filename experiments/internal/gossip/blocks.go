@@ -166,7 +166,8 @@ func (g *Meter) reportBlocks(pieces int64) *result.GossipBlocks {
 	return &result.GossipBlocks{Requests: g.blocks.requestsPerBlock, Pieces: pieces, Late: g.blocks.lateDeliveries, Roots: equal}
 }
 
-// exclusionDelay returns the mean and maximum number of rounds from the first proof against a member to its exclusion.
+// exclusionDelay returns the mean and maximum number of rounds between the first proof against a member and that
+// member's exclusion.
 func (g *Meter) exclusionDelay() *result.DetectionRounds {
 	sum, n, longest := int64(0), int64(0), int64(0)
 	epochs := g.epochs()

@@ -37,7 +37,7 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, deviates)
 	counters := func() Counters {
 		return Counters{
-			wireBytes: make([]int64, members), publishedBits: make([]int64, members),
+			wireBytes: make([]int64, members), paperSizeBits: make([]int64, members),
 			followers: followerCounters{relaysByStatus: make(map[string]int64)},
 		}
 	}
@@ -54,7 +54,7 @@ func (l *Local) Certified(at time.Duration, height uint64) {
 	l.meter.blocks.recordCertificate(protocols.Time(at), height)
 }
 
-// Applied records when a relay or leaf reached a height. Call it in ascending order for each member.
+// Applied records when a relay or leaf reached a height. For each member, call it in ascending order of height.
 func (l *Local) Applied(member int, at time.Duration, height uint64) {
 	l.meter.onAdvanced(member, protocols.Time(at), height)
 }
@@ -64,7 +64,7 @@ func (l *Local) Deviates(member int) bool {
 	return l.meter.isByzantine(scenario.FirstMember + protocols.NodeID(member))
 }
 
-// Blame records a proof of misbehaviour against member. by is the member that found the proof.
+// Blame records a proof of misbehaviour against member. The parameter "by" is the member that found the proof.
 func (l *Local) Blame(by, member int, at time.Duration, kind string, round uint64) {
 	l.meter.Observe(protocols.Time(at), scenario.FirstMember+protocols.NodeID(by), &protocols.Event{
 		Kind: protocols.EventSuspect, Peer: scenario.FirstMember + protocols.NodeID(member), Seq: round, Note: kind,
@@ -72,8 +72,9 @@ func (l *Local) Blame(by, member int, at time.Duration, kind string, round uint6
 }
 
 // Count records a member's cumulative counters at the start of the window, or at its end if end is set. wire is the
-// bytes on the wire, and cpu the CPU time in ns. encoded and published are the member's own traffic counts, with actual
-// and with published message sizes. The index after the last member denotes the source.
+// bytes on the wire, and cpu the CPU time in ns. encoded and published are the member's own traffic counts: encoded
+// uses the actual message sizes, and published uses the sizes given in the PAG paper. The index after the last member
+// denotes the source.
 func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published *pag.Traffic) {
 	c := &l.from
 	if end {
@@ -84,10 +85,10 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 	case member == len(c.wireBytes):
 		c.sourceBytes = wire
 	case l.meter.isMeasured[member]:
-		c.wireBytes[member], c.publishedBits[member] = wire, int64(published.Published())
+		c.wireBytes[member], c.paperSizeBits[member] = wire, int64(published.Published())
 		c.cpu += cpu
 		c.encodedTraffic.Add(encoded)
-		c.publishedSizeTraffic.Add(published)
+		c.paperSizeTraffic.Add(published)
 	}
 }
 

@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Meter observes a simulation, and measures the delivery of content to gossip members and their convictions. A scenario
-// without gossip has a nil Meter, which counts and reports nothing.
+// Meter observes a simulation, and measures how content is delivered to gossip members, and which members are
+// convicted. A scenario without gossip has a nil Meter, which counts and reports nothing.
 type Meter struct {
 	*assembly.Gossip
 	s                    *scenario.Gossip
@@ -117,8 +117,8 @@ func (g *Meter) deliver(node protocols.NodeID, now protocols.Time, round uint64,
 	g.recordDelivery(m, u.Created, max(round, u.Created)-u.Created, now-g.roundStart(u.Created))
 }
 
-// recordDelivery records that member m received an update from round created. rounds and took are the delay in rounds
-// and in time.
+// recordDelivery records that member m received an update. The parameter "created" is the round in which the update was
+// created. "rounds" is the delivery delay in rounds, and "took" is the same delay as a duration.
 func (g *Meter) recordDelivery(m int, created, rounds uint64, took protocols.Time) {
 	for uint64(len(g.deliveriesByRound)) <= created {
 		g.deliveriesByRound = append(g.deliveriesByRound, 0)
@@ -165,8 +165,8 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 	}
 }
 
-// Finish implements protocols.Observer. A correct member must never be convicted of cheating; it may be
-// convicted of not responding if too many messages get lost.
+// Finish implements protocols.Observer. A correct member must never be convicted of cheating; however, if too many
+// messages get lost, it may be convicted of not responding.
 func (g *Meter) Finish(at protocols.Time) (found []protocols.Violation) {
 	if n := g.blocks.divergedAt; n > 0 {
 		found = append(found, protocols.Violation{Invariant: "root", At: at, Detail: fmt.Sprintf("members have different states after %d requests", n)})
@@ -191,20 +191,20 @@ func trafficReporterOf(n protocols.Node) trafficReporter {
 
 // Counters holds the cumulative counters of the measured members.
 type Counters struct {
-	wireBytes                            []int64 // bytes on the link, by member
-	publishedBits                        []int64 // bits with the published message sizes, by member
-	encodedTraffic, publishedSizeTraffic pag.Traffic
-	sourceBytes, cpu                     int64
-	updateCopiesSent                     uint64 // update copies sent, including by the source
-	blockPieces                          uint64 // block pieces
-	followers                            followerCounters
+	wireBytes                        []int64 // bytes on the link, by member
+	paperSizeBits                    []int64 // bits with the PAG paper's message sizes, by member
+	encodedTraffic, paperSizeTraffic pag.Traffic
+	sourceBytes, cpu                 int64
+	updateCopiesSent                 uint64 // update copies sent, including by the source
+	blockPieces                      uint64 // block pieces
+	followers                        followerCounters
 }
 
 func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 	if g == nil {
 		return c
 	}
-	c.wireBytes, c.publishedBits = make([]int64, len(g.Members)), make([]int64, len(g.Members))
+	c.wireBytes, c.paperSizeBits = make([]int64, len(g.Members)), make([]int64, len(g.Members))
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		wire := wireBytes(n)
@@ -235,8 +235,8 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 		c.encodedTraffic.Add(&t)
 		if p, ok := s.(*pag.Node); ok {
 			t := p.Traffic()
-			c.publishedBits[i] = int64(t.Published())
-			c.publishedSizeTraffic.Add(&t)
+			c.paperSizeBits[i] = int64(t.Published())
+			c.paperSizeTraffic.Add(&t)
 		}
 	}
 	for _, n := range g.Sources {
@@ -307,8 +307,8 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		c.Transport = out.Upload.Mean - c.Payload - c.Buffermap - c.Signatures - c.Monitoring - c.Disputes
 	}
 	if g.s.Way == scenario.WayPAG && !g.s.Tiered() {
-		u, c := sent(from.publishedBits, to.publishedBits, 1), causes(&from.publishedSizeTraffic, &to.publishedSizeTraffic)
-		c.Disputes = 0 // the published figures exclude disputes
+		u, c := sent(from.paperSizeBits, to.paperSizeBits, 1), causes(&from.paperSizeTraffic, &to.paperSizeTraffic)
+		c.Disputes = 0 // the bandwidth figures in the PAG paper exclude disputes
 		out.Published, out.PublishedCauses = &u, &c
 	}
 	out.SourceKbps = kbps((to.sourceBytes - from.sourceBytes) * 8)
@@ -357,7 +357,8 @@ func (g *Meter) reportCoverage(out *result.Gossip, counted int64) {
 		for j := range out.Coverage {
 			if c := &out.Coverage[j]; c.Rounds == nil && reached*100 >= due*int64(c.Percent) && due > 0 {
 				rounds := int64(i) + 1
-				// The histogram holds only actual deliveries, so rescale the percentile from the expected deliveries.
+				// c.Percent is a share of the expected deliveries, but the histogram holds only the actual deliveries, so
+				// rescale the percentile.
 				ms := result.Millis(min(result.Quantile(g.delays, (due*int64(c.Percent)*10+sum-1)/max(sum, 1)), g.maxDelay))
 				c.Rounds, c.MS = &rounds, &ms
 			}

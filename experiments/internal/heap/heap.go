@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package heap paces the garbage collector for sweeps and explorations. Some of these have many runs with a high
-// allocation rate and a small live heap, and others have a few runs with live heaps of gigabytes.
+// Package heap paces the garbage collector for sweeps and explorations. Some of these jobs consist of many runs with a
+// high allocation rate and a small live heap, and others of a few runs with live heaps of gigabytes.
 package heap
 
 import (
@@ -24,8 +24,8 @@ func Floor() (release func()) {
 // growthPercent is how much a large heap may grow between two collections.
 const growthPercent = 75
 
-// Limit sets the GC percentage to growthPercent and the memory limit to usable bytes (0 if unknown), until restore is
-// called. GOGC and a lower GOMEMLIMIT take precedence.
+// Limit sets the GC percentage to growthPercent and the memory limit to the parameter usable, until restore is called.
+// That parameter is in bytes, or 0 if the usable memory is unknown. GOGC and a lower GOMEMLIMIT take precedence.
 func Limit(usable int64) (restore func()) {
 	percent, limit := debug.SetGCPercent(growthPercent), debug.SetMemoryLimit(-1)
 	if os.Getenv("GOGC") != "" {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package liveness checks that each request is answered within a bound after the global stabilisation time (GST). It
-// watches the loads rather than the protocol's clients, so it also covers devices behind gateways.
+// observes the load generators rather than the protocol's clients, so it also covers devices behind gateways.
 package liveness
 
 import (
@@ -41,7 +41,8 @@ func New(gst protocols.Time, bound time.Duration) *Checker {
 	return &Checker{gst: gst, bound: bound, invokedAt: make(map[request]protocols.Time)}
 }
 
-// Watch returns a load that behaves like l and is checked. first is the first client of its process.
+// Watch wraps the load generator l, so that c checks whether its requests are answered in time. The parameter first is
+// the id of the first client in the process that runs l.
 func (c *Checker) Watch(l protocols.Load, first protocols.NodeID) protocols.Load {
 	return clienttap.Load(l, first, clienttap.Listener{Invoked: c.onInvoked, Completed: c.onCompleted})
 }

@@ -17,10 +17,11 @@ import (
 )
 
 const (
-	// maxDelayedArrivalPercent bounds the share of open-loop arrivals for which the generator had no request ready. Their
-	// latency counts from the arrival, so it includes a delay that the measured system did not cause.
+	// maxDelayedArrivalPercent bounds the share of open-loop arrivals for which the generator had no request ready. The
+	// latency of such a request is measured from its arrival, so it includes a delay that the measured system did not
+	// cause.
 	maxDelayedArrivalPercent = 1
-	// maxIdlePercent bounds the time that the clients of a closed loop wait for the generator.
+	// maxIdlePercent bounds the share of the window that the clients of a closed loop spend waiting for the generator.
 	maxIdlePercent = 5
 )
 
@@ -40,8 +41,8 @@ func hasSampleReports(c result.Class) bool {
 	return c.Name == market.TypeSampleReport.String() && c.Committed > 0
 }
 
-// Apply fills in the parts of r.Validity that concern the workload. r already has the measurements of l and the
-// counters; from and to are the counts at the start and the end of the window.
+// Apply fills in the parts of r.Validity that concern the workload. r must already contain the measurements of l and
+// the run's counters. The parameters from and to are the generators' counts at the start and the end of the window.
 func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Counts) {
 	invalid := func(format string, args ...any) {
 		r.Validity.Valid = false

@@ -49,7 +49,7 @@ func expectedArrivals(s *scenario.Scenario, from, to time.Duration) (low, high i
 	return arrival.Expected(arrival.Seeded(s.Workload.Process, uint64(s.Seed)), from, to)
 }
 
-// arrivalTolerance returns how far a correct count may be from its mean.
+// arrivalTolerance returns how far the number of arrivals in a correct run may be from its expected value.
 func arrivalTolerance(s *scenario.Scenario, mean int64) int64 {
 	// Rates are rounded, and a real process may stop before its last arrivals.
 	n := mean/100 + 2

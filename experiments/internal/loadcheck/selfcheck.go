@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 )
 
-// selfCheckFailurePrefix begins the reasons that SelfCheck adds.
+// selfCheckFailurePrefix is the prefix of each reason that SelfCheck adds to an invalid result.
 const selfCheckFailurePrefix = "self-check failed: "
 
-// Evidence holds observations of a run that are independent of its samples.
+// Evidence holds observations of a run that are independent of the run's latency samples.
 type Evidence struct {
 	// Taps has one entry for each process of correct clients.
 	Taps []*Tap
@@ -26,8 +26,9 @@ type Evidence struct {
 	Overruns []netsim.Overrun
 }
 
-// SelfCheck marks a result as invalid if its measurements are physically impossible, and warns if its window misses
-// part of a varying load or network. r already has the measurements of l.
+// SelfCheck marks a result as invalid if its measurements are physically impossible, and warns if the load or the
+// network varies over time and the measured window misses part of that variation. r must already contain the
+// measurements of l.
 func SelfCheck(r *result.Result, l *result.Load, s *scenario.Scenario, e Evidence) {
 	// Each check returns the contradictions that it found.
 	for _, reason := range slices.Concat(

@@ -11,8 +11,9 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Tap observes the requests of one client process between its load and its clients, so it shares no state with the
-// samples. Times count from the start of the run. It is not safe for concurrent use.
+// Tap observes the requests of one client process as they pass between the load generator and the protocol clients. It
+// therefore shares no state with the latency samples. Times count from the start of the run. A Tap is not safe for
+// concurrent use.
 type Tap struct {
 	window    scenario.Window
 	timeout   time.Duration
@@ -20,7 +21,8 @@ type Tap struct {
 	clients   int                      // 0 until the load starts
 	invokedAt map[uint64]time.Duration // invocation times by request id; nil in an open loop
 
-	// sent and answered count the requests that began in the window, and those that ended in it before their timeout.
+	// sent counts the requests that began in the window. answered counts the requests that were answered in the window,
+	// before their timeout.
 	sent, answered int64
 	// inFlightNanos is the number of outstanding requests, integrated over the window. latencyNanos sums the latencies of
 	// the requests that began in the window, up to their answers or timeouts.

@@ -59,7 +59,8 @@ func Messages() *protocols.MessageTable {
 	return protocols.NewMessageTable(pag.MessageTypes(), baseline.MessageTypes())
 }
 
-// Node is a member, the source or the registrar. Only its lane may call the methods.
+// Node is a member, the source or the registrar. Its methods may be called only from the event loop (lane) that runs
+// the node.
 type Node struct {
 	protocols.Node
 	// Adversary is set for a free rider or another Byzantine member, and nil for a correct node.
@@ -114,7 +115,8 @@ func New(s *scenario.Scenario, id protocols.NodeID, deliver func(created, in uin
 // BeginAt sets the start time of the first round. Call it before Start.
 func (n *Node) BeginAt(t protocols.Time) { n.config.Start = t }
 
-// Sent returns the node's outgoing traffic, with actual and with published message sizes. Only PAG counts the latter.
+// Sent returns the node's outgoing traffic, counted in two ways: encoded uses the actual message sizes, and published
+// uses the sizes given in the PAG paper. Only PAG nodes count the latter.
 func (n *Node) Sent() (encoded, published Traffic) {
 	if x, ok := n.Node.(interface{ Encoded() Traffic }); ok {
 		encoded = x.Encoded()

@@ -16,9 +16,9 @@ import (
 type benchmark struct {
 	name     string
 	scenario string
-	// byzantine lists the master's primary and its colluders.
+	// byzantine lists the primary of RBFT's master instance, and the replicas that collude with that primary.
 	byzantine string
-	// window is the length of a probe. It must span several of the monitor's latency windows.
+	// window is the length of the measured window in a probe run. It must span several latency windows of RBFT's monitor.
 	warmup, window time.Duration
 }
 

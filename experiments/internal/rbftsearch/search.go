@@ -53,11 +53,11 @@ type simulator func(*attack, trial) (measurement, error)
 // propagate requests, because either can be more harmful. Withholding requests delays the quorums of the correct
 // replicas, but relieves a saturated network.
 func chooseInitialAttack(simulate simulator) (attack, error) {
-	withheld, err := simulate(&attack{}, probe)
+	withheld, err := simulate(&attack{}, probeTrial)
 	if err != nil {
 		return attack{}, err
 	}
-	sent, err := simulate(&attack{propagate: true}, probe)
+	sent, err := simulate(&attack{propagate: true}, probeTrial)
 	return attack{propagate: withheld.detected || !sent.detected && sent.goodput < withheld.goodput}, err
 }
 
@@ -65,7 +65,7 @@ func chooseInitialAttack(simulate simulator) (attack, error) {
 // then verifies the candidates in longer confirmation runs. If all candidates are detected there, it bisects again with
 // confirmation runs. It returns nil if every attack is detected.
 func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
-	found, err := s.bisect(start, simulate, probe)
+	found, err := s.bisect(start, simulate, probeTrial)
 	if len(found) == 0 {
 		return nil, err
 	}

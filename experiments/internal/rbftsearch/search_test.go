@@ -15,7 +15,7 @@ import (
 
 func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {
 	throttle := strategies(measurement{goodput: 3200})[0]
-	minRate := map[trial]int{probe: 1050, confirmationTrial: 1150}
+	minRate := map[trial]int{probeTrial: 1050, confirmationTrial: 1150}
 	simulate := func(a *attack, t trial) (measurement, error) {
 		return measurement{detected: a.proposalRate < minRate[t], goodput: float64(a.proposalRate)}, nil
 	}
@@ -36,7 +36,7 @@ func TestSearchReturnsTheStrongestConfirmedAttack(t *testing.T) {
 
 func TestBenchmarksResolve(t *testing.T) {
 	for _, b := range benchmarks {
-		s, err := scenario.Parse(b.name, []byte(b.scenarioText(&attack{1, time.Second, time.Second, time.Second, true}, probe)))
+		s, err := scenario.Parse(b.name, []byte(b.scenarioText(&attack{1, time.Second, time.Second, time.Second, true}, probeTrial)))
 		require.NoError(t, err)
 		require.NoError(t, s.Resolve(run.Catalog()))
 	}
@@ -46,7 +46,7 @@ func TestOnlyStallsBeyondLambdaAreDetected(t *testing.T) {
 	testenv.Campaign(t)
 	b := benchmark{"small", "topology: lan-1ms, clients: 2", "[0]", 0, 6 * time.Second}
 	stalling := func(d time.Duration) measurement {
-		m, err := b.simulate(&attack{stallTime: d, serveTime: 2 * time.Second}, probe)
+		m, err := b.simulate(&attack{stallTime: d, serveTime: 2 * time.Second}, probeTrial)
 		require.NoError(t, err)
 		return m
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/rbft"
 )
 
-// attack holds options of worst-attack-2. With the zero value, the Byzantine replicas only withhold PROPAGATE and their
-// votes in the backup instances.
+// attack holds the options of the RBFT attack "worst-attack-2". With the zero value, the Byzantine replicas only
+// withhold PROPAGATE and their votes in the backup instances.
 type attack struct {
 	proposalRate                        int // requests per second
 	stallTime, serveTime, floodInterval time.Duration
@@ -41,12 +41,12 @@ func (a *attack) String() string {
 	return text + fmt.Sprintf(", every: %dms", a.floodInterval.Milliseconds())
 }
 
-// trial is the seed of a run and its length in windows.
+// trial holds the seed of a run, and the run's length as a multiple of benchmark.window.
 type trial struct{ seed, windows int }
 
 // The search uses short probe runs. It then repeats an attack with another seed and a longer window, in case the attack
 // escaped detection only by luck or for lack of time.
-var probe, confirmationTrial = trial{1, 1}, trial{2, 2}
+var probeTrial, confirmationTrial = trial{1, 1}, trial{2, 2}
 
 type measurement struct {
 	// detected is set if a correct replica made an instance change. The other fields are then zero.

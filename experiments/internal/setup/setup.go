@@ -17,12 +17,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// Loopback is the topology of results whose nodes talk over the loopback interface of one
+// Loopback is the topology name that a result records if the nodes communicated over the loopback interface of one
 // machine.
 const Loopback = "loopback"
 
 // Unshaped lists the topologies that need no traffic shaping between real processes. The loopback interface replaces
-// their links, which the result records.
+// their links, and the result records this substitution.
 var Unshaped = []string{"lan", "real"}
 
 // Shape returns the topology file that the connections between a scenario's real processes emulate, or nil if the

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package shares counts the requests that each kind of instance of a composition served, in the same way for the
-// simulator and for real processes.
+// Package shares counts how many requests were served by each kind of protocol instance in a composition. It counts in
+// the same way for the simulator and for real processes.
 package shares
 
 import (
@@ -39,7 +39,7 @@ type Gateway struct {
 	FirstCommits []Commit `json:"first_commits,omitempty"`
 }
 
-// Commit is the time, by a gateway's clock, at which an instance committed one of its requests.
+// Commit is the time, by a gateway's clock, at which a protocol instance committed one of that gateway's requests.
 type Commit struct {
 	Instance uint64    `json:"instance"`
 	At       time.Time `json:"at"`
@@ -64,8 +64,9 @@ const MaxSwitches = 4096
 // Kind returns the kind of an instance, given the kinds of the composition. Instances are numbered from 1.
 func Kind(kinds []string, instance uint64) string { return kinds[(instance-1)%uint64(len(kinds))] }
 
-// Instances sums the counts by kind of instance, in the order of the composition. The parameters ended and committed
-// cover the whole run. The parameter answered covers only the measured window, and determines each kind's share.
+// Instances sums the counts by kind of instance, in the order of the composition. The counts "ended" (of instances) and
+// "committed" (of requests) cover the whole run. The count "answered" covers only the measured window, and determines
+// each kind's share of the requests.
 func Instances(kinds []string, ended, committed, answered Counts) []result.Instance {
 	var list []result.Instance
 	var byKind []int64

@@ -29,8 +29,8 @@ type printer struct {
 	width        int // the length of the progress line on the terminal
 }
 
-// Printer returns a watcher that prints the progress of the oldest running simulation. On a terminal it rewrites one
-// line, and erases it whenever a simulation ends, because the command may then print a result.
+// Printer returns a watcher that prints the progress of the oldest running simulation. On a terminal the watcher
+// rewrites one line, and erases that line whenever a simulation ends, because the command may then print a result.
 func Printer(out io.Writer, terminal bool) Func {
 	p := &printer{out: out, isTerminal: terminal, interval: minLogInterval}
 	if terminal {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package simwatch follows simulations, to show their progress and to limit their CPU time. The watcher travels in
-// the context, so it sees every simulation of a command, including the attempts of adaptive windows and reruns.
+// Package simwatch observes simulations, to show their progress and to limit their CPU time. The watcher travels in the
+// context, so it sees every simulation of a command, including the attempts of adaptive windows and reruns.
 package simwatch
 
 import (
@@ -23,7 +23,8 @@ type Run struct {
 }
 
 // Func is called on the goroutine of a simulation: before its first event, every few hundred events, and at its end.
-// All calls for one simulation pass the same pointer. To stop the simulation, it cancels the context.
+// All calls for one simulation pass the same pointer. A Func can stop the simulation by cancelling the simulation's
+// context.
 type Func func(*Run)
 
 type watcherKey struct{}
@@ -41,8 +42,8 @@ func From(ctx context.Context) Func {
 	return func(*Run) {}
 }
 
-// The start of a run is not typical, so its speed is extrapolated only after minPercentForETA of the window or
-// minElapsedForETA.
+// The start of a run is not typical, so the remaining time is estimated only once minPercentForETA of the window has
+// been simulated, or minElapsedForETA of real time has passed.
 const minPercentForETA, minElapsedForETA = 2, 4 * time.Second
 
 // Left extrapolates the remaining real time, including the following runs. It returns 0 if that is unknown.

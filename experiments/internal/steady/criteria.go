@@ -39,7 +39,7 @@ func assessSteadiness(
 	if l := meanLatency(out); w.Warmup.Std() < warmupLatencies*l || w.Measure.Std() < windowLatencies*l {
 		return fmt.Sprintf("the mean latency rose to %v", l.Round(time.Millisecond)), 1
 	}
-	// conditions change within the window, so accept it: a longer one would only dilute the change
+	// Accept a window in which the conditions change, because a longer window would only dilute the change.
 	if v.LastChange(w) > 0 {
 		return "", 1
 	}
@@ -67,7 +67,7 @@ func meanLatency(out *result.Outcome) time.Duration {
 	return out.Load.MeanService
 }
 
-// acceptedByHalf returns the accepted requests in each half of the window, in millionths.
+// acceptedByHalf returns the number of accepted requests in each half of the window, in millionths of a request.
 func acceptedByHalf(s *result.Slices) (sums [2]int64) {
 	for i := range s {
 		sums[2*i/len(s)] += int64(s[i].Accepted)
@@ -75,7 +75,8 @@ func acceptedByHalf(s *result.Slices) (sums [2]int64) {
 	return sums
 }
 
-// deviationPPM returns the distance of v from a positive reference, in millionths of the reference and at most 1.
+// deviationPPM returns the distance of v from a positive reference, in millionths of the reference. The result is
+// capped at one million (100 %).
 func deviationPPM(v, reference int64) int64 {
 	return int64(result.FixedRatio(min(max(v-reference, reference-v), reference), reference))
 }
@@ -112,14 +113,15 @@ func confidenceHalfWidth(v *cycles.Variation, out *result.Outcome) int64 {
 	return int64(math.Sqrt(float64(squares + edges*edges))) // square roots are exact on every architecture
 }
 
-// goodputDrift returns the difference between the goodputs of the halves, in millionths of the higher one.
+// goodputDrift returns the difference between the goodputs of the window's two halves, in millionths of the higher
+// goodput.
 func goodputDrift(s *result.Slices) int64 {
 	h := acceptedByHalf(s)
 	return deviationPPM(min(h[0], h[1]), max(h[0], h[1], 1))
 }
 
-// beginsInTransient reports whether the second half of the window is level and the first slice is far from that level.
-// Such a run needs a longer warm-up rather than a longer window.
+// beginsInTransient reports whether the goodput is stable in the second half of the window, while the first slice is
+// far from that stable value. Such a run needs a longer warm-up rather than a longer window.
 func beginsInTransient(s *result.Slices, precision int64) bool {
 	level := max(acceptedByHalf(s)[1]/int64(len(s)/2), 1)
 	for _, slice := range s[len(s)/2:] {
@@ -131,8 +133,8 @@ func beginsInTransient(s *result.Slices, precision int64) bool {
 }
 
 // hasLatencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the
-// first third still has the backlog of a transient. With cycles it compares the two halves instead. With bursts it
-// returns false, because no parts of the window are comparable.
+// first third still has the backlog of a transient. If the conditions are cyclic, it compares the two halves instead.
+// If the load is bursty, it returns false, because no parts of the window are comparable.
 func hasLatencyTrend(v *cycles.Variation, s *result.Slices) bool {
 	if v.Cyclic() {
 		var sum, count [2]int64

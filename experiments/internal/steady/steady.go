@@ -30,7 +30,8 @@ const (
 	partsPerWindow = 2
 )
 
-// Run measures a resolved scenario with an adaptive window. attempt runs a scenario with a fixed window.
+// Run measures a resolved scenario with an adaptive window. The parameter attempt is a function that runs a scenario
+// with a fixed window.
 func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
 	v, growth := cycles.Of(s), int64(1)
 	w, err := v.Cover(firstWindow(s), partsPerWindow)
@@ -105,8 +106,8 @@ func Check(s *scenario.Scenario) error {
 	return err
 }
 
-// firstWindow returns the minimum window. In an open loop it has enough arrivals for three standard deviations of a
-// Poisson count to be within the precision.
+// firstWindow returns the minimum window. In an open loop, the window is long enough that three standard deviations of
+// its Poisson arrival count are within the requested precision.
 func firstWindow(s *scenario.Scenario) scenario.Window {
 	w := s.Window
 	if rate := int64(s.Workload.Rate); s.Workload.Kind == workloads.Open && rate > 0 {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package testrun is a deterministic stand-in for the runner, for the tests of
-// the experiment packages: a registry with two protocols and a Run whose numbers
-// follow a simple queueing curve, so that figures and statistics have something
-// to show. It simulates nothing and is linked into no binary.
+// Package testrun is a deterministic stand-in for the runner, for the tests of the experiment packages: a registry with
+// two protocols and a Run whose numbers follow a simple queueing curve, so that figures and statistics have realistic
+// input. It simulates nothing and is linked into no binary.
 package testrun
 
 import (

@@ -14,11 +14,11 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// maxListedReplicas is the limit of the list "replicas" in a topology file.
+// maxListedReplicas is the maximum length of the list "replicas" in a topology file.
 const maxListedReplicas = 1024
 
-// Arrange applies the keys that Scenario.SiteKey names to the scenario's topology. The result is an ordinary topology
-// file, on which both the simulator and real processes run.
+// Arrange rewrites the scenario's topology according to the scenario keys "sites", "replica_sites" and "placement" (see
+// Scenario.SiteKey). The result is an ordinary topology file, on which both the simulator and real processes run.
 func Arrange(s *scenario.Scenario) (*scenario.File, error) {
 	key := fmt.Sprintf("%s %q %q %s %d", contentKey(s.Topology, s.TopologyFile), s.Sites, s.ReplicaSites, s.Placement, s.N)
 	return arrangementCache.get(key, func() (*scenario.File, error) { return arrange(s) })

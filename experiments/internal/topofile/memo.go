@@ -20,7 +20,8 @@ type memo[T any] struct {
 // maxMemoEntries is the size at which a memo is emptied.
 const maxMemoEntries = 64
 
-// get returns the value of a key, which must cover all inputs of compute. Errors are not cached.
+// get returns the cached value for a key, and calls compute if there is none. The key must identify all inputs of
+// compute. Errors are not cached.
 func (m *memo[T]) get(key string, compute func() (T, error)) (T, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

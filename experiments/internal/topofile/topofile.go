@@ -17,7 +17,7 @@ import (
 
 var topologyKey = regexp.MustCompile(`(?m)(^|[{,])\s*"?(schema|places|replicas)"?\s*:`)
 
-// Parse is topology.Parse, but lists the accepted formats if the file has none of them.
+// Parse is like topology.Parse, but its error lists the accepted formats if the file is in none of them.
 func Parse(path string, data []byte) (*topology.Topology, error) {
 	t, err := topology.Parse(path, data)
 	if err != nil && len(data) > 0 && !topologyKey.Match(data) {
@@ -28,7 +28,8 @@ func Parse(path string, data []byte) (*topology.Topology, error) {
 }
 
 // Source returns a topology file that is restricted to the given sites, or complete if sites is empty. name is an
-// embedded topology, a topology file or a latency table. file is its content, if that was already read.
+// embedded topology, a topology file or a latency table. The parameter file is the content for that name if it has
+// already been read, and otherwise nil.
 func Source(name string, file *scenario.File, sites []string) (*scenario.File, error) {
 	if file == nil {
 		data, err := topology.Source(name)

@@ -72,7 +72,7 @@ func addUplinks(s *scenario.Scenario) ([]byte, error) {
 	return data, nil
 }
 
-// ParseUplink returns the model of an uplink with constant rates, which must not be modified.
+// ParseUplink returns the model of an uplink with constant rates. The caller must not modify the model.
 func ParseUplink(u *scenario.Uplink) (*topology.Uplink, error) {
 	const places = `{schema: 1, name: uplink, doc: uplink, links: {l: {up: unlimited, down: unlimited, queue: 65536}},
   places: [{name: a, link: l}, {name: b, link: l}], replicas: [a], clients: [b],

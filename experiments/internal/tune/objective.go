@@ -26,7 +26,7 @@ type bound struct {
 	isMin  bool
 }
 
-// newObjective reads the objective of a suite. fallback is the metric if the suite names none.
+// newObjective reads the objective of a suite. fallback is the metric to optimise if the suite does not name a metric.
 func newObjective(s *suite.Suite, fallback string) (*objective, error) {
 	if s.Tune.Objective == stats.PeakThroughput {
 		return nil, s.Document().Errorf("tune.objective", "%s is not a metric of one run; use goodput with a latency "+
@@ -73,20 +73,20 @@ func (o *objective) String() string {
 
 // score is the rating of one run, or the mean rating of several runs.
 type score struct {
-	// constraintExcess is 0 if all constraints hold. Otherwise it is the largest relative violation, at most
-	// excessIfFailed.
+	// constraintExcess is 0 if all constraints hold. Otherwise it is the largest relative amount by which a constraint is
+	// violated, capped at failedRunPenalty.
 	constraintExcess float64
 	// utility is the objective's metric, negated if lower is better. It is NaN if there is no valid measurement.
 	utility float64
-	// run is nil for a mean, and if there is no valid measurement.
+	// run is the result that was rated. It is nil if the score is a mean, or if there is no valid measurement.
 	run *result.Result
 }
 
-// Values of score.constraintExcess: at least excessIfSaturated if the backlog grows, and excessIfFailed without a valid
-// measurement.
+// Penalties that are stored in score.constraintExcess. A run whose backlog grows gets at least saturatedRunPenalty, and
+// a run without a valid measurement gets failedRunPenalty.
 const (
-	excessIfSaturated = 1
-	excessIfFailed    = 1000
+	saturatedRunPenalty = 1
+	failedRunPenalty    = 1000
 )
 
 // compare orders scores, the best first.
@@ -104,7 +104,7 @@ func (o *objective) negateIfMinimising(v float64) float64 {
 
 // score rates a run. r is nil if the run failed.
 func (o *objective) score(r *result.Result) score {
-	failed := score{constraintExcess: excessIfFailed, utility: math.NaN()}
+	failed := score{constraintExcess: failedRunPenalty, utility: math.NaN()}
 	if r == nil || r.Committed == 0 {
 		return failed
 	}
@@ -114,7 +114,7 @@ func (o *objective) score(r *result.Result) score {
 	}
 	s := score{utility: o.negateIfMinimising(v), run: r}
 	if r.Steady.Saturated {
-		s.constraintExcess = excessIfSaturated
+		s.constraintExcess = saturatedRunPenalty
 	}
 	for _, b := range o.bounds {
 		if v, ok = b.metric.Of(r); !ok {
@@ -124,7 +124,7 @@ func (o *objective) score(r *result.Result) score {
 		if b.isMin {
 			over = -over
 		}
-		s.constraintExcess = min(max(s.constraintExcess, over), excessIfFailed)
+		s.constraintExcess = min(max(s.constraintExcess, over), failedRunPenalty)
 	}
 	return s
 }

@@ -44,7 +44,7 @@ type trial struct {
 	seed, load int
 }
 
-// NewPlan validates the key tune of a suite, which must not be nil, against the suite's cells.
+// NewPlan validates the suite's "tune" section against the suite's cells. s.Tune must not be nil.
 func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*Plan, error) {
 	p := &Plan{suite: s, catalog: catalog, subjects: groupIntoSubjects(s.Tune, cells), seeds: unusedSeeds(s.Tune.Seed, cells)}
 	var first *subject
@@ -58,7 +58,7 @@ func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*P
 		case first == nil:
 			first, p.budget = sub, len(sub.loads)*maxRuns(math.MaxInt, maxOptions)
 			if len(sub.loads) == 1 && sub.loads[0].Workload.Kind != workloads.Closed {
-				fallback = "latency_p99" // every setting that keeps up has the same goodput
+				fallback = "latency_p99" // all settings that sustain the offered load have equal goodput
 			}
 		case len(sub.loads) != len(first.loads):
 			return nil, p.errorf("the budgets would differ, because the number of loads is %d for %s and %d for %s; "+
@@ -234,7 +234,7 @@ var ErrPending = errors.New("the cell has not run yet")
 type Lookup func(*suite.Cell) (*result.Result, error)
 
 // Step advances every search as far as the recorded results allow. It returns the report on the finished searches, and
-// the cells that the unfinished searches need next. The parameter only is an optional filter on the suite's cells. An
+// the cells that the unfinished searches need next. The parameter "only" is an optional filter on the suite's cells. An
 // unfinished search is skipped if the filter rejects all cells that use its setting.
 func (p *Plan) Step(lookup Lookup, only func(*suite.Cell) bool) (*Report, []*suite.Cell, error) {
 	rep := p.newReport()
@@ -276,7 +276,8 @@ func (p *Plan) Forecast() (cells []*suite.Cell) {
 	return cells
 }
 
-// searchReplay feeds recorded results to the search of one subject, and collects the cells that it asks for, by id.
+// searchReplay feeds recorded results to the search of one subject, and collects the cells that the search requests, by
+// id.
 type searchReplay struct {
 	plan            *Plan
 	subject         *subject

@@ -51,11 +51,12 @@ type Option struct {
 	Values  []string `json:"values"`
 }
 
-// Result is a finished search. Its numbers are means over the fresh seeds, or nil without a valid measurement.
+// Result is a finished search. Its numbers are means over the fresh seeds, which were not used to select the winner.
+// They are nil if there is no valid measurement.
 type Result struct {
 	Search
 	Runs int `json:"runs"`
-	// Options differ from the defaults. If there are none, Tuned equals Default.
+	// Options holds the tuned option values that differ from the defaults. If it is empty, Tuned equals Default.
 	Options map[string]string `json:"options"`
 	Default *float64          `json:"default"`
 	Tuned   *float64          `json:"tuned"`
@@ -166,7 +167,7 @@ func formatNumber(v *float64) string {
 	return stats.Number(*v)
 }
 
-// formatChange prints the relative difference between the tuned and the default value, with its interval.
+// formatChange formats the relative difference between the tuned and the default value, with its confidence interval.
 func (r *Result) formatChange() string {
 	if len(r.Options) == 0 || r.Margin == nil || *r.Default == 0 {
 		return "-"
@@ -175,7 +176,7 @@ func (r *Result) formatChange() string {
 	return fmt.Sprintf("%+.1f ± %.1f %%", (*r.Tuned-*r.Default)/percent, *r.Margin/percent)
 }
 
-// formatSpace prints each option of the search space, with its default in brackets.
+// formatSpace formats each option of the search space, with its default in brackets.
 func (s *Search) formatSpace() []string {
 	var parts []string
 	for _, o := range s.Space {
@@ -226,7 +227,7 @@ func (r *Report) Settings() (settings []suite.Setting) {
 	return settings
 }
 
-// Name names the cells that share a setting, for example "chain topology=t2-metro".
+// Name returns a label for the cells that share a setting, for example "chain topology=t2-metro".
 func Name(where suite.Match) string {
 	parts := []string{where["protocol"], where[suite.Variant]}
 	if strings.HasPrefix(parts[1], parts[0]) {
@@ -240,7 +241,7 @@ func Name(where suite.Match) string {
 	return cmp.Or(strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), " "), "all cells")
 }
 
-// Options prints the options of a setting.
+// Options formats the options of a setting.
 func Options(options map[string]string) string {
 	return cmp.Or(scenario.Options{Set: options}.String(), "defaults")
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// A search numbers its seeds from 0. The stages share the first searchSeeds, and the freshSeeds after them are used
-// only to compare the winner with the default.
+// A search numbers its seeds from 0. The first searchSeeds seeds are shared by all stages. The next freshSeeds seeds
+// are used only to compare the winner with the default.
 const (
 	searchSeeds = 9
 	freshSeeds  = 5
@@ -32,15 +32,15 @@ func maxRuns(settings, options int) int {
 		runs += min(st.settings, settings) * (st.seeds - seeds)
 		seeds = st.seeds
 	}
-	// Add one run per option for resetIneffectiveOptions. A smaller space needs no such runs, because the first stage
-	// tries all of its settings.
+	// Add one run per option for resetIneffectiveOptions. A space that fits into the first stage needs no such runs,
+	// because that stage tries every setting.
 	if settings > searchStages[0].settings {
 		runs += options
 	}
 	return runs
 }
 
-// measureFunc returns the scores of each setting with the seeds from first up to but excluding end. An error ends the
+// measureFunc returns the scores of each setting on the seeds with the numbers in [first, end). An error ends the
 // search.
 type measureFunc func(settings []setting, first, end int) ([][]score, error)
 
@@ -135,7 +135,8 @@ func (o *outcome) difference(of func(score) float64) (mean, margin float64) {
 	return mean, freshTQuantile * math.Sqrt(squares/freshDegreesOfFreedom/freshSeeds)
 }
 
-// moments returns the mean of the differences by seed, and the sum of their squared deviations.
+// moments returns the mean of the per-seed differences between the tuned and the default score, and the sum of their
+// squared deviations.
 func (p pairedScores) moments(of func(score) float64) (mean, squares float64) {
 	for i := range p.tuned {
 		mean += (of(p.tuned[i]) - of(p.defaults[i])) / float64(len(p.tuned))

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Limits of a protocol's declaration.
+// Limits on the number of tunable options that a protocol may declare, and on the number of values per option.
 const (
 	maxOptions = 5
 	maxValues  = 8
@@ -28,7 +28,7 @@ var guaranteeChangingOptions = []string{"log", "block", "certificates", "request
 type space []protocols.Option
 
 // setting is a point of a space: for each option, the signed number of list positions from its default. The zero
-// setting is the default. The additional element is for the option edge.
+// setting is the default. The one element beyond maxOptions is for the option "edge".
 type setting [maxOptions + 1]int
 
 // newSpace returns the tunable options of a protocol, except those that the scenario sets.
@@ -101,7 +101,8 @@ func (sp space) all() []setting {
 	return all
 }
 
-// draw returns up to n distinct settings: the default, the option edge alone if the space has it, and random ones.
+// draw returns up to n distinct settings: the default, the setting that changes only the option "edge" (if the space
+// has that option), and random settings.
 func (sp space) draw(n int, seed int64) []setting {
 	all := sp.all()
 	rest := all[1:]
@@ -131,7 +132,7 @@ func (sp space) options(s setting) map[string]string {
 	return out
 }
 
-// format prints a value in ASCII.
+// format formats an option's value, using only ASCII.
 func format(o protocols.Option, v int64) string { return strings.Replace(o.Format(v), "µs", "us", 1) }
 
 // isAtListEnd reports whether a setting moves option i to the first or last value of its Tune list, although the option

@@ -18,14 +18,14 @@ import (
 type Window struct {
 	Messages, Bytes uint64  // sent by all nodes
 	Signs, Verifies uint64  // by all replicas
-	MaxReplicaMACs  uint64  // MAC operations of the replica with the most
+	MaxReplicaMACs  uint64  // the largest number of MAC operations by one replica
 	OperationBytes  uint64  // size of the submitted operations
 	ClientBytes     *uint64 // on the clients' links, in both directions
 
 	CPU           *int64 // of replicas and gateways, in ns
 	MaxReplicaCPU *int64 // of the busiest replica, in ns
 
-	// Hosts and Traffic are the priced machines and links.
+	// Hosts and Traffic hold the usage of the machines and links for which a price is calculated.
 	Hosts   []cost.Used
 	Traffic []cost.Traffic
 }
