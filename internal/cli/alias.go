@@ -4,8 +4,8 @@ package cli
 
 import "github.com/spf13/pflag"
 
-// addFlagAlias keeps the former name of a renamed flag working and mentions it in the flag's help. Both names resolve
-// to the same flag, so Changed and flag groups treat them alike. The flag must already be defined in f.
+// addFlagAlias makes the former name of a renamed flag an alias, and mentions the alias in the flag's help. Both names
+// resolve to the same flag, so FlagSet.Changed and flag groups treat them alike. The flag must already be defined in f.
 func addFlagAlias(f *pflag.FlagSet, name, former string) {
 	f.Lookup(name).Usage += " (alias: --" + former + ")"
 	next := f.GetNormalizeFunc()

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-// defaultClusterDir is the cluster directory if the command line names none.
+// defaultClusterDir is the cluster directory that is used if the command line specifies none.
 const defaultClusterDir = "edgebft-cluster"
 
 func clusterCommand(c *common) *cobra.Command {

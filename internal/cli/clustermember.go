@@ -37,7 +37,7 @@ func parseDirArg(o *lab.MemberOptions, args []string) error {
 	return exit.Errorf(exit.Usage, "%s is not a cluster directory; this command does not accept replica numbers", args[0])
 }
 
-// maxNewMembers bounds the processes that one command starts on this machine.
+// maxNewMembers is the maximum number of replica processes that one command starts on this machine.
 const maxNewMembers = 1024
 
 var errNoReplica = exit.Errorf(exit.Usage, "replica numbers are required; edgebft cluster member list shows them")

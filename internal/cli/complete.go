@@ -14,7 +14,8 @@ import (
 // nameLister returns the possible values of a flag or argument, for shell completion (edgebft completion).
 type nameLister func(c *scenario.Catalog) []string
 
-// flagCompletions maps each flag that takes a catalog name to the function that lists the valid names.
+// flagCompletions covers the flags whose value is a name from the catalog. It maps each such flag to the function that
+// lists the valid names.
 var flagCompletions = map[string]nameLister{
 	"protocol": func(c *scenario.Catalog) []string { return c.Registry.Names() },
 	"topology": func(c *scenario.Catalog) []string { return c.Topologies },

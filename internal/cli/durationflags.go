@@ -35,7 +35,7 @@ func (f durationFlag) Set(text string) error {
 	return f.Value.Set(d.String())
 }
 
-// String returns zero without a unit, so that the help omits it as a default.
+// String returns zero without a unit, so that the help does not print zero as the flag's default.
 func (f durationFlag) String() string {
 	if text := f.Value.String(); text != "0s" {
 		return text

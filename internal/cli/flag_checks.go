@@ -13,8 +13,8 @@ import (
 )
 
 // checkFlagMistakes detects common mistakes in flag values. It rejects an empty --cluster (usually an unset shell
-// variable), which would select another mode, and a flag that has consumed the next flag as its value. It warns if
-// --genesis is empty, or if a host name was probably meant as a file name.
+// variable), because that would select another mode. It also rejects a flag that has consumed the next flag as its
+// value. It warns if --genesis is empty, or if a host name was probably meant as a file name.
 func checkFlagMistakes(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// explainFlagError replaces the message of Go's number parsers with the form that the flag accepts.
+// explainFlagError replaces the message of Go's number parsers with a description of the values that the flag accepts.
 func explainFlagError(err error) error {
 	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {

@@ -16,7 +16,7 @@ func (c *common) shortenHelp(group *cobra.Command, main ...string) {
 	c.addAllFlag(group)
 	full := new(cobra.Command).HelpFunc()
 	group.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if cmd == group && c.wantsShortOutput() { // subcommands inherit this function
+		if cmd == group && c.wantsShortOutput() { // subcommands inherit this help function
 			writeShortHelp(cmd.OutOrStdout(), group, main)
 		} else {
 			full(cmd, args)
@@ -42,7 +42,7 @@ func writeShortHelp(w io.Writer, group *cobra.Command, main []string) {
 	fmt.Fprintf(w, "Use \"%s --help --all\" for the full help, with all commands.\n", path)
 }
 
-// subcommand returns a direct subcommand, which must exist.
+// subcommand returns the group's direct subcommand with the given name, which must exist.
 func subcommand(group *cobra.Command, name string) *cobra.Command {
 	for _, cmd := range group.Commands() {
 		if cmd.Name() == name {

@@ -36,7 +36,7 @@ func joinHostLists(args []string) (joined []string) {
 	isList := func(flag string) bool {
 		return slices.Contains([]string{"--hosts", "--machines", "--portals", "--address"}, flag)
 	}
-	joined = make([]string, 0, len(args)) // cobra replaces nil with os.Args
+	joined = make([]string, 0, len(args)) // not nil, because cobra would replace nil with os.Args
 	continued := false
 	for i, arg := range args {
 		if continued = continued && !strings.HasPrefix(arg, "-"); continued {

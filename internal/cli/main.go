@@ -25,7 +25,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
-// Main runs the program and returns its exit code. The parameter own holds the program's additions to the built-in
+// Main runs the program and returns its exit code. The parameter "own" holds the program's additions to the built-in
 // catalog. The executable's name selects the role: edgebftd is the replica daemon, edgebft-echo is an echo server, and
 // any other name is the command-line tool.
 func Main(own *catalog.Own, instanceSources fs.FS) int {

@@ -25,7 +25,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
-// templates has a directory for each kind of module. The crash-tolerant protocol is the Example of package netsim.
+// templates has a directory for each kind of module. The template for a crash-tolerant protocol is the same as the
+// Example in package netsim.
 //
 //go:embed module
 var templates embed.FS
@@ -58,9 +59,10 @@ type moduleTemplate struct {
 	// files holds the template files. Copying removes the suffix .txt, and replaces the word "example" with the module's
 	// name.
 	files fs.FS
-	// omittedFiles names the files that are not copied.
+	// omittedFiles lists the files that are not copied.
 	omittedFiles []string
-	// verbatimFiles maps file names to contents that are written unchanged. They replace template files of the same name.
+	// verbatimFiles maps file names to contents that are written unchanged. These files replace template files of the
+	// same name.
 	verbatimFiles map[string][]byte
 	// generatesCodecs is set if the module generates message codecs.
 	generatesCodecs bool
@@ -70,7 +72,7 @@ type moduleTemplate struct {
 	nextCommands []string
 }
 
-// checkProtocolName returns an error if a program cannot register a protocol of that name.
+// checkProtocolName returns an error if a program cannot register a protocol with the given name.
 func checkProtocolName(c *common, name string) error {
 	extended := catalog.Own{}
 	if c.extensions != nil {
@@ -89,7 +91,7 @@ func checkProtocolName(c *common, name string) error {
 	return nil
 }
 
-// newModule writes a module with a protocol of that name, and prints the next steps.
+// newModule writes a module with a protocol named o.name, and prints the next steps.
 func newModule(c *common, o moduleOptions) error {
 	err := checkProtocolName(c, o.name)
 	if err != nil {
@@ -150,7 +152,8 @@ func writeModule(c *common, o moduleOptions, t moduleTemplate) error {
 	return err
 }
 
-// moduleFiles returns the files by name, and whether the go command still has to look up the required modules.
+// moduleFiles returns the generated module's files by name. The result tidy reports whether the go command still has to
+// look up the required modules.
 func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, tidy bool, err error) {
 	source := o.edgebftSource
 	if source == "" {
@@ -218,8 +221,8 @@ func readCloneModFiles(dir string) (mod, sum []byte, err error) {
 	return mod, sum, err
 }
 
-// findEdgebftSource returns the edgebft dependency for a generated module: the published version in this binary, or a
-// local source directory. It returns "" if it finds neither.
+// findEdgebftSource returns the edgebft dependency for a generated module: the published edgebft version that this
+// binary was built with, or a local source directory. It returns "" if it finds neither.
 func findEdgebftSource() string {
 	if b, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range append(b.Deps, &b.Main) {
@@ -246,7 +249,8 @@ func findEdgebftSource() string {
 	return packagedSourceDir(program)
 }
 
-// packagedSourceDir returns the source directory of the archive or Debian package that contains a program, or "".
+// packagedSourceDir returns the source directory of the archive or Debian package that contains the given executable,
+// or "".
 func packagedSourceDir(program string) string {
 	program, err := filepath.EvalSymlinks(program)
 	for _, relative := range []string{"../src", "../../src/edgebft"} {
@@ -257,8 +261,9 @@ func packagedSourceDir(program string) string {
 	return ""
 }
 
-// isPublished reports whether the go command can download a module version, because the version was downloaded before
-// or is a release. A binary built in a clone also has a version, but its commit may exist only in that clone.
+// isPublished reports whether the go command can download a module version. That is the case if the version was
+// downloaded before, or is a release. A binary built in a clone also has a version, but its commit may exist only in
+// that clone.
 func isPublished(m *debug.Module) bool {
 	return m.Sum != "" || versionPattern.MatchString(m.Version) && !unreleasedVersion.MatchString(m.Version)
 }

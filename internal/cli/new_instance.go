@@ -34,7 +34,7 @@ results until you edit it. See docs/research/modifying-chain.md.`,
 	return cmd
 }
 
-// newInstance writes a module with an instance and a protocol of that name, and prints the next steps.
+// newInstance writes a module with an Abstract instance and a protocol, both named o.name, and prints the next steps.
 func newInstance(c *common, o moduleOptions) error {
 	if slices.Contains(composition.Kinds(), o.name) {
 		return exit.Errorf(exit.Usage, "instance %q: the name is already registered; choose another", o.name)

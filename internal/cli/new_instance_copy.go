@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// copyableInstances are the values of --from. Each is the name of a package below abstract/, of an instance kind and of
-// a protocol.
+// copyableInstances are the values of --from. Each value is at once the name of a package below abstract/, the name of
+// an instance kind, and the name of a protocol.
 var copyableInstances = []string{"chain", "quorum", "zlight"}
 
 var (
@@ -60,8 +60,8 @@ func useCopiedInstance(t *moduleTemplate, sources fs.FS, o moduleOptions) error 
 	return copyPackage(t.verbatimFiles, sources, "abstract/"+o.sourceInstance, o.importPath())
 }
 
-// copyPackage adds a package to files, with the internal packages that it imports or runs. It omits tests and injected
-// bugs, and changes only import paths and go:generate lines.
+// copyPackage adds a package's sources to the map "files", together with the internal packages that it imports or runs.
+// It omits tests and injected bugs, and changes only import paths and go:generate lines.
 func copyPackage(files map[string][]byte, sources fs.FS, dir, module string) error {
 	entries, err := fs.ReadDir(sources, dir)
 	if err != nil {

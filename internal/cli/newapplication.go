@@ -30,7 +30,7 @@ adds the store to edgebft. The module is ready to simulate, check and deploy on 
 	return cmd
 }
 
-// newApplication writes a module with an application of that name, and prints the next steps.
+// newApplication writes a module with an application named o.name, and prints the next steps.
 func newApplication(c *common, o moduleOptions) error {
 	var program catalog.Own
 	program.Applications = append(program.Applications, statemachine.App(o.name, nil, nil))

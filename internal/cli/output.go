@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// fields is a JSON object for common.result.
+// fields is a JSON object for common.printResult.
 type fields map[string]any
 
 // printResult prints a command's result. With --json, it prints v as one line of JSON. Otherwise it prints the

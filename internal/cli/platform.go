@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/platform"
 )
 
-// requiredFeatures lists the commands that some platforms cannot run. An entry also covers the subcommands.
+// requiredFeatures maps each command that some platforms cannot run to the platform feature that the command needs. An
+// entry also covers the subcommands.
 var requiredFeatures = map[string]platform.Feature{
 	"bench": platform.Replicas, "cluster": platform.Replicas, "validate": platform.Replicas,
 	"gateway": platform.PrivateKeys, "load": platform.PrivateKeys, "portal": platform.PrivateKeys,

@@ -30,7 +30,8 @@ type approval struct {
 	validateTx func(*market.Tx) error
 }
 
-// withAdministratorLogin adds the approval flags to cmd, and makes it log in as an administrator before it calls run.
+// withAdministratorLogin adds the approval flags to cmd, and makes cmd log in as an administrator before running the
+// given action.
 func withAdministratorLogin(cmd *cobra.Command, a *approval, run action) *cobra.Command {
 	var url string
 	addPortalFlags(cmd.Flags(), &url)
@@ -63,7 +64,7 @@ func (a *approval) logIn(ctx context.Context, url, key string) error {
 	return err
 }
 
-// submit adds the administrator's signature and sends the transaction. The parameter done is the message to print on
+// submit adds the administrator's signature and sends the transaction. The parameter "done" is the message to print on
 // success. If more signatures are needed, submit saves the partly signed transaction in a.file.
 func (a *approval) submit(ctx context.Context, change market.Payload, out fields, done string) error {
 	signed, err := os.ReadFile(a.file)

@@ -21,8 +21,8 @@ func portalBuyCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-// withBuyerFlags adds the flags, output and signal handling that all buy commands share. It fills in b before it calls
-// run, so b must belong to the agent that run starts.
+// withBuyerFlags adds the flags, output and signal handling that all buy commands share. The command fills in b before
+// it calls the function "run", so b must belong to the agent that this function starts.
 func withBuyerFlags(
 	c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra.Command, args []string) error,
 ) *cobra.Command {

@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft/portal/payer"
 )
 
-// maxJSONBody bounds the body that --json holds in memory.
+// maxJSONBody is the maximum size in bytes of a response body with --json, which keeps the whole body in memory.
 const maxJSONBody = 16 << 20
 
 type callOptions struct {
@@ -73,7 +73,7 @@ func (o *callOptions) request(ctx context.Context, cmd *cobra.Command, target st
 	case o.data == "@-":
 		body = cmd.InOrStdin()
 	case isFile:
-		f, err := os.Open(file) // the transport closes it
+		f, err := os.Open(file) // the HTTP transport closes the file
 		if err != nil {
 			return nil, err
 		}
@@ -139,8 +139,8 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 	return nil
 }
 
-// chargedFailureNote returns a note if a failed call was charged, which happens if the response was lost or the device
-// is dishonest.
+// chargedFailureNote returns a note if the caller was charged for a failed call, which happens if the response was lost
+// or the device is dishonest.
 func chargedFailureNote(h http.Header) string {
 	if price := h.Get(payer.PriceHeader); price != "0" {
 		return "; the device charged " + price

@@ -77,7 +77,7 @@ and locks nothing. Channels that you opened with an earlier key start settling.`
 	}))
 }
 
-// ensureChannel opens a channel unless the payer has an open one to the same device.
+// ensureChannel opens a payment channel, unless the payer already has an open channel to the same device.
 func ensureChannel(ctx context.Context, payer *client.Account, o client.ReadingOffer, deposit uint64,
 ) (ch *client.Channel, opened bool, err error) {
 	if _, err := payer.SettleReplacedChannels(ctx); err != nil {

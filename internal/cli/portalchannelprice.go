@@ -16,7 +16,7 @@ import (
 )
 
 // openingPricesFile is the path of a file whose lines each hold a channel ID and the price at which the channel was
-// opened. The file is needed because ledgers before rules version 6 do not record that price.
+// opened. The file is needed because ledgers with rules older than version 6 do not record that price.
 type openingPricesFile string
 
 func openingPricesOf(cmd *cobra.Command) openingPricesFile {

@@ -163,7 +163,7 @@ pay for whichever car is at the reserved connector.`,
 	}))
 }
 
-// withChargeOutput wraps the function run, and prints the charging session that it returns as text or JSON.
+// withChargeOutput wraps a function that returns a charging session. The wrapper prints that session as text or JSON.
 func withChargeOutput(
 	c *common, run func(context.Context, market.ID) (portal.Charging, error),
 ) func(context.Context, market.ID) error {

@@ -23,11 +23,11 @@ import (
 	"github.com/edgebft/edgebft/portal"
 )
 
-// defaultDemoDir is the demo's directory if the command line names none.
+// defaultDemoDir is the demo's directory if the command line specifies none.
 const defaultDemoDir = "edgebft-demo"
 
 // demoAccessDuration is how long the winner of an auction may access a device. The demo's minimum bids depend on it:
-// each is at least a quarter of (hourly price × this duration).
+// each minimum bid is at least a quarter of (hourly price × this duration).
 const demoAccessDuration = 30 * 24 * time.Hour
 
 // demoDevices are the simulated household appliances, all in one street.
@@ -126,8 +126,8 @@ const demoLockFile = ".lock"
 // lockDemo prevents a second demo from running in dir. A second demo would replace the first demo's certificate, and
 // would stop the first demo's validators on exit.
 //
-// It locks the directory, because earlier releases check only that lock. It also locks a file, because a directory lock
-// has no effect across NFS clients.
+// lockDemo locks the directory, because earlier releases check only that lock. It also locks a file, because a
+// directory lock has no effect across NFS clients.
 func lockDemo(dir string) (unlock func(), _ error) {
 	directory, err := os.Open(dir)
 	if err != nil {
@@ -142,7 +142,8 @@ func lockDemo(dir string) (unlock func(), _ error) {
 	return unlock, nil
 }
 
-// demoAnnounce prints how to reach a ledger's portal. The parameter result holds additional fields for the JSON output.
+// demoAnnounce prints how to reach a ledger's portal. The parameter "result" holds additional fields for the JSON
+// output.
 func demoAnnounce(c *common, l *demoLedger, result fields) {
 	lan := l.lan
 	if lan.leafCert != nil {
@@ -158,8 +159,8 @@ func demoAnnounce(c *common, l *demoLedger, result fields) {
 	}
 }
 
-// nonFatalTask wraps one component of the demo, so that its failure is logged and does not stop the others. Failures
-// are expected, because users may have sold or revoked any device.
+// nonFatalTask wraps one component of the demo, so that its failure is logged and does not stop the other components.
+// Failures are expected, because users may have sold or revoked any device.
 func nonFatalTask(ctx context.Context, log *slog.Logger, name string, run func(context.Context) error) func() error {
 	return func() error {
 		if err := run(ctx); err != nil && ctx.Err() == nil {

@@ -41,8 +41,8 @@ type demoService struct {
 	Epoch, LastSwitch uint32
 }
 
-// camera returns a provider's simulated camera. When degraded, it delivers late frames if the service is verified by
-// voting, and low-resolution frames otherwise.
+// camera returns a provider's simulated camera. When its quality is degraded, the camera delivers late frames if the
+// service is verified by voting, and low-resolution frames otherwise.
 func (s *demoCameraScenario) camera(provider uint64) portal.Camera {
 	return func(ctx context.Context) ([]byte, time.Time, error) {
 		x := s.latestService.Load()
@@ -64,7 +64,7 @@ func (s *demoCameraScenario) run(ctx context.Context) error {
 		pause := 3 * time.Second
 		if err := s.step(ctx, c); err != nil && ctx.Err() == nil {
 			s.log.Warn("a camera service was skipped", "reason", err)
-			pause = demoRoundInterval
+			pause = demoActivityInterval
 		}
 		select {
 		case <-time.After(pause):

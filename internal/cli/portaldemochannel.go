@@ -18,8 +18,8 @@ import (
 )
 
 // These are the amounts for the demo's payment channels, in tokens. A meter reading costs one token. The first deposit
-// lasts only a minute, so that the web page soon shows a claimed payment. Later deposits last ten minutes, which keeps
-// the ledger small.
+// is spent within a minute, so that the web page soon shows a claimed payment. Later deposits are spent in ten minutes,
+// which keeps the ledger small.
 const (
 	demoFirstDeposit = 120
 	demoDeposit      = 1200
@@ -62,7 +62,7 @@ func (t *demoTown) runPaymentChannels(ctx context.Context) error {
 		for deposit := uint64(demoFirstDeposit); ; {
 			pause := 500 * time.Millisecond
 			if offer, err := client.New(t.url).ReadingOffer(ctx, h.ID()); err == nil {
-				if err := t.runChannelRound(ctx, battery, sponsors, offer, deposit); err != nil && ctx.Err() == nil {
+				if err := t.runChannelCycle(ctx, battery, sponsors, offer, deposit); err != nil && ctx.Err() == nil {
 					t.log.Warn("the battery's payment channel was interrupted", "reason", err)
 					pause = 30 * time.Second
 				}
@@ -107,8 +107,8 @@ func (t *demoTown) earningsAccounts(
 	return []*client.Account{device, account}, nil
 }
 
-// refillBuyer transfers a seller's earnings from the sponsor account back to the buyer, up to a deposit plus fees. The
-// same tokens thus circulate indefinitely.
+// refillBuyer transfers a seller's earnings back to the buyer, until the buyer can afford one channel deposit plus
+// fees. sponsor is the account that holds the earnings. The same tokens thus circulate indefinitely.
 func (t *demoTown) refillBuyer(ctx context.Context, buyer, sponsor *client.Account) error {
 	var funds [2]struct {
 		Balance uint64 `json:",string"`
@@ -127,8 +127,8 @@ func (t *demoTown) refillBuyer(ctx context.Context, buyer, sponsor *client.Accou
 	return err
 }
 
-// runChannelRound funds the battery, buys readings until one channel's deposit is spent, and closes the channel.
-func (t *demoTown) runChannelRound(ctx context.Context, battery *client.Account, sponsors []*client.Account,
+// runChannelCycle funds the battery, buys readings until one channel's deposit is spent, and closes the channel.
+func (t *demoTown) runChannelCycle(ctx context.Context, battery *client.Account, sponsors []*client.Account,
 	o client.ReadingOffer, deposit uint64,
 ) error {
 	if ch, _ := channelTo(ctx, battery, o.Payee, o.Owner); ch != nil && !isPayable(ch, o.Owner) { // the meter was sold

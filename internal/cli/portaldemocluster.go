@@ -105,7 +105,7 @@ func (v *demoValidators) setRunning(ctx context.Context, id int, running bool) e
 	return c.Fault(deploy.Kill, id, "")
 }
 
-// checkValidatorMayStop returns an error if stopping a validator would leave more than f unavailable.
+// checkValidatorMayStop returns an error if stopping a validator would leave more than f validators unavailable.
 func checkValidatorMayStop(list []deploy.Status, id, f int) error {
 	unavailable := 1
 	for _, s := range list {

@@ -114,7 +114,7 @@ func (f *demoFarm) closeAndRefill(ctx context.Context) error {
 	return errors.Join(err, failure)
 }
 
-// pruneSpending deletes the old daily lists of payments.
+// pruneSpending deletes the daily payment logs that are older than demoSpendingRetention.
 func (f *demoFarm) pruneSpending(now time.Time) error {
 	files, err := os.ReadDir(f.spendingDir())
 	for _, file := range files {

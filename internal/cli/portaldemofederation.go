@@ -29,7 +29,7 @@ type demoFederation struct {
 	sites []*demoLedger
 }
 
-// runDemoFederation runs the ledgers of planDemoLedgers until ctx ends or one of them fails.
+// runDemoFederation runs the ledgers of planDemoLedgers until ctx ends or a ledger fails.
 func runDemoFederation(ctx context.Context, c *common, dir string, ledgers []*demoLedger) error {
 	sites := len(ledgers) - 1
 	if err := disk.Replace(filepath.Join(dir, demoSitesFile), fmt.Append(nil, sites)); err != nil {
@@ -72,8 +72,8 @@ func (f *demoFederation) startLedger(ctx context.Context, l *demoLedger) error {
 	}
 }
 
-// startSite starts a site and connects it to the hub. The uplink proxy starts only after the hub has opened the site,
-// so that the first exchange succeeds.
+// startSite starts a site and connects it to the hub. The uplink proxy starts only after the hub has registered the
+// site, so that the first exchange between them succeeds.
 func (f *demoFederation) startSite(ctx context.Context, site *demoLedger) error {
 	uplink, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -93,7 +93,7 @@ func (f *demoFederation) startSite(ctx context.Context, site *demoLedger) error 
 	return nil
 }
 
-// serveUplink runs a reverse proxy to the hub. The proxy aborts every request while cut is true.
+// serveUplink runs a reverse proxy to the hub. The proxy aborts every request while the flag "cut" is set.
 func (f *demoFederation) serveUplink(uplink net.Listener, cut *atomic.Bool) error {
 	hub, err := url.Parse(f.hub.url())
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 )
 
 // demoIdleTickInterval is the time between ticks of the ledger's clock while the demo has no visitors. It is long
-// because each tick costs every validator several disk syncs. The epochs of the camera services need a tick anyway, and
-// last a multiple of this period.
+// because each tick costs every validator several disk syncs. A camera service needs a tick at the end of each epoch
+// anyway. Every epoch length is a multiple of this interval, so the idle ticks can serve that purpose too.
 const demoIdleTickInterval = 20 * time.Second
 
 // demoTransport marks the simulated participants' requests, so that the portal does not count them as visits.
@@ -29,9 +29,9 @@ func (t demoTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// demoPermitIdleTicks sets the parameter idle_tick_ms, unless it is already set or the ledger's rules do not support
-// it. Without the parameter, the portal ticks at the normal rate. It is set by a transaction instead of the genesis,
-// because the ledger may have been upgraded from older rules.
+// demoPermitIdleTicks sets the ledger parameter idle_tick_ms, unless the parameter is already set or the ledger's rules
+// do not support it. Without the parameter, the portal ticks at the normal rate even when idle. The parameter is set by
+// a transaction rather than in the genesis, because the ledger may have been upgraded from older rules.
 func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 	c := client.New(url)
 	var ledger struct {

@@ -24,7 +24,7 @@ import (
 
 // demoLAN is the TLS identity of a demo that other machines can reach.
 type demoLAN struct {
-	hosts             []net.IP // the first is advertised
+	hosts             []net.IP // the first address is the one that is advertised
 	certFile, keyFile string   // file paths
 	leafCert          *x509.Certificate
 }
@@ -69,7 +69,7 @@ func lanHosts(host string) (hosts []net.IP, err error) {
 }
 
 // ensureCertificate loads the demo's certificate. It issues a new certificate if the old one is missing, expires within
-// a month, or lacks an address in l.hosts.
+// a month, or does not cover every address in l.hosts.
 func (l *demoLAN) ensureCertificate(dir string, now time.Time) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -93,8 +93,8 @@ func (l *demoLAN) ensureCertificate(dir string, now time.Time) error {
 	return nil
 }
 
-// issueCertificate writes a self-signed certificate. The certificate is not a CA, so it cannot be used to impersonate
-// other sites to a user who trusts it. The key is ECDSA, because browsers reject Ed25519.
+// issueCertificate writes a self-signed certificate. The certificate is not a CA, so even if a user trusts it, it
+// cannot be used to impersonate other web sites. The key is ECDSA, because browsers reject Ed25519.
 func (l *demoLAN) issueCertificate(now time.Time) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -66,7 +66,7 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 	}
 	stop := func() error { return lab.ClusterDown(context.WithoutCancel(ctx), quiet, l.cluster) }
 	if err := lab.ClusterUp(ctx, quiet, l.cluster); err != nil {
-		_ = stop() // some validators may have started; an error would only repeat err
+		_ = stop() // some validators may have started; an error from stop would only repeat err
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
@@ -77,7 +77,7 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 }
 
 func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
-	// Devices reconnect when the portal returns, so the components can stop in any order.
+	// Devices reconnect when the portal is back, so the components can stop in any order.
 	all, ctx := errgroup.WithContext(ctx)
 	o, keys := l.portal, l.keysDir()
 	if l.lan.leafCert != nil {

@@ -20,19 +20,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoHouses are the households that trade energy in each slot. Consumption is negative.
+// demoHouses are the households that trade energy in each time slot. A negative amount of energy means consumption.
 var demoHouses = []struct {
 	expectedWh, meteredWh int32 // Wh
 	price                 uint32
 }{{-1200, -1200, 30}, {-800, -800, 24}, {900, 900, 10}, {1500, 1000, 20}}
 
 const (
-	// demoInitialTokens is the initial balance of the paying participants. It lasts for several hours.
+	// demoInitialTokens is the initial balance of the paying participants. It is enough for several hours.
 	demoInitialTokens = 25_000
 	// demoSellerTokens covers a seller's fees and collateral.
 	demoSellerTokens = 1000
-	// demoRoundInterval is the interval between simulated charging sessions, parcels and insurance policies.
-	demoRoundInterval = 10 * time.Minute
+	// demoActivityInterval is the interval between simulated charging sessions, parcels and insurance policies.
+	demoActivityInterval = 10 * time.Minute
 )
 
 // demoTown holds the simulated participants that charge cars, trade energy, ship parcels and buy insurance. The
@@ -46,7 +46,7 @@ type demoTown struct {
 	accounts          map[string]uint64
 }
 
-// runDemoMarkets runs the simulated participants until ctx ends, if the ledger supports the tier 2 markets.
+// runDemoMarkets runs the simulated participants until ctx ends, if the ledger supports the sector markets (tier 2).
 func runDemoMarkets(ctx context.Context, c *common, lan *demoLAN, dir, keys, url string, log *slog.Logger) error {
 	t := &demoTown{c, lan, dir, keys, url, log, make(map[string]portal.User), make(map[string]uint64)}
 	err := portal.Tier2(ctx, url)
@@ -140,7 +140,8 @@ func (t *demoTown) openAccounts(ctx context.Context) error {
 	return nil
 }
 
-// periodicTask returns a task that calls round repeatedly, pausing for demoRoundInterval. Failures are only logged.
+// periodicTask returns a task that calls the given function repeatedly, pausing for demoActivityInterval between calls.
+// Failures are only logged.
 func (t *demoTown) periodicTask(activity string, round func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
@@ -148,7 +149,7 @@ func (t *demoTown) periodicTask(activity string, round func(context.Context) err
 				t.log.Warn(activity+" was skipped", "reason", err)
 			}
 			select {
-			case <-time.After(demoRoundInterval):
+			case <-time.After(demoActivityInterval):
 			case <-ctx.Done():
 				return nil
 			}
@@ -170,7 +171,7 @@ func (t *demoTown) charge(ctx context.Context, station market.ID) error {
 func (t *demoTown) shipParcel(ctx context.Context) error {
 	name := fmt.Sprintf("urn:epc:id:sscc:0614141.%010d", rand.Int64N(1e10))
 	escrow := portal.Escrow{
-		User: t.people["grocer"], Parcel: name, Payee: t.accounts["dairy"], Amount: 1000, Within: demoRoundInterval,
+		User: t.people["grocer"], Parcel: name, Payee: t.accounts["dairy"], Amount: 1000, Within: demoActivityInterval,
 		Celsius: 8, Penalty: 15,
 	}
 	if _, err := escrow.Lock(ctx); err != nil {
@@ -187,15 +188,15 @@ func (t *demoTown) shipParcel(ctx context.Context) error {
 	return trip.Receive(ctx)
 }
 
-// insure insures the station against an overload until the next round. The insurer closes the policy immediately, so
-// that it expires at the end of the paid period.
+// insure insures the charging station against an overload for one demoActivityInterval. The insurer closes the policy
+// immediately, so that the policy expires at the end of the paid period.
 func (t *demoTown) insure(ctx context.Context, station market.ID) error {
 	insurer, garage := portal.Covers{User: t.people["insurer"]}, portal.Covers{User: t.people["garage"]}
 	x, err := insurer.Open(ctx, market.CoverOpen{Insured: t.accounts["garage"], Device: station, Unit: 1, Threshold: 25_000, Sum: 500, MinutePrice: 2})
 	if err != nil {
 		return err
 	}
-	_, payErr := garage.Pay(ctx, x.ID, uint32(demoRoundInterval/time.Minute))
+	_, payErr := garage.Pay(ctx, x.ID, uint32(demoActivityInterval/time.Minute))
 	_, err = insurer.Close(ctx, x.ID)
 	return errors.Join(payErr, err)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-// demoNames names the demo's accounts after their key files.
+// demoNames holds the display names of the demo's accounts. Each account is named after its key file.
 type demoNames struct{ byAccount sync.Map }
 
 func (n *demoNames) lookup(account uint64) string {

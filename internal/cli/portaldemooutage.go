@@ -64,7 +64,7 @@ func (f *demoFederation) showOutage(ctx context.Context) error {
 			!slices.ContainsFunc(earlier, func(e fedapi.RemotePayment) bool { return e.Key == p.Key && e.Nonce >= p.Nonce })
 	}
 	if demoAwait(ctx, func() bool {
-		payments, _ := fedclient.Payments(ctx, bob.portal, bob.Number) // an error is retried
+		payments, _ := fedclient.Payments(ctx, bob.portal, bob.Number) // after an error, the next poll retries
 		return slices.ContainsFunc(payments, isNew)
 	}) {
 		f.narrate("Bob has received the payment: %s", bob.paymentsURL())
@@ -73,7 +73,7 @@ func (f *demoFederation) showOutage(ctx context.Context) error {
 }
 
 // payDuringOutage disconnects the first site's uplink and sends the payment. It restores the uplink after a minute,
-// unless a visitor does so first.
+// unless a visitor restores it first.
 func (f *demoFederation) payDuringOutage(ctx context.Context, alice, bob *demoUser) error {
 	const amount = 100
 	cut := f.sites[0].portal.UplinkCut

@@ -8,7 +8,8 @@ import (
 )
 
 // These functions return the power of the demo's appliances, in W. The cycles are shortened, so that a chart shows
-// their shapes within minutes. The values depend only on the time, so the grid meter can compute their sum.
+// their shapes within minutes. The values depend only on the time, so the grid meter can compute the appliances' total
+// power itself.
 
 // demoPhase returns the elapsed fraction of the current cycle.
 func demoPhase(now time.Time, cycle time.Duration) float64 {
@@ -38,7 +39,7 @@ func demoHeatPumpWatts(now time.Time) float64 {
 	return 1300 + 450*demoWave(now, 7*time.Minute) + 20*demoWave(now, 13*time.Second)
 }
 
-// demoBicycleWatts is a battery charger whose current tapers.
+// demoBicycleWatts models a battery charger whose current tapers.
 func demoBicycleWatts(now time.Time) float64 {
 	return 340 * math.Exp(-2*demoPhase(now, 13*time.Minute))
 }

@@ -24,15 +24,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoDeviceRecord is the state in which earlier runs left a device.
+// demoDeviceRecord is a device's state on the ledger, as earlier runs of the demo left it.
 type demoDeviceRecord struct {
 	Owner, Term uint64 `json:",string"`
 	sold        bool
 }
 
-// accessDuration returns how long an auction's winner may access the device. It keeps a duration that the owner has
-// edited. If the recorded duration is unset or is four hours (the default of earlier releases), it returns
-// demoAccessDuration.
+// accessDuration returns how long an auction's winner may access the device. If the owner has edited the duration, it
+// returns the edited value. If the recorded duration is unset or is four hours (the default of earlier releases), it
+// returns demoAccessDuration.
 func (d demoDeviceRecord) accessDuration() time.Duration {
 	if term := time.Duration(d.Term) * time.Millisecond; term != 0 && term != 4*time.Hour {
 		return term
@@ -72,7 +72,7 @@ func demoResolveOwner(ctx context.Context, portalURL, keys string, h *portal.Har
 
 // demoVerifierStateFile returns the path of a verifier's state file. A demo of release 0.3 has two files, one per
 // camera, so the second file is merged into the first. No record may be lost: a lost observation leaves an epoch
-// unpaid, and a lost sealed vote is fined.
+// unpaid, and a verifier that loses a sealed vote cannot reveal it and is fined.
 func demoVerifierStateFile(keys, name string) (string, error) {
 	first, second := filepath.Join(keys, name+"-camera-0.json"), filepath.Join(keys, name+"-camera-1.json")
 	if _, err := os.Stat(second); errors.Is(err, fs.ErrNotExist) {

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoMaxSamplePlugs bounds the plugs that visitors can add to a demo.
+// demoMaxSamplePlugs is the maximum number of smart plugs that visitors can add to a demo.
 const demoMaxSamplePlugs = 20
 
 // demoSamplePlugs offers one certified smart plug at a time, which visitors can register on the web page. It also
@@ -70,7 +70,7 @@ func (s *demoSamplePlugs) run(ctx context.Context, url string) error {
 	return nil
 }
 
-// offer certifies a plug, and waits until a visitor registers it. It retries while the portal is unavailable.
+// offer certifies a plug, and waits until a visitor registers the plug. It retries while the portal is unavailable.
 func (s *demoSamplePlugs) offer(ctx context.Context, url string, h *portal.Hardware) error {
 	defer s.offeredPlug.Store(nil)
 	maker := portal.Maker{User: portal.User{Portal: url, Key: *h.Maker}}

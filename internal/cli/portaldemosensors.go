@@ -50,7 +50,7 @@ func (x *demoSensor) reading(now time.Time) float64 {
 	return math.Round(10*v) / 10
 }
 
-// runSensor runs a device, and calls ready once it publishes.
+// runSensor runs a simulated sensor, and calls the callback "ready" once the sensor publishes readings.
 func (t *demoTown) runSensor(ctx context.Context, x *demoSensor, maker [32]byte, ready func(market.ID)) error {
 	h, err := loadDemoHardware(t.keysDir, x.keyName, x.owner)
 	if err != nil {

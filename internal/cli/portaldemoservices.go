@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoParty is a simulated participant in the camera services. Its tokens last for about a day.
+// demoParty is a simulated participant in the camera services. It has enough tokens for about a day.
 type demoParty struct {
 	name          string
 	role          uint16

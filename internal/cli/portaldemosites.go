@@ -88,7 +88,7 @@ func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*d
 	return ledgers, nil
 }
 
-// consecutivePorts returns n addresses with consecutive ports. If the first port is 0 (any free port), all are 0.
+// consecutivePorts returns n addresses with consecutive ports. If the first port is 0 (any free port), all ports are 0.
 func consecutivePorts(first string, n int) (addresses []string, err error) {
 	host, text, _ := net.SplitHostPort(first)
 	port, err := strconv.Atoi(text)

@@ -46,7 +46,7 @@ func (t *demoTown) runWeatherStation(ctx context.Context, maker [32]byte) error 
 	}
 	server := httpserver.New(demoWeatherService())
 	defer server.Close()
-	go func() { _ = server.Serve(upstream) }() // the device reports a failed upstream
+	go func() { _ = server.Serve(upstream) }() // if this server fails, the device reports the failure
 	both, ctx := errgroup.WithContext(ctx)
 	d := portal.Device{
 		Portal: t.url, Key: h.Key, Maker: &maker, Owner: h.Owner, Model: demoThermometer.Model, Title: "Weather station",

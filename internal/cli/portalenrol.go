@@ -21,7 +21,8 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-// legacyInvitationsFile is the file in the working directory in which earlier releases recorded redeemed invitations.
+// legacyInvitationsFile is the file in which earlier releases recorded redeemed invitations. It is in the working
+// directory.
 const legacyInvitationsFile = "edgebft-guests.json"
 
 // redeemedInvitationsFile returns the path of the file that records a registrar's redeemed invitations. The file is
@@ -49,7 +50,7 @@ func redeemedInvitationsFile(key, legacy string) (string, error) {
 			return legacy, nil
 		}
 	}
-	// Resolve the symbolic link. Updates replace the whole file, so they would otherwise replace the link itself.
+	// Resolve the symbolic link. Each update replaces the whole file, so it would otherwise replace the link itself.
 	target, err := realPath(path)
 	if err != nil {
 		return "", fmt.Errorf("%s points to the file of used invitations, which is missing; restore it or pass its path with --guests: %w", path, err)

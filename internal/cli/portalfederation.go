@@ -41,7 +41,8 @@ func parseChainArg(text string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// withPortalClient adds the portal flags to cmd, and makes it call run with a client of that portal.
+// withPortalClient adds the portal flags to cmd, and makes cmd call the given function with a client of the selected
+// portal.
 func withPortalClient(cmd *cobra.Command, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	var url string
 	addPortalFlags(cmd.Flags(), &url)
@@ -124,7 +125,8 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 	})
 }
 
-// accountArgument returns the account in args, or else the account of a key file.
+// accountArgument returns the account number given in args or, if there is none, the account that belongs to the key
+// file.
 func accountArgument(ctx context.Context, portal *client.Client, args []string, key string) (uint64, error) {
 	if len(args) > 0 {
 		return parsePositiveArg(args[0], "account number")

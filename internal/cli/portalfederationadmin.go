@@ -26,7 +26,7 @@ func addFingerprintFlag(cmd *cobra.Command, owner string) *string {
 		"fingerprint that the "+owner+`'s operator reads from "federation status"`)
 }
 
-// submitTerms prints the terms for the signing administrator, and submits them.
+// submitTerms prints a site's federation terms, so that the administrator sees what is being signed, and submits them.
 func (a *approval) submitTerms(ctx context.Context, t *market.SiteOpen, done string) error {
 	if !a.quiet {
 		fmt.Fprintf(a.err, "terms: hub %d backs site %d with %d tokens\n", t.Hub, t.Site, t.Backing)

@@ -45,7 +45,8 @@ func registeredDevice(ctx context.Context, url, text string) (*software.Device, 
 	return software.DeviceByKey(ctx, client.New(url), key)
 }
 
-// withRegisteredDevice makes a command run an action on the device in its first argument.
+// withRegisteredDevice makes cmd look up the device that its first argument identifies, and call the given function
+// with that device.
 func withRegisteredDevice(cmd *cobra.Command, run func(context.Context, *software.Device, []string) error,
 ) *cobra.Command {
 	var url string
@@ -59,7 +60,7 @@ func withRegisteredDevice(cmd *cobra.Command, run func(context.Context, *softwar
 	}))
 }
 
-// checkImageName rejects a firmware image path that names a private key or a non-regular file, so that a mistyped
+// checkImageName rejects a firmware image path that points to a private key or a non-regular file, so that a mistyped
 // command cannot publish or overwrite such a file.
 func checkImageName(file string) error {
 	const maxKeyFileBytes = 4096
@@ -148,8 +149,8 @@ needs no update.`,
 	})
 }
 
-// reportNegativeResult reports the answer "no". It prints v if --json is set, and returns an error with the code
-// exit.Liveness, so that scripts can distinguish this answer from a failure.
+// reportNegativeResult ends a command that asks a yes-or-no question with the answer "no". It prints v if --json is
+// set, and returns an error with the code exit.Liveness, so that scripts can distinguish this answer from a failure.
 func (c *common) reportNegativeResult(v any, format string, args ...any) error {
 	return cmp.Or(c.printResult(v, ""), exit.Errorf(exit.Liveness, format, args...))
 }

@@ -72,7 +72,7 @@ key; the device needs its own account ("portal account open").`,
 	return cmd
 }
 
-// policyAction returns an action that passes its ID argument to the function run, and prints the resulting insurance
+// policyAction returns an action that passes its ID argument to the given function, and prints the resulting insurance
 // policy.
 func policyAction(c *common, run func(context.Context, market.ID) (portal.Cover, error)) action {
 	return func(ctx context.Context, args []string) error {

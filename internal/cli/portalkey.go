@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/portal"
 )
 
-// defaultKeyFile is the private key file if the command line names none.
+// defaultKeyFile is the private key file that is used if the command line specifies none.
 const defaultKeyFile = "edgebft.key"
 
 func portalKeyCommand(c *common) *cobra.Command {

@@ -75,7 +75,8 @@ no fee. Whoever has both the certificate and the device's private key can regist
 	})
 }
 
-// resolvePublicKey returns the public key for text, which is either that key in hex or the name of a private key file.
+// resolvePublicKey returns the public key that an argument specifies. The argument is either the public key in hex or
+// the name of a private key file.
 func resolvePublicKey(text string) (market.Key, error) {
 	if b, err := hex.DecodeString(text); err == nil && len(b) == len(market.Key{}) {
 		return market.Key(b), nil

@@ -32,8 +32,8 @@ func (r *rulesFlag) Set(text string) error {
 }
 
 // demoUpgradeRules upgrades a demo's running cluster to the given version of the ledger rules. It approves the upgrade
-// with the demo's keys. It runs before the portal advances the ledger's clock, so the demo's downtime is processed
-// under the new rules.
+// with the demo's keys. It runs before the portal advances the ledger's clock, so the new rules already apply when the
+// ledger accounts for the time during which the demo was stopped.
 func demoUpgradeRules(ctx context.Context, w lab.IO, catalog *scenario.Catalog, dir string, rules int) error {
 	c, err := deploy.Open(filepath.Join(dir, "cluster"), catalog)
 	if err != nil {

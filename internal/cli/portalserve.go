@@ -139,7 +139,8 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	return cmd
 }
 
-// notifySystemd tells a unit of Type=notify that the process is ready. If that fails, systemd reports a timeout.
+// notifySystemd notifies systemd that the process is ready, as units of Type=notify require. If that fails, systemd
+// reports a timeout.
 func notifySystemd() {
 	if socket := os.Getenv("NOTIFY_SOCKET"); socket != "" {
 		if c, err := net.Dial("unixgram", socket); err == nil {
@@ -201,8 +202,8 @@ func portalDir(dir string) string {
 	return dir
 }
 
-// portalExitError maps the error of a portal command to the error that determines its exit code. Cancellation counts as
-// success.
+// portalExitError converts the error of a portal command so that the program exits with the appropriate code.
+// Cancellation counts as success.
 func portalExitError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):

@@ -25,7 +25,7 @@ const (
 )
 
 // withServicePartyFlags sets up a command for a service's client, provider or verifier. It adds the shared flags, the
-// DEVICE argument and signal handling. The command fills in url, key and device before it calls run.
+// DEVICE argument and signal handling. The command fills in url, key and device before it calls the function "run".
 func withServicePartyFlags(
 	c *common, cmd *cobra.Command, url *string, key *[32]byte, device *market.ID, run func(cmd *cobra.Command) error,
 ) *cobra.Command {
@@ -205,7 +205,7 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 		if p.Price == 0 {
 			return usageError{errors.New("--price is missing: your price per epoch")}
 		}
-		if err := checkLimits(f, "max-stake", "min-delay", "min-interval"); err != nil {
+		if err := checkPositiveFlags(f, "max-stake", "min-delay", "min-interval"); err != nil {
 			return err
 		}
 		if !(*uptime >= 0.01 && *uptime <= 100) {

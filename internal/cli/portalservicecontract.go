@@ -114,7 +114,7 @@ func (s *frameSaver) prepare() error {
 }
 
 // save writes a frame and returns the file's path. It returns "" if no directory is set or the period has not elapsed.
-// The file appears only when it is complete.
+// The file becomes visible only once it is completely written.
 func (s *frameSaver) save(f *portal.ServiceFrame) (string, error) {
 	if s.dir == "" || f.Arrived.Sub(s.lastSavedAt) < s.period {
 		return "", nil
@@ -208,8 +208,9 @@ the running epoch ends. Stop "portal verify" first, or it enrols again.`,
 		`notice given; keep "portal provide" running until the epoch ends, in `)
 }
 
-// contractNoticeCommand completes a command that gives notice on a service contract. The command prints the text atOnce
-// if the notice takes effect immediately. Otherwise it prints the parameter later, followed by the remaining time.
+// contractNoticeCommand sets up cmd as a command that gives notice to terminate a service contract. The command prints
+// the text in the parameter "atOnce" if the notice takes effect immediately. Otherwise it prints the text in the
+// parameter "later", followed by the remaining time.
 func contractNoticeCommand(
 	c *common, cmd *cobra.Command, give func(*portal.ServiceContract, context.Context) (time.Duration, error),
 	atOnce, later string,

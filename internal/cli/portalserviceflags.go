@@ -58,8 +58,9 @@ func (d *districtFlag) Set(text string) error {
 	return nil
 }
 
-// checkLimits rejects a limit that was set to zero or less, because the agents would use their default instead.
-func checkLimits(f *pflag.FlagSet, names ...string) error {
+// checkPositiveFlags rejects a limit that was set to zero or less, because the agents would silently replace such a value with
+// their default.
+func checkPositiveFlags(f *pflag.FlagSet, names ...string) error {
 	for _, name := range names {
 		if v := f.Lookup(name).Value.String(); f.Changed(name) && (v == "0" || v == "0s" || v[0] == '-') {
 			return usageError{fmt.Errorf("--%s: %s is not a valid limit; it must be positive", name, v)}

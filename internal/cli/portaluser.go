@@ -20,7 +20,7 @@ import (
 // action is the body of a command. It runs until it finishes or ctx is cancelled.
 type action func(ctx context.Context, args []string) error
 
-// withInterruptibleAction makes cmd call run with a context that SIGINT or SIGTERM cancels.
+// withInterruptibleAction makes cmd run the given action with a context that SIGINT or SIGTERM cancels.
 func withInterruptibleAction(cmd *cobra.Command, run action) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
@@ -30,8 +30,8 @@ func withInterruptibleAction(cmd *cobra.Command, run action) *cobra.Command {
 	return cmd
 }
 
-// withUserFlags adds the portal flags and --key to cmd. It stores the portal URL and private key in u before it calls
-// run.
+// withUserFlags adds the portal flags and --key to cmd. The command stores the portal URL and private key in u before
+// it runs the given action.
 func withUserFlags(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
 	addPortalFlags(cmd.Flags(), &u.Portal)
 	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account")
@@ -55,7 +55,7 @@ func failIfInterrupted(run action) action {
 	}
 }
 
-// withIDArg returns an action that parses its first argument as an ID and passes it to run.
+// withIDArg returns an action that parses its first argument as an ID and passes the ID to the given function.
 func withIDArg(run func(context.Context, market.ID) error) action {
 	return func(ctx context.Context, args []string) error {
 		id, err := portal.ParseID(args[0])

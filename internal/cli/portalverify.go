@@ -72,7 +72,7 @@ Attestation is simulated: ordinary keys stand in for the enclave and its broker.
 			r.Epoch, r.Service, r.Provider, method, r.Good, r.Missing, r.LowResolution, r.Late)
 	}
 	return withServicePartyFlags(c, cmd, &v.Portal, &v.Key, &v.Device, func(cmd *cobra.Command) error {
-		if err := checkLimits(f, "max-stake", "min-delay"); err != nil {
+		if err := checkPositiveFlags(f, "max-stake", "min-delay"); err != nil {
 			return err
 		}
 		if *broker != "" {

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// priceFlag is a number of tokens, optionally per time: 10, 10/20s or 600/h.
+// priceFlag is a number of tokens, optionally per unit of time: 10, 10/20s or 600/h.
 type priceFlag struct {
 	tokens *uint64
 	per    *time.Duration

@@ -106,7 +106,7 @@ func wrapArgErrors(cmd *cobra.Command) {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		err := cmd.ValidateFlagGroups()
 		if err == nil && check != nil {
-			if err = check(cmd, args); err != nil && strings.Contains(err.Error(), " arg(s)") { // a wrong count
+			if err = check(cmd, args); err != nil && strings.Contains(err.Error(), " arg(s)") { // wrong argument count
 				err = fmt.Errorf("%w; usage: %s", err, cmd.UseLine())
 			}
 		}

@@ -54,7 +54,7 @@ func addScenarioFlags(cmd *cobra.Command, extra ...shorthand) func() []string {
 	}
 }
 
-// keyAnnotation marks a flag with the scenario key that it sets.
+// keyAnnotation is the name of the flag annotation that holds the scenario key set by that flag.
 const keyAnnotation = "scenario-key"
 
 // markShorthand records that a flag stands for --set key=VALUE.
@@ -62,7 +62,8 @@ func markShorthand(f *pflag.FlagSet, name, key string) {
 	f.Lookup(name).Annotations = map[string][]string{keyAnnotation: {key}}
 }
 
-// replaceKeysWithFlagNames rewrites an error message about an override to name the shorthand flag that the user typed.
+// replaceKeysWithFlagNames rewrites an error message about an override, so that it mentions the shorthand flag that the
+// user typed instead of the scenario key.
 func replaceKeysWithFlagNames(f *pflag.FlagSet, message string) string {
 	overrides, _ := f.GetStringArray("set") // not every command has --set
 	f.Visit(func(flag *pflag.Flag) {

@@ -33,7 +33,7 @@ func simCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-// addSimFlags defines the flags that describe one run. The returned function completes o once they are parsed.
+// addSimFlags defines the flags that describe one run. The returned function fills in o after the flags are parsed.
 func addSimFlags(cmd *cobra.Command, o *lab.SimOptions, extra ...shorthand) func(args []string) {
 	set := addScenarioFlags(cmd, extra...)
 	cmd.MarkFlagsMutuallyExclusive("clients", "devices")

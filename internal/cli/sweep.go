@@ -88,8 +88,8 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	return cmd
 }
 
-// addSuiteFlags adds the flags that change all cells of a suite. The returned function lists them as key=value
-// overrides.
+// addSuiteFlags adds the flags that change all cells of a suite. The returned function lists the flags' values as
+// key=value overrides.
 func addSuiteFlags(f *pflag.FlagSet) func() []string {
 	f.String("topology", "", "topology name or file, for all cells")
 	f.String("sites", "", sitesUsage)

@@ -14,8 +14,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// AddressesFile overrides the addresses of replicas in all other files and in the epoch records. Replicas are
-// identified by their keys, so a change of address needs no consensus, and works while the cluster is down.
+// AddressesFile holds replica addresses that take precedence over the addresses in all other files and in the epoch
+// records. Replicas are identified by their keys, so a change of address needs no consensus, and works while the
+// cluster is down.
 const AddressesFile = "addresses.yaml"
 
 type addressesFile struct {

@@ -18,8 +18,8 @@ import (
 const (
 	// AdversariesFile is the scenario for the daemon's flag --adversaries.
 	AdversariesFile = "adversaries.yaml"
-	// LoadFile contains the start time of the load, in ns since 1970. Adversaries do not attack until it exists, and
-	// their schedules are relative to that time.
+	// LoadFile contains the start time of the load, in ns since 1970. Adversaries do not attack until the file exists,
+	// and their schedules are relative to that time.
 	LoadFile = "load-start"
 )
 

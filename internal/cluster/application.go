@@ -49,12 +49,12 @@ func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
 	}
 }
 
-// DeviceProposalFile, in a cluster's directory, holds a proposed change to the set of devices while it awaits
-// approvals.
+// DeviceProposalFile, in a cluster's directory, holds a proposed change to the set of devices until the change has
+// enough approvals.
 const DeviceProposalFile = "device-proposal.json"
 
-// DeviceAuthority returns the administrators and the number of approvals that device changes need in the epoch of a
-// record. It returns nil if the epoch's cluster version does not support devices.
+// DeviceAuthority returns the administrators and the number of approvals that a change to the set of devices needs in
+// the epoch of r. It returns nil if the epoch's cluster version does not support devices.
 func DeviceAuthority(c *Cluster, r *epoch.Record) *device.Authority {
 	if r.Version < device.ClusterVersion {
 		return nil
@@ -68,8 +68,8 @@ func (c *Cluster) setAuthority(app protocols.Application, r *epoch.Record) {
 	}
 }
 
-// ReplicaConfig returns the configuration of a replica, and its journal, which the caller must close. The journal is
-// nil unless the replica keeps a log in storage. onError receives the journal's disk errors.
+// ReplicaConfig returns a replica's configuration and the replica's journal. The caller must close the journal. The
+// journal is nil unless the replica keeps a log in storage. onError receives the journal's disk errors.
 func ReplicaConfig(
 	x *System, id protocols.NodeID, storage *nettcp.Storage, onError func(error),
 ) (*protocols.Config, *journal.Files, error) {

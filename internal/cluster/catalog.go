@@ -14,7 +14,7 @@ import (
 )
 
 // Catalog returns the catalog against which a cluster's scenario is resolved. It contains the given protocols, the
-// built-in applications, and the program's extensions from the parameter own, which may be nil.
+// built-in applications, and the program's extensions from the parameter "own", which may be nil.
 func Catalog(entries *protocols.Registry, own *registry.Own) *scenario.Catalog {
 	c := &scenario.Catalog{
 		Registry: entries, Topologies: []string{"real"}, DefaultTopology: "real", DefaultCosts: scenario.CostsNone,
@@ -28,7 +28,7 @@ func Catalog(entries *protocols.Registry, own *registry.Own) *scenario.Catalog {
 	return c
 }
 
-// Apps returns the built-in applications that a scenario can name.
+// Apps returns the built-in applications that a scenario can select.
 func Apps() []scenario.App {
 	var out []scenario.App
 	for _, a := range workloads.Apps() {
@@ -49,8 +49,8 @@ func describeApp(a *workloads.App) scenario.App {
 	}
 }
 
-// Extend adds the instances, applications and topologies of a program to a catalog that has its protocols
-// already.
+// Extend adds the instances, applications and topologies of a program to a catalog that already contains the program's
+// protocols.
 func Extend(c *scenario.Catalog, own *registry.Own) {
 	if c.Program = own.Program(); c.Program == "" {
 		return

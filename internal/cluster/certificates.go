@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 )
 
-// LastDays is how long before a certificate expires the warnings begin.
+// LastDays is the period before a certificate's expiry in which warnings are logged.
 const LastDays = 30 * 24 * time.Hour
 
 // Intervals between reloads of the certificate files, and between expiry warnings.
@@ -69,7 +69,7 @@ func (c *Cluster) AuthorityFile() string { return filepath.Join(c.Dir, c.Authori
 // CertificateFile returns the path of the node's certificate.
 func (n *Node) CertificateFile() string { return n.resolvePath(n.Certificate) }
 
-// Issuer returns the CA that signed a certificate, or nil if it is not among the given CAs.
+// Issuer returns the CA that signed a certificate, or nil if none of the given CAs signed it.
 func Issuer(x *x509.Certificate, authorities []*x509.Certificate) *x509.Certificate {
 	for _, a := range authorities {
 		if x.CheckSignatureFrom(a) == nil {
@@ -79,7 +79,7 @@ func Issuer(x *x509.Certificate, authorities []*x509.Certificate) *x509.Certific
 	return nil
 }
 
-// Ends returns the earlier of the expiry times of a certificate and of its CA, which may be nil.
+// Ends returns the time at which a certificate or its CA expires, whichever is earlier. The CA may be nil.
 func Ends(x, authority *x509.Certificate) time.Time {
 	if authority != nil && authority.NotAfter.Before(x.NotAfter) {
 		return authority.NotAfter
@@ -87,9 +87,9 @@ func Ends(x, authority *x509.Certificate) time.Time {
 	return x.NotAfter
 }
 
-// Judge sets the time at which a host validates certificates, and makes the host follow AddressesFile. A board without
-// a clock battery boots with an old date, so the program's build time and the cluster's creation time serve as lower
-// bounds for the current time.
+// Judge configures the time against which a host checks the validity of certificates, and makes the host look up moved
+// replicas in AddressesFile. A board without a clock battery boots with an old date, so the program's build time and
+// the cluster's creation time serve as lower bounds for the current time.
 func (c *Cluster) Judge(cfg *nettcp.Config, n *Node) {
 	cfg.Address = c.movedAddressOf
 	cfg.Since, cfg.Back = time.Unix(0, c.Origin), n.CertTimeShift.Std()

@@ -30,8 +30,8 @@ func maxLedgerRules(version uint32) int64 {
 	return byVersion[min(version, uint32(len(byVersion)-1))]
 }
 
-// Committee returns the marketplace's validators in the epoch of a record. It returns nil while the genesis validators
-// apply, and for applications without validators.
+// Committee returns the marketplace's validators in the epoch of r. It returns nil as long as the ledger still uses the
+// validators of its genesis, and for applications without validators.
 func (x *System) Committee(r *epoch.Record) *market.Committee {
 	g := x.Load.Genesis
 	// A ledger that is derived from a scenario keeps its genesis validators during the first epoch, so that its states

@@ -29,7 +29,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Control is the socket through which a process is notified of changed network faults. It is in the process's
+// Control is the socket through which a process is notified of changed network faults. The socket is in the process's
 // directory, and only the owner can open it (mode 0600). Its only request, POST /network, rereads and applies
 // network.yaml. The request carries no data, so write access to that file alone controls the faults.
 type Control struct {
@@ -50,7 +50,7 @@ type Control struct {
 type Going struct {
 	// Revision is the applied revision of network.yaml.
 	Revision int64
-	// Topology names the emulated topology, if any. Faults describes the injected faults.
+	// Topology is the name of the emulated topology, if any. Faults describes the injected faults.
 	Topology string
 	Faults   []string
 }
@@ -63,7 +63,7 @@ var descriptorDir = "/proc/self/fd"
 
 // OpenControl applies the emulated delays, rates and partitions to the links of a process, and opens the socket that
 // notifies the process of changes to network.yaml. Call it before the host starts, so that no message bypasses the
-// emulation. dir is the directory of the process, and self is its first node.
+// emulation. dir is the directory of the process, and self is the process's first node id.
 func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*Control, error) {
 	relays := c.currentRelays
 	x := &Control{cluster: c, relays: &relays, replicaCount: len(c.Replicas), host: h, self: self, logger: logger}
@@ -142,7 +142,7 @@ func (x *Control) reload() (int64, error) {
 	defer x.mu.Unlock()
 	c := *x.cluster
 	c.currentRelays, c.relaySlots = *x.relays, enrol.MaxRelays // network.yaml may name any relay slot
-	// reread the file, because an idle client may have missed the latest epoch
+	// Reread JoinedFile, because an idle client may have missed the latest epoch
 	joined, err := c.joinedReplicas()
 	if err != nil {
 		return 0, err
@@ -212,8 +212,8 @@ var ErrRunning = errors.New("another process of this node is running")
 // ErrNotRunning means that no process is listening on a node's control socket.
 var ErrNotRunning = errors.New("no process is running")
 
-// Tell makes the process in a directory reread network.yaml, and returns the revision that it has applied. It returns
-// ErrNotRunning if there is no such process.
+// Tell notifies the process whose directory is dir that network.yaml has changed. It returns the file's revision that
+// the process has applied, or ErrNotRunning if there is no such process.
 func Tell(ctx context.Context, dir string) (int64, error) {
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,

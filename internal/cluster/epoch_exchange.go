@@ -22,14 +22,14 @@ type epochExchange struct {
 	onLearn func(all []epoch.Link)
 }
 
-// EpochExchange returns the nettcp.Config.Epochs of a client process. The clients adopt epochs received from peers
-// within seconds.
+// EpochExchange returns the value for nettcp.Config.Epochs in a client process. When a peer sends later epochs, the
+// process's clients adopt them within seconds.
 func (x *System) EpochExchange() nettcp.Epochs {
 	return NewEpochExchange(x, func(all []epoch.Link) { OfferEpochs(x, all) })
 }
 
-// NewEpochExchange returns a nettcp.Config.Epochs that calls onLearn with the whole chain whenever a peer proves later
-// epochs.
+// NewEpochExchange returns a value for nettcp.Config.Epochs. Whenever a peer sends a valid proof of later epochs, that
+// value calls onLearn with the whole chain of epochs.
 func NewEpochExchange(x *System, onLearn func(all []epoch.Link)) nettcp.Epochs {
 	return &epochExchange{x, onLearn}
 }

@@ -100,7 +100,7 @@ func (c *Cluster) ReadEpochs(path string) error {
 
 // AdoptEpochs applies a chain of epochs that extends the known chain. It does not verify the chain.
 func AdoptEpochs(c *Cluster, links []epoch.Link) {
-	for i := len(c.links); i < len(links); i++ { // a member may have joined and left in between
+	for i := len(c.links); i < len(links); i++ { // a member may have joined and left within these epochs
 		c.setRelays(&links[i].Record)
 		for _, m := range links[i].Record.Members {
 			for int(m.ID) >= len(c.Replicas) { // the member joined after these files were copied
@@ -117,7 +117,8 @@ func AdoptEpochs(c *Cluster, links []epoch.Link) {
 	c.applyIdentities(c.Record())
 }
 
-// SaveEpochs adopts a chain of epochs and writes it to EpochsFile, if it is longer than the known chain.
+// SaveEpochs adopts a chain of epochs and writes it to EpochsFile, provided that the chain is longer than the known
+// chain.
 func (c *Cluster) SaveEpochs(links []epoch.Link) error {
 	if len(links) <= len(c.links) {
 		return nil
@@ -127,8 +128,8 @@ func (c *Cluster) SaveEpochs(links []epoch.Link) error {
 }
 
 // Remember reads the chain of epochs from a client process's own directory, and returns a function for System.Follow
-// that saves later epochs there. Without this copy, a restarted client could not connect once all replicas in the
-// cluster's files have left.
+// that saves later epochs there. Without this copy, a restarted client could not connect once all the replicas that the
+// cluster's files list have left the cluster.
 func (c *Cluster) Remember(n *Node, logger *slog.Logger) (func(*epoch.Record, []epoch.Link), error) {
 	path := n.resolvePath(EpochsFile)
 	if err := c.ReadEpochs(path); err != nil {
@@ -204,7 +205,7 @@ func (c *Cluster) Present() []int {
 	return list
 }
 
-// Size returns the number of members and of tolerated faults in the last known epoch.
+// Size returns the number of members (n) and the number of tolerated faults (f) in the last known epoch.
 func (c *Cluster) Size() (n, f int) {
 	r := c.Record()
 	return len(r.Members), int(r.F)
@@ -274,5 +275,5 @@ func RecordOf(c *Cluster, number uint64, links []epoch.Link) *epoch.Record {
 	return &links[number-1].Record
 }
 
-// Links returns the chain from the first epoch to the last one that c has read.
+// Links returns the chain of epochs, from the first epoch to the last epoch that c has read.
 func Links(c *Cluster) []epoch.Link { return c.links }

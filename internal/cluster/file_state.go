@@ -21,8 +21,8 @@ type FileState struct {
 // stateBufferSize is the number of bytes that a FileState reads or writes at once.
 const stateBufferSize = 256 << 10
 
-// NewState creates an empty state on the file system of dir. Its file is unlinked, so it disappears when the process
-// exits. Write reports any error from the creation.
+// NewState creates an empty state on the file system of dir. The state's file is unlinked, so it disappears when the
+// process exits. If creating the file fails, the method Write returns that error.
 func NewState(dir string) *FileState {
 	s := &FileState{bufferOffset: -1}
 	if s.file, s.err = os.CreateTemp(dir, "state-*"); s.err == nil {

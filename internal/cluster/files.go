@@ -42,7 +42,7 @@ type Key = strict.Key
 type Cluster struct {
 	Schema int   `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	ID     int64 `key:"cluster" min:"1" doc:"id that all messages are bound to"`
-	// Origin is in nanoseconds since 1970.
+	// Origin is the cluster's creation time, in nanoseconds since 1970.
 	Origin int64  `key:"origin" min:"0" doc:"creation time of the cluster, in ns since 1970; ledger time counts from it"`
 	MAC    string `key:"mac" enum:"aes-cmac,hmac-sha256" doc:"algorithm of all MACs"`
 	// Signatures is the verification rule for signatures on protocol messages. It defaults to the rule of
@@ -61,7 +61,7 @@ type Cluster struct {
 	// InitialVersion is the cluster version of the first epoch. Version 1 is stored as 0, which omits initial_version
 	// from the file, because releases up to 0.4 reject that YAML key.
 	InitialVersion int `key:"initial_version" min:"0" max:"6" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
-	// TopologyFile names the topology that the links between the processes emulate.
+	// TopologyFile is the name of the file with the topology that the links between the processes emulate.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`
 	// Members are the gossip processes, if the scenario has gossip.
@@ -73,14 +73,14 @@ type Cluster struct {
 	Administrators []Key   `key:"administrators" doc:"Ed25519 public keys of the administrators, who approve reconfigurations"`
 	Approvals      int     `key:"approvals" min:"0" max:"64" doc:"number of administrators that must approve a reconfiguration; default 1"`
 	Operators      []Grant `key:"operators" doc:"ranges of client ids, each granted to one process that submits reconfigurations"`
-	// GenesisFile names the initial state of a marketplace whose accounts belong to real users instead of the
-	// scenario's load generator.
+	// GenesisFile is the name of the file with the initial state of a marketplace whose accounts belong to real users
+	// instead of the scenario's load generator.
 	GenesisFile string `key:"genesis" doc:"file with the ledger's initial accounts, keys and rules, in the same directory; if omitted, they are derived from the scenario"`
 	// Portals are processes through which people use the marketplace.
 	Portals []Grant `key:"portals" doc:"ranges of client ids, each granted to one portal"`
 	// Backups are processes that copy the state of the replicas.
 	Backups []Grant `key:"backups" doc:"ranges of client ids, each granted to a process that takes backups"`
-	// Relays and RelayRound hold only the initial values; Followers returns the values of an epoch.
+	// Relays and RelayRound hold only the initial values; [Cluster.Followers] returns the values in a given epoch.
 	Relays     []Replica       `key:"relays" doc:"the relays that the cluster was created with, in order; later changes are in the epoch records"`
 	RelayRound strict.Duration `key:"relay_round" min:"0" doc:"length of a gossip round among these relays"`
 	// Restored describes the backup from which the ledger continues. It is empty if the ledger began in this cluster.

@@ -20,8 +20,8 @@ func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
 	if c.scenario != nil && c.scenario.Gossip.Tiered() {
 		founding.MaxRound = c.scenario.Gossip.MaxRound.Std()
 	} else if founding.Round == enrol.LANRound || founding.Round == enrol.DefaultRound {
-		// The round length grows on slow links only if it is one of the defaults. Any other length was chosen by the
-		// operator, so it stays fixed.
+		// The length of a gossip round grows on slow links only if the length is one of the defaults. Any other length was
+		// chosen by the operator, so it stays fixed.
 		founding.MaxRound = enrol.MaxAdaptiveRound
 	}
 	for slot, x := range c.Relays {
@@ -33,7 +33,8 @@ func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
 	return enrol.At(founding, r)
 }
 
-// Following returns the description of the cluster that a follower needs to verify and execute its blocks.
+// Following returns the information about the cluster that a follower needs in order to verify and execute the
+// cluster's blocks.
 func (x *System) Following() *follow.Ledger {
 	c := x.cluster
 	return &follow.Ledger{

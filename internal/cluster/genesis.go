@@ -20,18 +20,18 @@ const FirstPortal = protocols.FirstClient + 10_000_000
 // FirstOperator is the client id of the first process that submits reconfigurations.
 const FirstOperator = protocols.FirstClient + 20_000_000
 
-// PortalIDs is the number of client ids of a portal. The first fetches certified blocks (Reader), the second advances
-// ledger time (Collector), and the others submit users' transactions.
+// PortalIDs is the number of client ids of a portal. The first client fetches certified blocks (Reader), the second
+// client advances ledger time (Collector), and the other clients submit users' transactions.
 const PortalIDs = 64
 
-// MaxPortals bounds the portals of a cluster.
+// MaxPortals is the maximum number of portals in a cluster.
 const MaxPortals = 64
 
 // Reader returns the client id with which a portal fetches certified blocks.
 func (g *Grant) Reader() protocols.NodeID { return protocols.NodeID(g.First) }
 
-// Collector is the client of a portal that collects the replicas' clock readings. One portal at a time should collect;
-// the others are on standby.
+// Collector returns the client id with which a portal collects the replicas' clock readings. One portal at a time
+// should collect; the others are on standby.
 func (g *Grant) Collector() protocols.NodeID { return protocols.NodeID(g.First) + 1 }
 
 // Senders returns the range of client ids with which a portal sends transactions.
@@ -61,7 +61,7 @@ func (c *Cluster) gatewayGrants() (list []Grant) {
 
 // blockReaderIDs returns the ids of the clients that may fetch certified blocks.
 func (c *Cluster) blockReaderIDs() (ids protocols.Group) {
-	if c == nil { // the System does not come from NewSystem
+	if c == nil { // the System was not built by NewSystem
 		return nil
 	}
 	for _, g := range c.possiblePortals() {

@@ -15,7 +15,7 @@ import (
 )
 
 // GossipFile contains the start time of the first gossip round, in ns since 1970. The gossip processes wait for this
-// file, which is written once they are all connected.
+// file, which is written once all gossip processes are connected.
 const GossipFile = "gossip-start"
 
 // GossipDirectory returns the addresses and public keys of the gossip processes.
@@ -28,10 +28,10 @@ func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
 	return d, nil
 }
 
-// ReadGossipStart returns the start time of the first round, or 0 if it is not yet known.
+// ReadGossipStart returns the start time of the first gossip round, or 0 if it is not yet known.
 func (c *Cluster) ReadGossipStart() (protocols.Time, error) { return readTime(c.Path(GossipFile)) }
 
-// readTime reads a file that holds a time, and returns 0 if it does not exist.
+// readTime reads a file that holds a time, and returns 0 if the file does not exist.
 func readTime(path string) (protocols.Time, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

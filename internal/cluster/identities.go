@@ -16,15 +16,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Client identities are added and revoked in epoch records, so all replicas change at the same request, and a stale
-// directory cannot undo a revocation. Each change is a setting whose value is its epoch:
+// Client identities are added and revoked in epoch records, so all replicas apply a change at the same position in the
+// request order, and a stale cluster directory cannot undo a revocation. Each change is a setting whose value is the
+// number of the epoch in which the change takes effect:
 //
 //	app.identity.portal-1.TLS.VERIFY.AGREE   grants the identity to these public keys
 //	app.identity.portal-1                    revokes it
 const identitySettingPrefix = "identity."
 
-// firstAddedClient is the first client id of the clients-N identities that are added to an existing cluster. Each such
-// identity gets as many ids as a portal (PortalIDs).
+// firstAddedClient is the first client id for the identities named "clients-N" that are added to an existing cluster.
+// Each such identity gets as many ids as a portal (PortalIDs).
 const firstAddedClient = protocols.FirstClient + 5_000_000
 
 // ClientIdentity is the identity of a process that is not a replica.
@@ -142,7 +143,7 @@ func ClientsAt(c *Cluster, r *epoch.Record) []nettcp.Member {
 	return later.clients()
 }
 
-// GrantsAt returns the grants of the clients-N identities in the epoch of r. That epoch must not be older than
+// GrantsAt returns the grants of the identities named "clients-N" in the epoch of r. That epoch must not be older than
 // c.Record().
 func GrantsAt(c *Cluster, r *epoch.Record) []Grant {
 	later := *c
@@ -162,7 +163,7 @@ func membersOf(grants []Grant) (list []nettcp.Member) {
 	return list
 }
 
-// possiblePortals returns the grants of all portals, including those that can be added while this process runs.
+// possiblePortals returns the grants of all portals, including the portals that can be added while this process runs.
 func (c *Cluster) possiblePortals() []Grant {
 	list := slices.Clone(PortalGrants(c))
 	for n := len(list); n < MaxPortals && c.GenesisFile != ""; n++ {

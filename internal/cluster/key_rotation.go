@@ -15,11 +15,12 @@ import (
 	"github.com/edgebft/edgebft/nettcp/wal"
 )
 
-// NextSuffix marks the seed and certificate files to which a replica switches once the members agree on its new key.
+// NextSuffix is the file name suffix of a replica's next seed and certificate. The replica switches to these files once
+// the members agree on its new key.
 const NextSuffix = ".next"
 
 // RotateKey completes a key rotation by replacing the node's seed and certificate with their NextSuffix files. This
-// destroys the old seed. The parameter known is the TLS key that the members have agreed on for this node; RotateKey
+// destroys the old seed. The parameter "known" is the TLS key that the members have agreed on for this node; RotateKey
 // does nothing unless that key is derived from the next seed.
 func RotateKey(n *Node, known Key) error {
 	seed, certificate := n.resolvePath(n.Seed), n.resolvePath(n.Certificate)

@@ -59,8 +59,8 @@ const (
 	NextKeys    = "next"
 )
 
-// KeysOf returns the current or the next public keys of the node whose node file is at path. It keeps an existing seed.
-// A missing seed is generated and made durable before its keys are returned.
+// KeysOf returns the current or the next public keys of the node whose node file is at path. An existing seed is never
+// replaced. A missing seed is generated and made durable before its keys are returned.
 func KeysOf(path, which string) (*Keys, error) {
 	n, err := LoadNode(path)
 	if err != nil {

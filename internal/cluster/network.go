@@ -45,7 +45,7 @@ type Link struct {
 // Same reports whether the link behaves normally, that is, has no injected fault.
 func (l *Link) Same() bool { return l.Delay == 0 && l.Jitter == 0 && l.Rate == 0 && !l.Stall }
 
-// String formats the path in the syntax of edgebft cluster fault.
+// String formats the link in the syntax of the command "edgebft cluster fault".
 func (l *Link) String() string {
 	s := fmt.Sprintf("%s->%s", l.From, l.To)
 	if l.Delay != 0 {
@@ -63,7 +63,8 @@ func (l *Link) String() string {
 	return s
 }
 
-// Partition formats the groups in the syntax of edgebft cluster fault. It returns "" if there is no partition.
+// Partition formats the groups in the syntax of the command "edgebft cluster fault". It returns "" if there is no
+// partition.
 func (n *Network) Partition() string {
 	sides := make([]string, len(n.Groups))
 	for i, g := range n.Groups {
@@ -76,7 +77,7 @@ func (n *Network) Partition() string {
 	return strings.Join(sides, "|")
 }
 
-// Lines describes the faults, one line each.
+// Lines returns one line of text for each injected fault.
 func (n *Network) Lines() []string {
 	var out []string
 	if p := n.Partition(); p != "" {
@@ -216,8 +217,8 @@ func (c *Cluster) gatewayIndex(process int) (int, bool) {
 	return i, i >= 0 && i < len(c.Gateways)
 }
 
-// hostingProcess maps a gateway that runs on a replica's machine to that replica, whose location and faults it shares.
-// It maps any other process to itself.
+// hostingProcess maps a gateway that runs on a replica's machine to that replica, because the gateway shares the
+// replica's location and faults. Any other process is mapped to itself.
 func (c *Cluster) hostingProcess(process int) int {
 	if i, ok := c.gatewayIndex(process); ok && c.scenario.Gateways.Beside() {
 		return i % c.scenario.N
@@ -225,8 +226,8 @@ func (c *Cluster) hostingProcess(process int) int {
 	return process
 }
 
-// Processes lists all processes, each named by its first node: the replicas, then the client ranges, then the relays. A
-// gateway on a replica's machine is represented by that replica.
+// Processes lists all processes, each identified by its first node: the replicas, then the client ranges, then the
+// relays. A gateway on a replica's machine is represented by that replica.
 func (c *Cluster) Processes() []scenario.Node {
 	var out []scenario.Node
 	for _, p := range c.processNumbers() {
@@ -306,8 +307,8 @@ func (c *Cluster) processOf(first protocols.NodeID) int {
 	return -1
 }
 
-// Link returns the access link of the process with the given first node. Without a topology, the link is unlimited and
-// free.
+// Link returns the access link of the process with the given first node. Without a topology, the link has an unlimited
+// rate and no price.
 func (c *Cluster) Link(first protocols.NodeID) *topology.Link {
 	p := c.processOf(first)
 	if c.topology == nil || p < 0 {
@@ -330,7 +331,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 	if t := c.topology; t != nil {
 		here := c.locationIndex(own)
 		s.Up, s.Down = t.Places[here].Link.Up, t.Places[here].Link.Down
-		if i := t.ChannelOf(here); i >= 0 { // processes cannot share a channel; each gets a private link of its rate
+		if i := t.ChannelOf(here); i >= 0 { // real processes cannot share a channel; each gets its full rate
 			rate := t.Channels[i].Rate
 			s.Up, s.Down = min(cmp.Or(s.Up, rate), rate), min(cmp.Or(s.Down, rate), rate)
 		}
@@ -419,7 +420,7 @@ func (n *Network) Path(from, to scenario.Node) Link {
 	return Link{From: from, To: to}
 }
 
-// readTopology reads the topology that a cluster names.
+// readTopology reads the cluster's topology file.
 func (c *Cluster) readTopology() error {
 	if c.TopologyFile == "" {
 		return nil

@@ -20,7 +20,8 @@ import (
 type Node struct {
 	Schema  int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Cluster string `key:"cluster" doc:"cluster file, relative to this file"`
-	// Node is a replica id or the first id of a client range. With Gossip, it is the number of a gossip process.
+	// Node is a replica id or the first id of a client range. If Gossip is set, Node is instead the number of a gossip
+	// process.
 	Node        int64  `key:"node" min:"0" max:"1073741823" doc:"replica id, or first client id"`
 	Gossip      bool   `key:"gossip" doc:"whether this is a gossip process: a member, the source or the registrar"`
 	Seed        string `key:"seed" doc:"file with the private seed from which all of the node's keys are derived"`
@@ -114,8 +115,8 @@ func (n *Node) Storage() *nettcp.Storage {
 	return &nettcp.Storage{Dir: n.resolvePath(n.Data), Log: wal.Options{Policy: wal.Policy(n.Fsync)}}
 }
 
-// fingerprint returns a prefix of the public key in a certificate file, which identifies a node across clusters. It
-// returns "" if the file cannot be read.
+// fingerprint returns a prefix of the public key in a certificate file. That prefix identifies a node across clusters.
+// It returns "" if the file cannot be read.
 func fingerprint(certificate string) string {
 	x, err := readCertificate(certificate)
 	if err != nil {
@@ -125,7 +126,7 @@ func fingerprint(certificate string) string {
 	return hex.EncodeToString(key[:min(len(key), 16)])
 }
 
-// Another reports whether an HTTP response with this value of the Edgebft-Node header comes from a different node.
+// Another reports whether an HTTP response with this value of the Edgebft-Node header comes from a node other than n.
 // Older daemons do not send the header.
 func (n *Node) Another(fingerprint string) bool {
 	return fingerprint != "" && n.fingerprint != "" && fingerprint != n.fingerprint

@@ -30,8 +30,8 @@ func BlockLength(c *Cluster) int { return OptionsAt(c, c.Record()).Int(scenario.
 // BlockLengthIsOpen reports whether enrolling a relay may change the number of operations per block. Such a change is
 // useful because the default blocks are long, and relays would have to fill them with no-ops.
 //
-// The length may change if the cluster certifies no blocks. It may also change if it is still the default, and no node
-// reads the blocks yet.
+// The length may change if the cluster certifies no blocks. It may also change if it still has its default value, and
+// no node reads the blocks yet.
 func BlockLengthIsOpen(c *Cluster) bool {
 	_, inScenario := c.scenario.Options.Set[scenario.BlockOption]
 	_, inRecord := c.Record().Setting(scenario.BlockOption)
@@ -40,7 +40,7 @@ func BlockLengthIsOpen(c *Cluster) bool {
 }
 
 // BlockSettings returns the settings that make the replicas certify blocks of the given length, which must be positive,
-// and retain them for readers.
+// and retain these blocks for readers.
 func BlockSettings(c *Cluster, length int) (settings []epoch.Setting) {
 	before := BlockLength(c)
 	if length != before {

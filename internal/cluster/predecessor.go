@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Files in the directory of a clients-N identity.
+// Files in the directory of a client identity named "clients-N".
 const (
 	// KeyStoreFile has an HTTP gateway's idempotency keys.
 	KeyStoreFile = "gateway.db"
@@ -24,7 +24,8 @@ const (
 
 const predecessorSchema = 1
 
-// Predecessor records which requests of an identity are in the backup from which its cluster was restored.
+// Predecessor records which of a client identity's requests are contained in the backup from which the cluster was
+// restored.
 type Predecessor struct {
 	Schema int `json:"schema"`
 	// Cluster is the id of the old cluster.

@@ -19,7 +19,7 @@ import (
 const StateFile = "restored.state"
 
 // Restored is the section of cluster.yaml that describes the origin of a restored ledger: a certified state of another
-// cluster. Each replica verifies File against the digest State before it starts.
+// cluster. Before a replica starts, it verifies the contents of File against the digest in the field State.
 type Restored struct {
 	File    string `key:"file" doc:"state file, in the same directory"`
 	Cluster int64  `key:"cluster" min:"0" doc:"id of the cluster that the state comes from"`
@@ -43,9 +43,9 @@ func (r *Restored) successorChainIDs() (list []uint32) {
 	return list
 }
 
-// genesisDigest returns the digest that binds a replica's stored data to the ledger's origin. The parameter own is the
-// digest of the genesis. For a restored ledger, it is hashed together with the details of the restore. Otherwise it is
-// returned unchanged.
+// genesisDigest returns the digest that binds a replica's stored data to the ledger's origin. The parameter "own" is
+// the digest of the genesis. For a restored ledger, that digest is hashed together with the details of the restore.
+// Otherwise it is returned unchanged.
 func (r *Restored) genesisDigest(own protocols.Digest) protocols.Digest {
 	if r.Empty() {
 		return own
@@ -90,8 +90,8 @@ func (c *Cluster) backupClients() (ids protocols.Group) {
 	return ids
 }
 
-// Keeper selects the client that takes backups. The result keeper is that client's id. The result first is the lowest
-// client id of the same process. ok is false if the cluster has no such client.
+// Keeper selects the client that takes backups. The result "keeper" is that client's id. The result "first" is the
+// lowest client id of the same process. ok is false if the cluster has no such client.
 func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
 	ids := c.backupClients()
 	switch {
@@ -119,7 +119,8 @@ type backupClient struct{ protocols.Client }
 // requests.
 func (backupClient) Resume(uint64, uint64, []byte) {}
 
-// Proven verifies a chain of epochs that begins at the cluster's first epoch, and returns its last record.
+// Proven verifies a chain of epochs that begins at the cluster's first epoch, and returns the record of the chain's
+// last epoch.
 func (c *Cluster) Proven(links []epoch.Link, auth protocols.Auth) (*epoch.Record, error) {
 	return epoch.Prove(c.Founding(), links, auth)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// HasScenarioPortals reports whether the scenario's gateways run as portals. Unlike those in Cluster.Portals, such
-// portals serve the generated accounts of a workload, and start and stop with the replicas.
+// HasScenarioPortals reports whether the scenario's gateways run as portals. Unlike the portals in Cluster.Portals,
+// such portals serve the generated accounts of a workload, and start and stop with the replicas.
 func HasScenarioPortals(c *Cluster) bool { return c.scenario.Gateways.Options().Portals }
 
 // PortalGrants returns the client ids of the scenario's portals if it has any, and otherwise Cluster.Portals.
@@ -33,8 +33,8 @@ type ScenarioPortal struct {
 	Dir     string
 	Catalog *scenario.Catalog
 	Logger  *slog.Logger
-	// Listen is called when the portal has caught up, and returns the listener for its HTTP API. query reads the
-	// portal's copy of the ledger.
+	// Listen is called when the portal has caught up, and returns the listener for its HTTP API. The function "query"
+	// reads the portal's copy of the ledger.
 	Listen func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error)
 	// OnCommit is used as the portal's batcher.Config.OnCommit.
 	OnCommit func(view uint64, transactions, size int)

@@ -34,7 +34,8 @@ type System struct {
 	epochs              *epochTracker
 	unjournaledWorkload *workloads.Workload          // Load without its journal wrapper; nil if it has no journal
 	linksFromPeers      atomic.Pointer[[]epoch.Link] // see EpochExchange
-	// set for an offline replay, where a later epoch would replace the logged state
+	// ignoresLaterEpochs is set for an offline replay of a replica's log, where entering a later epoch would replace the
+	// state from that log.
 	ignoresLaterEpochs bool
 
 	followersUnsupportedErr error // why the cluster cannot have followers, or nil
@@ -137,7 +138,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	return x, err
 }
 
-// ShareApplication copies the application constructors and the genesis to x from another system of the same cluster.
+// ShareApplication copies the application constructors and the genesis from another system of the same cluster into x.
 func ShareApplication(x, from *System) {
 	x.Load, x.unjournaledWorkload = from.Load, from.unjournaledWorkload
 }
@@ -158,14 +159,14 @@ func StorageGenesis(x *System) protocols.Digest {
 		genesis = c.genesisFile.Hash()
 	} else {
 		genesis = x.Load.NewApplication().Root()        // slow for a large initial state
-		if c.WorkloadSignatures == string(auth.Batch) { // replicas that verify differently could diverge
+		if c.WorkloadSignatures == string(auth.Batch) { // differing signature rules could cause divergence
 			genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
 		}
 	}
 	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // logged votes are valid for only one digest version
 		genesis = sha256.Sum256(append([]byte("edgebft/batch digest/2"), genesis[:]...))
 	}
-	if c.Resolved().Edge() { // the option changes batch digests, too
+	if c.Resolved().Edge() { // the option "edge" changes batch digests, too
 		genesis = sha256.Sum256(append([]byte("edgebft/option edge"), genesis[:]...))
 	}
 	// Include the initial version, because replicas that disagree on it could diverge. Change only the last byte,

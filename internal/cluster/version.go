@@ -14,8 +14,8 @@ import (
 // "edge".
 const OptionsVersion = 6
 
-// InitialVersion validates the requested version for a new cluster and returns it. A request for 0 selects the newest
-// version that the scenario allows.
+// InitialVersion validates the requested version for a new cluster and returns it. Version 0 selects the newest version
+// that the scenario allows.
 func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 	newest, limitedBy := int(epoch.MaxVersion()), "this release"
 	if !Changing(s.Entry()) {

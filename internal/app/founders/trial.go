@@ -58,7 +58,7 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 	}
 	d := &Description{
 		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(trialAccounts),
-		// New voters may fill only a third of a panel. A majority needs three of them, so the panel needs nine seats.
+		// New voters may fill only a third of a panel. A majority needs three voters, so the panel has nine seats.
 		Params: founding.Params{"panel_size": 9},
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{

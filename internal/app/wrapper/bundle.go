@@ -22,8 +22,9 @@ func BundleSize(op []byte) int {
 // bytesPerTransaction is about the size of a small marketplace transaction.
 const bytesPerTransaction = 128
 
-// LogWeight returns how many requests an operation counts as towards the option snapshot_every. A plain operation
-// counts as 1. A bundle counts as roughly its number of transactions, because a restart has to replay each of them.
+// LogWeight returns an operation's weight in the log, which is the number of requests that it counts as for the option
+// snapshot_every. A plain operation weighs 1. A bundle weighs roughly its number of transactions, because a restart has
+// to replay each transaction.
 func LogWeight(op []byte) uint64 {
 	if !isBundle(op) {
 		return 1
@@ -35,6 +36,6 @@ func LogWeight(op []byte) uint64 {
 // estimate to decide whether to take a snapshot now. logged is the log's current weight. lastBundles is the weight of
 // the bundles in the last checkpoint interval, which is assumed to recur.
 //
-// One interval of bundles can weigh as much as snapshot_every. Waiting until the log reaches that weight could
-// therefore double the replay after a restart.
+// The bundles of one checkpoint interval can weigh as much as snapshot_every. Waiting until the log reaches that weight
+// could therefore double the replay after a restart.
 func ProjectedWeight(logged, lastBundles uint64) uint64 { return logged + min(logged, lastBundles) }

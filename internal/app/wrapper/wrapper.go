@@ -16,8 +16,8 @@ const (
 	RosterDomain  = "edgebft/roster/1"
 )
 
-// Wrapper is an application that adds its own state to another. Its root is the SHA-256 of RootPrefix followed by the
-// inner application's root.
+// Wrapper is an application that contains another application and adds state of its own. Its root is the SHA-256 of
+// RootPrefix followed by the inner application's root.
 type Wrapper interface {
 	Inner() protocols.Application
 	RootPrefix() []byte

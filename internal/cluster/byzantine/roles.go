@@ -82,7 +82,7 @@ func (r *Role) New(c protocols.Config) protocols.Adversary {
 }
 
 // Roles returns the roles of a resolved scenario's adversaries, in scenario order. If a node has two roles, the later
-// one applies. colocated returns the other nodes on a replica's machine.
+// role applies. The callback "colocated" returns the other nodes on a replica's machine.
 func (a *Attacks) Roles(s *scenario.Scenario, colocated func(replica protocols.NodeID) []protocols.NodeID) (roles []Role, err error) {
 	for i := range s.Adversaries {
 		adv := &s.Adversaries[i]
@@ -110,8 +110,8 @@ func (a *Attacks) Roles(s *scenario.Scenario, colocated func(replica protocols.N
 			if generic == nil || !id.IsReplica() {
 				continue
 			}
-			// An adversary that controls a replica controls its whole machine. The other nodes there run the generic
-			// attack, because protocol-specific attacks do not cover agents' messages.
+			// An adversary that controls a replica controls its whole machine. The other nodes on that machine run the
+			// generic attack, because protocol-specific attacks do not cover agents' messages.
 			for _, other := range colocated(id) {
 				roles = append(roles, Role{other, id, generic, adv.Options.Resolved, peers})
 			}

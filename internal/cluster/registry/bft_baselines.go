@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/tendermint"
 )
 
-// bftBaselines returns the BFT protocols with which the papers compare.
+// bftBaselines returns the BFT protocols that serve as baselines in comparisons.
 func bftBaselines() []protocols.Entry {
 	return []protocols.Entry{
 		aardvark.Protocol(),

@@ -18,11 +18,12 @@ import (
 )
 
 // Own holds the protocols, instances, applications and topologies that a program adds to the built-in ones. A nil Own
-// adds nothing. The other methods may panic if Check returns an error.
+// adds nothing. If Check returns an error, the other methods of Own may panic.
 type Own struct {
-	// Protocols need names that no built-in protocol has, except that quorum, chain and zlight may be replaced.
+	// Protocols lists the custom protocols. Their names must differ from the built-in names, except that a custom
+	// protocol may replace "quorum", "chain" or "zlight".
 	Protocols []protocols.Entry
-	// Instances are sub-protocols that can be combined into a protocol that switches between them; see package abstract.
+	// Instances are custom sub-protocols, between which a composed protocol can switch; see package abstract.
 	Instances []abstract.Kind
 	// Applications lists the custom applications. Each must set the fields NewApplication and Classes. An application
 	// without NewGenerator cannot generate load, and serves only real clients.
@@ -57,7 +58,7 @@ func (o *Own) Join(all []protocols.Entry) []protocols.Entry {
 	return append(o.withoutReplaced(all), o.Protocols...)
 }
 
-// withoutReplaced removes from the built-in protocols those that the program replaces.
+// withoutReplaced returns the built-in protocols, except the protocols that the program replaces.
 func (o *Own) withoutReplaced(all []protocols.Entry) []protocols.Entry {
 	return slices.DeleteFunc(all, func(e protocols.Entry) bool {
 		return slices.ContainsFunc(o.Protocols, func(p protocols.Entry) bool { return p.Name == e.Name }) && IsSingleInstance(&e)
@@ -94,7 +95,7 @@ func (o *Own) Check() error {
 	taken := protocols.NewRegistry(o.withoutReplaced(WithMistakes())...).Names()
 	for i := range o.Protocols {
 		e := &o.Protocols[i]
-		if err := claimName("protocol", e.Name, &taken); err != nil {
+		if err := reserveName("protocol", e.Name, &taken); err != nil {
 			return err
 		}
 		if err := checkEntry(e); err != nil {
@@ -104,7 +105,7 @@ func (o *Own) Check() error {
 	taken = composition.Kinds()
 	for i := range o.Instances {
 		k := &o.Instances[i]
-		if err := claimName("instance", k.Name, &taken); err != nil {
+		if err := reserveName("instance", k.Name, &taken); err != nil {
 			return err
 		}
 		if k.Delays == nil || k.NewInstance == nil || k.NewCaller == nil {
@@ -119,7 +120,7 @@ func (o *Own) Check() error {
 	taken = append(taken, store.PutsName)
 	for i := range o.Applications {
 		a := &o.Applications[i]
-		if err := claimName("application", a.Name, &taken); err != nil {
+		if err := reserveName("application", a.Name, &taken); err != nil {
 			return err
 		}
 		if a.MaxRules < 0 || a.MaxRules > 255 {
@@ -135,15 +136,15 @@ func (o *Own) Check() error {
 		if err != nil {
 			return err
 		}
-		if err := claimName("topology", t.Name, &taken); err != nil {
+		if err := reserveName("topology", t.Name, &taken); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// claimName checks that a name is valid and not yet in *taken, and then appends it to that list.
-func claimName(what, name string, taken *[]string) error {
+// reserveName checks that a name is valid and not yet in *taken, and then appends the name to that list.
+func reserveName(what, name string, taken *[]string) error {
 	if !strict.IsName(name) {
 		return fmt.Errorf("%s %q: a name has up to 64 lower-case letters, digits, '.', '_' or '-'", what, name)
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// baselines is empty in programs for edge nodes, whose binaries are sent over slow radio links.
+// baselines is empty in programs for edge nodes, whose binaries must be small because they are sent over slow radio
+// links.
 func baselines() []protocols.Entry { return nil }
 
 func baselineMistakes() []zoo.Mistake { return nil }
