@@ -58,8 +58,8 @@ func (d *districtFlag) Set(text string) error {
 	return nil
 }
 
-// checkPositiveFlags rejects a limit that was set to zero or less, because the agents would silently replace such a value with
-// their default.
+// checkPositiveFlags rejects a limit that was set to zero or less, because the agents would silently replace such a
+// value with their default.
 func checkPositiveFlags(f *pflag.FlagSet, names ...string) error {
 	for _, name := range names {
 		if v := f.Lookup(name).Value.String(); f.Changed(name) && (v == "0" || v == "0s" || v[0] == '-') {
