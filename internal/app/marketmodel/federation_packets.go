@@ -55,7 +55,8 @@ func (l *Ledger) provesByzantine(p *peer, x federation.Packet) bool {
 	return last != l.chain || satAdd(l.totalMoney(), x.Amount) > market.MaxSupply
 }
 
-// returnKindByReason maps the reason why the hub cannot forward a payment to the kind of packet that returns the payment.
+// returnKindByReason maps the reason why the hub cannot forward a payment to the kind of packet that returns the
+// payment.
 var returnKindByReason = map[market.Code]federation.Kind{
 	market.ErrPeerUnknown: federation.ReturnUnknownSite,
 	market.ErrPeerFrozen:  federation.ReturnFrozen,
