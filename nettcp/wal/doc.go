@@ -11,8 +11,8 @@
 //
 // A Compact record supersedes the earlier records of its owner (a lane and a path), which become dead. The oldest
 // segments are removed once they hold only dead records. The live records of an idle owner would keep an old segment
-// from ever being removed. Therefore, when dead bytes outweigh live bytes, that owner's live records are rewritten at
-// the tail in one atomic group, after a marker that invalidates the older copies.
+// from ever being removed. Therefore, when the dead bytes exceed a threshold (see Options.Garbage), that owner's live
+// records are rewritten at the tail in one atomic group, after a marker that invalidates the older copies.
 //
 // # Corruption detection
 //

@@ -163,10 +163,10 @@ func (d *Device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 	}
 	switch m := m.(type) {
 	case *Answer:
-		_, reading := d.message.(*Submit)
+		_, isSubmit := d.message.(*Submit)
 		switch {
-		case m.Number != d.requestNumber || reading && d.cfg.Anchored:
-		case reading && m.Status != statusOK: // the ledger rejects only bad signatures, so the gateway is faulty
+		case m.Number != d.requestNumber || isSubmit && d.cfg.Anchored:
+		case isSubmit && m.Status != statusOK: // the ledger rejects only bad signatures, so the gateway is faulty
 			d.blacklist(g)
 			d.tryNextGateway(g)
 		default:

@@ -99,9 +99,6 @@ func (s *State) checkAuctionable(device ID) Code {
 	return OK
 }
 
-// hour is the number of ms in an hour, the period to which Device.HourPrice applies.
-const hour = 3_600_000
-
 // termAndMinPrice returns the duration of the access to be auctioned (the term) and its minimum price. The maximum term
 // is set by the owner, and defaults to GrantTerm. The argument "asked" is the requested term; 0 selects the maximum.
 // Version 1 of the rules accepts any term at the same price.
@@ -119,7 +116,7 @@ func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64,
 	if asked == 0 {
 		asked = longest
 	}
-	return asked, max(d.MinPrice, mulDivUp(d.HourPrice, asked, hour)), OK
+	return asked, max(d.MinPrice, mulDivUp(d.HourPrice, asked, hourMS)), OK
 }
 
 // isBondSufficient reports whether the bond is at least the penalty that an unrevealed bid of the reserve price would

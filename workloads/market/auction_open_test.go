@@ -105,8 +105,8 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 	try(ErrReserve, 0, 24*500-1) // term 0 selects the maximum
 	try(OK, 0, 24*500)
 	offer(1000, 500, dayMS)
-	try(ErrReserve, 2*hour+1, 1000) // the price is rounded up
-	try(OK, 2*hour+1, 1001)
+	try(ErrReserve, 2*hourMS+1, 1000) // the price is rounded up
+	try(OK, 2*hourMS+1, 1001)
 	offer(1000, 500, dayMS)
 	try(OK, 1, 1000)
 	offer(0, math.MaxUint64, math.MaxUint64)

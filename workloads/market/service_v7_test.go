@@ -41,7 +41,7 @@ var queueCases = []contractCase{
 		c.mustSend("bob", c.notice())
 		c = c.postSecondService(func(p *ServicePost) { p.EpochMS, p.MinStake = dayMS, 10_001 })
 		c.requireEarned("bob", -1-2000-3*41*24)
-		c.advanceTo(5*hour + 1)
+		c.advanceTo(5*hourMS + 1)
 		c.mustSend("bob", c.notice())
 		c.requireGains(gains{"bob": -19, "treasury": 19})
 		c.mustReject(ErrFunds, "bob", &ServicePost{EpochMS: dayMS, Epochs: 1 << 20, Mechanism: Uptime})
@@ -201,7 +201,7 @@ func TestServiceOfVersion6KeepsItsTermsAfterTheUpgrade(t *testing.T) {
 	c.advancePastEpoch(0, 0)
 	c.mustReject(ErrWindow, "auditor", c.abstention())
 	c.audit(19, 1000)
-	c.advanceTo(hour)
+	c.advanceTo(hourMS)
 	c.requireEarned("bob", -160)
 	c.requireLockedStake("p1", 1000)
 }

@@ -28,7 +28,7 @@ func (x *trial) maybeInjectOutage() {
 		return
 	}
 	x.suppressOutage = true
-	end := x.s.Now() + drawOne[uint64](x.strangers, 6000, 2*minuteMS, 2*hour, 3*dayMS)
+	end := x.s.Now() + drawOne[uint64](x.strangers, 6000, 2*minuteMS, 2*hourMS, 3*dayMS)
 	require.Equal(x.t, OK, CodeOf(x.s.Apply(x.tickTo(end, 0, 1, 2), x.verify)))
 }
 
@@ -58,14 +58,14 @@ func (x *trial) playDishonestSeller() {
 
 // An attacker promises alice 400 through a payment channel, and bob promises an attacker 300.
 func (x *trial) playDishonestChannels() {
-	if x.sendAsStranger(&ChannelOpen{Payee: accountNamed("alice"), Deposit: 1000, SettleMS: hour}) {
+	if x.sendAsStranger(&ChannelOpen{Payee: accountNamed("alice"), Deposit: 1000, SettleMS: hourMS}) {
 		promise := SignPromise(modelledScheme, strangerSigner(RoleSender, firstStranger).Seed, kitChain, x.strangers.resultID(), 400)
 		x.runAdversary()
-		x.advance(x.s.Now() + hour - outageMarginMS - 1)
+		x.advance(x.s.Now() + hourMS - outageMarginMS - 1)
 		x.mustSucceed("alice", promise.Claim())
 		x.expectPayment("", "alice", 400)
 	}
-	x.mustSucceed("bob", &ChannelOpen{Payee: firstStranger, Deposit: 1000, SettleMS: hour})
+	x.mustSucceed("bob", &ChannelOpen{Payee: firstStranger, Deposit: 1000, SettleMS: hourMS})
 	id := x.resultID()
 	x.strangers.promises = append(x.strangers.promises, SignPromise(modelledScheme, seedOf("bob"), kitChain, id, 300))
 	x.expectPayment("bob", "", 300)
@@ -77,15 +77,15 @@ func (x *trial) playDishonestChannels() {
 func (x *trial) playDishonestCharging() {
 	theirs, ours := x.deviceID("theirs"), x.deviceID("d1")
 	x.sendAsStranger(&TariffPut{Station: theirs, KwhPrice: 25})
-	if x.sendAfterStrangers("bob", &SessionReserve{theirs, 1, 1, 500, x.s.Now() + hour/2}) == OK {
+	if x.sendAfterStrangers("bob", &SessionReserve{theirs, 1, 1, 500, x.s.Now() + hourMS/2}) == OK {
 		x.expectPayment("bob", "", 500)
 	}
 	x.mustSucceed("alice", &TariffPut{Station: ours, KwhPrice: 25})
-	if !x.sendAsStranger(&SessionReserve{ours, 1, 1, 2000, x.s.Now() + hour/2}) {
+	if !x.sendAsStranger(&SessionReserve{ours, 1, 1, 2000, x.s.Now() + hourMS/2}) {
 		return
 	}
 	if id := x.strangers.resultID(); x.sendAfterStrangers("alice", &SessionStart{Session: id}) == OK {
-		x.advance(x.s.Now() + hour)
+		x.advance(x.s.Now() + hourMS)
 		x.mustSucceed("alice", &SessionStop{Session: id, MeterWh: 10_000})
 		x.expectPayment("", "alice", 250)
 	}
@@ -126,7 +126,7 @@ func withSecondHandDevice(g *Genesis) {
 // the device's key, and carol opens an insurance policy on the device.
 func (x *trial) playCopiedKey() {
 	device, alice := x.deviceID("theirs"), accountNamed("alice")
-	x.mustSucceed("bob", &ChannelOpen{Payee: deviceAccount, Deposit: 500, SettleMS: hour})
+	x.mustSucceed("bob", &ChannelOpen{Payee: deviceAccount, Deposit: 500, SettleMS: hourMS})
 	id, total := x.resultID(), drawOne[uint64](x.strangers, 400, 500)
 	last := SignPromise(modelledScheme, seedOf("bob"), kitChain, id, total)
 	x.strangers.promises = append(x.strangers.promises, SignPromise(modelledScheme, seedOf("bob"), kitChain, id, 2),

@@ -190,7 +190,7 @@ func newTrial(t testing.TB, h adverseConditions, gang *adversary, setup func(*Ge
 func (x *trial) finish() {
 	for range 4 { // give the adversary time for attacks with several steps
 		x.runAdversary()
-		x.advance(x.s.Now() + hour)
+		x.advance(x.s.Now() + hourMS)
 	}
 	require.NoError(x.t, Check(x.s), "seed %d", x.seed)
 	x.advancePastDeadlines()

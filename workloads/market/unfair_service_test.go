@@ -52,7 +52,7 @@ func withTwoColludingVoters(g *Genesis) {
 func (x *trial) newService(client string, epochs uint32, mechanisms ...Mechanism) *serviceTrial {
 	g := x.strangers
 	post := &ServicePost{
-		UptimeBps: 9900, PriceMax: 1000, EpochMS: drawOne[uint32](g, 20_000, minuteMS, hour), Epochs: epochs,
+		UptimeBps: 9900, PriceMax: 1000, EpochMS: drawOne[uint32](g, 20_000, minuteMS, hourMS), Epochs: epochs,
 		Mechanism: drawOne(g, mechanisms...), MinStake: drawOne[uint64](g, 0, 100, 1000), PanelFee: 50,
 		HystBps: uint16(DefaultHystBps.Default()), Budget: 1050 * uint64(epochs), Hire: x.s.usesRulesV6() &&
 			g.IntN(2) == 0,
@@ -87,7 +87,7 @@ func (v *serviceTrial) play(providers ...string) {
 		if v.s.rules() >= offerQueueVersion {
 			// The client pays the hourly fee for keeping the service open. Allow for one extra epoch at the start and
 			// one at the end.
-			v.expectPayment(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hour))
+			v.expectPayment(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hourMS))
 		}
 	} else if v.sendAsStranger(v.post) {
 		v.id = v.strangers.resultID()

@@ -60,7 +60,7 @@ func (x *trial) playAuction() {
 	device, bob := x.deviceID("d1"), accountNamed("bob")
 	var id ID
 	var a Auction
-	window := drawOne[uint64](x.strangers, 61_000, hour) // 61 s is what "portal buy auction" uses
+	window := drawOne[uint64](x.strangers, 61_000, hourMS) // 61 s is what "portal buy auction" uses
 	bid := func() Code {
 		now := x.s.Now()
 		open := &AuctionOpen{
@@ -115,7 +115,7 @@ func (x *trial) playAuction() {
 // offerTopic offers a data topic of the adversary's device for sale.
 func (x *trial) offerTopic() (device, topic ID) {
 	device = x.deviceID("theirs")
-	require.Equal(x.t, OK, x.strangers.send(firstStranger, &TopicPut{Device: device, Kind: Live, UnitPrice: 500, UnitMS: hour}))
+	require.Equal(x.t, OK, x.strangers.send(firstStranger, &TopicPut{Device: device, Kind: Live, UnitPrice: 500, UnitMS: hourMS}))
 	return device, TopicID(kitChain, device, Hash{})
 }
 
@@ -124,7 +124,7 @@ func (x *trial) playAccess() {
 	device, topic := x.offerTopic()
 	p := &AccessBuy{Topic: topic, Units: 2, MaxTotal: 1000}
 	if x.strangers.IntN(2) == 0 { // in the other runs, bob acts like a client written for version 4
-		p.UnitMS, p.Payee = x.zeroBeforeV5(hour), x.zeroBeforeV5(firstStranger)
+		p.UnitMS, p.Payee = x.zeroBeforeV5(hourMS), x.zeroBeforeV5(firstStranger)
 	}
 	if x.sendAfterStrangers("bob", p) != OK {
 		return
@@ -132,7 +132,7 @@ func (x *trial) playAccess() {
 	x.check(p.Payee == 0 || x.s.devices.get(device).Owner == p.Payee, "another payee was paid")
 	x.expectPayment("bob", "", 1000)
 	x.runAdversary()
-	x.check(x.s.AccessCheck(topic, accountNamed("bob"), x.s.Now()+2*hour-1), "the time is shorter than quoted")
+	x.check(x.s.AccessCheck(topic, accountNamed("bob"), x.s.Now()+2*hourMS-1), "the time is shorter than quoted")
 }
 
 // Bob buys a stranger's device, and accepts that third parties keep their access for one more day. Then he buys a
@@ -147,7 +147,7 @@ func (x *trial) playSale() {
 	}
 	x.expectPayment("bob", "", 3000)
 	x.check(x.s.devices.get(device).Gateway == 0, "the seller's gateway remains")
-	x.mustSucceed("bob", &TopicPut{Device: device, Kind: Live, UnitPrice: 500, UnitMS: hour})
+	x.mustSucceed("bob", &TopicPut{Device: device, Kind: Live, UnitPrice: 500, UnitMS: hourMS})
 	for id := uint64(firstStranger); id < firstStranger+numStrangers; id++ {
 		x.check(!x.s.AccessCheck(topic, id, end) && !x.s.AccessCheck(topic, firstStranger, x.s.Now()), "a stranger keeps reading")
 	}
@@ -160,10 +160,10 @@ func (x *trial) playSale() {
 
 // Bob pays alice through a channel. She claims at the last moment.
 func (x *trial) playChannel() {
-	x.mustSucceed("bob", &ChannelOpen{accountNamed("alice"), 1000, hour, 0})
+	x.mustSucceed("bob", &ChannelOpen{accountNamed("alice"), 1000, hourMS, 0})
 	promise := SignPromise(modelledScheme, seedOf("bob"), kitChain, x.resultID(), 400)
 	x.mustSucceed("bob", &ChannelStartSettle{promise.Channel})
-	x.advance(x.s.Now() + hour - outageMarginMS - 1)
+	x.advance(x.s.Now() + hourMS - outageMarginMS - 1)
 	x.mustSucceed("alice", promise.Claim())
 	x.expectPayment("bob", "alice", 400)
 }
@@ -172,20 +172,20 @@ func (x *trial) playChannel() {
 func (x *trial) playCharging() {
 	station := x.deviceID("d1")
 	x.mustSucceed("alice", &TariffPut{Station: station, KwhPrice: 25, HourPrice: drawOne[uint64](x.strangers, 0, 60)})
-	reserve := func() Code { return x.send("bob", &SessionReserve{station, 1, 1, 2000, x.s.Now() + hour}) }
+	reserve := func() Code { return x.send("bob", &SessionReserve{station, 1, 1, 2000, x.s.Now() + hourMS}) }
 	if x.runAdversary(); reserve() != OK {
 		x.checkBlockingIsPaidAndTemporary("the connector", reserve)
 	}
 	id := x.resultID()
 	x.mustSucceed("alice", &SessionStart{Session: id})
-	x.advance(x.s.Now() + hour)
+	x.advance(x.s.Now() + hourMS)
 	x.mustSucceed("alice", &SessionStop{Session: id, MeterWh: 10_000})
 	x.expectPayment("bob", "alice", 250)
 }
 
 // Alice sells and bob buys in the next slot of carol's market.
 func (x *trial) playEnergy() {
-	id, gate := SlotID(1, 1), x.s.Now()+hour
+	id, gate := SlotID(1, 1), x.s.Now()+hourMS
 	require.Equal(x.t, OK, x.send("carol", &SlotOpen{1, 0, gate, 5, 40}))
 	x.mustSucceed("carol", &SlotOpen{1, 1, gate, 5, 40})
 	x.mustSucceed("alice", &EnergyOrder{1, 1, Sell, 20_000, 20})

@@ -173,13 +173,13 @@ func (g *adversary) randomNumber(field string) uint64 {
 	case "Payee", "Auditor", "Gateway":
 		return one(0, account())
 	case "CommitUntil", "RevealUntil", "Deadline", "Expires", "Gate", "Until", "Time":
-		return now + one(1, 5000, minuteMS, hour, hour, 2*hour, 6*dayMS)
+		return now + one(1, 5000, minuteMS, hourMS, hourMS, 2*hourMS, 6*dayMS)
 	case "Term", "UnitMS", "WindowMS", "PayMS", "SettleMS", "GrantsUntil", "IntervalMS":
-		return one(0, 0, 0, 1, hour, 365*dayMS)
+		return one(0, 0, 0, 1, hourMS, 365*dayMS)
 	case "EpochMS", "TotalMS":
-		return hour
+		return hourMS
 	case "UpMS":
-		return one(0, hour)
+		return one(0, hourMS)
 	case "Scheme", "Unit", "Connector", "Revision", "Q":
 		return 1
 	case "Mode", "Side", "Verdict", "Action", "EventType", "Market", "Slot", "Version":

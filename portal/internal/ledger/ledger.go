@@ -222,7 +222,8 @@ func (l *Ledger) Changed() <-chan struct{} {
 	return l.changed
 }
 
-// Try returns the result code that a transaction would get now, without changing the state.
+// Try returns the result code that a transaction would get now, without changing the state. If the state has
+// diverged, Try returns OK, so that the portal rejects no transaction on the basis of a wrong state.
 func (l *Ledger) Try(op []byte) market.Code {
 	// Verify the signatures without the lock, so that Apply is not delayed.
 	l.mu.Lock()
