@@ -2,8 +2,8 @@
 
 package federation
 
-// Open registers the other ledger in t as a peer of l. If l is the hub, the caller must debit t.Backing from an
-// account.
+// Open registers a new peer of ledger l. The terms t name a hub and a site: l must be one of them, and the other
+// becomes the peer. If l is the hub, the caller must debit t.Backing from an account.
 func Open(l Ledger, t Terms) error {
 	atHub, peer := t.Hub.Chain == l.Chain(), t.Hub
 	if atHub {

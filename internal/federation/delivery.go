@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// MaxPackets bounds the packets of a Delivery.
+// MaxPackets is the maximum number of packets in a Delivery.
 const MaxPackets = 512
 
 // Delivery (DELIVER) carries packets and acknowledgements to another ledger, with Merkle proofs that they are in the
@@ -26,20 +26,20 @@ type Delivery struct {
 	// After is the number of packets in the stream that precede Packets.
 	After   uint64
 	Packets []Packet
-	// LastProof proves the Row of the last packet. It is encoded only if IsPartial.
+	// LastProof is the Merkle proof of the last packet's [Row]. It is encoded only if IsPartial returns true.
 	LastProof merkle.Proof
 
 	streamAfterPacket []Stream // set by verify: the receiver's stream after each new packet
 }
 
-// End returns the number of the last packet.
+// End returns the sequence number of the last packet.
 func (d *Delivery) End() uint64 { return d.After + uint64(len(d.Packets)) }
 
 // IsPartial reports whether the sender's stream has further packets after those in d. A partial delivery needs
 // LastProof; in a complete delivery, the stream's head hash proves the packets.
 func (d *Delivery) IsPartial() bool { return len(d.Packets) > 0 && d.End() < d.Sender.Out.Count }
 
-// Encode returns the operation.
+// Encode returns the delivery as an encoded ledger operation.
 func (d *Delivery) Encode() []byte {
 	c := &d.Certificate
 	b := be.AppendUint64(d.encode(kindDelivery, 1536+PacketSize*len(d.Packets)), c.Applied)

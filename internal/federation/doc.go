@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package federation moves money between marketplace ledgers. One ledger is the hub. The others, any number of sites,
-// pay each other through the hub.
+// Package federation moves money between marketplace ledgers. One ledger is the hub. Any number of other ledgers, the
+// sites, pay each other through the hub.
 //
 // A ledger implements [Ledger]. It calls [Open], [Send], [Freeze] and [Withdraw] for the transactions of its accounts.
-// If [IsOperation] is true for an operation, the ledger passes it to [Apply]. A relayer (package relay) builds these
-// operations and carries them between the ledgers.
+// The ledger passes to [Apply] every operation for which [IsOperation] returns true. A relayer (package relay) builds
+// these operations and carries them between the ledgers.
 //
 // A hub and a site are each other's [Peer]. Each direction between them is a [Stream] of numbered packets, chained by
 // their hashes. A [Packet] is a payment, or the return of an undeliverable payment. A site's backing is the money that
@@ -25,7 +25,8 @@
 //   - A correct site's backing equals its money plus the packets in flight in both directions.
 //   - A Byzantine site can take at most its backing out of the hub. That site's own users are not protected. All sites
 //     trust the hub.
-//   - A stream holds at most twice Terms.Window unacknowledged packets. The second half is reserved for returns.
+//   - A stream holds at most twice Terms.Window unacknowledged packets. Half of that capacity is reserved for returned
+//     payments.
 //
 // # Decisions
 //
@@ -36,10 +37,11 @@
 //   - A delivery fails unless both ledgers called Open with the same terms. A site's backing therefore cannot be less
 //     than its money. Nor can the site be confused with another ledger that has the same chain id (ledger identifier).
 //   - Rows are keyed by the chain ids of both ledgers. A ledger that is restored from a backup has a new id, so it
-//     freezes its old peers and can open them again.
+//     freezes its old peers and can register them again with Open.
 //   - A ledger freezes a peer that provably sent a packet that no correct peer would send.
-//   - A ledger also freezes a peer that has provably frozen this ledger, because further payments could never complete.
-//     It first processes all of that peer's packets.
+//   - If ledger A has proof that its peer B has frozen A, it freezes B too, because further payments could never
+//     complete. A first processes all of B's packets.
 //   - Unclaimed money is kept per peer, so that the administrators can tell whose money it is.
-//   - Signatures are verified by ZIP-215, which allows batches and accepts every signature that the peer accepts.
+//   - Signatures are verified by the rule of ZIP-215, which allows batch verification and accepts every signature that
+//     the peer accepts.
 package federation

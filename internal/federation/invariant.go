@@ -4,9 +4,9 @@ package federation
 
 import "fmt"
 
-// Check verifies the invariants of one ledger's peers and streams. rows is the number of packets stored in the ledger's
-// state. Check calls onPending with the sending account of each payment for which Ledger.OnHandedOver has not been
-// called yet.
+// Check verifies the invariants of one ledger's peers and streams. The parameter rows is the number of packets stored
+// in the ledger's state. Check calls onPending with the sending account of each payment for which Ledger.OnHandedOver
+// has not been called yet.
 func Check(v View, rows int, onPending func(account uint64)) error {
 	free := Supply(v)
 	if free > MaxSupply {

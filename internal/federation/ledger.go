@@ -8,10 +8,11 @@ import (
 	"github.com/edgebft/edgebft/internal/app/merkle"
 )
 
-// MaxSupply bounds the money of a ledger.
+// MaxSupply is the maximum total amount of money in one ledger.
 const MaxSupply = 1 << 62
 
-// View reads the state of a ledger. Callers must not change the results, or keep them while the state changes.
+// View gives read-only access to the state of a ledger. Callers must not change the results, or keep them while the
+// state changes.
 type View interface {
 	Chain() uint32
 	GenesisSupply() uint64
@@ -22,7 +23,8 @@ type View interface {
 	// not exist.
 	Peer(Pair) *Peer
 	Row(RowKey) *Row
-	// Prove returns the proof for an encoded key of Table. It needs exclusive access to the state.
+	// Prove returns the Merkle proof for an encoded key in the state's federation table ([Table]). It needs exclusive
+	// access to the state.
 	Prove(key []byte) merkle.Proof
 }
 
@@ -36,14 +38,14 @@ type Ledger interface {
 	DeleteRow(RowKey)
 	// AccountOf returns the account with the given public key, or 0 if there is none.
 	AccountOf(key [32]byte) uint64
-	// Credit adds to a balance. It returns false if the account does not exist.
+	// Credit adds amount to an account's balance. It returns false if the account does not exist.
 	Credit(account, amount uint64) bool
 	// OnHandedOver is called once for each payment that an account of this ledger has sent. The call happens when the
 	// peer acknowledges the payment, or when the peer is frozen.
 	OnHandedOver(account uint64)
 }
 
-// Errors of the rules. The returned errors may wrap them.
+// Errors with which this package rejects an operation or a call. The returned errors may wrap them.
 var (
 	ErrMalformed   = errors.New("malformed relayed operation")
 	ErrUnknownPeer = errors.New("this ledger has not opened that peer")
@@ -61,8 +63,8 @@ func IsHub(v View) bool {
 	return len(peers) > 0 && v.Peer(peers[0]).IsSite(peers[0])
 }
 
-// HubOf returns the key of a site's hub. If the site has joined several hubs over time, HubOf prefers the hub that is
-// not frozen.
+// HubOf returns the key under which a site stores the [Peer] entry for its hub. If the site has joined several hubs
+// over time, HubOf prefers the hub that is not frozen.
 func HubOf(v View) (hub Pair, ok bool) {
 	if IsHub(v) {
 		return hub, false
@@ -97,7 +99,7 @@ func Held(v View) (total uint64) {
 	return total
 }
 
-// activePeer returns the peer with key k, or an error if the peer is unknown or frozen.
+// activePeer returns the peer entry stored under k, or an error if the peer is unknown or frozen.
 func activePeer(v View, k Pair) (*Peer, error) {
 	switch p := v.Peer(k); {
 	case p == nil || k.Local != v.Chain():

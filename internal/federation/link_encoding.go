@@ -11,7 +11,7 @@ import (
 func appendLink(dst []byte, l *epoch.Link) []byte {
 	dst, err := l.MarshalMsg(dst)
 	if err != nil {
-		panic("federation: cannot encode a link: " + err.Error()) // it was decoded with the same limits
+		panic("federation: cannot encode a link: " + err.Error()) // the link has passed the same limits when decoded
 	}
 	return dst
 }

@@ -45,7 +45,7 @@ func (h *Header) encode(kind byte, size int) []byte {
 // IsOperation reports whether op begins like an UPDATE or a DELIVER.
 func IsOperation(op []byte) bool { return bytes.HasPrefix(op, []byte(operationPrefix)) }
 
-// Decode returns an operation that may alias op, or ErrMalformed.
+// Decode decodes an UPDATE or a DELIVER, or returns ErrMalformed. The result may alias op.
 func Decode(op []byte) (Operation, error) {
 	if !IsOperation(op) {
 		return nil, ErrMalformed
@@ -94,8 +94,8 @@ func Verify(v View, op []byte, verify protocols.Verify) (sender uint32, err erro
 	return o.header().Receiver.Remote, o.verify(p, verify)
 }
 
-// Checks appends the signatures of a DELIVER to dst, so that a host can verify them in advance. It appends nothing for
-// an UPDATE: Apply verifies those signatures itself, and can stop at the first forged link.
+// Checks appends the signature checks that a DELIVER needs to dst, so that a host can run them in advance. It appends
+// nothing for an UPDATE: Apply verifies those signatures itself, and can stop at the first forged epoch link.
 func Checks(dst []protocols.SigCheck, v View, op []byte) []protocols.SigCheck {
 	o, _, _ := decodeAndPrecheck(v, op)
 	if d, ok := o.(*Delivery); ok {

@@ -26,8 +26,8 @@ type Packet struct {
 	// From, Account and Nonce identify the transaction that sent the payment.
 	From           uint32
 	Account, Nonce uint64
-	// To and Key are the recipient's chain id and public key. The key is used because account numbers differ between
-	// ledgers.
+	// To and Key are the recipient's chain id and public key. The recipient is identified by its key, because account
+	// numbers differ between ledgers.
 	To     uint32
 	Key    [32]byte
 	Amount uint64
@@ -36,7 +36,7 @@ type Packet struct {
 // PacketSize is the encoded size of a Packet.
 const PacketSize = 65
 
-// route returns the chain ids of the packet's first and last ledger.
+// route returns the chain ids of the ledgers at which the packet's route starts and ends.
 func (p *Packet) route() (source, destination uint32) {
 	if p.Kind == Payment {
 		return p.From, p.To
@@ -56,10 +56,10 @@ func (r *reader) readPacket() Packet {
 	return p
 }
 
-// Stream summarises the packets of one direction, which are numbered from 1.
+// Stream summarises the packets that one ledger has sent to another. Packets are numbered from 1.
 type Stream struct {
 	Count  uint64
-	Amount uint64 // the total, modulo 2^64
+	Amount uint64 // total amount of all packets, modulo 2^64
 	Head   Hash
 }
 

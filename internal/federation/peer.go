@@ -2,7 +2,7 @@
 
 package federation
 
-// Table is the number of the state's table that holds peers and packets.
+// Table identifies the table of the ledger state in which peers and packets are stored.
 const Table = 0x20
 
 // Pair is the key of a [Peer] entry. Local is the chain id of the ledger that stores the entry, and Remote is the
@@ -49,11 +49,12 @@ type Peer struct {
 	// Epoch and Validators identify the peer's latest known validators.
 	Epoch      uint64
 	Validators Hash
-	// Out summarises the packets sent to the peer, and In the packets accepted from the peer.
+	// The field Out summarises the packets sent to the peer. The field In summarises the packets accepted from the peer.
 	Out, In Stream
 	// Acked is the number of packets that the peer has provably accepted. Each later packet is still stored as a [Row].
 	Acked uint64
-	// Unclaimed is money for the administrators to pay out: undeliverable returns, and a frozen site's backing.
+	// Unclaimed is money for the administrators to pay out: returned payments that could not be refunded, and the
+	// collateral (backing) of a frozen site.
 	Unclaimed uint64
 	Frozen    bool
 }

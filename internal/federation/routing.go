@@ -10,10 +10,10 @@ type Outcome uint8
 // Values of Outcome. Credited, Refunded and LeftUnclaimed are final; after the others, the packet travels on.
 const (
 	Credited      Outcome = iota + 1 // a payment reached its recipient
-	Refunded                         // a return reached the payment's sender
+	Refunded                         // a returned payment reached its original sender
 	LeftUnclaimed                    // a returned payment could be neither refunded nor forwarded
 	Forwarded                        // the hub appended the packet to another site's stream
-	Returned                         // a payment was turned into a return
+	Returned                         // an undeliverable payment was sent back
 )
 
 // Send queues a payment from an account of this ledger for delivery. The amount must be positive, and the caller must
@@ -32,7 +32,7 @@ func nextHop(v View, destination uint32) Pair {
 	return Pair{v.Chain(), destination}
 }
 
-// enqueue appends a packet to the stream to a peer.
+// enqueue appends a packet to a peer's outgoing stream.
 func enqueue(l Ledger, k Pair, packet *Packet) error {
 	p, err := activePeer(l, k)
 	if err != nil {
@@ -107,7 +107,7 @@ func receivePayment(l Ledger, from Pair, p Packet) Outcome {
 }
 
 // receiveReturn refunds or forwards a returned payment from a peer. If neither is possible, the money becomes
-// unclaimed; it never bounces a second time.
+// unclaimed; a payment is never returned a second time.
 func receiveReturn(l Ledger, from Pair, p Packet) Outcome {
 	owner := Pair{l.Chain(), p.From}
 	if p.From == l.Chain() && l.Credit(p.Account, p.Amount) {

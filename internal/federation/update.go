@@ -18,7 +18,7 @@ type Update struct {
 	Links []epoch.Link
 }
 
-// Encode returns the operation.
+// Encode returns the update as an encoded ledger operation.
 func (u *Update) Encode() []byte {
 	b := appendCount(u.encode(kindUpdate, 0), len(u.Links))
 	for i := range u.Links {

@@ -16,10 +16,11 @@ import (
 // peer verify at once.
 const MaxValidators = 256
 
-// Validators are what another ledger needs to verify a cluster's signatures in one epoch.
+// Validators holds the data that another ledger needs to verify a cluster's signatures in one epoch.
 type Validators struct {
 	Cluster uint64
-	// Record is encoded only in part: the fields Epoch, F and Model, and each member's ID and Verify.
+	// Record is the epoch record. Only some of its fields are encoded: Epoch, F and Model, and each member's ID and
+	// Verify.
 	Record *epoch.Record
 }
 
@@ -63,7 +64,7 @@ func (v Validators) VerifyCertificate(c *smr.Certificate, verify protocols.Verif
 	return smr.VerifyCertificate(c, a, v.Record.Certified(a), len(v.Record.Members), int(v.Record.F))
 }
 
-// Follow verifies a chain of epoch links that starts at v, and returns the validators of its last epoch.
+// Follow verifies a chain of epoch links that starts at v, and returns the validators of the chain's last epoch.
 func (v Validators) Follow(links []epoch.Link, verify protocols.Verify) (Validators, error) {
 	last, err := epoch.Prove(v.Record, links, &foreignAuth{cluster: v.Cluster, verify: verify})
 	return Validators{v.Cluster, last}, err

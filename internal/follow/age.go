@@ -12,8 +12,8 @@ import (
 
 const (
 	// vouchingVersion is the first cluster version in which all validators answer CHALLENGE.
-	vouchingVersion = 5
-	maxClaims       = 32
+	vouchingVersion      = 5
+	maxPendingGuarantees = 32
 )
 
 // Freshness combines the results of Follower.Vouched, Status.ProofExpected and Follower.Confirmed.
@@ -23,26 +23,26 @@ type Freshness struct {
 	Unconfirmed      error
 }
 
-// ageClaim is what a verified proof of age guarantees: the state at the given position contains every operation that
-// was acknowledged to a client before the local time completeBefore.
-type ageClaim struct {
+// ageGuarantee is what a verified proof of age establishes: the state at the given position contains every operation
+// that was acknowledged to a client before the local time completeBefore.
+type ageGuarantee struct {
 	completeBefore protocols.Time
 	position       uint64
 }
 
-// ageBound tracks the latest time up to which the state is proved to be complete (vouchedAt). Each ageClaim stays
-// pending until the state reaches the claim's position, and then advances that time.
+// ageBound tracks the latest time up to which the state is proved to be complete (vouchedAt). Each ageGuarantee stays
+// pending until the state reaches the guarantee's position, and then advances that time.
 type ageBound struct {
-	vouchedAt     optionalTime
-	pendingClaims []ageClaim // sorted by both time and position
+	vouchedAt optionalTime
+	pending   []ageGuarantee // sorted by both time and position
 }
 
-// add records a pending claim. One claim supersedes another if its time is not earlier and its position is not higher.
-// add ignores c if c is superseded, and drops the claims that c supersedes. This also removes claims whose position was
-// inflated or rolled back.
-func (b *ageBound) add(c ageClaim) {
-	var earlier, later []ageClaim
-	for _, p := range b.pendingClaims {
+// add records a pending guarantee. One guarantee supersedes another if its time is not earlier and its position is not
+// higher. add ignores c if c is superseded, and drops the guarantees that c supersedes. This also removes guarantees
+// whose position was inflated or rolled back.
+func (b *ageBound) add(c ageGuarantee) {
+	var earlier, later []ageGuarantee
+	for _, p := range b.pending {
 		switch {
 		case p.completeBefore >= c.completeBefore && p.position <= c.position:
 			return
@@ -52,17 +52,17 @@ func (b *ageBound) add(c ageClaim) {
 			earlier = append(earlier, p)
 		}
 	}
-	b.pendingClaims = append(append(earlier, c), later...)
-	if n := len(b.pendingClaims); n > maxClaims { // keep the oldest claims, which a lagging follower will reach first
-		b.pendingClaims = append(b.pendingClaims[:n-2], b.pendingClaims[n-1])
+	b.pending = append(append(earlier, c), later...)
+	if n := len(b.pending); n > maxPendingGuarantees { // keep the oldest, which a lagging follower reaches first
+		b.pending = append(b.pending[:n-2], b.pending[n-1])
 	}
 }
 
-// advance moves vouchedAt forward for each pending claim whose position the state has reached, and removes those
-// claims.
+// advance moves vouchedAt forward for each pending guarantee whose position the state has reached, and removes those
+// guarantees.
 func (b *ageBound) advance(position uint64) {
-	for ; len(b.pendingClaims) > 0 && b.pendingClaims[0].position <= position; b.pendingClaims = b.pendingClaims[1:] {
-		b.vouchedAt = b.vouchedAt.later(optionalTime{b.pendingClaims[0].completeBefore, true})
+	for ; len(b.pending) > 0 && b.pending[0].position <= position; b.pending = b.pending[1:] {
+		b.vouchedAt = b.vouchedAt.later(optionalTime{b.pending[0].completeBefore, true})
 	}
 }
 
@@ -73,13 +73,13 @@ func (a optionalTime) later(b optionalTime) optionalTime {
 	return a
 }
 
-// Vouched returns a time, on the clock of Env.Now, such that the state provably contains every operation acknowledged
-// before it. It is the latest such time. ok is false if there is no proof.
+// Vouched returns the latest time t such that the state provably contains every operation that was acknowledged before
+// t. The time is on the clock of Env.Now. ok is false if there is no proof.
 func (f *Follower) Vouched() (at protocols.Time, ok bool) {
 	return f.prover.vouchedAt.at, f.prover.vouchedAt.set
 }
 
-// Demand requests a proof that the state is at most maxAge old at the time of the call. The returned function reports
+// Demand asks for a proof that the state is at most maxAge old at the time of the call. The returned function reports
 // whether the follower has that proof. With a maxAge of 0, the proof shows that the state contains every operation
 // acknowledged before the call.
 func (f *Follower) Demand(maxAge time.Duration) (met func() bool) {
@@ -114,7 +114,7 @@ func (f *Follower) updateAge() {
 // expectsProofs reports whether the validators are known to answer challenges. A Byzantine peer cannot turn the result
 // from true to false.
 func (f *Follower) expectsProofs() bool {
-	return f.cfg.ProveAge && (f.prover.sawQuorum || f.trail.Record().Version >= vouchingVersion)
+	return f.cfg.ProveAge && (f.prover.hasReceivedProof || f.trail.Record().Version >= vouchingVersion)
 }
 
 // CheckAge returns an error if the state is unconfirmed, if its proved age exceeds limit, or if an expected proof of

@@ -27,13 +27,13 @@ func TestNonceTreeProvesEachLeaf(t *testing.T) {
 }
 
 func TestAgeBoundAdvancesFarBehindTheLedger(t *testing.T) {
-	const lag = 3 * maxClaims
+	const lag = 3 * maxPendingGuarantees
 	var b ageBound
 	for now := range uint64(10 * lag) {
-		b.add(ageClaim{protocols.Time(now), 1 << 60})
-		b.add(ageClaim{protocols.Time(now), now + lag})
+		b.add(ageGuarantee{protocols.Time(now), 1 << 60})
+		b.add(ageGuarantee{protocols.Time(now), now + lag})
 		b.advance(now)
-		require.LessOrEqual(t, len(b.pendingClaims), maxClaims)
+		require.LessOrEqual(t, len(b.pending), maxPendingGuarantees)
 		if now >= lag {
 			require.InDelta(t, 1.5*lag, now-uint64(b.vouchedAt.at), 0.5*lag)
 		}

@@ -35,10 +35,11 @@ func Attacks() []protocols.Attack {
 	}
 }
 
-// falsifier returns a changed copy of a message, or nil to send the original. lastEpoch is the latest epoch requested.
+// falsifier returns a changed copy of a message, or nil to send the original. lastEpoch is the epoch named in the
+// latest PULL that the attacker has received.
 type falsifier func(m protocols.WireMessage, lastEpoch uint64) protocols.WireMessage
 
-// maxDelayedReplies bounds the replies that an attacker delays; it drops further ones.
+// maxDelayedReplies is the maximum number of replies that an attacker holds back. Further replies are dropped.
 const maxDelayedReplies = 1024
 
 type byzantineFollower struct {
@@ -74,7 +75,7 @@ func (b *byzantineFollower) Timeout(*adversary.Actor, uint64) {
 	b.delayedSends = b.delayedSends[1:]
 }
 
-// firstPiece returns a private copy of the first piece of BLOCKS, and nil for other messages.
+// firstPiece returns a copy of the first piece in a BLOCKS message, or nil for any other message.
 func firstPiece(m protocols.WireMessage) *Piece {
 	if b, ok := m.(*Blocks); ok && len(b.Pieces) > 0 {
 		if p, err := (*Cache)(nil).decode(bytes.Clone(b.Pieces[0].Bytes)); err == nil {

@@ -12,13 +12,13 @@ import (
 
 const (
 	// Thresholds for the size of the backlog. At pullBacklogBytes, the follower stops pulling. At offerBacklogBytes, it
-	// also drops offered pieces. Above maxBacklogBytes, it executes blocks without waiting for their background
-	// signature checks.
+	// also drops the pieces that gossip delivers through Offer. Above maxBacklogBytes, it executes blocks without waiting
+	// for their background signature checks.
 	pullBacklogBytes  = 512 << 10
 	offerBacklogBytes = 4 << 20
 	maxBacklogBytes   = 16 << 20
-	// maxPendingSignatures limits the signatures being verified; once it is reached, later blocks wait. The limit is
-	// needed because incoming messages are verified on the same cores.
+	// maxPendingSignatures is the maximum number of signatures being verified at a time. Once it is reached, later blocks
+	// wait. The limit is needed because incoming messages are verified on the same cores.
 	maxPendingSignatures = 512
 	// requestsPerCheck is the number of requests in a full batch. Short blocks are combined into such batches, each of
 	// which is verified by one call of Env.Check.

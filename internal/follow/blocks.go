@@ -69,8 +69,8 @@ func (f *Follower) addEncoded(b []byte, counter *uint64) error {
 	return f.addPiece(p, b, counter)
 }
 
-// addPiece verifies a piece and applies the blocks that it completes. counter is incremented when the piece's own block
-// is applied.
+// addPiece verifies a piece and applies the blocks that it completes. counter points to Status.Offered or
+// Status.Pulled, and is incremented when the piece's own block is applied.
 func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 	if f.stopped || p.Certificate.Applied <= f.assembledPosition() {
 		return nil
@@ -126,7 +126,8 @@ func (f *Follower) extendBlock(s verifiedPiece, counter *uint64) {
 	case f.stopped || f.stateDiscarded || s.end <= position:
 		return
 	case s.start < position:
-		// Copy the new part, so that a peer cannot fill the memory with pieces that mostly overlap.
+		// Copy only the requests that are new, instead of retaining the whole piece. Otherwise a peer could fill the memory
+		// with pieces that mostly overlap.
 		for _, r := range s.Requests[position-s.start:] {
 			r.Op = bytes.Clone(r.Op)
 			a.requests = append(a.requests, r)
@@ -202,7 +203,7 @@ func (f *Follower) advanceTo(c *smr.Certificate, pieces [][]byte) {
 	}
 }
 
-// halt suspends following and serving.
+// halt suspends the follower: it no longer fetches blocks or serves its peers.
 func (f *Follower) halt() {
 	f.stopped, f.backlog = true, backlog{}
 	f.stopReader()

@@ -22,8 +22,8 @@ const (
 	// challengeTTL is how long answers to a challenge are accepted.
 	challengeTTL  = 30 * time.Second
 	maxChallenges = int((challengeTTL+tickPeriod)/vouch.MinInterval) + 1
-	// secondOpinionAge is the threshold for asking a second peer. Once the state's proved age exceeds this value plus
-	// the gossip delay, each challenge is also sent on secondRoute.
+	// secondOpinionAge is the threshold for asking a second peer. Once the age proved on usualRoute exceeds this value
+	// plus the time allowed for gossip, each challenge is also sent on secondRoute.
 	secondOpinionAge = 3 * challengePeriod
 	maxNoncePath     = 64
 )
@@ -42,7 +42,7 @@ type prover struct {
 	startedAt, lastChallengeAt protocols.Time
 	urgent                     bool
 	epoch                      uint64
-	sawQuorum                  bool
+	hasReceivedProof           bool
 
 	// bounds tracks the state's proved age separately for usualRoute and secondRoute. With a single value, a proof from
 	// the second route would hide that the usual route still fails, and the follower would stop using the second route.
@@ -64,8 +64,8 @@ type challenge struct {
 	answeredRanks smr.Bitset // ranks of the replicas that have answered
 	vouchers      []Voucher  // valid answers of replicas, by ascending position
 
-	// bestProof is the proof that requires the lowest ledger position, among those received so far. The field position
-	// holds that ledger position.
+	// bestProof is the proof that requires the lowest ledger position, among those received so far. That ledger position
+	// is stored in the field named position.
 	bestProof    *AgeProof
 	position     uint64
 	firstProofAt protocols.Time
@@ -96,7 +96,7 @@ func (f *Follower) advanceProver() {
 	if p.epoch != f.epoch() { // drop pending proofs, whose signers may have retired
 		f.dropChallenges(len(p.challenges))
 		p.epoch, p.urgent = f.epoch(), f.cfg.ProveAge
-		p.bounds[usualRoute].pendingClaims, p.bounds[secondRoute].pendingClaims = nil, nil
+		p.bounds[usualRoute].pending, p.bounds[secondRoute].pending = nil, nil
 	}
 	if !f.cfg.ProveAge && p.unansweredCount == 0 {
 		return
@@ -221,7 +221,7 @@ func (f *Follower) onProofReply(from protocols.NodeID, id uint64, m protocols.Wi
 			case *Links:
 				f.onLinks(c.calls[route], m)
 			case *AgeProof:
-				// ignore the proof without blaming the peer, who may be correct
+				// Ignore such a proof without reporting its sender, which may be correct.
 				if m.Epoch != f.epoch() || len(m.Path) > maxNoncePath {
 					break
 				}
@@ -265,9 +265,9 @@ func (v *Voucher) verify(auth protocols.Auth, record *epoch.Record, nonce protoc
 	return nil
 }
 
-// Position returns the height that a state must reach before the proof applies to it. The proof must be valid in the
-// last epoch of trail. The result is at least the height at which that epoch began, because new members may still
-// report a lower height.
+// Position returns the ledger position that a state must reach before the proof applies to that state. The proof must
+// be valid in the last epoch of trail. The result is at least the position at which that epoch began, because new
+// members may still report a lower position.
 func (m *AgeProof) Position(trail *epoch.Trail) uint64 {
 	position := trail.Begun()
 	for _, v := range m.Vouchers {
@@ -288,6 +288,6 @@ func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
 	if u := &f.urgentPull; c.urgent && (u.challenge == nil || c.createdAt > u.challenge.createdAt) {
 		u.challenge = c
 	}
-	f.prover.sawQuorum = true
-	f.prover.bounds[route].add(ageClaim{c.createdAt, position})
+	f.prover.hasReceivedProof = true
+	f.prover.bounds[route].add(ageGuarantee{c.createdAt, position})
 }

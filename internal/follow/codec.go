@@ -22,7 +22,7 @@ const (
 	tagRefused
 )
 
-// MaxMessage bounds the input of Decode, in bytes.
+// MaxMessage is the maximum size of a message that Decode accepts, in bytes.
 const MaxMessage = 2 << 20
 
 // An encoded message begins with the format's version and the tag.

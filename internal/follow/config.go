@@ -18,7 +18,8 @@ const Path = "follow"
 type Ledger struct {
 	// Founding is the record of the first epoch. It is required even if the members never change.
 	Founding *epoch.Record
-	// Config returns N, F, Options and NewApplication of an epoch. Options must include "block".
+	// Config returns the protocol configuration of an epoch. Only its fields N, F, Options and NewApplication are needed.
+	// Options must include "block".
 	Config func(r *epoch.Record) *protocols.Config
 	// Window is the number of requests that a client may have outstanding; see protocols.Entry.Outstanding.
 	Window int
@@ -32,17 +33,17 @@ type Config struct {
 	*Ledger
 	// Machine executes the blocks. Without one, the follower only verifies and retains them, and tolerates gaps.
 	Machine Machine
-	// Checks appends the signatures that an operation will need verified, like Application.Checks. Positions count from
-	// 1. If Checks is set, Env.Check verifies the signatures in batches on all cores, and the follower's owner must
-	// pass the resulting protocols.Checked messages to Receive.
+	// Checks appends the signature checks that executing an operation will need, like Application.Checks. position is the
+	// operation's position in the ledger, counted from 1. If Checks is set, Env.Check verifies the signatures in batches
+	// on all cores, and the follower's owner must pass the resulting protocols.Checked messages to Receive.
 	Checks func(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck
-	// Peers returns the nodes to pull from. The follower uses fallback only while all preferred peers have failed.
-	// Peers is called about once a second and whenever an upstream is chosen. If it is nil, the follower reads from the
-	// replicas.
+	// Peers returns the nodes to pull from. The follower uses the fallback peers only while all preferred peers have
+	// failed. Peers is called about once a second and whenever an upstream is chosen. If it is nil, the follower reads
+	// from the replicas.
 	Peers func(r *epoch.Record) (preferred, fallback protocols.Group)
 	// Sources returns the peers that are colocated with the validators. If Sources is set, a reply from any other peer
-	// updates Status.ContactAgeMS only if it carries data. This lets relays that can only reach each other detect that
-	// they are cut off from the validators.
+	// updates Status.ContactAgeMS only if the reply carries data. A group of relays that can reach only each other thus
+	// detects that it is cut off from the validators.
 	Sources func() protocols.Group
 	// Reader is true if this node may read blocks from the replicas (protocols.Config.Readers). The follower then falls
 	// back to the replicas if no peer has the blocks.
@@ -54,13 +55,13 @@ type Config struct {
 	// returns false, this follower's replies report no contact with a validator. Peers without proofs of age rely on
 	// these reports to detect an outage.
 	HasQuorum func() bool
-	// Beside is the member id of the replica that the follower asks first when it reads from the replicas.
+	// The field Beside is the member id of the replica that the follower asks first when it reads from the replicas.
 	Beside protocols.NodeID
-	// Known returns the epoch links that the host has stored or received. The follower calls it once a second, and
-	// verifies the links.
+	// Known is a callback that returns the epoch links that the host has stored or received. The follower calls it once a
+	// second, and verifies the links.
 	Known func() []epoch.Link
-	// Retain is the number of bytes of recent blocks to keep for peers. If it is positive, the latest block is kept
-	// whatever its size.
+	// Retain is the number of bytes of recent blocks to keep for peers. If it is positive, the latest block is kept even
+	// if it is larger.
 	Retain int
 	// MaxPeers is the number of peers served at a time. The default is 512.
 	MaxPeers int
@@ -74,12 +75,12 @@ type Config struct {
 	Cache *Cache
 	// Send replaces Env.Send for requests. Replies come back through Follower.Deliver, in a later handler.
 	Send func(to protocols.NodeID, m protocols.WireMessage)
-	// Order submits an operation to the replicas and calls done once. If it is nil, operations are passed upstream.
+	// Order submits an operation to the replicas and calls done once. If Order is nil, operations are passed upstream.
 	Order func(op []byte, done func(result []byte, err error))
-	// PadAfter returns the time without a new block after which the follower completes an unfinished block with no-ops.
-	// It requires Reader and Order. If it is nil, blocks are not padded.
+	// PadAfter returns how long the follower waits for a new block before it completes an unfinished block with no-ops.
+	// Padding requires that the fields Reader and Order are set. If PadAfter is nil, blocks are not padded.
 	PadAfter func() time.Duration
-	// OnBlock is called after a block is applied, and with nil pieces after a state is adopted.
+	// OnBlock is called after a block is applied. It is also called after a state transfer; pieces is then nil.
 	OnBlock func(now protocols.Time, c *smr.Certificate, pieces [][]byte)
 	// OnEpoch is called whenever the follower has verified a later epoch. This can already happen during Start, for the
 	// links that Config.Known returns.
@@ -95,7 +96,7 @@ type Status struct {
 	// The Follower leaves Role and Standing empty. The node that embeds the Follower fills them in.
 	Role     string `json:"role"`
 	Standing string `json:"standing,omitempty"`
-	// Applied is the number of operations in the state, and Root its root in hexadecimal, empty at genesis.
+	// Applied is the number of operations in the state. Root is the state root in hexadecimal, or empty at genesis.
 	Applied uint64 `json:"applied"`
 	Root    string `json:"root"`
 	// Head is the highest position for which a valid certificate has been seen.
@@ -105,8 +106,8 @@ type Status struct {
 	Upstream protocols.NodeID `json:"upstream"`
 	// Peers is the number of peers being served.
 	Peers int `json:"peers"`
-	// Switches counts the changes of upstream. Transfers counts the adopted states. Rejected counts the forgeries
-	// received. Refused counts the requests that this node refused.
+	// Switches is the number of times that the upstream has changed. Transfers counts the completed state transfers.
+	// Rejected counts the forgeries received. Refused counts the requests that this node refused.
 	Switches  uint64 `json:"switches"`
 	Transfers uint64 `json:"transfers"`
 	Rejected  uint64 `json:"rejected"`
@@ -118,11 +119,11 @@ type Status struct {
 	Offered uint64 `json:"offered"`
 	Pulled  uint64 `json:"pulled"`
 	// AgeMS is the time since the state last advanced. ContactAgeMS is the time since a validator last answered this
-	// follower or its upstream peers. Each is nil until its event first occurs after startup.
+	// follower or its upstream peers. Each field is nil if that has not happened since startup.
 	AgeMS        *int64 `json:"age_ms"`
 	ContactAgeMS *int64 `json:"contact_age_ms"`
 	// ProvedAgeMS is the time since a quorum vouched for the state (see Follower.Vouched), or nil without a proof.
-	// ProofExpected is false while the validators or relays may run a release without proofs of age.
+	// ProofExpected is false as long as some validators or relays might run an older release that gives no proofs of age.
 	ProvedAgeMS   *int64 `json:"proved_age_ms"`
 	ProofExpected bool   `json:"proof_expected"`
 	// Unconfirmed is the error of Follower.Confirmed, if there is one.

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package follow lets a node that does not vote follow a cluster. The caller fills in a Config, calls New, and runs the
-// Follower as a node or inside one. Leaves, relays, the validators' agents, the portal and the edge nodes of package
-// blocks all use it, in the simulator and over TCP.
+// Package follow lets a non-voting node keep a verified copy of a cluster's ledger. The caller fills in a Config, calls
+// New, and runs the Follower as a node or inside one. Leaves, relays, the validators' agents, the portal and the edge
+// nodes of package blocks all use it, in the simulator and over TCP.
 //
 // Validators are the cluster's replicas. A relay is a follower that passes blocks on, and a leaf is a follower that
 // only fetches them. A reader is a follower that may fetch blocks directly from the replicas. An epoch is the time
 // between two reconfigurations. Its record lists the members, and a signed link leads to the next record.
 //
-// A follower trusts only the first epoch's record and the genesis state. It verifies every link, certificate, piece of
-// a block and state before its Machine sees them. It emits protocols.EventSuspect for the sender of a forgery. It reads
+// A follower trusts only the first epoch's record and the genesis state. It verifies all links, certificates, pieces of
+// blocks and states before its Machine sees them. It emits protocols.EventSuspect for the sender of a forgery. It reads
 // no wall clock and writes no log: the caller stores the state and the links, and passes them back in Config.
 //
 // # Protocol
@@ -23,8 +23,8 @@
 //	GET-PROOF   AGE-PROOF                                  challenge.go  serve_proofs.go
 //	SUBMIT      RESULT                                     submit.go     submit.go
 //
-// The first four name the requester's epoch, and a server in a later epoch replies with EPOCHS instead. A request past
-// a limit gets REFUSED, which states the limit.
+// The first four requests carry the requester's epoch. A server in a later epoch answers them with EPOCHS instead. A
+// request that exceeds a limit gets REFUSED, which states the limit.
 //
 // # Sources
 //
@@ -36,8 +36,9 @@
 //  2. a peer's state, and the blocks of the fallback peers;
 //  3. the replicas, if the node is a reader.
 //
-// Gossip is an optimisation. It delivers pieces through Offer, and with SetPatience the follower pulls only what the
-// gossip has missed. A failure of the gossip therefore costs bandwidth and delay, but neither safety nor progress.
+// Gossip is an optimisation. It delivers pieces of blocks through Offer. After a call of SetPatience, the follower
+// pulls only the blocks that the gossip has missed. A failure of the gossip therefore costs bandwidth and delay, but
+// neither safety nor progress.
 //
 // # Age
 //
@@ -49,22 +50,22 @@
 // challenge with [Follower.Demand].
 //
 //  1. The follower draws a nonce. It hashes this nonce and its peers' nonces into a Merkle root.
-//  2. A leaf passes the root upstream. A reader sends it to all replicas (package vouch).
-//  3. Each replica signs the root, its epoch and its position in the order of requests. These answers form the proof.
-//  4. The follower waits until its state has reached all positions of some quorum. Then t becomes the time at which the
-//     nonce was drawn.
+//  2. A leaf passes the root to its upstream peer. A reader sends the root to all replicas (package vouch).
+//  3. Each replica signs the root together with its own epoch and ledger position. These answers form the proof.
+//  4. The follower waits until its state has reached the signed position of every replica in some quorum. Then t
+//     becomes the time at which the nonce was drawn.
 //
 // Replaying an old proof therefore fails, and delaying a proof only adds to the age.
 //
 // Safety: consider an operation that was accepted before t. At least one correct replica of the quorum helped to commit
 // it, and received the nonce afterwards. A replica answers only after executing everything that it helped to commit. In
-// PBFT, RBFT and a Backup, that means its prepared slots. In a fast instance, it means the requests appended to its
-// history. (Package abstract defines Backups and fast instances.) The signed position includes speculative requests and
-// an unfinished block. A replica does not answer for an epoch that has ended.
+// PBFT, RBFT and a Backup instance, that means its prepared slots. In a fast instance, it means the requests appended
+// to its history. (Package abstract defines Backups and fast instances.) The signed position includes speculative
+// requests and an unfinished block. A replica does not answer for an epoch that has ended.
 //
 // Liveness: the follower uses the quorum with the lowest positions, so f validators that are silent or inflate their
-// positions have no effect. If a speculative position is rolled back, the next challenge supersedes it. Later
-// challenges do not raise the position that an earlier challenge waits for. Under load, the age thus exceeds the
+// positions have no effect. If a speculative position is rolled back, the proof from the next challenge replaces it.
+// Later challenges do not raise the position that an earlier challenge waits for. Under load, the age thus exceeds the
 // follower's lag by at most two periods plus the round trips. If the upstream gives no usable proofs, a second peer is
 // asked too.
 //
@@ -78,16 +79,17 @@
 //
 // The guarantee has these limits:
 //
-//   - Under XPaxos a quorum has t+1 replicas, and may consist of Byzantine and passive ones. A passive replica therefore
-//     polls the active ones for 2Δ before it answers. If another replica is Byzantine, the guarantee holds only if the
-//     passive replica catches up in that time.
-//   - Some orderers do not report their prepared slots (LastPrepared; see smr.Replica.Barrier), for example RBFT inside
-//     a Backup. Their answers cover only delivered operations. A Byzantine validator can then hide operations that at
-//     most f correct replicas have delivered.
+//   - Under XPaxos a quorum has t+1 replicas, and may consist of Byzantine and passive replicas. A passive replica
+//     therefore polls the active replicas for 2Δ before it answers. If another replica is Byzantine, the guarantee
+//     holds only if the passive replica catches up in that time.
+//   - Some ordering protocols do not report their prepared slots (LastPrepared; see smr.Replica.Barrier), for example
+//     RBFT inside a Backup. Their answers cover only delivered operations. A Byzantine validator can then hide
+//     operations that at most f correct replicas have delivered.
 //   - A replica that lost its disk counts as faulty until it has caught up.
 //   - A follower that reaches no correct peer can miss a reconfiguration. It then still accepts proofs from a quorum of
 //     the keys that this reconfiguration retired.
-//   - Env.Now may stand still while a machine is suspended. A demand for age 0 does not depend on it.
+//   - Env.Now may stand still while a machine is suspended. A demand for age 0 is unaffected, because it does not
+//     depend on elapsed time.
 //
 // Earlier releases give no proofs, so health checks accept a missing proof while Status.ProofExpected is false. That
 // field is true from cluster version 5 on. It also becomes true with the first proof since the follower started. A read
@@ -101,6 +103,6 @@
 // light client, a follower assumes that its last verified epoch has only one successor. Signing a second successor
 // would take a quorum of that epoch's keys.
 //
-// Replicas certify a state in every 16th block. If the next block is pruned everywhere and no peer has a state, a
-// follower may have to wait for up to 16 further blocks.
+// Replicas certify a snapshot of the state only at every 16th block. If all nodes have pruned the block that a follower
+// needs next, and no peer has a state, the follower may have to wait for up to 16 further blocks.
 package follow

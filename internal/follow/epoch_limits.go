@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// NoteRepeatedEpochs is the Note of the event that a follower emits when it throttles a peer's epoch exchanges.
+// NoteRepeatedEpochs is the Note of the event that a follower emits when it throttles a peer that keeps requesting or
+// sending the same epoch links.
 const NoteRepeatedEpochs = "a peer repeats an epoch exchange without progress; check that it belongs to this cluster"
 
 // maxLinkRequestInterval is the maximum time between two requests to the replicas for new epoch links. The requests are
@@ -42,8 +43,8 @@ func (f *Follower) limitLinks(to protocols.NodeID, reply protocols.WireMessage) 
 }
 
 // admitLinks reports whether the follower should verify the epoch links that a peer has sent. The links must lead to a
-// later epoch, and the peer must be within its rate limit. Each new epoch resets that limit, so it only affects senders
-// of invalid links.
+// later epoch, and the peer must be within its rate limit. Each new epoch resets that limit, so the limit affects only
+// senders of invalid links.
 func (f *Follower) admitLinks(from protocols.NodeID, links []epoch.Link) bool {
 	return len(links) > 0 && links[len(links)-1].Record.Epoch > f.epoch() &&
 		f.allowExchange(&f.epochLimits.received, from, f.epoch())

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Trail returns the verified chain of epochs, for reading.
+// Trail returns the verified chain of epochs. The caller must not modify it.
 func (f *Follower) Trail() *epoch.Trail { return f.trail }
 
 // Links returns the verified proofs of all epoch changes, one link per change. They must not be modified.
@@ -18,8 +18,8 @@ func (f *Follower) Links() []epoch.Link { return slices.Clip(f.links) }
 
 func (f *Follower) epoch() uint64 { return uint64(len(f.links)) }
 
-// withUpgradeAdvice adds the advice to upgrade to err if the cluster's version is newer than this release supports.
-// That is then the likely reason why a block or state was rejected.
+// withUpgradeAdvice extends err with a recommendation to upgrade, if the cluster's version is newer than this release
+// supports. The outdated release is then the likely reason why a block or state was rejected.
 func (f *Follower) withUpgradeAdvice(err error) error {
 	if version := f.trail.Record().Version; version > epoch.MaxVersion() {
 		return fmt.Errorf("the cluster has version %d, but this release supports versions up to %d; "+
@@ -66,8 +66,8 @@ func (f *Follower) learnLinks(links []epoch.Link) error {
 	return err
 }
 
-// onLinks handles an EPOCHS reply. It reports whether the follower's epoch has advanced since the call was sent, in
-// which case the call is worth repeating.
+// onLinks handles an EPOCHS reply. It reports whether the follower's epoch has advanced since the request c was sent,
+// in which case that request is worth repeating.
 func (f *Follower) onLinks(c call, m *Links) bool {
 	if !f.admitLinks(c.peer, m.Links) {
 		return f.epoch() > c.epoch

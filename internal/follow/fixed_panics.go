@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxSkipAttempts limits how often skipFixedPanics re-executes one block. The limit suffices to try every subset of 8
-// operations. A block with more operations than the limit gets one attempt per operation, up to maxSingleAttempts,
-// which covers a gateway's full batch.
+// maxSkipAttempts limits how often skipFixedPanics re-executes one block. The limit suffices to try all subsets of a
+// block with 8 operations. A block with more than maxSkipAttempts operations gets one attempt per operation, up to
+// maxSingleAttempts. That number is enough for a gateway's full batch.
 const maxSkipAttempts, maxSingleAttempts = 256, 1024
 
 // skipFixedPanics tries to recover from a root mismatch that a bug fix has caused: an operation panicked on the

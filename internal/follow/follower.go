@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// tickPeriod is the period of housekeeping, and therefore the precision of timeouts.
+	// tickPeriod is the interval between two ticks, at which the follower does its periodic work, and therefore the
+	// precision of timeouts.
 	tickPeriod = time.Second
-	// contactTimeout is the time without contact with a validator after which Status reports no upstream.
+	// Status reports no upstream once the follower has had no contact with a validator for contactTimeout.
 	contactTimeout  = 10 * time.Second
 	maxSuspects     = 128
 	defaultMaxPeers = 512
@@ -127,7 +128,7 @@ func (f *Follower) Start(env protocols.Env, boot protocols.Boot) {
 		*f.stateCert = f.cfg.Machine.Certificate()
 	}
 	f.status.Head = f.stateCert.Applied
-	// A reply to an earlier incarnation must not match a new request.
+	// Choose fresh ids, so that a reply to a request from before a restart cannot match a new request.
 	f.lastID = boot.Timestamp() + uint64(f.env.Rand().Uint32())
 	f.env.SetTimer(1+time.Duration(f.env.Rand().Int64N(int64(tickPeriod))), timerTick, 0)
 	f.startProver()
@@ -254,15 +255,15 @@ func (f *Follower) countForgery(from protocols.NodeID) {
 	s.Suspects = s.Suspects[max(0, len(s.Suspects)-maxSuspects):]
 }
 
-// noteAnswer handles a reply without data. If Config.Sources is set, such a reply counts as contact with a validator
-// only if it comes from one of those peers.
-func (f *Follower) noteAnswer(peer protocols.NodeID, ageMS uint32) {
+// noteAnyReply records a reply that need not carry any blocks. If Config.Sources is set, the mere reply counts as
+// contact with a validator only if it comes from a peer that Config.Sources lists.
+func (f *Follower) noteAnyReply(peer protocols.NodeID, ageMS uint32) {
 	if f.cfg.Sources == nil || slices.Contains(f.cfg.Sources(), peer) {
 		f.noteContact(peer, ageMS)
 	}
 }
 
-// noteContact records a reply from a peer whose own contact with a validator was ageMS ago.
+// noteContact records a reply from a peer that last had contact with a validator ageMS milliseconds ago.
 func (f *Follower) noteContact(peer protocols.NodeID, ageMS uint32) {
 	at := f.env.Now().Add(-time.Duration(ageMS) * time.Millisecond)
 	if ageMS != math.MaxUint32 && (!f.lastContact.set || at >= f.lastContact.at) {
@@ -271,7 +272,7 @@ func (f *Follower) noteContact(peer protocols.NodeID, ageMS uint32) {
 }
 
 // contactAgeMS returns the time since the last contact with a validator, for use in a reply, or MaxUint32 if there is
-// no contact. A follower without peers is colocated with a validator, so its age is 0.
+// no contact. A follower without peers is colocated with a validator, so it reports 0.
 func (f *Follower) contactAgeMS() uint32 {
 	switch {
 	case f.cfg.HasQuorum != nil && !f.cfg.HasQuorum():

@@ -76,7 +76,7 @@ func TestLeavesFindTheRelayThatHasBlocksWithinOnePass(t *testing.T) {
 	for range 30 {
 		leaves = append(leaves, w.addLeaf(upstream, accomplice, correct))
 	}
-	w.run(witnessRotation/3 + 2*peekPeriod + defaultLagGrace + maxPullWait)
+	w.run(maxWitnessTime/3 + 2*peekPeriod + defaultLagGrace + maxPullWait)
 	for _, leaf := range leaves {
 		w.requireCaughtUp(leaf)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// defaultLagGrace is how long an upstream may lack a block that is known to exist.
+	// defaultLagGrace is how long the upstream may take to deliver a block that is known to exist.
 	defaultLagGrace = 3 * time.Second
 	maxSightings    = 16
 	// maxAwaitedBytes limits how far a follower may fall behind while it waits for gossip, in estimated bytes of blocks.
@@ -44,7 +44,7 @@ func (f *Follower) SetPatience(d time.Duration) {
 
 func (l *lag) gracePeriod() time.Duration { return cmp.Or(l.gossipWait, defaultLagGrace) }
 
-// noteHead records the position of a valid certificate.
+// noteHead records that a valid certificate has been seen for the given ledger position.
 func (f *Follower) noteHead(position uint64) {
 	if position <= f.status.Head {
 		return
@@ -63,7 +63,7 @@ func (f *Follower) noteHead(position uint64) {
 	}
 }
 
-// isOverdue reports whether requests are missing that should have arrived by now.
+// isOverdue reports whether the follower still lacks ordered requests that should have arrived by now.
 func (f *Follower) isOverdue() bool {
 	l := &f.lag
 	for len(l.sightings) > 0 && (l.sightings[0].position <= f.position() ||

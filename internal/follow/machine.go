@@ -21,8 +21,8 @@ type Machine interface {
 	// c.Root. The callback maps a request's position, counted from 1, to the record of the epoch that executed the
 	// request.
 	Apply(a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record) error
-	// Adopt replaces the state by app, whose root is c.Root. If c is zero, app is the genesis, and everything derived
-	// from the old state must be dropped.
+	// Adopt replaces the state with app, whose root is c.Root. If c is zero, app holds the genesis state, and everything
+	// derived from the old state must be dropped.
 	Adopt(c *smr.Certificate, app protocols.Application) error
 	// Application returns the state for reading, or nil if the follower does not serve states.
 	Application() protocols.Application

@@ -11,7 +11,7 @@ import (
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
 
 // The codecs are not marked as canonical, because the codec of epoch.Link accepts several encodings. DecodeMessage
-// therefore re-encodes and compares.
+// therefore re-encodes each decoded message, and compares the result with its input.
 
 //msgp:tuple Piece Encoded Pull Blocks Peek Head Links GetState State Submit Result Refused
 //msgp:limit arrays:4096 maps:0
@@ -22,28 +22,31 @@ import (
 // encoded form.
 type Piece struct {
 	Certificate smr.Certificate
-	// From is the index of the first request in the block.
+	// From is the index, within the block, of the piece's first request.
 	From     uint32
 	Requests []protocols.Request
 	// Proof is the Merkle path of the requests. It is empty for a whole block.
 	Proof []protocols.Digest
 }
 
-// Encoded is an encoded Piece. It is a struct so that its size and the number of pieces have separate limits.
+// Encoded is an encoded Piece. It is a struct so that the codec can apply separate limits to the size of a piece and to
+// the number of pieces.
 type Encoded struct {
 	Bytes []byte `msg:",zerocopy,limit=1310720"`
 }
 
-// Pull (PULL) asks for the requests after position After. The reply is BLOCKS, or HEAD if they are not retained.
+// Pull (PULL) asks for the requests after position After. The reply is BLOCKS, or HEAD if the peer no longer has those
+// requests.
 //
-// Every request has an ID, which its reply repeats. A request whose Epoch is over is answered by EPOCHS instead.
+// Every request message of this package has an ID, which its reply repeats. If the epoch in the field Epoch has ended,
+// the reply is EPOCHS instead.
 type Pull struct {
 	ID, Epoch, After uint64
 	// Until is the last position wanted, or 0 for all.
 	Until uint64
 	// Limit is the maximum size of the reply in bytes. A reply with a single piece may exceed it.
 	Limit uint32
-	// Wait delays an empty reply until a block arrives, for at most two seconds.
+	// Wait asks a peer that has no new block yet to delay its reply until a block arrives, for at most two seconds.
 	Wait bool
 }
 
@@ -66,13 +69,13 @@ type Head struct {
 	// Latest is the sender's latest certificate, or nil at genesis.
 	Latest   *smr.Certificate
 	HasState bool
-	// Barred lists the relays that are excluded from the gossip. It is an unverified hint.
+	// Barred lists the relays that are excluded from the gossip. The list is an unverified hint.
 	Barred []protocols.NodeID
 	// ContactAgeMS is the sender's Status.ContactAgeMS, or the largest value if that is unknown. It is not verified.
 	ContactAgeMS uint32
 }
 
-// Links (EPOCHS) carries the next links of the chain of epochs.
+// Links (EPOCHS) carries the signed proofs (links) of the epoch changes that follow the requester's epoch.
 type Links struct {
 	ID    uint64
 	Links []epoch.Link
@@ -99,7 +102,7 @@ type Submit struct {
 	Op []byte `msg:",zerocopy,limit=1048576"`
 }
 
-// Result (RESULT) answers SUBMIT. Unknown means that there is no result, although the operation may execute.
+// Result (RESULT) answers SUBMIT. If Unknown is set, no result is available, but the operation may still be executed.
 type Result struct {
 	ID      uint64
 	Unknown bool

@@ -39,7 +39,7 @@ func (t nonceTree) path(leaf int) (path []protocols.Digest) {
 	return path
 }
 
-// nonceRoot returns the root to which a path leads from a node.
+// nonceRoot returns the Merkle root that results from hashing a tree node with the siblings in path.
 func nonceRoot(h protocols.Hasher, node protocols.Digest, path []protocols.Digest) protocols.Digest {
 	for _, sibling := range path {
 		if bytes.Compare(node[:], sibling[:]) > 0 {

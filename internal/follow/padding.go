@@ -19,7 +19,7 @@ type padder struct {
 	head     uint64        // Status.Head at the last tick
 	idleTime time.Duration // time since the last new block, or the last query about an unfinished block
 
-	answersNeeded int             // replicas that must still report an unfinished block; starts at f+1
+	answersNeeded int             // number of reports of an unfinished block still needed; starts at f+1
 	answeredBy    protocols.Group // replicas that reported an unfinished block
 	blockLength   uint32
 	missingNoOps  uint32 // no-ops still to order; starts at the largest number that a replica reported

@@ -14,11 +14,11 @@ import (
 const (
 	// peekPeriod is the interval between PEEKs to the witness, a peer other than the upstream.
 	peekPeriod = 3 * time.Second
-	// witnessRotation is the maximum time for which the follower uses the same peer (the witness) to check that its
-	// upstream withholds no blocks.
-	witnessRotation = 30 * time.Second
-	// preferredTries is the number of preferred peers that must fail in a row before costlier sources are used.
-	preferredTries = 3
+	// maxWitnessTime is the maximum time for which the follower keeps the same witness. The witness is the peer that it
+	// asks in order to detect an upstream that withholds blocks.
+	maxWitnessTime = 30 * time.Second
+	// preferredPeersToTry is the number of preferred peers that must fail in a row before costlier sources are used.
+	preferredPeersToTry = 3
 )
 
 // peers tracks the nodes from which a follower can pull blocks. One of them at a time is chosen as the upstream.
@@ -102,7 +102,7 @@ func (f *Follower) chooseUpstream() protocols.NodeID {
 	const (
 		preferred = iota
 		fallback
-		remaining // the untried preferred peers, demoted once preferredTries peers have failed
+		remaining // the untried preferred peers, demoted once preferredPeersToTry peers have failed
 		barred
 		suspected
 	)
@@ -121,7 +121,7 @@ func (f *Follower) chooseUpstream() protocols.NodeID {
 			rank = fallback
 		case slices.Contains(p.barred, id) || slices.Contains(p.barredByHint, id):
 			rank = barred
-		case len(p.tried) >= preferredTries:
+		case len(p.tried) >= preferredPeersToTry:
 			rank = remaining
 		}
 		if rank < best {
@@ -167,11 +167,11 @@ func (f *Follower) tickPeers() {
 	}
 }
 
-// nextWitness returns the witness: the peer that is sent PEEKs to cross-check the upstream. Changing the witness costs
-// a leaf a TLS handshake, so a witness that answers is kept for a while. It is replaced sooner while no blocks arrive,
-// because it may collude with the upstream.
+// nextWitness returns the witness: the peer that is sent PEEKs to cross-check the upstream. A leaf needs a new TLS
+// handshake whenever the witness changes, so a witness that answers is kept for a while. While no blocks arrive, the
+// witness is replaced sooner, because it may collude with the upstream.
 func (f *Follower) nextWitness() protocols.NodeID {
-	p, tenure := &f.peers, witnessRotation
+	p, tenure := &f.peers, maxWitnessTime
 	if !f.lastAdvance.set || f.since(f.lastAdvance.at) > peekPeriod {
 		tenure /= 3
 	}
@@ -183,8 +183,8 @@ func (f *Follower) nextWitness() protocols.NodeID {
 	return p.witness
 }
 
-// Inquire asks a node that seems to be ahead for any new epochs, and for its latest certificate. At most four nodes are
-// asked per second.
+// Inquire asks a node for any new epochs and for its latest certificate. Call it for a node that seems to be ahead. At
+// most four nodes are asked per second.
 func (f *Follower) Inquire(peer protocols.NodeID) {
 	if p := &f.peers; len(p.inquiredPeers) < len(p.peeks)/2 && !slices.Contains(p.inquiredPeers, peer) {
 		p.inquiredPeers = append(p.inquiredPeers, peer)
@@ -209,7 +209,7 @@ func (f *Follower) onPeekReply(c call, m protocols.WireMessage) {
 	case *Head:
 		f.peers.barredByHint = m.Barred
 		f.peers.witnessHasAnswered = f.peers.witnessHasAnswered || c.peer == f.peers.witness
-		f.noteAnswer(c.peer, m.ContactAgeMS)
+		f.noteAnyReply(c.peer, m.ContactAgeMS)
 		if f.onLatestCertificate(c.peer, m.Latest) {
 			f.peers.peerAhead = c.peer
 		}

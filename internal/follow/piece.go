@@ -13,7 +13,7 @@ import (
 )
 
 // A block is split into pieces of about pieceBytes. A piece is larger only if it cannot be split, because it holds a
-// single request or a coalesced block.
+// single request, or a variable-length (coalesced) block of package smr.
 const (
 	pieceBytes    = 32 << 10
 	maxPieceBytes = protocols.MaxOperation + 256<<10
@@ -67,7 +67,7 @@ func (f *Follower) verify(c *smr.Certificate) error {
 		slices.EqualFunc(v.Signatures, c.Signatures, bytes.Equal) {
 		return nil
 	}
-	if c.Block.IsZero() { // this certificate was made for a backup of the state, so no block follows it
+	if c.Block.IsZero() { // this certificate was made for a backup of the state, so it covers no block
 		return fmt.Errorf("certificate: no block ends at %d", c.Applied)
 	}
 	err := f.trail.Certified(c, f.env.Auth())

@@ -14,7 +14,7 @@ const (
 	// The timeout of a request doubles when a reply comes too late, and decays when replies are quick.
 	minTimeout = 2 * time.Second
 	maxTimeout = 64 * time.Second
-	// The size of a reply adapts so that it takes about a second.
+	// The requested size of a reply adapts within these bounds, so that a reply takes about a second to arrive.
 	minReplyBytes = 16 << 10
 	maxReplyBytes = 256 << 10
 	// retryDelay is the base delay before the next PULL after a reply that brought no progress.
@@ -73,8 +73,8 @@ func (f *Follower) pull() {
 }
 
 // shouldSwitchUpstream reports whether the next PULL goes to another peer. A follower that stays behind switches even
-// if its upstream delivers some data, so that a peer cannot hold on to the follower by trickling blocks. The switch
-// happens between two requests, so no download is wasted.
+// if its upstream delivers some data, so that a peer cannot remain the upstream by sending blocks very slowly. The
+// switch happens between two requests, so no download is wasted.
 func (f *Follower) shouldSwitchUpstream(overdue bool) bool {
 	u, p := &f.upstream, &f.peers
 	tenure := f.since(u.chosenAt)
@@ -113,7 +113,7 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 			break
 		}
 		u.responsive = true
-		f.noteAnswer(c.peer, m.ContactAgeMS)
+		f.noteAnyReply(c.peer, m.ContactAgeMS)
 		progress := len(m.Pieces) > 0 && f.position() > u.request.After
 		if progress {
 			f.noteContact(c.peer, m.ContactAgeMS)
@@ -135,7 +135,7 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 		}
 	case *Head: // the peer no longer has the next block
 		if f.onLatestCertificate(c.peer, m.Latest) {
-			f.noteAnswer(c.peer, m.ContactAgeMS)
+			f.noteAnyReply(c.peer, m.ContactAgeMS)
 			f.lag.duePosition = max(f.lag.duePosition, m.Latest.Applied)
 			if m.HasState {
 				f.transfer.addHolder(c.peer)
@@ -219,7 +219,7 @@ func (f *Follower) onUpstreamFailure() {
 // escalate falls back to more expensive sources once enough peers have failed: first a state transfer from a peer, and
 // then reading from the replicas.
 func (f *Follower) escalate() {
-	tries := min(preferredTries, len(f.peers.preferred))
+	tries := min(preferredPeersToTry, len(f.peers.preferred))
 	if f.upstream.failures >= tries {
 		f.startTransfer()
 	}

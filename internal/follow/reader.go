@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Polling intervals of smr.Reader, which also scale its timeouts. A follower without peers runs close to the replicas,
-// so it uses the shorter interval.
+// Polling intervals of smr.Reader. The reader's timeouts are proportional to its interval. A follower without peers
+// runs close to the replicas, so it uses the shorter interval.
 const (
 	localPollInterval  = 100 * time.Millisecond
 	remotePollInterval = 500 * time.Millisecond
@@ -124,7 +124,7 @@ type readerEnv struct {
 	protocols.Env
 	follower *Follower
 	members  protocols.Group
-	state    *readerState // the latest state; a reader fetches only one at a time
+	state    *readerState // the latest state; a reader fetches only one state at a time
 }
 
 func (e *readerEnv) NewState() protocols.State {

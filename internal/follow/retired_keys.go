@@ -20,7 +20,7 @@ var errDiscarded = errors.New("the state may have been forged with retired keys;
 
 // mismatch records a certified block that the Machine has rejected. Normally the follower must then stop permanently.
 // However, the block may have been forged with the keys of retired validators. The follower therefore first asks
-// whether the block's epoch has ended. It asks all its peers, or else the replicas.
+// whether the block's epoch has ended. It asks all its peers or, if it has none, the replicas.
 type mismatch struct {
 	certificate  *smr.Certificate
 	err          error
@@ -29,8 +29,8 @@ type mismatch struct {
 }
 
 // Confirmed returns an error if the state could have been forged with the keys of retired validators. Such a state must
-// not be read. The follower may still replay the blocks of past epochs, because the first root that current validators
-// certify confirms or refutes all those blocks.
+// not be read. The follower may still replay the blocks of past epochs. The first state root that current validators
+// have certified then shows whether all those blocks were authentic.
 func (f *Follower) Confirmed() error {
 	switch {
 	case f.stateDiscarded:
@@ -112,8 +112,8 @@ func (f *Follower) dropUnapplied() {
 }
 
 // discardState resets a possibly forged state to the genesis. A follower with a Machine then ignores blocks until it
-// has adopted a state that current validators certified, so the forgery cannot be repeated. The sender is not reported
-// as a suspect, because it may be a correct peer that was itself deceived.
+// has adopted a state that current validators certified, so the same forged blocks cannot be applied again. The sender
+// is not reported as a suspect, because it may be a correct peer that was itself deceived.
 func (f *Follower) discardState(cause error) {
 	f.halt()
 	f.stopped, f.mismatch, f.upstream.call = false, nil, call{}

@@ -15,7 +15,7 @@ import (
 const (
 	// maxPullWait is the longest time that a PULL waits for a block.
 	maxPullWait = 2 * tickPeriod
-	// peerBytesPerTick is the number of bytes served to one peer per tick. A request counts as at least
+	// peerBytesPerTick is the maximum number of bytes served to one peer per tick. A request counts as at least
 	// minRequestCostBytes.
 	peerBytesPerTick    = 8 << 20
 	minRequestCostBytes = 1 << 10
@@ -37,8 +37,8 @@ type server struct {
 
 type peerAccount struct {
 	peer          protocols.NodeID
-	spentBytes    int // bytes
-	opsInFlight   int // operations in flight
+	spentBytes    int // bytes charged to the peer; each tick subtracts peerBytesPerTick
+	opsInFlight   int // SUBMITs of the peer that await their result
 	subscribed    bool
 	lastRequestAt protocols.Time // time of the peer's last request other than PEEK and GET-PROOF
 
@@ -82,8 +82,8 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 
 func (f *Follower) maxAccounts() int { return 2*f.cfg.MaxPeers + reservedAccounts }
 
-// admit charges a request to its sender's byte budget, or returns a refusal if a limit is reached. A sender of only
-// PEEK and GET-PROOF does not count towards Config.MaxPeers.
+// admit charges a request to its sender's byte budget, or returns a refusal if a limit is reached. A peer that sends
+// only PEEK and GET-PROOF does not count towards Config.MaxPeers.
 func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*peerAccount, *Refused) {
 	s, id := &f.server, idOf(m)
 	if f.stopped {

@@ -85,7 +85,7 @@ func (f *Follower) needsSnapshot() bool {
 	if s.isBeingWritten() {
 		return false
 	}
-	// retired validators signed it, so peers may reject it
+	// Replace a snapshot whose certificate was signed by retired validators, because peers may reject it.
 	if f.trail.Current(s.certificate) != nil && f.Confirmed() == nil {
 		return true
 	}

@@ -42,7 +42,7 @@ func (s *store) bytesPerRequest() uint64 {
 }
 
 // read returns consecutive pieces for the positions in (after, until], and the position at which the last piece ends.
-// The pieces fit the byte limit, except that the first piece is returned whatever its size.
+// The pieces fit the byte limit, except that the first piece is returned even if it exceeds the limit.
 func (s *store) read(after, until uint64, limit int) (pieces []Encoded, end uint64) {
 	first := sort.Search(len(s.pieces), func(i int) bool { return s.pieces[i].end > after })
 	end = after

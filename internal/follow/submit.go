@@ -16,17 +16,18 @@ const (
 	// maxInFlight is the maximum number of operations that a follower may have pending at its upstream. The follower
 	// queues further operations locally.
 	maxInFlight = 4
-	// A follower holds at most maxSubmissions operations with maxSubmissionBytes in all.
+	// A follower holds at most maxSubmissions operations with a total size of at most maxSubmissionBytes.
 	maxSubmissions     = 1024
 	maxSubmissionBytes = 16 << 20
 	// queueTimeout bounds the wait for an upstream, and resultTimeout the wait for the result.
 	queueTimeout  = 10 * time.Second
 	resultTimeout = 30 * time.Second
-	// reservedPrefix begins the cluster's own operations, such as reconfigurations.
+	// reservedPrefix is the prefix of the cluster's internal operations, such as reconfigurations.
 	reservedPrefix = "\x00edgebft/"
 )
 
-// ErrOutcomeUnknown means that an operation was passed on, but no result came back. Config.Order may wrap it too.
+// ErrOutcomeUnknown means that an operation was passed on, but no result came back. Config.Order may also return an
+// error that wraps ErrOutcomeUnknown.
 var ErrOutcomeUnknown = errors.New("the outcome is unknown: the operation may still execute; " +
 	"read the state before you submit it again")
 
@@ -123,8 +124,8 @@ func (f *Follower) onSubmitReply(from protocols.NodeID, id uint64, m protocols.W
 	return false
 }
 
-// leaveUpstream makes the follower switch away from peer if it is the upstream. It is used for a peer that may deliver
-// blocks, but fails to get operations ordered or sends an invalid proof of age.
+// leaveUpstream makes the follower switch away from peer if it is the upstream. It is called if the peer fails to get
+// operations ordered or sends an invalid proof of age, even if that peer delivers blocks.
 func (f *Follower) leaveUpstream(peer protocols.NodeID) {
 	u := &f.upstream
 	u.mustSwitch = u.mustSwitch || peer == u.peer

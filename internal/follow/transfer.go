@@ -15,15 +15,15 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Limits of a state transfer. A snapshot can be verified only when it is complete, and its sender chooses its size.
-// With only a minimum byte rate, a Byzantine peer could thus occupy the follower for hours. Instead, a transfer must
-// progress fast enough to complete within a time allowance. The allowance and the size limit are quadrupled whenever
-// several peers, or all peers, have exceeded them.
+// Limits of a state transfer. A snapshot can be verified only when it is complete, and its sender chooses its size. If
+// the follower required only a minimum byte rate, a Byzantine peer could thus keep it busy for hours. Instead, a
+// transfer must progress fast enough to complete within a time allowance. The allowance and the size limit are
+// quadrupled whenever several peers, or all peers, have exceeded them.
 const (
-	transferGrace        = 5 * time.Second
-	initialTimeAllowance = 30 * time.Second
-	firstSizeLimit       = 64 << 20
-	maxLimitLevel        = 6
+	transferGrace         = 5 * time.Second
+	initialTimeAllowance  = 30 * time.Second
+	initialSizeLimitBytes = 64 << 20
+	maxLimitLevel         = 6
 )
 
 // transfer fetches a state from one peer. Blocks are pulled and accepted meanwhile.
@@ -42,7 +42,7 @@ type transfer struct {
 	restored    *restoredState  // nil until the download is complete; valid once background decoding has finished
 }
 
-// restoredState is the result of restore.
+// restoredState holds the result of decoding a fetched snapshot with the function restore.
 type restoredState struct {
 	app protocols.Application
 	err error
@@ -78,8 +78,8 @@ func (t *transfer) receivedBytes() uint64 {
 	return uint64(t.data.Size())
 }
 
-// AwaitsState reports whether the follower is catching up through a state transfer or directly from the replicas. It
-// does so if no peer could supply the next block.
+// AwaitsState reports whether the follower is catching up through a state transfer or directly from the replicas. The
+// follower resorts to these sources if no peer could supply the next block.
 func (f *Follower) AwaitsState() bool {
 	return f.stateCert.Applied < f.status.Head && (f.transfer.active || f.reader != nil)
 }
@@ -133,7 +133,7 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 			f.failTransfer()
 			return
 		}
-		if limit := min(uint64(firstSizeLimit)<<(2*t.limitLevel), budget.MaxStateBytes); m.Size > limit {
+		if limit := min(uint64(initialSizeLimitBytes)<<(2*t.limitLevel), budget.MaxStateBytes); m.Size > limit {
 			f.abandonTransfer(fmt.Sprintf("the state has %d bytes; the current limit is %d", m.Size, limit))
 			if m.Size > budget.MaxStateBytes {
 				f.env.Emit(protocols.Event{
@@ -194,7 +194,7 @@ func (f *Follower) finishTransfer() {
 	}
 	c, app := t.certificate, t.restored.app
 	if err := t.restored.err; err != nil {
-		if f.canStore() { // otherwise the local disk has failed
+		if f.canStore() { // blame the peer only if the local disk has not failed
 			f.suspect(t.call.peer, f.withUpgradeAdvice(fmt.Errorf("state %d: %w", c.Applied, err)))
 		}
 		f.failTransfer()
@@ -207,7 +207,7 @@ func (f *Follower) finishTransfer() {
 
 // restore loads a snapshot into a fresh application and compares it with the certificate.
 func restore(app protocols.Application, c *smr.Certificate, data io.Reader) (err error) {
-	defer func() { // the application parses a peer's bytes before they can be verified
+	defer func() { // recover from panics: the application parses a peer's bytes before they can be verified
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the application panicked on the snapshot: %v", p)
 		}
@@ -244,7 +244,7 @@ func (f *Follower) abandonTransfer(reason string) {
 	f.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, Peer: t.call.peer, Note: "state transfer abandoned: " + reason,
 	})
-	if t.limitOverruns++; t.limitOverruns == preferredTries {
+	if t.limitOverruns++; t.limitOverruns == preferredPeersToTry {
 		t.raiseLimits()
 	}
 	f.failTransfer()

@@ -11,9 +11,9 @@ import (
 // urgentPullTimeout is how long the follower waits for the reply to an urgent PULL before it asks the next source.
 const urgentPullTimeout = 500 * time.Millisecond
 
-// urgentPull tracks the PULLs that fetch blocks directly from the source agents while a read is waiting. Gossip would
-// need several rounds to deliver those blocks. A Byzantine validator can inflate the target position, so a failed PULL
-// is not held against any peer.
+// urgentPull tracks the PULLs that fetch blocks directly from the peers next to the validators (Config.Sources) while a
+// read is waiting for a fresher state. Gossip would need several rounds to deliver those blocks. A Byzantine validator
+// can inflate the target position, so a failed PULL is not held against any peer.
 type urgentPull struct {
 	challenge   *challenge // the latest urgent challenge with a proof, or nil
 	sourceIndex int        // index in Config.Sources

@@ -5,7 +5,7 @@
 //   - [Interval] spaces the retransmissions of a request.
 //   - [Timeout] is how long a replica waits for its leader.
 //   - [Pacer] keeps a leader's batches small enough for its uplink.
-//   - [Timer] pauses work that has failed. [Repeats] throttles peers that repeat an exchange without progress.
+//   - [Timer] delays the retry of failed work. [Repeats] throttles peers that repeat an exchange without progress.
 //
 // None of them affects safety: they only decide when a node acts, and every wait has an upper bound.
 package backoff

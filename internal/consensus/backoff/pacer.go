@@ -10,7 +10,7 @@ import (
 )
 
 // Pacer limits the batch size of a leader whose uplink is the bottleneck. One large batch would occupy a slow link for
-// longer than the other replicas wait for progress. Several small batches take as long in total, but each counts as
+// so long that the other replicas would time out. Several small batches take as long in total, but each counts as
 // progress. A Pacer has no effect while the link keeps up. The zero value is ready for use.
 type Pacer struct {
 	recentProposals [16]proposal // ring buffer of recent proposals
@@ -42,8 +42,9 @@ func (p *Pacer) Sent(now protocols.Time, bytes int) {
 	p.currentInterval.bytes += bytes
 }
 
-// Limit returns the maximum size of the next batch: the bytes that the link carries in a quarter of the timeout, but at
-// most limit. A batch may always hold one request. The f slowest peers are ignored, since they may be faulty.
+// Limit returns the maximum size of the next batch: the bytes that the link carries in a quarter of the timeout, capped
+// at the parameter limit. A batch may always hold one request, even if that request is larger. The f slowest peers are
+// ignored, since they may be faulty.
 func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout time.Duration, limit int) int {
 	now := env.Now()
 	if delay := Congestion(env, peers, f, timeout/8); delay > 0 {
@@ -74,7 +75,8 @@ func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout t
 	return int(min(bytesIn(timeout/4, p.rateBytes, p.ratePeriod), int64(limit)))
 }
 
-// bytesIn returns how many bytes a link carries in the time d, if it carries the given bytes in the duration per.
+// bytesIn returns how many bytes a link carries in the time d. The other two parameters give the link's rate, as a
+// number of bytes and the time needed to carry them.
 func bytesIn(d time.Duration, bytes int, per time.Duration) int64 {
 	permille := int64(d / max(per/1000, 1))
 	return int64(bytes) * min(permille, 1<<20) / 1000

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Timer is an exponential backoff for callers that poll. Its times are durations since any fixed instant. The zero
-// value is ready.
+// Timer is an exponential backoff for callers that poll. Its methods take the current time as a duration since any
+// fixed instant. The zero value is ready.
 type Timer struct{ pause, pausedUntil time.Duration }
 
 // Ready reports whether the last pause is over.
@@ -33,7 +33,8 @@ const (
 	maxPeers          = 4096
 )
 
-// Repeats limits how often each peer can repeat an exchange without progress. The zero value is ready to use.
+// Repeats limits how often each peer can repeat a message exchange without making progress. The zero value is ready to
+// use.
 type Repeats[Peer comparable] struct{ peers map[Peer]repeatState }
 
 type repeatState struct {
@@ -45,8 +46,8 @@ type repeatState struct {
 }
 
 // Allow reports whether an exchange with the peer may take place, and counts the exchange. If the parameter progress is
-// higher than before, the peer's count is reset, so a peer must not be able to raise progress indefinitely. warn is
-// true for the first refusal of each pause.
+// higher than before, the peer's count of exchanges is reset. A peer must therefore not be able to raise that parameter
+// indefinitely. warn is true for the first refusal of each pause.
 func (r *Repeats[Peer]) Allow(now time.Duration, peer Peer, progress uint64) (ok, warn bool) {
 	p, known := r.peers[peer]
 	if !known && len(r.peers) >= maxPeers {

@@ -12,15 +12,16 @@ import (
 const (
 	// timeoutFactor is the ratio of the timeout to the measured wait for progress.
 	timeoutFactor = 4
-	// The upper limit of the timeout (Timeout.ceiling) is halved after ceilingHalfLife times its own duration.
+	// ceilingHalfLife sets how fast the upper limit of the timeout (Timeout.ceiling) decays. A ceiling of length c is
+	// halved after the time ceilingHalfLife*c.
 	ceilingHalfLife = 32
 )
 
 // Timeout is how long a replica waits for progress before it suspects the leader.
 //
-// The timeout doubles with each leader that fails. After progress it returns to four times the recent waits, but not
-// below Base and not above a ceiling. On a fast network it is therefore Base again after the first decision. On a slow
-// network it stays long enough for the next decision.
+// The timeout doubles with each leader that fails. After a decision it drops to four times the usual wait for a
+// decision (see Usual), but not below Base and not above a ceiling. On a fast network it is therefore Base again after
+// the first decision. On a slow network it stays long enough for the next decision.
 //
 // Only the failure of a leader raises the ceiling, so a leader cannot gain time by being slow. The ceiling decays, so a
 // leader cannot keep a long timeout that it inherited.

@@ -61,7 +61,8 @@ func Of(tag protocols.Tag, d protocols.Digest) Item {
 	return Item{tag, binary.BigEndian.Uint64(d[:]), binary.BigEndian.Uint64(d[8:])}
 }
 
-// Budget tracks how many bytes one lane (event loop) of a replica may still send to each peer on request.
+// Budget tracks how many bytes one lane (event loop) of a replica may still send to each peer in answer to that peer's
+// requests.
 type Budget struct {
 	env               protocols.Env
 	period            time.Duration
@@ -101,7 +102,8 @@ func New(env protocols.Env, n int, period time.Duration) *Budget {
 	}
 }
 
-// Ordered records newly ordered requests. The credit of every peer replica grows in proportion to their size.
+// Ordered records newly ordered requests. The credit of every peer replica grows in proportion to the size of those
+// requests.
 func (b *Budget) Ordered(requests ...protocols.Request) {
 	if len(requests) > 0 {
 		b.idleAt = b.env.Now().Add(periodsUntilIdle * b.period)
@@ -111,7 +113,8 @@ func (b *Budget) Ordered(requests ...protocols.Request) {
 	}
 }
 
-// Send sends m if the budget allows it, and reports whether it did. x and y identify m among the messages of its type.
+// Send sends m if the budget allows it, and reports whether it did. x and y distinguish m from other messages of the
+// same type; they become the fields A and B of its Item.
 func (b *Budget) Send(to protocols.NodeID, m protocols.WireMessage, x, y uint64) bool {
 	ok := b.Allow(to, Item{m.Tag(), x, y}, m.Msgsize())
 	if ok {
@@ -134,7 +137,8 @@ func (b *Budget) SendCharged(to protocols.NodeID, m protocols.WireMessage) {
 	b.env.Send(to, m)
 }
 
-// Allow reports whether an item of size bytes may be sent to a peer now, and if so charges it.
+// Allow reports whether an item of size bytes may be sent to a peer now. If so, it charges the item to the peer's
+// account.
 func (b *Budget) Allow(to protocols.NodeID, item Item, size int) bool {
 	if to.IsReplica() {
 		return b.allow(to, item, size, 1, maxItemsPerReplica)
@@ -158,8 +162,8 @@ func (b *Budget) AllowStream(to protocols.NodeID, item Item, size int) bool {
 	return ok
 }
 
-// AllowReply reports whether a cached result may be sent to a client again. A small result costs about as much as the
-// request for it, and is always sent.
+// AllowReply reports whether a cached result may be sent to a client again. A small result is always allowed, because
+// it costs about as much to send as the request that asks for it.
 func (b *Budget) AllowReply(k protocols.RequestKey, result []byte) bool {
 	return len(result) <= smallMessageBytes ||
 		b.Allow(k.Client, Item{Tag: protocols.TagReply, A: k.Timestamp}, len(result))
@@ -192,8 +196,9 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 	return true
 }
 
-// AllowState reports whether up to StateChunks chunks of a slot's state may be sent to a peer now, and if so charges
-// them. The parameter first is the index of the first chunk, and size is the size of the whole state.
+// AllowState reports whether up to StateChunks chunks of the snapshot taken at a slot may be sent to a peer now. If so,
+// it charges the chunks to the peer's account. The parameter first is the index of the first chunk, and size is the
+// size of the whole state.
 func (b *Budget) AllowState(to protocols.NodeID, slot uint64, first uint32, size int64) bool {
 	b.largestStateBytes = max(b.largestStateBytes, size)
 	a, item := b.account(to), Item{A: slot, B: uint64(first)}

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package budget limits the bytes that a replica sends to each peer on request. A request costs its sender a few bytes
-// and the answer can be a megabyte, so without a limit one Byzantine peer fills the uplinks of all correct replicas.
+// Package budget limits the bytes that a replica sends in answer to each peer's requests. A request costs its sender a
+// few bytes and the answer can be a megabyte, so without a limit one Byzantine peer fills the uplinks of all correct
+// replicas.
 //
-// The link rate is unknown, so the limits follow from how much the replica orders and stores. An item is a decision, a
-// block or a batch that a peer can request. A period is the protocol's retransmission interval, and n is the number of
-// replicas. Each peer has an account with several balances, in bytes, that pay for the answers:
+// The link rate is unknown, so the limits are derived from the number of bytes that the replica orders and stores. An
+// item is a decision, a block or a batch that a peer can request. A period is the protocol's retransmission interval,
+// and n is the number of replicas. Each peer has an account with several balances, in bytes, that pay for the answers:
 //
 //   - The first copy of an item is free. A lagging replica needs each item once, so it catches up at the speed of the
 //     link, under load and in an idle cluster alike.
@@ -14,8 +15,8 @@
 //     credit can become negative. Every 32 periods, a credit below 16 KiB is raised to 16 KiB.
 //   - Peers earn no credit while the replica orders nothing. Yet a correct peer may lose a whole answer, or discard it
 //     because it came too early. After three idle periods, the second to fourth copies of an item are therefore paid
-//     from a reserve of 8 MiB. A reserve refills like the credit. In addition, time alone refills it completely in
-//     8,192 periods.
+//     from a reserve of 8 MiB. A reserve refills like the credit. In addition, it refills over time, from empty to full
+//     in 8,192 periods.
 //   - Small messages, such as votes, have a separate allowance of 1 KiB per period.
 //   - State transfers are paid from a second reserve, of 16 times the size of the state. A transfer starts only if this
 //     reserve covers the whole state.
@@ -32,11 +33,13 @@
 // # Safety and liveness
 //
 // A refused answer is a lost message, which every protocol tolerates: the peer asks again. Correct replicas back off
-// when they get no answer, so they do not remain classified as flooding, and credit and reserves refill with time alone.
-// Each peer has its own account, so a Byzantine peer cannot spend the budget of a correct one.
+// when they get no answer, so they do not remain classified as flooding, and their credit and reserves refill over time
+// even if nothing is ordered. Each peer has its own account, so a Byzantine peer cannot spend the budget of a correct
+// one.
 //
 // # Memory
 //
-// An account is created by the first request. It records up to 8,192 items for a replica or reader and 64 for a client,
-// and is cleared when it is full. At 4,096 accounts, the accounts of all non-replicas are dropped.
+// A peer's account is created by the peer's first request. It records up to 8,192 sent items for a replica or reader
+// and 64 for a client. This record of items is cleared when it is full. At 4,096 accounts, the accounts of all
+// non-replicas are dropped.
 package budget

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package divergence detects that equal requests led to different states, either on different replicas ([Monitor]) or
-// in two incarnations of one replica ([CheckReplay]).
+// Package divergence detects that executing the same requests has led to different states, either on different replicas
+// ([Monitor]) or in two incarnations of one replica ([CheckReplay]).
 package divergence
 
 import (
@@ -19,9 +19,9 @@ const Remedy = "a single diverged replica fetches the others' state at a checkpo
 	"the application deterministic, stop all replicas and start them on the corrected program; if that fails, use " +
 	"cluster backup --offline and cluster restore --trust-replica (" + guidePath + ")"
 
-// Monitor raises an alarm, the event protocols.NoteWrongState, once f+1 peers report a state that differs from this
-// replica's. At least one of those peers is correct, so Byzantine replicas alone cannot raise the alarm. The peers need
-// not agree with each other.
+// Monitor raises an alarm once f+1 peers report a state that differs from this replica's. The alarm is an event with
+// the note protocols.NoteWrongState. At least one of those peers is correct, so Byzantine replicas alone cannot raise
+// the alarm. The peers need not agree with each other.
 type Monitor struct {
 	env               protocols.Env
 	f                 int

@@ -11,8 +11,8 @@ import (
 // guidePath is the page to which messages refer the operator.
 const guidePath = "docs/operations/application-bugs.md"
 
-// CheckReplay compares the digest of a final state with the checkpoint that an earlier incarnation recorded for the
-// same index, if any. The journal may be nil.
+// CheckReplay compares the digest of the finalized state after index requests with the checkpoint that an earlier
+// incarnation recorded for the same index, if any. It returns an error if they differ. The journal may be nil.
 func CheckReplay(journal protocols.Journal, index uint64, digest protocols.Digest) error {
 	if journal == nil || index == 0 {
 		return nil
@@ -31,10 +31,11 @@ func ReplayError(index uint64) error {
 }
 
 // PanicReporter is implemented by applications that recover from panics in the user's code. An operation that panics
-// must return PanicResult and lead to the same root as a reserved operation.
+// must return PanicResult. It must also lead to the same state root as a reserved no-op, which only advances the
+// application's version.
 type PanicReporter interface {
-	// Panicked reports whether the last call of Apply panicked. The result cannot show that, because a client may be
-	// able to make the application return any text.
+	// Panicked reports whether the last call of Apply panicked. Comparing the result with PanicResult would not be
+	// reliable, because a client may be able to make the application return any text.
 	Panicked() bool
 }
 
@@ -49,7 +50,7 @@ type PartSkipper interface {
 	SkipParts(parts []int)
 }
 
-// BatchJournal is a protocols.Journal that can record the panics of several parts with one sync.
+// BatchJournal is a protocols.Journal that can record the panics of several parts of an operation with one disk sync.
 type BatchJournal interface {
 	RecordPanics(index uint64, fingerprints []protocols.Digest)
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package edge holds the shared code for the protocol option "edge", which changes parts of a published message pattern
-// to save airtime on a shared channel. A protocol declares [Option], reads it with [On], and explains its changes and
-// why they are safe in its package comment.
+// Package edge holds the shared code for the protocol option "edge", which makes a protocol deviate from the message
+// pattern in its paper, to save airtime on a shared channel. A protocol declares [Option], reads it with [On], and
+// explains its changes and why they are safe in its package comment.
 package edge
 
 import "github.com/edgebft/edgebft/protocols"
@@ -17,8 +17,7 @@ const Name = "edge"
 // handshake with an older release compares all message types of the common wire version.
 const WireVersion = 3
 
-// Option returns the declaration of the option. The parameter changes describes the option's effect on the calling
-// protocol.
+// Option returns the declaration of the option. Its argument describes the option's effect on the calling protocol.
 func Option(changes string) protocols.Option {
 	return protocols.Option{
 		Name: Name, Kind: protocols.OptionBool,

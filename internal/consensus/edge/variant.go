@@ -17,7 +17,7 @@ type Packed interface {
 }
 
 // Variant returns the message type of a packed message. The result inherits its class, seal, checks and mutations from
-// the type of the unpacked message, which must be listed in the parameter types. The function pack is the inverse of
+// the type of the unpacked message. The first argument must include that type. The function pack is the inverse of
 // Unpack.
 func Variant(
 	types []protocols.MessageType, empty func() protocols.WireMessage, pack func(protocols.WireMessage) Packed,

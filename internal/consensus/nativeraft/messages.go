@@ -23,7 +23,7 @@ const (
 // Join (JOIN) asks the leader to readmit a replica that lost its disk in incarnation Life.
 type Join struct{ Life uint64 }
 
-// LifeRecord logs the incarnation in which a replica lost its disk.
+// LifeRecord is the log record that stores the incarnation in which a replica lost its disk.
 type LifeRecord struct{ Life uint64 }
 
 // Tag implements protocols.Message.
@@ -33,7 +33,7 @@ func (*Join) Tag() protocols.Tag { return TagJoin }
 func (*LifeRecord) Tag() protocols.Tag { return TagLifeRecord }
 
 // Messages returns the message types: JOIN, and unauthenticated requests, replies and probes as in etcd-raft. The
-// library sends its own messages over separate streams.
+// library hashicorp/raft sends its own messages over separate streams.
 func Messages() *protocols.MessageTable {
 	request, reply := protocols.RequestType(), protocols.ReplyType()
 	request.Seal, request.Parts = protocols.SealNone, nil

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package padding defines how a reader completes an unfinished block with no-ops, so that it is certified.
+// Package padding defines how a node that reads blocks (a reader) completes an unfinished block with no-ops, so that
+// the replicas certify the block.
 //
-// The reader sends FETCH-BLOCK with After set to Query. If the unfinished block should be completed, a
-// replica answers with a BLOCK that has no certificate, and whose From is the number of missing operations. Replicas of
-// earlier releases do not answer.
+// The reader sends FETCH-BLOCK with its field After set to [Query]. If the unfinished block should be completed, a
+// replica answers with a BLOCK that has no certificate, and whose field From is the number of missing operations.
+// Replicas of earlier releases do not answer.
 package padding
 
 const (

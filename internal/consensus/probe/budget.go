@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// budgetSize is the number of clients that may retransmit to a replica between two executions, and also the number
-	// of refusals that the replica sends in that time.
+	// budgetSize is the number of clients that may retransmit to a replica before it executes its next request. It is
+	// also the number of "queue full" replies that the replica sends in that time.
 	budgetSize = 128
-	// budgetedRetryRounds is the number of a request's initial retry rounds in which a [Budget] may suppress its
-	// retransmission. Later retransmissions are always allowed.
+	// A [Budget] may suppress the retransmission of a request only in that request's first budgetedRetryRounds retry
+	// rounds. Later retransmissions are always allowed.
 	budgetedRetryRounds = 2
 	// invitationsPerRequest is the number of waiting clients that a new leader asks to resend, each time it executes a
 	// request.
@@ -62,8 +62,8 @@ func (b *Budget) Limit(client protocols.NodeID, m *Probe, answer *Busy, clientMa
 func (b *Budget) Reset() { *b = Budget{} }
 
 // Invite is called by the leader to reset the budget. It also asks some clients to resend requests that they have been
-// waiting for since before this replica became the leader, oldest first. A request is skipped if the callback has
-// returns true, which means that the replica has already queued or executed it.
+// waiting for since before this replica became the leader, oldest first. Invite skips the requests for which its
+// callback returns true, which means that the replica has already queued or executed them.
 func (b *Budget) Invite(env protocols.Env, has func(protocols.RequestKey) bool) {
 	b.mayRetransmit, b.refusals = nil, 0
 	for sent := 0; sent < invitationsPerRequest &&

@@ -7,11 +7,11 @@
 // replica answers probes from its [Progress]. It also has a [Meter], which measures the round trip that the replica's
 // own timeouts must allow for.
 //
-//	PROBE   after half of its timeout a client names its open request to all replicas    Retry.OnTimeout
-//	BUSY    a replica that sees requests executed in order reports it                    Progress.OnProbe, Retry.OnBusy
-//	OFFER   a backup names retransmitted requests to the primary                         package smr
-//	WANT    the primary asks for those that it lacks, by an OFFER with a flag            package smr
-//	ECHO    a replica that waits for progress times the replies of the others            Meter.Measure, Meter.OnEcho
+//	PROBE   halfway to its timeout, a client asks all replicas about its open request    Retry.OnTimeout
+//	BUSY    a replica reports whether it sees requests being executed in order           Progress.OnProbe, Retry.OnBusy
+//	OFFER   a backup sends the primary the keys of retransmitted requests                package smr
+//	WANT    the primary asks for the requests that it lacks, in an OFFER with a flag     package smr
+//	ECHO    while it waits for progress, a replica measures the round trip to its peers  Meter.Measure, Meter.OnEcho
 //
 // With BUSY from f+1 replicas the client doubles its timeout instead of retransmitting. Without them it retransmits
 // when the timeout expires, as in the protocol's paper, so a crashed leader is noticed no later than without probes. A
@@ -28,8 +28,8 @@
 //     requests has completed for half a timeout. Turns begin at least a quarter of Config.Max apart, and last for twice
 //     Config.Max. During an outage, eight requests per host are therefore probing.
 //   - A later request of the same host has overtaken the request, which shows that it was lost or ignored.
-//   - The request is a sample, as one in every eight is. Samples show the replicas how long the queue is. A sample may
-//     probe after waiting for half of Config.Max, unless the last probe found an outage.
+//   - The request has been chosen as a sample; one request in every eight is chosen. Samples show the replicas how long
+//     the queue is. A sample may probe after waiting for half of Config.Max, unless the last probe found an outage.
 //
 // When a request completes in a new view, the postponed requests are sent to the new leader, oldest first and without a
 // probe.
@@ -57,26 +57,26 @@
 //     one in 16 of the last 128 served requests waited at least a quarter as long. The client probes after Config.Max,
 //     whatever its usual latency.
 //
-// To hide that it ignores a request, a leader must therefore delay many other requests. Alternatively, faulty clients
-// must issue one in 16 of the requests. Even then, the client retransmits after at most twice Config.Max. In a fast
-// instance of package abstract, the limit is eight times Config.Max (Retry.deferralLimit).
+// A leader that wants to ignore a request without being noticed must therefore delay many other requests.
+// Alternatively, faulty clients must issue one in 16 of the requests. Even then, the client retransmits after at most
+// twice Config.Max. In a fast instance of package abstract, the limit is eight times Config.Max (Retry.deferralLimit).
 //
 // Peers of an older release never get these messages. Their silence leads to plain retransmissions.
 //
 // Batch sizes are no evidence of overload. A leader can fill batches by waiting, and an overloaded leader sends small
 // batches if its backlog is in the network.
 //
-// With Config.Reports, a client also gives a replica time to work through its inbox before retransmitting to it. This
-// wait lasts at most 64 times Config.Max. A faulty replica can thereby delay only the retransmissions to itself,
-// because the correct replicas are enough to answer a probe.
+// With Config.Reports, a client also waits for a replica to work through its inbox before the client retransmits to
+// that replica. This wait lasts at most 64 times Config.Max. A faulty replica can thereby delay only the
+// retransmissions to itself, because the correct replicas are enough to answer a probe.
 //
 // # Measured round trips
 //
 // A client measures the time from a probe until Config.Need replicas have answered. It waits at least eight such round
-// trips before it retransmits, and raises Config.Max to 64 round trips. A replica measures the time from an ECHO until
-// n-f-1 other replicas have replied. The ECHO is padded to the size of a request. Correct replicas alone can form both
-// quorums, so no faulty replica, not even the leader, can lengthen a measurement. A leader whose link is busy does not
-// measure, and adopts the round trip that f+1 replicas report.
+// trips before it retransmits, and raises Config.Max to 64 round trips if that is longer. A replica measures the time
+// from an ECHO until n-f-1 other replicas have replied. The ECHO is padded to the size of a request. Correct replicas
+// alone can form both quorums, so no faulty replica, not even the leader, can lengthen a measurement. A leader whose
+// link is busy does not measure, and adopts the round trip that f+1 replicas report.
 //
 // An outage inflates one measurement. The replica then measures again at once, and caps its estimate at eight times the
 // latest measurement. It also rechecks a raised estimate every 128 decisions. Estimates are bounded. They only lengthen

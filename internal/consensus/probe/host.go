@@ -13,8 +13,8 @@ const (
 	// One in every requestsPerWaitSample requests of a process sends a probe if it has waited for a long time. These
 	// probes let the replicas sample the clients' waiting times.
 	requestsPerWaitSample = 8
-	// probeTurnsPerMaxWait is the number of late requests per Config.Max that get a turn (permission to probe), while no
-	// request of the host completes.
+	// probeTurnsPerMaxWait applies while no request of the host completes. It is the number of late requests that get a
+	// turn (permission to probe) in each period of Config.Max.
 	probeTurnsPerMaxWait = 4
 	// probeTurnLengthFactor is the duration of a turn (a request's permission to probe), in multiples of Config.Max.
 	probeTurnLengthFactor = 2
@@ -26,8 +26,8 @@ const (
 )
 
 // Host limits the probes and retransmissions of all clients in one process, or in one client pool if the process has
-// several pools. These clients share their connections, so one client's probe reveals as much as a probe from every
-// client. The zero value is ready for use.
+// several pools. These clients share their connections, so one client's probe reveals as much as probes from all of
+// them would. The zero value is ready for use.
 type Host struct {
 	// View is the latest view or protocol instance in which a request of this process has completed. Stopped is the
 	// latest instance that is known to accept no more requests. The protocol's clients update both fields.
@@ -121,8 +121,8 @@ func (r *Retry) Hold() {
 	r.Cancel()
 	now := r.env.Now()
 	r.postponed = true
-	// Align the timers of all postponed requests to the same period. Older requests fire slightly earlier, so they
-	// check the budget first.
+	// Align the timers of all postponed requests to the same period. The timers of older requests fire slightly earlier,
+	// so that those requests are the first to ask the Host for permission to probe.
 	period := max(r.cfg.Max/pollsPerMaxWait, time.Millisecond)
 	next := (now.Sub(0) + period + period/2).Truncate(period) - min(now.Sub(r.invokedAt)/1024, period/4)
 	if h := r.cfg.Host; h.probeTurnHolder == nil && h.nextProbeTurnAt > now {

@@ -18,14 +18,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Tags of this package, in the range of package smr.
+// Message tags of this package. They are allocated from the tag range of package smr.
 const (
 	TagProbe protocols.Tag = 0x0110
 	TagBusy  protocols.Tag = 0x0111
 	TagOffer protocols.Tag = 0x0112
 )
 
-// MaxKeys bounds the requests that one Offer names.
+// MaxKeys is the maximum number of requests that one Offer lists.
 const MaxKeys = 1024
 
 // wireVersion is the version of the wire protocol that introduced these messages.
@@ -52,12 +52,13 @@ type Busy struct {
 	// Stalled means that the sender sees no progress through the queue. The message then only reports the request's
 	// status.
 	Stalled bool
-	// Final means that a retransmission to the sender would have no effect. It does not imply Held.
+	// Final means that a retransmission to the sender would have no effect. It does not imply that the sender has the
+	// request (Held).
 	Final bool
 	// Held means that the sender has the request. Leads means that the sender is responsible for ordering it.
 	Held, Leads bool
-	// Full means that the sender refused the request because its queue is full. Such a message answers the request, not a
-	// Probe.
+	// Full means that the sender refused the request because its queue is full. Such a message is a reply to the request
+	// itself, not to a Probe.
 	Full bool
 }
 

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// minPadding and maxPadding bound the bytes of an ECHO.
+	// minPadding and maxPadding bound the size of an ECHO's padding, in bytes.
 	minPadding, maxPadding = 1 << 10, 64 << 10
-	// roundTripsBetweenEchoes is the pause between two measurements, in round trips. The pause bounds the share of the
-	// link that measurements use.
+	// roundTripsBetweenEchoes is the pause between two measurements, in round trips. The pause limits the share of the
+	// link's bandwidth that is spent on measurements.
 	roundTripsBetweenEchoes = 16
 	// remeasureThreshold is the number of decisions, or of round trips, after which the round-trip time is measured again
 	// even without a stall. It applies only while the estimate exceeds MeterConfig.Min.
@@ -47,7 +47,7 @@ type Meter struct {
 	roundTrip          time.Duration   // see Trip
 	requestBytes       int             // smoothed request size
 
-	lastEcho           Echo // the last timed ECHO, sent at sentAt
+	lastEcho           Echo // the last ECHO sent for a measurement, at sentAt
 	sentAt             protocols.Time
 	decisionsSinceEcho int // number of decisions since sentAt
 	retryAt            protocols.Time
@@ -112,7 +112,7 @@ func (m *Meter) Measure() {
 	}
 }
 
-// Ping asks all replicas for a reply with an unpadded ECHO, which is not timed.
+// Ping sends an unpadded ECHO to all replicas, to make them reply. This round trip is not measured.
 func (m *Meter) Ping() {
 	if backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, 0) == 0 {
 		m.pingedAt = m.env.Now()

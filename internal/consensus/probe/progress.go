@@ -18,7 +18,8 @@ const (
 	bytesPerWorkUnit = 256
 	// minWorkUnits is the number of work units that a leader must order per timeout to count as busy rather than slow.
 	minWorkUnits = 32
-	// A busy leader may leave a request waiting for maxBusyWaitFactor times the limit that is passed to Unfair.
+	// maxBusyWaitFactor is how long a busy leader may leave a request waiting, in multiples of the limit that is passed
+	// to Unfair.
 	maxBusyWaitFactor = 16
 )
 
@@ -29,7 +30,8 @@ const (
 // request is served although it was issued long after another request that still waits, the leader is not serving its
 // queue in order. This test needs no knowledge of the leader's queue, the cluster's capacity or the network's speed.
 //
-// Mostly idle clients send too rarely for this test, so the waits of served requests are a second signal; see Starved.
+// Clients that are mostly idle send too rarely for this test. The waiting times of served requests are therefore used
+// as a second signal; see Starved.
 type Progress struct {
 	// ClientMax is Config.Max of the clients. With 0, no request counts as starved.
 	ClientMax time.Duration
@@ -40,13 +42,13 @@ type Progress struct {
 	workUnits       uint64         // one unit per request, and one more per bytesPerWorkUnit
 	clients         *[trackedClients]servedClient
 
-	// Slow uses these fields. Each time the leader completes another minWorkUnits of work, they record the time and the
-	// value of workUnits.
+	// These fields are for the method Slow. Each time the leader completes another minWorkUnits of work, they record the
+	// time and the value of workUnits.
 	minWorkDoneAt      protocols.Time
 	workUnitsAtMinWork uint64
 
-	// Unfair uses these fields. They hold the time of the last sample, the value of workUnits at that time, and whether
-	// the leader did enough work between the last two samples.
+	// These fields are for the method Unfair. They hold the time of the last sample, the value of workUnits at that time,
+	// and whether the leader did enough work between the last two samples.
 	sampledAt         protocols.Time
 	workUnitsAtSample uint64
 	isLeaderBusy      bool
@@ -77,7 +79,7 @@ func (p *Progress) Served(now protocols.Time, k protocols.RequestKey, bytes int)
 	}
 }
 
-// Within reports whether a request has been served in the last d.
+// Within reports whether any request was served less than the duration d ago.
 func (p *Progress) Within(now protocols.Time, d time.Duration) bool {
 	return p.workUnits > 0 && now.Sub(p.lastServedAt) < d
 }
@@ -106,8 +108,8 @@ func (p *Progress) Slow(now protocols.Time, timeout time.Duration, batchMax int)
 	return now.Sub(p.minWorkDoneAt) >= timeout*minWorkUnits/time.Duration(min(batchMax, minWorkUnits))
 }
 
-// Unfair reports whether the leader is to blame for the wait of the oldest request. The parameter waited counts only
-// the time under this leader. The result is:
+// Unfair reports whether the leader is to blame for the wait of the oldest request. The parameter waited is how long
+// that request has waited under the current leader. The result is:
 //   - false if waited is below limit;
 //   - true if waited is at least 16 times limit;
 //   - otherwise true unless the leader serves its queue in order and at the minimum pace.

@@ -32,11 +32,11 @@ type Config struct {
 	// probes are sent.
 	Need int
 	// If Strict is set, a retransmission is deferred only if a replica has confirmed in the current round that it holds
-	// the request. This is for protocols that keep making progress while the request's recipient is down. Without
+	// the request. Strict is meant for protocols that keep making progress while the request's recipient is down. Without
 	// Strict, a confirmation in every second round is enough, because a leader's answers queue behind its proposals.
 	Strict bool
-	// Reports is set if the protocol's replicas answer every probe (Progress.OnProbe). A missing answer then means that
-	// the network or the replicas' inboxes are congested, and retransmitting would only make that worse.
+	// The field Reports is set if the protocol's replicas answer every probe (Progress.OnProbe). A missing answer then
+	// means that the network or the replicas' inboxes are congested, and retransmitting would only make that worse.
 	//
 	// The client may therefore skip the retransmission after its first two timeouts. It may also skip it while the
 	// request has waited less than four times the usual latency. See also Retry.isCopyInFlight and Retry.awaitsAnswer.
@@ -45,7 +45,7 @@ type Config struct {
 	Timer uint32
 	// Host limits the probes of all clients in the process. If it is nil, the Retry gets a Host of its own.
 	Host *Host
-	// Early, if set, is an injection point that makes the timer fire after a quarter of its duration.
+	// Early, if set, is a fault injection point that makes the timer fire after a quarter of its duration.
 	Early *protocols.Point
 }
 
@@ -104,8 +104,8 @@ func NewRetry(env protocols.Env, cfg Config) Retry {
 	return Retry{cfg: cfg, env: env, injectionPoints: protocols.PointsOf(env)}
 }
 
-// Start sets the timer for a request that has just been sent. The parameter to is the recipient, or protocols.Nobody if
-// the request went to all replicas. The duration extra is added to the minimum wait, to allow for a large request.
+// Start sets the timer for a request that has just been sent. The second argument is the recipient, or protocols.Nobody
+// if the request went to all replicas. The duration extra is added to the minimum wait, to allow for a large request.
 func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
 	now := r.env.Now()
 	r.timestamp, r.firstRecipient, r.startedAt, r.sentAt, r.peers, r.lastRoundUnconfirmed =
@@ -117,7 +117,8 @@ func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration
 	r.startRound(r.wait)
 }
 
-// Redirect records that the client itself has sent the request to another replica, and restarts the current wait.
+// Redirect records that the client has sent the request to another replica on its own initiative, and restarts the
+// current wait.
 func (r *Retry) Redirect(to protocols.NodeID) {
 	r.env.CancelTimer(r.timer)
 	r.firstRecipient, r.sentAt, r.peers = to, r.env.Now(), r.peers[:0]
@@ -140,7 +141,8 @@ func (r *Retry) Cancel() {
 	r.timer = 0
 }
 
-// Stop ends a request that has completed. If measure is set, its latency is used for later timeouts.
+// Stop ends the wait for a request that has completed. If the parameter measure is true, the request's latency is used
+// to compute later timeouts.
 func (r *Retry) Stop(measure bool) {
 	r.cfg.Host.recordCompletion(r, r.env.Now())
 	r.Cancel()
@@ -165,7 +167,7 @@ func (r *Retry) Starved() bool {
 		len(r.cfg.Replicas)-(r.answerCount-r.busyAnswerCount) < r.cfg.Need
 }
 
-// Round returns the number that the probe of the current round carries.
+// Round returns the number of the current retry round, as sent in Probe.Round.
 func (r *Retry) Round() uint32 { return uint32(r.rounds) }
 
 // maxWait returns Config.Max, raised for a slow network.
@@ -267,9 +269,9 @@ func (r *Retry) isCongested() bool {
 	return r.cfg.Need > 0 && n >= max(r.cfg.Need, 2)
 }
 
-// OnTimeout handles a timer, and returns the replicas to which the client must retransmit now. The result is a possibly
-// empty subset of the parameter to. It excludes replicas that have just confirmed an earlier copy, or for which a copy
-// is still queued.
+// OnTimeout handles a timer, and returns the replicas to which the client must retransmit now. The result is a subset
+// of the given group, and may be empty. It excludes replicas that have just confirmed an earlier copy of the request,
+// or for which a copy is still queued.
 func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group {
 	if !r.ownsTimer(t) {
 		return nil
@@ -359,8 +361,8 @@ func (r *Retry) deferralLimit() time.Duration {
 	}
 }
 
-// OnBusy handles BUSY. It reports whether the client must send the unchanged request to that replica, because the
-// replica should have it but does not. A replica gets at most one such copy per round.
+// OnBusy handles BUSY. It reports whether the client must send the unchanged request to the replica that answered,
+// because that replica should have the request but does not. A replica gets at most one such copy per round.
 func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	if r.timer == 0 || m.Timestamp != r.timestamp || !from.IsReplica() || int(from) >= len(r.cfg.Replicas) {
 		return false

@@ -13,7 +13,8 @@ const (
 	maxProbes = 16
 	// maxEstimateRatio is the maximum ratio of the estimate to the latest sample.
 	maxEstimateRatio = 8
-	// maxWaitRoundTrips is the number of round trips to which client_timeout_max is raised on a slow network.
+	// maxWaitRoundTrips is the number of round trips to which the option client_timeout_max (Config.Max) is raised on a
+	// slow network.
 	maxWaitRoundTrips = 64
 )
 
@@ -57,7 +58,7 @@ func (t *rttEstimator) recordAnswer(now protocols.Time, from protocols.NodeID, r
 	t.answeredRounds[from] = max(t.answeredRounds[from], round)
 	var sample time.Duration
 	for ; len(t.probes) > 0 && t.countAnswers(t.probes[0].round) >= quorum; t.probes = t.probes[1:] {
-		if t.probes[0].round == round { // an earlier probe was lost, and gives no sample
+		if t.probes[0].round == round { // otherwise this is an earlier probe that was lost, and gives no sample
 			sample = max(now.Sub(t.probes[0].at), 1)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// waitHistorySize is the number of served requests whose waits are kept.
+	// waitHistorySize is the number of served requests whose waiting times are kept.
 	waitHistorySize = 128
-	// maxWaitRatio is the maximum ratio between the waits of requests in a fair queue.
+	// maxWaitRatio is the maximum ratio between the waiting times of two requests in a fair queue.
 	maxWaitRatio = 4
 	// maxProbingClients is the maximum size of each of the two maps in waitTracker.probedRequests.
 	maxProbingClients = 1 << 15
@@ -22,7 +22,7 @@ type waitTracker struct {
 	// probedRequests maps each client to the last request that it probed. New entries go into the first map. When the
 	// first map is full, it replaces the second.
 	probedRequests [2]map[protocols.NodeID]probedRequest
-	recentWaits    [waitHistorySize]time.Duration // ring of the waits of served requests; 0 for those without a probe
+	recentWaits    [waitHistorySize]time.Duration // ring buffer of served requests' waiting times; 0 if not probed
 	servedCount    uint64                         // requests served
 }
 
@@ -41,7 +41,8 @@ func (w *waitTracker) waitOf(now protocols.Time, k protocols.RequestKey) time.Du
 	return 0
 }
 
-// recordProbe records a probe that claims the given wait, and returns how long the request has waited.
+// recordProbe records a probe in which the client reports the given waiting time, and returns how long the request has
+// waited.
 func (w *waitTracker) recordProbe(now protocols.Time, k protocols.RequestKey, claimed time.Duration) time.Duration {
 	waited := max(w.waitOf(now, k), claimed)
 	if w.probedRequests[0] == nil || len(w.probedRequests[0]) == maxProbingClients {
@@ -64,7 +65,7 @@ func (w *waitTracker) recordServed(now protocols.Time, k protocols.RequestKey) {
 // requests that waited at least waited/maxWaitRatio.
 //
 // Only one in requestsPerWaitSample requests is certain to report its waiting time. The wait is therefore considered
-// normal if the count reaches half of that share.
+// normal if the counted requests make up at least half of that fraction of the recently served requests.
 func (w *waitTracker) isCommonWait(waited time.Duration) bool {
 	var similar uint64
 	for _, d := range &w.recentWaits {

@@ -60,7 +60,7 @@ func (c *censor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.
 	env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: e.From, Note: NoteFalseAnswer})
 }
 
-// Ignores reports whether to hide a message from the replica, because it carries only censored requests.
+// Ignores reports whether a message carries only censored requests, and must therefore be hidden from the replica.
 func (c *censor) Ignores(e *protocols.Envelope, m protocols.WireMessage) bool {
 	b, ok := m.(protocols.Bringer)
 	if !ok || c.dropMode == "replies" || c.dropMode == "requests" && e.From.IsReplica() {

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Tags of this package, in the range of package smr.
+// Message tags of this package. They are allocated from the tag range of package smr.
 const (
 	TagChallenge protocols.Tag = 0x0118
 	TagVouch     protocols.Tag = 0x0119

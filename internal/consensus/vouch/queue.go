@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// MinInterval is the rate limit for challenges: on average, a replica answers one per reader in this interval.
+	// MinInterval is the rate limit for challenges: on average, a replica answers at most one challenge per reader in
+	// this interval.
 	MinInterval = 200 * time.Millisecond
 	// maxBurstChallenges is the burst size of a reader's rate limit. It is also the maximum number of queued challenges
 	// per reader.
@@ -54,7 +55,8 @@ type challenge struct {
 	canAnswer func() bool
 }
 
-// Admit reports whether a challenge is within its reader's rate limit, and if so charges it.
+// Admit reports whether a challenge is within its reader's rate limit. If so, it counts the challenge against that
+// limit.
 func (q *Queue) Admit(now protocols.Time, reader protocols.NodeID) bool {
 	paid := max(q.rateLimitTimes[reader], now)
 	if paid.Sub(now) >= maxBurstChallenges*MinInterval {
@@ -67,8 +69,9 @@ func (q *Queue) Admit(now protocols.Time, reader protocols.NodeID) bool {
 	return true
 }
 
-// Add queues a challenge until the callback settled returns true. If the reader already has maxBurstChallenges
-// challenges queued, the new challenge replaces the newest, so that a slow replica still answers the oldest.
+// Add queues a challenge until the given callback returns true, which means that the challenge can be answered. If the
+// reader already has maxBurstChallenges challenges queued, the new challenge replaces the newest of them, so that a
+// slow replica still answers the oldest challenges.
 func (q *Queue) Add(reader protocols.NodeID, nonce protocols.Digest, settled func() bool) {
 	c, held := challenge{reader, nonce, settled}, 0
 	for i := range q.waiting {
@@ -86,7 +89,7 @@ func (q *Queue) Add(reader protocols.NodeID, nonce protocols.Digest, settled fun
 // Len returns the number of waiting challenges.
 func (q *Queue) Len() int { return len(q.waiting) }
 
-// Release removes the challenges that can now be answered, and passes each to the callback answer.
+// Release removes the challenges that can now be answered, and passes each of them to the given callback.
 func (q *Queue) Release(answer func(reader protocols.NodeID, nonce protocols.Digest)) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(c challenge) bool {
 		settled := c.canAnswer()

@@ -9,10 +9,10 @@ import (
 )
 
 // Rule is a node's deviation from the correct protocol during one incarnation. A nil function leaves the corresponding
-// behaviour correct. The functions are called inside handlers, and must obey a node's determinism rules.
+// behaviour correct. The functions are called inside handlers, and must be deterministic, like the node itself.
 type Rule struct {
-	// Start is called before the node starts, and may change the log records of its earlier incarnations. env is the
-	// node's undecorated Env.
+	// Start is called before the node starts, and may change the log records of the node's earlier incarnations. env is
+	// the node's undecorated Env.
 	Start func(env protocols.Env, boot protocols.Boot) protocols.Boot
 	// Receive intercepts incoming messages. The node handles only the messages that are passed to next.
 	Receive func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message))

@@ -5,7 +5,7 @@
 //
 // An aggregate signature is verified against the sum of its signers' public keys. This would allow a rogue-key attack:
 // a signer who publishes its own key minus the other keys could sign for all of them. A key is therefore valid only
-// with a proof of possession, its holder's signature over it.
+// with a proof of possession, which is the key holder's signature over the public key itself.
 //
 // The package is separate from protocols/auth so that the daemon for edge nodes does not link the curve.
 package bls
@@ -58,8 +58,8 @@ func decode(p *curve.G1, signature []byte) bool {
 	return len(signature) == SignatureSize && p.SetBytes(signature) == nil
 }
 
-// verify verifies a signature. It rejects the identity as a key, because the identity would then be a valid signature
-// of every message.
+// verify verifies a signature. It rejects the identity element as a public key, because under that key the identity
+// element would be a valid signature of every message.
 func verify(key *curve.G2, domain string, message, signature []byte) bool {
 	var s, h curve.G1
 	if key.IsIdentity() || !decode(&s, signature) || s.IsIdentity() {
@@ -96,8 +96,8 @@ func (*Scheme) Add(signatures [][]byte) []byte {
 	return sum.BytesCompressed()
 }
 
-// Verify reports whether every key has a valid proof of possession, and sum is the aggregate of their signatures over
-// the message.
+// Verify reports whether every key has a valid proof of possession, and whether the parameter sum is the aggregate of
+// those keys' signatures over the message.
 func (s *Scheme) Verify(publics [][]byte, message, sum []byte) bool {
 	var all curve.G2
 	all.SetIdentity()

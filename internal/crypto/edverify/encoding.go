@@ -26,8 +26,8 @@ func (d *decoding) point() point {
 	return p
 }
 
-// sqrtBatchSize is the number of square roots that are computed in lockstep. Each is a long chain of dependent
-// squarings, and the processor overlaps independent chains.
+// sqrtBatchSize is the number of square roots that are computed in lockstep. Each root is a long chain of dependent
+// squarings, and the processor can execute independent chains in parallel.
 const sqrtBatchSize = 4
 
 // decode recovers x = sqrt(u/v) for each encoding, where u = y²-1 and v = dy²+1. It accepts non-canonical encodings.
@@ -66,7 +66,7 @@ func (d *decoding) recoverX(u, v, w *element) {
 	}
 }
 
-// raiseToSqrtExponent raises the first n elements to (p-5)/8, which in binary is 250 ones followed by 01.
+// raiseToSqrtExponent raises the first n elements to the power (p-5)/8, which in binary is 250 ones followed by 01.
 func raiseToSqrtExponent(x [sqrtBatchSize]element, n int) [sqrtBatchSize]element {
 	// join returns high^(2^shift) * low. In binary, this appends the exponent of low to the exponent of high.
 	join := func(high [sqrtBatchSize]element, shift int, low *[sqrtBatchSize]element) [sqrtBatchSize]element {

@@ -24,7 +24,7 @@ func butterfly(x, y *element) {
 
 // fromBytes reads 255 bits, which need not be reduced.
 func fromBytes(b [32]byte) (x element) {
-	_, _ = x.SetBytes(b[:]) // fails only for another length
+	_, _ = x.SetBytes(b[:]) // fails only if the input is not 32 bytes long
 	return x
 }
 

@@ -60,7 +60,7 @@ func (s *sum) prefetch(t *table) {
 	}
 }
 
-// evaluate returns the value of the sum and empties it.
+// evaluate returns the value of the sum, and removes all terms.
 func (s *sum) evaluate() point {
 	p, scale := identity, 0 // scale is the number of doublings of p that are still pending
 	for position := scalarBits - 1; position >= 0; position-- {

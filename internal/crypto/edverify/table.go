@@ -8,8 +8,8 @@ import (
 	"filippo.io/edwards25519"
 )
 
-// table holds multiples of a point P. Row j has the odd multiples of [2^(j*span)]P below 2^(window-1), so a product
-// with P needs span doublings and about 253/(window+1) additions.
+// table holds multiples of a point P. Row j holds [m][2^(j*span)]P for each odd m below 2^(window-1). Multiplying P by
+// a scalar then needs span doublings and about 253/(window+1) additions.
 type table struct {
 	window, span uint // span is a power of two
 	multiples    []addend

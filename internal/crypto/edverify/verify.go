@@ -25,8 +25,8 @@ const (
 	// MinShare is the smallest batch that is worth handing to another CPU core. At this size, the fixed overhead of a
 	// batch is less than a tenth of its total cost.
 	MinShare = 32
-	// MaxBatch is the maximum number of signatures in one sum. Larger batches are hardly cheaper, and take longer to
-	// bisect.
+	// MaxBatch is the maximum number of signatures that are verified as one batch. Larger batches are hardly cheaper per
+	// signature, and take longer to bisect.
 	MaxBatch = 128
 )
 
@@ -135,7 +135,7 @@ func (v *verifier) verify(claims []Claim) []bool {
 	return v.valid[:len(claims)]
 }
 
-// expectedNonce returns [s]B - [k]A.
+// expectedNonce returns [s]B - [k]A, the point that R must equal in a valid signature.
 func (v *verifier) expectedNonce(e *equation) point {
 	v.sum.addProduct(&e.s, baseTable(), 0)
 	v.sum.addProduct(&e.k, cache.tableForSingleVerify(e.a), 1)

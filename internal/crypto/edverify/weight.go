@@ -10,11 +10,11 @@ import (
 )
 
 // weight is the random factor of an equation in a batch: a sum of weightDigits signed powers of two, no two of them
-// adjacent. Multiplying R by it takes one addition per digit and no table.
+// adjacent. Multiplying the signature's point R by a weight takes one addition per digit and no table.
 //
 // An integer has only one such form, and all weights are within ±2^251, less than half the group order. So the
-// C(weightSlots, weightDigits) * 2^weightDigits > 2^131 weights are distinct scalars. At most one of them makes a sum
-// with an invalid equation hold.
+// C(weightSlots, weightDigits) * 2^weightDigits > 2^131 weights are distinct scalars. If a batch contains an invalid
+// equation, at most one of these weights for that equation lets the batch pass.
 type weight struct {
 	positions [weightDigits]uint8
 	signs     uint32 // bit i is 1 if digit i is negative

@@ -15,15 +15,15 @@ type Scope struct {
 	Path    string
 }
 
-// Append appends the signed message. Fields of fixed length come first, and the path is preceded by its length, so no
-// two inputs give the same bytes.
+// Append appends the bytes that a signature covers: the scope and the digest. Fields of fixed length come first, and
+// the path is preceded by its length, so no two inputs give the same bytes.
 func (s Scope) Append(dst []byte, digest [32]byte) []byte {
 	dst = append(dst, "edgebft/1s"...)
 	dst = append(dst, s.Use)
 	dst = binary.BigEndian.AppendUint64(dst, s.Cluster)
 	dst = binary.BigEndian.AppendUint16(dst, s.Type)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(s.Signer))
-	dst = binary.BigEndian.AppendUint32(dst, ^uint32(0)) // a signature has no receiver
+	dst = binary.BigEndian.AppendUint32(dst, ^uint32(0)) // the receiver's id; unlike a MAC, a signature has none
 	dst = append(dst, digest[:]...)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(s.Path)))
 	return append(dst, s.Path...)

@@ -20,15 +20,15 @@ import (
 
 // Names of the invariants.
 const (
-	// Prefix requires that a ledger accepts its peer's packets in order and without gaps, and stores each packet that
-	// it sends until the peer has accepted it.
+	// Prefix requires that a ledger accepts its peer's packets in order and without gaps. The ledger must also store each
+	// outgoing packet until the peer has accepted that packet.
 	Prefix = "stream-prefix"
 	// Payment requires that a payment takes the right route, and is paid out at most once and to the right account.
 	Payment = "payment"
 	// Money requires that a hub's total money is constant, and that a site's total changes only by the packets that it
 	// receives and sends.
 	Money = "money"
-	// Backing requires that the money a hub holds for a correct site equals the site's money plus the packets in
+	// Backing requires that the money that a hub holds for a correct site equals the site's money plus the packets in
 	// flight. No site may withdraw more than the hub holds for it.
 	Backing = "backing"
 	// Freeze requires that a correct peer is only ever frozen by administrators.
@@ -50,7 +50,7 @@ func (v *Violation) Error() string {
 	return fmt.Sprintf("%s at chain %d: %s", v.Invariant, v.Chain, v.Detail)
 }
 
-// Counts counts the payments between correct ledgers, and how they ended.
+// Counts holds the number of payments sent between correct ledgers, and how many of them ended in each way.
 type Counts struct{ Sent, Credited, Refunded, Unclaimed int }
 
 // paymentID identifies the transaction that sent a payment.
@@ -132,7 +132,7 @@ func (a *Auditor) firstViolation() (first *Violation) {
 	return first
 }
 
-// Counts returns the totals at the last Check.
+// Counts returns the payment counts as of the last call of Check.
 func (a *Auditor) Counts() Counts { return a.counts }
 
 // Pending returns the number of payments between correct, unfrozen ledgers that had not ended at the last Check.
@@ -157,7 +157,8 @@ func (a *Auditor) Unacknowledged() (packets int) {
 	return packets
 }
 
-// isFrozen reports whether a chain is a site that has frozen its hub, or that its hub has frozen.
+// isFrozen reports whether the ledger with this chain id is a site, and either the site or its hub has frozen the
+// other.
 func (a *Auditor) isFrozen(chain uint32) bool {
 	l := a.ledgersByChain[chain]
 	return l != nil && l.hub != nil && (l.hub.frozen || a.counterpartBooks(l, l.hub).frozen)
@@ -167,8 +168,8 @@ func (a *Auditor) areBothCorrect(x, y uint32) bool {
 	return !a.byzantineChains[x] && !a.byzantineChains[y]
 }
 
-// counterpartBooks returns the books that the peer p keeps about the ledger l. They are empty if p has not registered l
-// as its peer.
+// counterpartBooks returns the books that the peer p keeps about the ledger l. Those books are empty if p has not
+// registered l as its peer.
 func (a *Auditor) counterpartBooks(l *Ledger, p *peerBooks) *peerBooks {
 	if other := a.ledgersByChain[p.chain]; other != nil && other.peersByChain[l.chain] != nil {
 		return other.peersByChain[l.chain]
@@ -200,7 +201,8 @@ func (a *Auditor) crossCheckPeerBooks(l *Ledger) {
 	}
 }
 
-// matchPackets checks that the packets that l has accepted since the last call equal the packets that its peer sent.
+// matchPackets compares the packets that l has accepted since the last call with the packets that its peer sent. They
+// must be equal.
 func matchPackets(l *Ledger, receiver, sender *peerBooks) {
 	number := receiver.received.count - uint64(len(receiver.received.unmatchedPackets))
 	for _, taken := range receiver.received.unmatchedPackets {

@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// onTransaction books a transaction. It returns false unless tx is a federation transaction that has paid its fee.
+// onTransaction records a transaction in the auditor's books. It returns false unless tx is a federation transaction
+// that has paid its fee.
 func (l *Ledger) onTransaction(tx, result []byte) bool {
 	const typeAt = 5
 	if len(tx) <= typeAt || tx[typeAt] < byte(market.TypeSiteOpen) || tx[typeAt] > byte(market.TypeUnclaimedPay) {
@@ -88,8 +89,8 @@ func (l *Ledger) onSend(packet federation.Packet) {
 	l.newPayments = append(l.newPayments, packet)
 }
 
-// bookOutgoing books an outgoing packet. It returns false and books nothing if the peer is nil or frozen, or if the
-// stream to the peer is full.
+// bookOutgoing records an outgoing packet in the auditor's books. It returns false and records nothing if the peer is
+// nil or frozen, or if the stream to the peer is full.
 func (l *Ledger) bookOutgoing(to *peerBooks, packet federation.Packet) bool {
 	windows := uint64(2)
 	if packet.Kind == federation.Payment {
@@ -158,7 +159,7 @@ func (l *Ledger) bookIncoming(from *peerBooks, r federation.Receipt) {
 	}
 }
 
-// routePayment books a received payment, and returns the outcome that the rules must produce.
+// routePayment records a received payment in the auditor's books, and returns the outcome that the ledger must produce.
 func (l *Ledger) routePayment(from *peerBooks, p federation.Packet) federation.Outcome {
 	recipient, next := l.lastState.AccountOf(p.Key), l.peersByChain[p.To]
 	switch {
@@ -183,7 +184,8 @@ func (l *Ledger) routePayment(from *peerBooks, p federation.Packet) federation.O
 	return federation.LeftUnclaimed
 }
 
-// routeReturn books a returned payment that has arrived, and computes the outcome that the rules must produce for it.
+// routeReturn records the arrival of a returned payment in the auditor's books. Its result is the outcome that the
+// ledger must produce.
 func (l *Ledger) routeReturn(from *peerBooks, p federation.Packet) federation.Outcome {
 	if _, exists := l.lastState.Account(p.Account); exists && p.From == l.chain {
 		l.expectedChanges[p.Account] += p.Amount

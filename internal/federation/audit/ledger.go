@@ -62,8 +62,9 @@ func newLedger(s *market.State) *Ledger {
 	return l
 }
 
-// Record books a final transaction. Call it from the callback of State.ApplyEach. Several replicas of a ledger may
-// report the same transaction, because Record ignores every transaction except the next in sequence.
+// Record adds a finalized transaction to the auditor's books. Call it from the callback of State.ApplyEach. Several
+// replicas of a ledger may report the same transaction, because Record ignores every transaction except the next in
+// sequence.
 func (l *Ledger) Record(s *market.State, tx, result []byte) {
 	position := s.Position()
 	if l.highestSeenPosition = max(l.highestSeenPosition, position); position != l.position+1 || l.violation != nil {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package bugs injects bugs into the validation of DELIVER operations, to measure whether schedule exploration finds
-// them. Like package zoo, it wraps the correct code, so that code needs no flags to enable bugs.
+// them. Like package zoo, it wraps the correct code, which therefore needs no flags to enable bugs.
 //
 // The validation has redundant checks, so removing a single check would have no effect. Each bug therefore removes all
 // checks that protect against one kind of attack.
@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Correct is the name that selects the bug-free rules for schedule exploration.
+// Correct is the name under which schedule exploration runs the federation without any injected bug.
 const Correct = "federation"
 
 // Bug is a variant of the federation's rules with one injected bug.
@@ -47,8 +47,8 @@ func Named(name string) *Bug {
 	return nil
 }
 
-// skipsGap accepts a delivery that skips packets. It does not verify the hash chain either, because that check would
-// also detect the gap.
+// skipsGap is a bug that accepts a delivery even if earlier packets are missing. It does not verify the hash chain
+// either, because that check would also detect the gap.
 func skipsGap(a *deliveryAttempt) bool {
 	if a.After <= a.senderEntry.In.Count || len(a.Packets) == 0 || !a.isCertified() {
 		return false
@@ -68,8 +68,9 @@ func ignoresChainIDs(a *deliveryAttempt) bool {
 	return row.Terms != a.senderEntry.Terms && a.passesCorrectRules(&d, &row)
 }
 
-// trustsBlocks accepts packets whose transactions are in a certified block, without proof that they reached the
-// sender's state. A delivery has no field for a Merkle path into a block, so a.wasOrdered simulates that proof.
+// trustsBlocks is a bug that accepts packets whose transactions are in a certified block, without proof that they
+// reached the sender's state. A delivery has no field for a Merkle path into a block, so a.wasOrdered simulates that
+// proof.
 func trustsBlocks(a *deliveryAttempt) bool {
 	unordered := func(p federation.Packet) bool { return !a.wasOrdered(p, a.Certificate.Applied) }
 	return a.After == a.senderEntry.In.Count && len(a.Packets) > 0 && a.isCertified() &&
@@ -81,8 +82,8 @@ func ignoresBacking(a *deliveryAttempt) bool {
 	return a.senderEntry.IsSite(a.Receiver) && !a.Sender.Frozen && a.passesCorrectRules(a.Delivery, a.senderEntry)
 }
 
-// trustsPastEpoch accepts a delivery that the peer's initial validators have signed, even if the receiver has stored a
-// later epoch. It ignores both the number and the digest of the stored epoch.
+// trustsPastEpoch is a bug that accepts a delivery that the peer's initial validators have signed, even if the receiver
+// has stored a later epoch. It ignores both the number and the digest of the stored epoch.
 func trustsPastEpoch(a *deliveryAttempt) bool {
 	first, row := a.senderEntry.Terms.Hub, *a.senderEntry
 	if row.IsSite(a.Receiver) {

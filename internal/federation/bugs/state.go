@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Ordered reports whether payment p is in the log of its sending ledger, but was rejected on execution. It searches
-// that log up to the height applied.
+// Ordered reports whether payment p is in the log of its sending ledger, but was rejected on execution. The parameter
+// applied is the height up to which that log is searched.
 type Ordered func(p federation.Packet, applied uint64) bool
 
-// State executes operations on a marketplace with a bug.
+// State wraps a marketplace state, and executes operations with an injected bug.
 type State struct {
 	State   *market.State
 	Bug     *Bug
@@ -25,7 +25,7 @@ type State struct {
 
 // ApplyEach is like market.State.ApplyEach, but executes relayed operations with the bug. For each relayed operation,
 // the correct ledger first executes a malformed placeholder. The real operation then shares the placeholder's entry in
-// the undo journal, so that it can be rolled back.
+// the undo journal, so that the real operation can be rolled back.
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (results []byte) {
 	transactions, isBundle := bundle.Decode(op)
 	if !isBundle {

@@ -51,7 +51,7 @@ func (c *Cluster) Reconfigure() {
 	c.epochs.Links = append(c.epochs.Links, link)
 }
 
-// Certify returns a certificate for an arbitrary root, signed by the validators of the epoch with the given number.
+// Certify returns a certificate for an arbitrary root, signed by the validators of the given epoch.
 func (c *Cluster) Certify(number, applied uint64, root protocols.Digest) *smr.Certificate {
 	return forge.Keys(c.ring.Keys).Certify(c.record(number), applied, root)
 }

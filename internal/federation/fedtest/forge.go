@@ -7,8 +7,8 @@ import (
 	"github.com/edgebft/edgebft/internal/federation/forge"
 )
 
-// Forge returns a validly certified delivery of packets that the ledger never sent. The parameter known is the entry
-// that the receiving ledger stores for this cluster's ledger, and receiver is the key of that entry.
+// Forge returns a validly certified delivery of packets that the ledger never sent. The parameter named known is the
+// entry that the receiving ledger stores for this cluster's ledger. The parameter receiver is the key of that entry.
 func (c *Cluster) Forge(
 	receiver federation.Pair, known *federation.Peer, acks uint64, packets ...federation.Packet,
 ) *federation.Delivery {

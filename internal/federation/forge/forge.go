@@ -19,7 +19,7 @@ import (
 // Keys returns the private keys of a validator, or nil if the forger does not hold them.
 type Keys func(protocols.NodeID) auth.Keys
 
-// Certify signs a root with up to f+1 members of an epoch.
+// Certify returns a certificate for a state root, signed with the keys of up to f+1 members of an epoch.
 func (k Keys) Certify(r *epoch.Record, applied uint64, root protocols.Digest) *smr.Certificate {
 	c, path := &smr.Certificate{Epoch: r.Epoch, Applied: applied, Root: root}, ""
 	if r.Epoch > 0 {
@@ -35,8 +35,8 @@ func (k Keys) Certify(r *epoch.Record, applied uint64, root protocols.Digest) *s
 	return c
 }
 
-// Link returns the epoch link that leads to the record next. The signers are members of the preceding epoch; those
-// whose keys k lacks are skipped.
+// Link returns the epoch link that leads to the given record. The signers are members of the preceding epoch. A signer
+// is skipped if k does not hold its keys.
 func (k Keys) Link(signers []epoch.Member, next *epoch.Record) epoch.Link {
 	link := epoch.Link{Record: *next}
 	for i := range signers {
@@ -72,7 +72,8 @@ func Delivery(
 	return d
 }
 
-// Sign certifies the root of a delivery in the epoch of its header, and returns the operation.
+// Sign certifies a delivery's state root with the validators named in the delivery's header, and returns the encoded
+// operation.
 func (k Keys) Sign(d *federation.Delivery) []byte {
 	d.Certificate = *k.Certify(d.Validators.Record, 1, d.Certificate.Root)
 	return d.Encode()

@@ -15,11 +15,11 @@ import (
 
 // Ledger is an attacker's access to one ledger.
 type Ledger struct {
-	// View is the state after all final operations.
+	// View is the ledger's state after all finalized operations.
 	federation.View
 	// Source returns a portal's certified copy of the ledger, or nil.
 	Source func() *relay.Source
-	// Keys has the keys of all validators. Each attack states which of them it uses.
+	// Keys has the keys of all validators. Each attack documents which of these keys it uses.
 	Keys forge.Keys
 	// Account and Key identify an account on this ledger that colludes with the attacker.
 	Account uint64
@@ -28,7 +28,7 @@ type Ledger struct {
 	Rejected []Rejected
 }
 
-// Rejected is a rejected payment, and the number of its operation.
+// Rejected holds a rejected payment, and the position of its operation in the ledger.
 type Rejected struct {
 	federation.Packet
 	Applied uint64
@@ -39,7 +39,7 @@ func (l *Ledger) peerKey(peer *Ledger) federation.Pair {
 	return federation.Pair{Local: l.Chain(), Remote: peer.Chain()}
 }
 
-// payment returns a payment between the accomplices at two ledgers.
+// payment returns a payment between the attacker's colluding accounts on two ledgers.
 func payment(from, to *Ledger, amount uint64) federation.Packet {
 	return federation.Packet{
 		Kind: federation.Payment, From: from.Chain(), Account: from.Account, To: to.Chain(), Key: to.Key, Amount: amount,

@@ -13,7 +13,7 @@ import (
 const (
 	Withhold    = "withhold"     // responds, but forwards no operations
 	Trickle     = "trickle"      // forwards the operation of one request in four, and serves single packets
-	FalseStatus = "false-status" // reports wrong cursors
+	FalseStatus = "false-status" // reports false progress (relay.Cursor)
 	BadResponse = "bad-response" // responds with an earlier or a corrupt operation
 )
 

@@ -30,7 +30,7 @@ func RelayerAttacks() []string {
 	return []string{Replay, Reorder, Overlap, Truncate, Alter, Misdirect, RetiredKeys, RejectedTx}
 }
 
-// Relayer attacks the stream from one ledger to another. It holds no key of a current validator.
+// Relayer attacks the stream from one ledger to another. The attacker holds no key of a current validator.
 type Relayer struct {
 	From, To *Ledger
 	// Hub is the federation's hub, which equals either From or To. Others lists the remaining sites.
@@ -181,7 +181,7 @@ func (r *Relayer) useRetiredKeys() []byte {
 		}
 		return r.From.Keys(id)
 	})
-	if r.Rand.IntN(3) == 0 { // the retired members, with the current epoch number
+	if r.Rand.IntN(3) == 0 { // label the retired members with the current epoch number
 		past.Record = new(*past.Record)
 		past.Record.Epoch = r.senderEntry.Epoch
 	}

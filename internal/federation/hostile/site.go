@@ -16,7 +16,7 @@ const (
 	Spend       = "spend"        // pays out some or all of the collateral that the hub holds for the site
 	FalseReturn = "false-return" // returns a payment that it never received
 	Flood       = "flood"        // sends payments that the hub must return, and never acknowledges the returns
-	FalseAck    = "false-ack"    // acknowledges packets that it has not taken, or that do not exist
+	FalseAck    = "false-ack"    // acknowledges packets that it has not accepted, or that do not exist
 	FalseEpoch  = "false-epoch"  // proves a reconfiguration that did not happen
 	Impersonate = "impersonate"  // pays or returns in the name of another ledger
 	Overdraw    = "overdraw"     // pays more than the collateral that the hub holds for the site
@@ -87,8 +87,8 @@ func (s *Site) expectedHeader() (federation.Header, *federation.Peer) {
 	return federation.Header{}, nil
 }
 
-// asReturn disguises a payment as a return that travels in the same direction. The return has a low nonce, which a real
-// payment is likely to have used. Sometimes it names an account that does not exist.
+// asReturn disguises a payment as a returned payment that travels in the same direction. The result has a low nonce,
+// which a real payment is likely to have used. Sometimes the result names an account that does not exist.
 func (s *Site) asReturn(p federation.Packet) federation.Packet {
 	p.Kind, p.From, p.To, p.Nonce = federation.ReturnUnknownKey, p.To, p.From, s.Rand.Uint64N(4)
 	if s.Rand.IntN(4) == 0 {

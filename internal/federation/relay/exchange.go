@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// MaxMessage bounds an encoded Request or Response.
+// MaxMessage is the maximum size of an encoded Request or Response, in bytes.
 const MaxMessage = protocols.MaxOperation
 
 // Request carries an operation to a portal, and asks the portal for an operation in the opposite direction. It needs no
@@ -32,7 +32,7 @@ type Query struct {
 	Acks     bool
 }
 
-// Response answers a Request after its operation has been executed.
+// Response is the answer to a Request. It is sent after the request's operation has been executed.
 type Response struct {
 	Report
 	Op []byte // may be empty
@@ -103,7 +103,7 @@ func (s *Source) Admit(r *Request, verify protocols.Verify) (*Admitted, error) {
 	return &Admitted{op, r.Query, status.Received}, nil
 }
 
-// Answer returns the response from the current state.
+// Answer builds the response to an admitted request from the ledger's current state.
 func (s *Source) Answer(a *Admitted) *Response {
 	q := &a.query
 	status, _ := s.Status(q.Peer)
@@ -127,8 +127,8 @@ func (s *Source) verifyAndTrim(peer uint32, op []byte, verify protocols.Verify) 
 	return trimKnownPackets(op, s.Peer(s.peerKey(peer)).In.Count), nil
 }
 
-// trimKnownPackets removes from a valid operation the packets that the ledger has already accepted. The rules skip such
-// packets without verifying them, so a relayer could otherwise use them to inflate deliveries.
+// trimKnownPackets removes from a valid operation the packets that the ledger has already accepted. The ledger skips
+// such packets without verifying them, so a relayer could otherwise use them to inflate deliveries.
 func trimKnownPackets(op []byte, taken uint64) []byte {
 	o, _ := federation.Decode(op)
 	d, ok := o.(*federation.Delivery)

@@ -7,18 +7,18 @@
 //
 //  1. Call [Relay.Poll] every [PollInterval] until it returns a request.
 //  2. Send the request, and pass the response to [Relay.OnResponse].
-//  3. Submit the operation that this returns, if any, and wait until the portal's copy has executed it.
+//  3. Submit the operation that OnResponse returns, if any. Wait until the portal's copy of the ledger has executed it.
 //  4. Call [Relay.Finish], with an error if step 2 or 3 failed or took longer than [Timeout].
 //
 // The hub's portal calls [Source.Admit], submits and awaits the admitted operation, and responds with [Source.Answer].
-// Only the site dials, so it may be behind NAT.
+// Only the site opens connections, so the site may be behind NAT.
 //
 // The relay of rank 0 is always active. The others are standbys, which only poll the hub's status, because concurrent
 // operations from several portals would make the Quorum protocol abort.
 //
 // A standby takes over if anything that was undelivered at its previous poll is still undelivered. A hostile portal
-// therefore cannot prevent the takeover by relaying slowly. The relay returns to standby when it sees another relay
-// make progress.
+// therefore cannot prevent the takeover by relaying slowly. A relay that has taken over returns to standby when it sees
+// another relay make progress.
 package relay
 
 import (
@@ -40,7 +40,7 @@ const (
 	idlePeriod = 4 * time.Second
 	// ackDelay is how long acknowledgements wait to be piggybacked on a packet before they are sent alone.
 	ackDelay = 10 * time.Second
-	// probePeriod, multiplied by a standby's rank, is the interval between its probes.
+	// probePeriod, multiplied by a standby's rank, is the interval between that standby's polls of the hub's status.
 	probePeriod = 10 * time.Second
 	// minPacketLimit is the lower bound of Relay.packetLimit. A lower limit would save little, because a delivery's
 	// proofs are about as large as this many packets.
@@ -65,9 +65,9 @@ type Relay struct {
 	exchangeIsDue bool // the next exchange is due at once
 	busyUntil     protocols.Time
 	acksDueAt     protocols.Time // when to send acknowledgements even without a packet
-	uploadedUpTo  Cursor         // the furthest epoch and packet of any answered request
+	uploadedUpTo  Cursor         // the highest epoch and packet number sent in an answered request
 
-	connected             bool // the last exchange succeeded, so the fields site and hub are valid
+	connected             bool // the last exchange succeeded, so siteStatus and hubStatus are valid
 	siteStatus, hubStatus Status
 	hubTarget             progressTarget
 	siteTarget            progressTarget
@@ -77,7 +77,8 @@ type Relay struct {
 // misses the target, the standby takes over.
 type progressTarget struct {
 	requiredCursor Cursor
-	// the next target's Acks; acknowledgements are sent late on purpose, so they get an extra period
+	// nextRequiredAcks becomes requiredCursor.Acks in the next target. Acknowledgements are sent late on purpose, so the
+	// ledger gets one more probe period to receive them.
 	nextRequiredAcks uint64
 }
 

@@ -15,7 +15,7 @@ type Cursor struct {
 	Frozen               bool
 }
 
-// covers reports whether a receiver at c already has everything up to o.
+// covers reports whether a receiver whose progress is c needs nothing more to reach the progress o.
 func (c Cursor) covers(o Cursor) bool {
 	return c.Frozen || !o.Frozen && c.Epoch >= o.Epoch && c.Packets >= o.Packets && c.Acks >= o.Acks
 }
@@ -58,9 +58,9 @@ func (s *Source) Status(peer uint32) (Status, bool) {
 }
 
 // Next returns the next UPDATE or DELIVER for a peer, or nil if there is nothing to send.
-//   - at is the progress that the peer claims. It need not be trusted.
-//   - limit is the approximate maximum size of the operation, in packets.
-//   - acks forces a delivery even if only a few acknowledgements are pending.
+//   - The parameter at is the progress that the peer reports. The report may be false.
+//   - The parameter limit is the approximate maximum size of the operation, in packets.
+//   - The parameter acks, if true, forces a delivery even if only a few acknowledgements are pending.
 func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
 	k := s.peerKey(peer)
 	p, latest := s.Peer(k), uint64(len(s.Links))
@@ -88,8 +88,8 @@ func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
 	return d.Encode()
 }
 
-// linksWithinSize returns a prefix of links that is about as large as the given number of packets, and has at least one
-// link.
+// linksWithinSize returns a prefix of links whose encoding is at most about as large as the given number of packets.
+// The prefix has at least one link.
 func linksWithinSize(links []epoch.Link, packets int) []epoch.Link {
 	n := 1
 	for size := links[0].Msgsize(); n < min(len(links), federation.MaxLinks); n++ {

@@ -3,8 +3,8 @@
 // Package enrol identifies the followers of a cluster. Call At to read the relays and the revoked leaves from an epoch
 // record, Change.Plan to alter them, and DecodeLeaf to read the file with which a leaf joins.
 //
-// Enrolment is stored in the settings of the epoch record rather than in the application's state. It is therefore
-// ordered, approved by administrators and proved by the chain of epochs, and it changes no state root.
+// Enrolment is stored in the settings of the epoch record rather than in the application's state. An enrolment is
+// therefore ordered, approved by administrators and proved by the chain of epochs, and it changes no state root.
 //
 //	app.relay.SLOT.TLS.VERIFY.AGREE.ADDRESS   the relay in a slot; the value is the epoch of its enrolment
 //	app.relay.SLOT                            the relay in this slot is revoked
@@ -12,5 +12,5 @@
 //	app.relays.round                          the duration of a gossip round, in nanoseconds
 //	app.relays.adaptive                       if it has the same value, that round grows with the measured delay
 //
-// A leaf needs only a certificate of the cluster's CA, so adding a leaf changes no record.
+// A leaf needs only a certificate from the cluster's CA, so adding a leaf changes no epoch record.
 package enrol

@@ -35,8 +35,8 @@ func Slot(id protocols.NodeID) (slot int, ok bool) {
 	return int(id-firstRelay) / RelayIDs, true
 }
 
-// AgentID returns the id of a replica's source agent: the node in the replica's process that passes its blocks to the
-// relays.
+// AgentID returns the id of a replica's source agent: the node in the replica's process that passes the replica's
+// blocks to the relays.
 func AgentID(replica protocols.NodeID) protocols.NodeID { return firstAgent + replica }
 
 // IsAgent reports whether id is the id of a source agent.

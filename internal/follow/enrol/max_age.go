@@ -11,6 +11,6 @@ const (
 	transitRounds = 8
 )
 
-// MaxAge returns the maximum age of a healthy follower's state. A leaf does not know the current round length, so
-// MaxAge assumes half of MaxRound, and at least Round.
+// MaxAge returns the maximum age of a healthy follower's state. That age depends on the length of a gossip round. A
+// leaf does not know the current length, so MaxAge assumes half of MaxRound, and at least Round.
 func (s Set) MaxAge() time.Duration { return baseAge + transitRounds*max(s.Round, s.MaxRound/2) }

@@ -21,12 +21,13 @@ const (
 	// DefaultRound is the length of a gossip round if neither the epoch record nor the cluster's initial configuration
 	// sets a length.
 	DefaultRound = 2 * time.Second
-	// MinRound and MaxRound bound the duration of a round.
+	// MinRound and MaxRound bound the duration of a gossip round.
 	MinRound, MaxRound = 50 * time.Millisecond, time.Minute
 	// LANRound is the default round length for relays on one LAN. With this length, a block reaches all relays within 3
 	// s.
 	LANRound = 500 * time.Millisecond
-	// MaxAdaptiveRound is the length to which a default round can grow. It allows a one-way delay of 400 ms.
+	// MaxAdaptiveRound is the maximum length to which a gossip round can grow by default. It allows a one-way delay of
+	// 400 ms.
 	MaxAdaptiveRound = 8 * time.Second
 )
 
@@ -107,7 +108,7 @@ type Change struct {
 	Adaptive bool
 }
 
-// Plan adds the change to a plan for the epoch after r.
+// Plan adds the change to p, the reconfiguration plan for the epoch that follows the record r.
 func (c *Change) Plan(p *epoch.Plan, r *epoch.Record) {
 	set := func(name string) {
 		p.Settings = append(p.Settings, epoch.Setting{Name: name, Value: int64(r.Epoch + 1)})

@@ -23,10 +23,11 @@ const (
 // applicant is a source agent's record of one relay. The agent uses it to decide whether to admit the relay to the
 // roster, the list of relays that gossip. The record is kept only in memory.
 type applicant struct {
-	readyUntil protocols.Time // monotonic
-	// neededRound is the gossip round length that the relay has asked for. The request expires at neededRoundExpiry.
-	neededRound       time.Duration
-	neededRoundExpiry protocols.Time
+	readyUntil protocols.Time // monotonic time until which the relay's last ping marks it as ready
+	// neededRoundLength is the length of a gossip round that the relay has asked for. This demand expires at
+	// demandExpiry.
+	neededRoundLength time.Duration
+	demandExpiry      protocols.Time
 	// unresponsiveUntil is set when the relay is proved unresponsive. It is the first term for which the relay's roster
 	// membership may be renewed again.
 	unresponsiveUntil uint64
@@ -34,15 +35,16 @@ type applicant struct {
 	// strikes last changed. firstRejoinTerm is the first term in which it may rejoin.
 	strikes, memberTerms int
 	firstRejoinTerm      uint64
-	// suspendedBy and barredBy list the agents that have sent proof of an offence by this relay in an earlier epoch,
-	// separated by penalty. Such a proof takes effect only once f+1 agents have sent one.
+	// suspendedBy and barredBy list the agents that have sent proof of an offence by this relay in an earlier epoch, for
+	// offences that lead to a suspension and to a bar respectively. The penalty takes effect only once f+1 agents have
+	// sent such a proof.
 	suspendedBy, barredBy protocols.Group
 }
 
 func (s *Source) onPing(from protocols.NodeID, m *Ping) {
 	g, t := &s.gossip, s.gossip.tier
 	a, reply := &s.applicants[t.relayIndex(from)], &Pong{Sent: m.Sent, Clock: g.env.Clock()}
-	a.readyUntil, a.neededRoundExpiry = 0, g.env.Now().Add(2*TermRounds*t.round)
+	a.readyUntil, a.demandExpiry = 0, g.env.Now().Add(2*TermRounds*t.round)
 	if m.Record == t.id() {
 		if m.Ready {
 			a.readyUntil = g.env.Now().Add(readyRounds * t.round)

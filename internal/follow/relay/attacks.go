@@ -51,7 +51,7 @@ func ValidatorAttacks(table *protocols.MessageTable) []protocols.Attack {
 	}
 }
 
-// maxDelayedMessages bounds the messages that an attacker delays; it drops further ones.
+// maxDelayedMessages is the maximum number of messages that an attacker holds back. Further messages are dropped.
 const maxDelayedMessages = 4096
 
 // delayer is the part of an attack that sends messages late.
@@ -118,8 +118,8 @@ func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 }
 
 // hideRoster is an attack in which the attacker becomes the only holder of a certified roster. It sends its proposal to
-// one agent fewer than a quorum, and withholds its own vote. It reveals the roster only during the roster's term,
-// before the other agents sign their views for the next term.
+// just too few agents to form a quorum, and withholds its own vote, which would complete the quorum. It reveals the
+// roster only during the roster's term, before the other agents sign their views for the next term.
 type hideRoster struct {
 	delayer
 	victimStride int

@@ -4,8 +4,8 @@ package relay
 
 import "github.com/edgebft/edgebft/protocols"
 
-// viewRound is the round within each term in which the agents send their views for the next term's roster. An agent
-// that was stalled may send its view one round later.
+// viewRound is the gossip round within each term in which the agents send their views (see [View]), the lists of relays
+// that they would admit to the next term's roster. An agent that was stalled may send its view one round later.
 const viewRound = 3
 
 // ballot is an agent's state for the vote on one roster.
@@ -26,8 +26,8 @@ func (s *Source) openBallot(term uint64) {
 	s.ballot = ballot{term: term, views: make([]acceptedView, n), votes: make([]*Vote, n), digests: make([]protocols.Digest, n)}
 }
 
-// proposer returns the rank of the first agent whose view has arrived, or -1. The search starts at a rank that rotates
-// with the term.
+// proposer returns the rank of the agent that sends the ROSTER-PROPOSAL, or -1. That is the first agent, in order of
+// rank, whose ROSTER-VIEW has been accepted. The search starts at a rank that rotates with the term.
 func (b *ballot) proposer() int {
 	n := uint64(len(b.views))
 	for i := range n {

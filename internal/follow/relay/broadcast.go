@@ -9,16 +9,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The agents exchange their views by Dolev-Strong broadcast. In step k of f+1, an agent accepts a view that k agents
-// have signed, and passes it on with its own signature at the end of that step. A view that is accepted in the last
-// step has the signature of a correct agent, which has sent it to all others. With timely links, all correct agents
-// therefore end with the same views, whenever and to whomever the faulty agents send theirs.
+// The agents exchange their views (signed lists of the relays to admit; see [View]) by Dolev-Strong broadcast. In step
+// k of f+1, an agent accepts a view that k agents have signed, and passes it on with its own signature at the end of
+// that step. A view that is accepted in the last step has the signature of a correct agent, which has sent it to all
+// others. With timely links, all correct agents therefore end with the same views, no matter when and to whom the
+// faulty agents send their own views.
 
-// acceptedView is the view that an agent has accepted from one author.
+// acceptedView is the [View] (list of relays to admit) that this agent has accepted from one of the agents, its author.
 type acceptedView struct {
 	view        *View
 	digest      protocols.Digest
-	equivocated bool // the author has signed a second view, so neither counts
+	equivocated bool // the author has signed a second view, so neither view counts
 }
 
 // agreedViews returns the accepted views of all agents that have not equivocated, in ascending order of rank.

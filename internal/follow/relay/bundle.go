@@ -11,10 +11,10 @@ const (
 	// maxBundleBytes is the size up to which pieces are bundled into one gossip update. Each update costs one signature
 	// and one element in PAG's set hashes.
 	maxBundleBytes = 32 << 10
-	// maxBytesPerRound limits the blocks that all sources together inject into gossip in one round. Relays pull the
-	// blocks that exceed the limit.
+	// maxBytesPerRound limits the total size of the blocks that all source agents together inject into gossip in one
+	// round. Relays pull the blocks that exceed the limit.
 	maxBytesPerRound = 1 << 20
-	// lengthBytes is the size of the length that precedes each piece in a bundle.
+	// lengthBytes is the size of the length prefix that precedes each piece in a bundle.
 	lengthBytes = 4
 )
 

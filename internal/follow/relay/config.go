@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Path is the label, as passed to Env.Sub, under which the roster protocol and gossip run. Signatures cover it, so
-// evidence must be verified with the same path.
+// Path is the label, as passed to Env.Sub, under which the roster protocol and gossip run. Signatures cover this label,
+// so evidence must be verified with the same path.
 const Path = "gossip"
 
 // TermRounds is the number of gossip rounds in a term, the period for which one roster is valid.
@@ -37,14 +37,15 @@ type Enrolled struct {
 // Config is the same for all agents and relays of a cluster. It is immutable, and nodes may share it.
 type Config struct {
 	Cluster uint64
-	// Way is "pag", "push" (plain gossip among all relays) or "unicast" (relays pull from the agents).
+	// Way selects how blocks reach the relays: "pag" (accountable gossip), "push" (plain gossip among all relays) or
+	// "unicast" (relays pull from the agents).
 	Way string
-	// Offers makes push gossip send only the updates that the receiver lacks.
+	// Offers, if true, makes the "push" variant of gossip send only the updates that the receiver lacks.
 	Offers bool
 	// Gossip is the template for the PAG configuration. Only these fields are used: Relations, Scheme, Buffermap,
 	// Window, Expiry, Memory, Start, Sizes, Metered and, if set, Plans.
 	Gossip pag.Config
-	// Evict removes convicted relays from the roster. Without it, convictions are only reported.
+	// Evict, if true, removes convicted relays from the roster. Otherwise convictions are only reported.
 	Evict bool
 	// Relays returns the relays that are enrolled in epoch r, in ascending order of id, and the length of a gossip round.
 	// The results must depend only on r.

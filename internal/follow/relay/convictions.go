@@ -16,11 +16,11 @@ import (
 const (
 	// suspensionTerms is the number of terms that a suspension lasts, counted from the term of the offence.
 	suspensionTerms = 64
-	// disputeRounds is how many rounds after an offence the evidence for that offence can extend.
+	// The evidence for an offence can include messages from up to disputeRounds gossip rounds after the offence.
 	disputeRounds = 2
 	// maxInvalidProofs is the number of invalid proofs after which a sender is ignored for the rest of the term.
 	maxInvalidProofs = 4
-	// convictionMagic begins a stored conviction. The number is the version of the format.
+	// convictionMagic is the prefix of a stored conviction. The number in it is the version of the format.
 	convictionMagic = "edgebft conviction 1\n"
 )
 
@@ -49,8 +49,8 @@ func (p *Proof) recordEpoch() uint64 { return p.Rosters[0].Roster.Record % (1 <<
 
 func (p *Proof) scale() uint8 { return uint8(min(p.Rosters[0].Roster.Record>>recordBits, maxScale)) }
 
-// penaltyFor returns the penalty that p imposes, assuming that p is valid. A relay is barred only if no such proof
-// could exist against a correct relay. Any other proof only suspends the relay.
+// penaltyFor returns the penalty that p imposes, assuming that p is valid. A relay is barred only if this kind of proof
+// can never exist against a correct relay. Any other proof only suspends the relay.
 func (t *tier) penaltyFor(p *Proof) *penalty {
 	v := &p.Verdict
 	ambiguous := slices.ContainsFunc(p.Rosters, func(c Certified) bool { return len(c.Votes) < t.uniqueQuorum() })
@@ -175,8 +175,8 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 		return
 	}
 	if t.record.Epoch != current.record.Epoch {
-		// The keys of an earlier epoch may have leaked, so wait until f+1 current agents, and thus a correct agent,
-		// have sent the conviction.
+		// The keys of an earlier epoch may have leaked, so wait until f+1 current agents have sent the conviction. At least
+		// one of those agents is correct.
 		a := &s.applicants[current.relayIndex(p.Verdict.Accused)]
 		witnesses := &a.suspendedBy
 		if x.barred {
@@ -215,9 +215,9 @@ func (s *Source) excludedRelays() (suspended, barred []byte) {
 	return list(false), list(true)
 }
 
-// shareConviction sends another agent one conviction that is missing from that agent's view. Sending only one per term
-// limits the traffic that a faulty agent can cause. The conviction is chosen at random, so that a conviction that the
-// agent rejects cannot block the others.
+// shareConviction looks for convictions that are missing from another agent's ROSTER-VIEW, and sends that agent one of
+// them. Sending only one per term limits the traffic that a faulty agent can cause. The conviction is chosen at random,
+// so that a conviction that the agent rejects cannot block the others.
 func (s *Source) shareConviction(rank int, v *View) {
 	g := &s.gossip
 	suspended, barred := s.excludedRelays()

@@ -2,8 +2,8 @@
 
 // Package relay carries certified blocks from validators to relays by accountable gossip (package pag). Run [NewSource]
 // beside each replica and [New] on each relay, with one [Config] and the types of [MessageTypes]. Both contain a
-// follow.Follower, which verifies every block and pulls those that gossip does not bring. A failure of anything in this
-// package therefore costs upload, but never a follower's state or progress.
+// follow.Follower, which verifies every block and pulls the blocks that gossip does not deliver. A failure of anything
+// in this package therefore costs upload bandwidth, but never corrupts a follower's state or stops its progress.
 //
 // # Vocabulary
 //
@@ -18,8 +18,8 @@
 //
 // # Rosters
 //
-// The record enrols the relays. For each term, the agents select some of these relays and sign the roster. A term may
-// have no roster, but must never have two, so the protocol needs uniqueness but no consensus.
+// The epoch record lists the enrolled relays. For each term, the agents select some of these relays and sign the
+// roster. A term may have no roster, but must never have two, so the protocol needs uniqueness but no consensus.
 //
 // Unlike package roster, this package does not store rosters in the application. Doing so would change the state root
 // of existing clusters, and with it their proofs and backups.
@@ -32,9 +32,9 @@
 //	ROSTER-VOTE      in round 5, each agent signs the roster that follows from its views  merge, onVote
 //	RELAY-PONG       returns the agent's clock and a roster that the relay lacks          onAgentPong
 //
-// If f+1 views hold the previous roster, the new roster names that predecessor by its digest. The members' duties then
-// carry over into the new term. Otherwise all members start afresh. Each agent verifies verdicts itself. If another
-// agent's view lacks a conviction, it sends that agent a CONVICTION.
+// If f+1 views state that their agents hold the previous roster, the new roster names that predecessor by its digest.
+// The members' duties then carry over into the new term. Otherwise all members start afresh. Each agent verifies
+// verdicts itself. If an agent finds that another agent's view lacks a conviction, it sends that agent a CONVICTION.
 //
 // # Faulty agents cannot prevent a roster
 //
@@ -52,69 +52,73 @@
 // Faulty agents can still withhold the blocks that they should inject into the gossip.
 //
 // The argument also holds under XPaxos, whose fault model (XFT) makes the same assumption. There, a Byzantine agent can
-// withhold its vote, so that cheating relays are only suspended instead of barred. If the assumption fails (anarchy),
-// that agent can also keep correct relays out or have them suspended.
+// withhold its vote, so that cheating relays are only suspended instead of barred. If the assumption fails, which XFT
+// calls anarchy, that agent can also keep correct relays out or have them suspended.
 //
-// Agents of release 0.3 send no echoes, and vote on a ROSTER-PROPOSAL instead. For their sake, the first agent in the
-// rotation still sends that message. Without faults, old and new agents sign the same roster.
+// Agents of release 0.3 send no echoes, and vote on a ROSTER-PROPOSAL instead. To support them, one agent, chosen in
+// rotation, still sends that message in each term. Without faults, old and new agents sign the same roster.
 //
 // # Round length
 //
 // The record sets the minimum round length. If Config.MaxRound is set, the length is doubled as often as the links need
-// (rounds.go). Each relay states the length that it needs, its demand. Each agent proposes a length, its claim.
+// (rounds.go). Each relay sends the agents the length that it needs, called its demand. Each agent then announces a
+// length to the other agents.
 //
-//   - A relay demands 25 times its one-way delay to a majority of the agents. If its pings to most monitors are delayed
-//     by a queue late in the round, it demands twice the current length. That halves the rate of PAG's fixed traffic.
-//   - An agent claims the shortest length that suits more than three quarters of the relays, and at least
-//     [Config.MinMembers] relays. It lowers its claim only after 16 terms.
-//   - Agents use the longest round that f+1 agents claim. Relays use the longest round that f+1 agents use.
+//   - A relay demands a round that is 25 times as long as its one-way delay to a majority of the agents. It also pings
+//     its monitors late in each round. If queueing delays most of those pings, it demands twice the current length.
+//     That halves the rate of PAG's fixed traffic.
+//   - An agent announces the shortest length that suits more than three quarters of the relays, and at least
+//     [Config.MinMembers] relays. It announces a shorter length only after 16 terms.
+//   - Agents use the longest round that f+1 agents announce. Relays use the longest round that f+1 agents use.
 //
 // A tier is the combination of a record and a round length. When either changes, gossip stops, and begins afresh within
 // about two terms. Safety does not depend on agreement about the length, because each tier has its own terms and
 // signatures.
 //
-// Faulty agents can only choose among the claims of correct agents, and no coalition can exceed Config.MaxRound.
-// However, a faulty relay whose demand tips the balance can send different demands to different agents. With the help
-// of a faulty agent, it can then keep the correct agents in different tiers. The relays pull their blocks in that case,
-// until the round length is fixed.
+// Faulty agents can only choose among the lengths that correct agents announce, and no coalition can raise the length
+// above Config.MaxRound. However, a faulty relay whose demand tips the balance can send different demands to different
+// agents. With the help of a faulty agent, it can then keep the correct agents in different tiers. The relays pull
+// their blocks in that case, until the round length is configured as a constant.
 //
 // # No correct relay is barred
 //
 // Assume that at most f agents of the current record are faulty. An agent also counts as faulty if a restart sets its
 // clock back into an earlier term. Delays, crashes, the relays' clocks and all other relays are arbitrary.
 //
-// A roster bars a relay only if f+1 views do, so a correct agent has verified a proof of cheating. PAG guarantees that
-// no such proof exists against a correct node, on two conditions. The node must have run only once, without losing its
-// memory. The proof must be verified with the PAG epochs and keys under which the node ran. These rules ensure both:
+// A roster bars a relay only if f+1 views list that relay as barred, so a correct agent has verified a proof of
+// cheating. PAG guarantees that no such proof exists against a correct node, on two conditions. The node must have run
+// only once, without losing its memory. The proof must be verified with the PAG epochs and keys under which the node
+// ran. These rules ensure both:
 //
-//  1. Each term of a tier has at most one roster, however late the broadcast is. An agent votes once per term, in
-//     ascending order. It does not vote during the term in which it started, so it needs no disk (maySign). Any two
-//     Byzantine quorums share a correct agent. Under XPaxos, quorums are majorities and may share none. There, a proof
-//     bars a relay only if all 2f+1 agents voted for the proof's rosters (uniqueQuorum).
+//  1. Each term of a tier has at most one roster, however late the broadcast's messages arrive. An agent votes once per
+//     term, in ascending order of term. It does not vote during the term in which it started, so it need not store its
+//     votes on disk (maySign). Any two Byzantine quorums share a correct agent. Under XPaxos, quorums are majorities
+//     and may share none. There, a proof bars a relay only if all 2f+1 agents voted for the proof's rosters
+//     (uniqueQuorum).
 //  2. Signatures do not carry over between tiers: the PAG epoch number contains the record's epoch and the round length
 //     (tier.id), and all parties verify with that record's keys and one signature rule (recordAuth).
 //  3. Retired keys cannot forge a second roster for a past term: an agent accepts a conviction under an earlier record
 //     only from its own disk or from f+1 current agents (onProof).
-//  4. A relay runs each term at most once. After a restart or a change of tier it waits until a majority of the agents
-//     confirm its clock, and skips every term whose roster can exist by then (onAgentPong).
+//  4. A relay takes part in each term at most once. After a restart or a change of tier it waits until a majority of
+//     the agents confirm its clock, and skips every term whose roster can exist by then (onAgentPong).
 //  5. A relay starts a PAG node with empty state only in a term whose roster lists the relay as newly joined
 //     (prepareNextTerm). No proof may span such a start (verify). The relay is thus never asked for updates that its
 //     earlier PAG node received.
 //
 // A correct relay can be made to appear guilty of two offences, so these lead only to suspension:
 //
-//   - Refusal (pag.Refusal) can be caused by a slow link, or by a faulty majority of the monitors.
-//   - Bad-box (pag.BadBox) means that a ciphertext holds no valid SERVE, the message that forwards updates. Faulty
-//     members that send to a correct relay can make that relay's SERVE too large to decode.
+//   - A refusal to serve (pag.Refusal) can be caused by a slow link, or by a faulty majority of the monitors.
+//   - The offence pag.BadBox means that a ciphertext holds no valid SERVE, the message that forwards updates. By
+//     sending updates to a correct relay, faulty members can make that relay's own SERVE too large to decode.
 //
-// A member withdraws when its clock jumps or its monitors answer slowly, so that these faults normally look like a
-// crash.
+// A member stops gossiping when its clock jumps or its monitors answer slowly, so that these faults normally look like
+// a crash.
 //
 // # Free riders
 //
-// A conviction is tied to the relay's current enrolment. It outlasts restarts, new records and changes of readiness. A
-// verdict counts even if the accused relay has since left. Members forward every verdict that they accept to the
-// agents.
+// A conviction is tied to the relay's current enrolment. It remains in force across restarts, new epoch records and
+// changes in the relay's readiness. A verdict counts even if the accused relay has since left. Members forward every
+// verdict that they accept to the agents.
 //
 // A relay cannot avoid its forwarding duties by rejoining in each term, because a member of the previous roster is
 // never listed as newly joined. It can leave, and then its last two rounds go unchecked. It can also fall silent, and
@@ -125,6 +129,6 @@
 // A relay that never joins a roster gets the same service as a leaf: it pulls every block from a member, one hop later,
 // and forwards nothing. It is never convicted, because it looks just like a relay with a slow link. A barred relay may
 // pull too. Neither kind of relay can harm gossip, since no member depends on them. Both appear in the [Report] as
-// non-members. Accountability thus makes members do their share, but does not force a relay to become a member. That is
-// left to the administrators, who can revoke its enrolment.
+// non-members. Accountability thus makes members do their share, but does not force a relay to become a member.
+// Enforcing membership is left to the administrators, who can revoke a relay's enrolment.
 package relay

@@ -25,8 +25,8 @@ type gossipNode interface {
 }
 
 // gossip manages the gossip protocol node of a relay or a source agent. The node runs only during terms that have a
-// roster (a list of participants). It keeps running as long as each roster continues the previous roster. The lifetime
-// of one node is called a run. A stopped node is never resumed.
+// roster (a list of participants). It keeps running as long as each roster names the previous roster as its
+// predecessor. The lifetime of one node is called a run. A stopped node is never resumed.
 type gossip struct {
 	env     protocols.Env // the Env returned by Sub(Path)
 	tier    *tier
@@ -38,7 +38,7 @@ type gossip struct {
 	node       gossipNode // nil between runs
 	firstTerm  uint64     // the first term in which the current gossip node takes part
 	lastRoster *Roster    // the latest roster given to the gossip node; nil for plain push gossip
-	// first term that is safe to join; this node may have signed messages in earlier terms
+	// firstUnusedTerm is the first term that is safe to join. This node may have signed messages in earlier terms.
 	firstUnusedTerm      uint64
 	clockBase            time.Duration // wall clock minus monotonic time at the last gossip step; reveals clock jumps
 	verdictAccepted      bool          // whether the gossip node has accepted the pag.Verdict that was last passed to it
@@ -176,7 +176,7 @@ func (g *gossip) noteStall() {
 
 // receive passes a message to the gossip node if its sender is a roster member or a source agent.
 func (g *gossip) receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if g.node == nil || m.Tag() == pag.TagEpoch { // epochs come from certified rosters only
+	if g.node == nil || m.Tag() == pag.TagEpoch { // PAG epochs are taken only from certified rosters
 		return
 	}
 	members := g.tier.relays
@@ -191,8 +191,9 @@ func (g *gossip) receive(e *protocols.Envelope, m protocols.Message, v protocols
 		g.node.Receive(e, m, v)
 		return
 	}
-	// Monitors stop checking a convicted member, so a verdict that the agents never act on would shelter a free rider.
-	// Therefore ignore verdicts that are too old for the agents, and forward accepted verdicts to the agents.
+	// Monitors stop checking a convicted member, so a free rider would go unchecked if the monitors accepted a verdict on
+	// which the agents never act. Therefore ignore verdicts that are too old for the agents, and forward accepted
+	// verdicts to the agents.
 	if round := g.tier.roundAt(g.env.Clock()); verdict.Round <= round && round-verdict.Round < TermRounds {
 		g.verdictAccepted = false
 		if g.node.Receive(e, m, v); g.verdictAccepted {

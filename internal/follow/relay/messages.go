@@ -45,8 +45,8 @@ type Roster struct {
 	// Previous is the digest of the preceding roster, from which the members' forwarding duties carry over. If it is
 	// zero, all members start afresh.
 	Previous protocols.Digest
-	// Members, Joined, Suspended and Barred are bitmaps with one bit per enrolled relay. Injectors has one bit per
-	// agent.
+	// Members, Joined, Suspended and Barred are bitmaps with one bit per enrolled relay. Injectors has one bit per agent,
+	// which is set if that agent injects blocks into the gossip.
 	Members   []byte `msg:",zerocopy,limit=2048"`
 	Joined    []byte `msg:",zerocopy,limit=2048"`
 	Suspended []byte `msg:",zerocopy,limit=2048"`
@@ -73,7 +73,7 @@ type Ping struct {
 	Sent protocols.Time
 	// Record and Term identify the sender's latest roster; Term is 0 if it has none.
 	Record, Term uint64
-	// Ready asks for a place in the next roster.
+	// Ready is true if the sender wants to be included in the next roster.
 	Ready bool
 }
 
@@ -87,11 +87,11 @@ type Pong struct {
 // merged into that term's roster.
 type View struct {
 	Record, Term uint64
-	// Continues is true if the agent holds an active roster of the preceding term.
+	// Continues is true if the agent holds a roster of the preceding term that has enough members to gossip.
 	Continues bool
 	// Away is true if the agent could not gossip in the preceding term, so it should not be chosen to inject blocks.
 	Away bool
-	// Eligible, Suspended and Barred are bitmaps over the record's relays.
+	// Eligible, Suspended and Barred are bitmaps with one bit per relay that is enrolled in the epoch record.
 	Eligible  []byte `msg:",zerocopy,limit=2048"`
 	Suspended []byte `msg:",zerocopy,limit=2048"`
 	Barred    []byte `msg:",zerocopy,limit=2048"`
@@ -110,8 +110,8 @@ type Echo struct {
 	Views []Witnessed `msg:",limit=512"`
 }
 
-// RoundLength (ROUND-LENGTH) carries a round length. Sent to an agent, it is the length that the sender needs; sent to
-// a relay, it is the current length.
+// RoundLength (ROUND-LENGTH) carries the length of a gossip round. In a message to an agent, this is the length that
+// the sender asks for. In a message to a relay, it is the length that the sending agent currently uses.
 type RoundLength struct{ Nanoseconds int64 }
 
 // Proposal (ROSTER-PROPOSAL) lists views in ascending order of rank. Only agents of release 0.3 act on it.

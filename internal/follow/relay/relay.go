@@ -34,16 +34,16 @@ type Relay struct {
 	// deliveredUpdates collects the updates that the gossip node delivers while it handles one message.
 	deliveredUpdates []*pag.Update
 
-	timing           pingHistory
-	clockConfirmed   bool               // a majority of the agents have agreed with this relay's clock since startTier
-	recentHeads      [TermRounds]uint64 // the highest known ledger position at each of the last ticks
-	ticks            uint64
-	isBehind         bool
-	timelyMonitors   protocols.Group // monitors pinged at the last tick, minus those that answered late
-	lateMonitorCount int             // number of monitors that have answered late
-	slowUntil        protocols.Time  // end of the relay's absence from the roster after slow replies from its monitors
-	demand           linkMeasurements
-	claims           roundClaims
+	timing                pingHistory
+	clockConfirmed        bool               // most agents have agreed with this relay's clock since startTier
+	recentHeads           [TermRounds]uint64 // the highest known ledger position at each of the last ticks
+	ticks                 uint64
+	isBehind              bool
+	timelyMonitors        protocols.Group // monitors pinged at the last tick, minus those that answered late
+	lateMonitorCount      int             // number of monitors that have answered late
+	slowUntil             protocols.Time  // after slow monitor replies, the relay avoids the roster until this time
+	demand                linkMeasurements
+	announcedRoundLengths roundLengthsByAgent
 
 	reportedReady bool // the value of Ping.Ready that was last sent to the agents
 	standing      string
@@ -57,7 +57,7 @@ var (
 
 // New returns a relay. It overwrites f.Peers and f.Sources, but still calls the other callbacks in f.
 func New(c *Config, f follow.Config) *Relay {
-	r := &Relay{config: c, founding: f.Founding, standing: Joining, claims: roundClaims{}}
+	r := &Relay{config: c, founding: f.Founding, standing: Joining, announcedRoundLengths: roundLengthsByAgent{}}
 	onEpoch, onBlock := f.OnEpoch, f.OnBlock
 	f.Peers = r.peers
 	f.Sources = func() protocols.Group { return r.gossip.tier.agents }
@@ -85,7 +85,8 @@ func New(c *Config, f follow.Config) *Relay {
 // Follower returns the follower that the relay contains.
 func (r *Relay) Follower() *follow.Follower { return r.follower }
 
-// Gossip implements pag.Member. The address never changes, but the node is valid only once the relay has gossiped.
+// Gossip implements pag.Member. The returned pointer never changes, but the node is valid only once the relay has
+// gossiped.
 func (r *Relay) Gossip() *pag.Node { return &r.gossip.pag }
 
 // Standing returns Member, or the reason why the relay does not gossip.
@@ -106,7 +107,7 @@ func (r *Relay) Start(env protocols.Env, boot protocols.Boot) {
 func (r *Relay) enter(links []epoch.Link) {
 	t := newTier(r.config, r.founding, links)
 	r.timing = make(pingHistory, len(t.agents))
-	r.startTier(t.withScale(r.claims.scale(t)))
+	r.startTier(t.withScale(r.announcedRoundLengths.scale(t)))
 }
 
 // startTier stops gossip and switches to the configuration t. The relay may have signed messages under t before, so it
@@ -150,7 +151,7 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 			r.onAgentPong(rank, m)
 		}
 	case *RoundLength:
-		r.onAgentRound(e.From, m)
+		r.onAgentRoundLength(e.From, m)
 	default:
 		g.receive(e, m, v)
 		r.offerDeliveredUpdates()
@@ -158,13 +159,14 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 }
 
 // mayServe reports whether the relay answers a node's requests. It serves only followers (leaves and other relays).
-// Other processes own many node ids, and the serving limits apply per id, so one such process could lock out all peers.
+// Other kinds of client process each own many node ids, and the serving limits apply per id, so one such process could
+// lock out all peers.
 func (r *Relay) mayServe(id protocols.NodeID) bool {
 	return r.config.IsLeaf == nil || r.config.IsLeaf(id) || r.gossip.tier.relayIndex(id) >= 0
 }
 
-// offerDeliveredUpdates passes the blocks that gossip has delivered to the follower. It must run after the gossip
-// node's handler has returned, because a block can begin a new epoch, which stops the gossip node.
+// offerDeliveredUpdates hands the follower the blocks that have arrived by gossip. It must run after the gossip node's
+// handler has returned, because a block can begin a new epoch, which stops the gossip node.
 func (r *Relay) offerDeliveredUpdates() {
 	updates := r.deliveredUpdates
 	r.deliveredUpdates = nil
@@ -258,7 +260,8 @@ func (r *Relay) pingMonitors() {
 }
 
 // onMonitorPong handles a monitor's reply to a ping. If most monitors reply too slowly for a dispute to be settled in
-// time, the relay leaves gossip. Otherwise late answers, in either direction, would count as refusals.
+// time, the relay leaves gossip. Otherwise PAG would count late messages, from the relay or to it, as refusals to
+// serve.
 func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	g := &r.gossip
 	g.noteStall() // a local stall is not evidence of slow links, and PAG handles it as a pause

@@ -39,9 +39,9 @@ func (r *Roster) continues(h protocols.Hasher, previous *Roster) bool {
 	return r.Term == previous.Term+1 && r.Previous == previous.digest(h)
 }
 
-// merge computes the roster from a quorum of valid views of one term. Each decision needs f+1 views, so the faulty
-// agents cannot decide anything alone. merge returns nil if the views require the previous roster to be continued, but
-// that roster is missing.
+// merge computes the roster from a quorum of valid views of one term. Admitting, suspending or barring a relay each
+// needs f+1 views, as does continuing the previous roster. The faulty agents therefore cannot decide any of this alone.
+// merge returns nil if the views require the previous roster to be continued, but that roster is missing.
 func (t *tier) merge(h protocols.Hasher, views []View, previous *Certified) *Roster {
 	attested := func(claim func(v *View) bool) bool {
 		count := 0
@@ -121,8 +121,8 @@ func (h *rosterHistory) at(term uint64) *Certified {
 	return nil
 }
 
-// lacks reports whether a roster for the given term should be stored. That is the case if the term's entry in the ring
-// buffer is empty, or holds the roster of an older term.
+// lacks reports whether the history has no roster for the given term yet, and would store one. That is the case if the
+// term's entry in the ring buffer is empty, or holds the roster of an older term.
 func (h *rosterHistory) lacks(term uint64) bool {
 	c := h[term%keptRosters]
 	return c == nil || c.Roster.Term < term

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// delaysPerRound is the ratio of the round length that a relay asks for to its one-way network delay. PAG needs a
+	// delaysPerRound is the round length that a relay asks for, in multiples of its one-way network delay. PAG needs a
 	// ratio of at least toleranceDivisor; the excess is a safety margin.
 	delaysPerRound = 25
-	// A round trip to a monitor of at least round/congestionDivisor indicates a standing queue.
+	// If the round trip to a monitor takes at least 1/congestionDivisor of a gossip round, the link has a standing queue.
 	congestionDivisor = 5
 	// congestionTerms is the number of terms for which a relay keeps asking for a longer round after congestion. The
 	// request must expire, because only trying the shorter round again can show that the congestion is over.
@@ -30,13 +30,13 @@ const (
 	busyRoundBytes = maxBytesPerRound / 4
 )
 
-// roundClaims maps each agent to the round length that it last announced in a ROUND-LENGTH message.
-type roundClaims map[protocols.NodeID]time.Duration
+// roundLengthsByAgent maps each agent to the round length that it last announced in a ROUND-LENGTH message.
+type roundLengthsByAgent map[protocols.NodeID]time.Duration
 
-// scale returns how often the minimum round length must be doubled to reach the (f+1)-th longest announced length. That
-// length lies between the announcements of two correct agents. An agent that has announced nothing counts as asking for
-// the minimum.
-func (c roundClaims) scale(t *tier) uint8 {
+// scale returns how many times the minimum round length must be doubled to reach the (f+1)-th longest announced length.
+// That length lies between the announcements of two correct agents. An agent that has announced nothing counts as
+// asking for the minimum.
+func (c roundLengthsByAgent) scale(t *tier) uint8 {
 	rounds := make([]time.Duration, len(t.agents))
 	for rank, id := range t.agents {
 		rounds[rank] = c[id]
@@ -112,16 +112,16 @@ func (r *Relay) demandLongerRound() {
 	d.minRoundExpiry = g.env.Now().Add(congestionTerms * TermRounds * d.minRound)
 }
 
-// onAgentRound records an agent's round length, and switches to the longest length that f+1 agents use.
-func (r *Relay) onAgentRound(from protocols.NodeID, m *RoundLength) {
+// onAgentRoundLength records an agent's round length, and switches to the longest length that f+1 agents use.
+func (r *Relay) onAgentRoundLength(from protocols.NodeID, m *RoundLength) {
 	t := r.gossip.tier
 	if t.agents.Index(from) < 0 {
 		return
 	}
-	r.claims[from] = time.Duration(m.Nanoseconds)
-	if scale := r.claims.scale(t); scale != t.scale {
+	r.announcedRoundLengths[from] = time.Duration(m.Nanoseconds)
+	if scale := r.announcedRoundLengths.scale(t); scale != t.scale {
 		r.startTier(t.withScale(scale))
-		r.gossip.reportRound()
+		r.gossip.reportRoundLength()
 		r.pingAgents()
 		r.updateStanding()
 	}
@@ -130,21 +130,21 @@ func (r *Relay) onAgentRound(from protocols.NodeID, m *RoundLength) {
 // onDemand records the round length that a relay needs, and replies with the current round length.
 func (s *Source) onDemand(from protocols.NodeID, m *RoundLength) {
 	g := &s.gossip
-	s.applicants[g.tier.relayIndex(from)].neededRound = time.Duration(m.Nanoseconds)
+	s.applicants[g.tier.relayIndex(from)].neededRoundLength = time.Duration(m.Nanoseconds)
 	g.env.Send(from, &RoundLength{Nanoseconds: int64(g.tier.round)})
 }
 
-// demandedRound returns the shortest round length that satisfies more than three quarters of the relays, and at least
-// MinMembers relays. Relays that need more than maxRound are ignored. It returns 0 if fewer than MinMembers relays
-// remain.
-func (s *Source) demandedRound() time.Duration {
+// demandedRoundLength returns the shortest round length that is enough for more than three quarters of the relays, and
+// at least MinMembers relays. Relays that need more than maxRound are ignored. It returns 0 if fewer than MinMembers
+// relays remain.
+func (s *Source) demandedRoundLength() time.Duration {
 	g, t := &s.gossip, s.gossip.tier
 	_, barred := s.excludedRelays()
 	var demands []time.Duration
 	for i := range s.applicants {
-		if a := &s.applicants[i]; g.env.Now() < a.neededRoundExpiry && a.neededRound <= t.maxRound &&
+		if a := &s.applicants[i]; g.env.Now() < a.demandExpiry && a.neededRoundLength <= t.maxRound &&
 			!hasBit(barred, i) {
-			demands = append(demands, a.neededRound)
+			demands = append(demands, a.neededRoundLength)
 		}
 	}
 	if len(demands) < t.MinMembers() {
@@ -155,41 +155,41 @@ func (s *Source) demandedRound() time.Duration {
 	return t.minRound << t.scaleFor(demands[suited-1])
 }
 
-// claimRound announces to the other agents the longest round length that the relays have needed recently. It is called
-// once per round.
+// announceRoundLength tells the other agents the longest round length that the relays have needed recently. It is
+// called once per round.
 //
 // The announced value must not depend on the round length in use. Otherwise a faulty agent could prevent the correct
 // agents from converging on one length.
-func (s *Source) claimRound() {
+func (s *Source) announceRoundLength() {
 	g := &s.gossip
-	round := s.claims[g.env.Self()]
-	if demanded := s.demandedRound(); demanded >= round || g.env.Now() >= s.holdClaimUntil {
-		round, s.holdClaimUntil = demanded, g.env.Now().Add(termsBeforeShortening*TermRounds*demanded)
+	round := s.announcedRoundLengths[g.env.Self()]
+	if demanded := s.demandedRoundLength(); demanded >= round || g.env.Now() >= s.mayShortenRoundAt {
+		round, s.mayShortenRoundAt = demanded, g.env.Now().Add(termsBeforeShortening*TermRounds*demanded)
 	}
 	m := &RoundLength{Nanoseconds: int64(round)}
 	g.env.Multicast(g.tier.agents, m)
-	s.onClaim(g.env.Self(), m)
+	s.onAnnouncedRoundLength(g.env.Self(), m)
 }
 
-// onClaim records the round length that an agent has announced, and switches to the longest length that f+1 agents
-// support.
-func (s *Source) onClaim(from protocols.NodeID, m *RoundLength) {
+// onAnnouncedRoundLength records the round length that an agent has announced. It then switches to the longest length
+// that f+1 agents support.
+func (s *Source) onAnnouncedRoundLength(from protocols.NodeID, m *RoundLength) {
 	g := &s.gossip
-	s.claims[from] = time.Duration(m.Nanoseconds)
-	scale := s.claims.scale(g.tier)
+	s.announcedRoundLengths[from] = time.Duration(m.Nanoseconds)
+	scale := s.announcedRoundLengths.scale(g.tier)
 	if scale == g.tier.scale {
 		return
 	}
 	s.startTier(g.tier.withScale(scale))
 	for i, a := range s.applicants { // reset the other fields, which depend on the old round length
-		s.applicants[i] = applicant{neededRoundExpiry: a.neededRoundExpiry, neededRound: a.neededRound}
+		s.applicants[i] = applicant{demandExpiry: a.demandExpiry, neededRoundLength: a.neededRoundLength}
 	}
 	g.env.Multicast(g.tier.relays, &RoundLength{Nanoseconds: int64(g.tier.round)})
-	g.reportRound()
+	g.reportRoundLength()
 	s.report()
 }
 
-func (g *gossip) reportRound() {
+func (g *gossip) reportRoundLength() {
 	note := fmt.Sprintf("gossip rounds now take %v", g.tier.round)
 	g.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: protocols.Nobody, Note: note})
 }

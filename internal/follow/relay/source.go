@@ -60,17 +60,18 @@ type Source struct {
 	penalties          map[protocols.NodeID]*penalty
 	invalidProofCounts map[protocols.NodeID]int // invalid proofs in this term, by sender
 
-	claims         roundClaims
-	holdClaimUntil protocols.Time // earliest time at which this agent may ask for a shorter round
+	announcedRoundLengths roundLengthsByAgent
+	mayShortenRoundAt     protocols.Time // earliest time at which this agent may ask for a shorter round
 }
 
-// dormantPollInterval is how often a source in a cluster without relays checks whether a new epoch has enrolled any.
+// dormantPollInterval is how often a source in a cluster without relays checks whether a new epoch has enrolled a
+// relay.
 const dormantPollInterval = 250 * time.Millisecond
 
 // NewSource returns a source agent whose follower is configured by f. The callbacks in f are still called.
 func NewSource(c *Config, f follow.Config, h SourceHooks) *Source {
 	s := &Source{
-		config: c, followConfig: f, hooks: h, claims: roundClaims{},
+		config: c, followConfig: f, hooks: h, announcedRoundLengths: roundLengthsByAgent{},
 		penalties: map[protocols.NodeID]*penalty{}, invalidProofCounts: map[protocols.NodeID]int{},
 	}
 	s.followConfig.OnBlock = func(now protocols.Time, c *smr.Certificate, pieces [][]byte) {
@@ -131,7 +132,7 @@ func (s *Source) schedulePoll() {
 // enter switches the agent to a new membership epoch, the last epoch in links.
 func (s *Source) enter(links []epoch.Link) {
 	t := newTier(s.config, s.followConfig.Founding, links)
-	s.startTier(t.withScale(s.claims.scale(t)))
+	s.startTier(t.withScale(s.announcedRoundLengths.scale(t)))
 	s.links, s.applicants = links, make([]applicant, len(t.relays))
 	clear(s.lastVotedTerm[:])
 	s.reviewPenalties()
@@ -194,7 +195,7 @@ func (s *Source) onAgentMessage(rank int, m protocols.Message) {
 	case *Echo:
 		s.onEcho(m)
 	case *RoundLength:
-		s.onClaim(s.gossip.tier.agents[rank], m)
+		s.onAnnouncedRoundLength(s.gossip.tier.agents[rank], m)
 	case *Vote:
 		s.onVote(rank, m)
 	case *Certified:
@@ -220,7 +221,7 @@ func (s *Source) Timeout(t protocols.Timer) {
 		s.advanceBallot()
 		s.gossip.prepareNextTerm()
 		if s.gossip.tier.isAdaptive() {
-			s.claimRound()
+			s.announceRoundLength()
 		}
 	case t.Kind == timerBroadcast:
 		s.endStep()

@@ -79,7 +79,7 @@ func (t *tier) withScale(scale uint8) *tier {
 	return &other
 }
 
-// scaleFor returns how often minRound must be doubled to reach the given length, without exceeding maxRound.
+// scaleFor returns how many times minRound must be doubled to reach the given length, without exceeding maxRound.
 func (t *tier) scaleFor(round time.Duration) (scale uint8) {
 	for t.minRound<<scale < min(round, t.maxRound) {
 		scale++

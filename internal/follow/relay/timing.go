@@ -13,7 +13,8 @@ import (
 const (
 	// pingRounds is the number of rounds between pings to the agents.
 	pingRounds = 2
-	// keptSamples is the number of samples kept per agent. The fastest is used, because it has the least queueing delay.
+	// keptSamples is the number of samples kept per agent. The sample with the shortest round trip is used, because it
+	// has the least queueing delay.
 	keptSamples = 4
 	// PAG tolerates a one-way delay and a clock error below round/toleranceDivisor.
 	toleranceDivisor = 20
@@ -36,7 +37,8 @@ func (t pingHistory) add(rank int, now protocols.Time, m *Pong) {
 	}
 }
 
-// fastestSamples returns the fastest recent sample of each agent that has one, in ascending order of delay.
+// fastestSamples returns the fastest recent sample of each agent, in ascending order of delay. Agents without a recent
+// sample are omitted.
 func (t pingHistory) fastestSamples(now protocols.Time, round time.Duration) (list []pingSample) {
 	for _, samples := range t {
 		var best *pingSample

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package canonical reads MessagePack as package msgp does, but only in the form that msgp writes: numbers and lengths
-// in as few bytes as they need, and of the right sign. Accepted input is therefore canonical, and callers need not
-// re-encode it to check.
+// take as few bytes as possible, and use the signed or unsigned format that matches their Go type. Accepted input is
+// therefore canonical, and callers need not re-encode it to check.
 //
-// Generated codecs call these functions instead of msgp's: command strict rewrites them.
+// The command in the subdirectory strict rewrites generated codecs, so that they call these functions instead of
+// msgp's.
 package canonical
 
 import (
@@ -82,7 +83,8 @@ func ReadUint8Bytes(b []byte) (uint8, []byte, error) {
 	return uint8(v), rest, nil
 }
 
-// ReadInt32Bytes reads a signed number. msgp uses the signed leading bytes even for non-negative values.
+// ReadInt32Bytes reads a signed number. msgp writes such a number in MessagePack's signed formats even if it is not
+// negative.
 func ReadInt32Bytes(b []byte) (int32, []byte, error) {
 	if len(b) > 0 {
 		switch lead := b[0]; {
@@ -148,7 +150,7 @@ func ReadBytesHeader(b []byte) (uint32, []byte, error) {
 	return 0, b, orErrForm(err)
 }
 
-// ReadExactBytes reads a byte string of exactly len(into) bytes, and copies it to the parameter into.
+// ReadExactBytes reads a byte string of exactly len(into) bytes, and copies it to the second argument.
 func ReadExactBytes(b, into []byte) ([]byte, error) {
 	n, rest, err := ReadBytesHeader(b)
 	if err != nil || int64(n) != int64(len(into)) || len(rest) < len(into) {

@@ -2,8 +2,8 @@
 
 // Package csvtable reads user-supplied CSV tables, in the dialects that spreadsheets, data frames and scripts write.
 //
-// The header names the columns in any order and letter case, and may follow title lines. Unknown columns are ignored.
-// However, if an unknown name resembles a known column that is missing, the reader reports a misspelling.
+// The header line lists the column names, in any order and letter case. Title lines may precede it. Unknown columns are
+// ignored. However, if an unknown name resembles a known column that is missing, the reader reports a misspelling.
 //
 // The text is UTF-8 or UTF-16. The cell separator is a comma, semicolon, tab or bar. It is detected from the header, or
 // from a line such as "sep=;". Numbers may have a decimal comma, thousands separators, an exponent or a redundant ".0".
@@ -26,11 +26,11 @@ import (
 // Column describes a column that a table may have.
 type Column struct {
 	Name string
-	// Number means that the cells are read with Reader.Number.
+	// The field Number is true if the cells are read with Reader.Number.
 	Number bool
 }
 
-// IsTable reports whether a file is a table, by its name.
+// IsTable reports whether a file name indicates a CSV table.
 func IsTable(name string) bool {
 	name = strings.ToLower(name)
 	return strings.HasSuffix(name, ".csv") || strings.HasSuffix(name, ".tsv")
@@ -76,8 +76,8 @@ func newReader(r *Reader, data []byte) (*Reader, error) {
 	return r, nil
 }
 
-// open decodes a file and reads its header into r.cells. The header is the line that the function score rates highest.
-// If the file is empty, r.cells stays nil.
+// open decodes a file and reads its header into r.cells. The header is the line to which the given scoring function
+// assigns the highest score. If the file is empty, r.cells stays nil.
 func (r *Reader) open(data []byte, score func(tableStart) int) (tableStart, error) {
 	text, line, err := decode(data)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // separators lists the possible cell separators, the most likely first.
 const separators = ",;\t|"
 
-// maxTitleLines bounds the lines that may precede the header.
+// maxTitleLines is the maximum number of lines that may precede the header.
 const maxTitleLines = 20
 
 // tableStart is a candidate for a table's header line and cell separator.
@@ -22,8 +22,8 @@ type tableStart struct {
 }
 
 // findStart returns the line and separator with the highest score, and that score. The earliest candidate wins a tie.
-// score receives the text starting at the candidate line. If all scores are 0, the table starts at the top, with the
-// separator that splits its first line into the most cells.
+// The scoring function receives the text starting at the candidate line. If all scores are 0, the table starts at the
+// top, with the separator that splits its first line into the most cells.
 func findStart(text string, score func(tableStart) int) (best tableStart, highest int) {
 	possible := separators
 	line, rest, _ := strings.Cut(text, "\n")
@@ -103,7 +103,7 @@ func Header(data []byte, names ...string) (header []string) {
 	return header
 }
 
-// Spelling returns the name of a column as the file has it. The table must have the column.
+// Spelling returns the name of a column as it is written in the file. The table must have the column.
 func (r *Reader) Spelling(column int) string { return r.headerNames[r.columnPositions[column]] }
 
 // normalizeName returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
@@ -147,8 +147,9 @@ func (r *Reader) parseHeader() error {
 	return nil
 }
 
-// resembles reports whether the column name got was probably meant to be the name known. It may be misspelled (clinet),
-// have more words (client_id), or have a different or missing unit (at_ms for at_s).
+// resembles reports whether a column name in the file (got) was probably meant to be the expected name (known). The
+// name in the file may be misspelled (clinet), have more words (client_id), or have a different or missing unit (at_ms
+// for at_s).
 func resembles(got, known string) bool {
 	if got == "site" || got == "side" { // ordinary words, not misspellings of size
 		return false

@@ -16,7 +16,7 @@ func NewLogReader(file string, data []byte, columns ...Column) (*Reader, error) 
 func (r *Reader) Notes() []string { return r.notes }
 
 // isBlockSeparator reports whether the current row is an InfluxDB annotation or a repeated header, rather than data. A
-// repeated header must have the known columns at their original positions. Its cells replace r.names.
+// repeated header must have the known columns at their original positions. Its cells replace r.headerNames.
 func (r *Reader) isBlockSeparator() bool {
 	if slices.Contains([]string{"#group", "#datatype", "#default"}, r.cells[0]) {
 		return true

@@ -7,10 +7,11 @@ import (
 	"strconv"
 )
 
-// maxMatrixRows bounds the rows that are examined to find the layout of a matrix.
+// maxMatrixRows is the maximum number of rows that are examined to find the layout of a matrix.
 const maxMatrixRows = 256
 
-// maxLabelSearchRows bounds the examined rows if only the header and the label column are needed.
+// maxLabelSearchRows is the maximum number of rows that are examined if only the header and the label column are
+// needed.
 const maxLabelSearchRows = 32
 
 // Titles of matrix columns that hold row numbers or row summaries instead of data.
@@ -19,15 +20,15 @@ var (
 	summaryTitles   = []string{"mean", "avg", "average", "median", "min", "max", "sum", "total"}
 )
 
-// NewMatrix reads a square table with a row and a column for each item. The header names the columns' items, and one
-// column, the label column, names the rows' items. Two names denote the same item if the function key maps them to the
-// same string. Numbers may end with the given unit.
+// NewMatrix reads a square table with a row and a column for each item. The header holds the item name of each column.
+// One column, the label column, holds the item name of each row. Two names denote the same item if the given key
+// function maps them to the same string. Numbers may end with the given unit.
 //
 // Column 0 of the reader is the label column, and column i is the item names[i]. The items are in header order if the
 // label column comes first in the file, and otherwise in row order.
 //
-// A column without a matching row is ignored if it holds text, row numbers or a summary such as "mean". Otherwise it is
-// an item, because a triangular matrix needs no last row.
+// A column without a matching row is ignored if it holds text, row numbers or a summary such as "mean". Any other such
+// column counts as an item, because a triangular matrix may omit its last row.
 func NewMatrix(file string, data []byte, key func(string) string, unit string) (r *Reader, names []string, err error) {
 	r = &Reader{file: file, unit: unit}
 	return r.openMatrix(data, key, maxMatrixRows, func(table [][]string, label int) []int {
@@ -88,7 +89,7 @@ func (r *Reader) openMatrix(
 	table := readFirstRows(s, rows)
 	label, _ := labelColumn(table, key)
 	r.headerNames = slices.Clone(r.cells)
-	if r.headerNames[label] == "" { // the corner of a table needs no name
+	if r.headerNames[label] == "" { // the header cell of the label column may be empty
 		r.headerNames[label] = "row"
 	}
 	if r.headerNames[0] == "" {

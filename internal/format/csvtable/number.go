@@ -18,8 +18,9 @@ func Blank(cell string) bool {
 	return false
 }
 
-// Number parses a cell as a number from 0 to limit in units of 10^-decimals, rounded to the nearest unit. If decimals
-// is 0, the number must be whole, which includes 3.0. Number returns false for an empty or invalid cell.
+// Number parses a cell as a number, and returns it multiplied by 10^decimals and rounded to the nearest integer. The
+// result must be from 0 to limit. If decimals is 0, the number must be whole; 3.0 counts as whole. Number returns false
+// for an empty or invalid cell.
 func (r *Reader) Number(column, decimals int, limit int64) (int64, bool) {
 	whole, cell := decimals == 0, r.trimUnit(r.Text(column))
 	if v, ok := r.parseSimple(cell, decimals); ok && v <= limit {
@@ -58,7 +59,7 @@ func (r *Reader) IsNumber(column int) bool {
 	return plain != "" || !unambiguous
 }
 
-// trimUnit returns a cell without the table's unit.
+// trimUnit returns a cell without its unit suffix (Reader.unit).
 func (r *Reader) trimUnit(cell string) string {
 	return strings.TrimSpace(strings.TrimSuffix(cell, r.unit))
 }
@@ -88,8 +89,8 @@ func (r *Reader) parseSimple(cell string, decimals int) (int64, bool) {
 	return v, true
 }
 
-// normalizeNumber rewrites a number with a decimal point and without thousands separators. It returns false if the cell
-// is ambiguous, and "" if the cell is not a number.
+// normalizeNumber rewrites a number so that it has a decimal point and no thousands separators. It returns false if the
+// cell is ambiguous, and "" if the cell is not a number.
 func (r *Reader) normalizeNumber(cell string, whole bool) (string, bool) {
 	if len(cell) > 64 {
 		return "", true

@@ -23,8 +23,8 @@ var (
 	likelyPath = regexp.MustCompile(`(?i)[/\\]|\.(txt|ini|cfg|csv|json|ya?ml)$`)
 )
 
-// parseFileReference reports whether a value names a file, as FILE or FILE:GROUP. A plain word is a host even if such a
-// file exists.
+// parseFileReference reports whether a value names a file, as FILE or FILE:GROUP. A plain word counts as a host name
+// even if a file of that name exists.
 func parseFileReference(value string) (path, group string, ok bool) {
 	path = strings.TrimPrefix(value, "@")
 	if m := groupSuffix.FindStringSubmatch(path); m != nil && !exists(path) {
@@ -36,7 +36,7 @@ func parseFileReference(value string) (path, group string, ok bool) {
 	return "", "", false
 }
 
-// ShadowsFile reports whether a host also is the name of a file, which the user may have meant.
+// ShadowsFile reports whether a file exists that has the same name as the host. The user may have meant that file.
 func ShadowsFile(host string) bool { return exists(host) }
 
 func exists(path string) bool {
@@ -45,7 +45,7 @@ func exists(path string) bool {
 }
 
 func readFile(path string) (string, error) {
-	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") { // shells do not expand @~
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") { // shells do not expand ~ after @
 		path = filepath.Join(home, path[2:])
 	}
 	f, err := os.Open(path)

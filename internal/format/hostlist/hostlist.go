@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hostlist parses the value of a flag that names hosts: a list with ranges and comments, an Ansible inventory
-// in INI format, or the name of a file with either.
+// Package hostlist parses the value of a flag that specifies hosts. The value is a list with ranges and comments, an
+// Ansible inventory in INI format, or the name of a file that contains such a list or inventory.
 package hostlist
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
-// maxHosts bounds a list after the expansion of its ranges.
+// maxHosts is the maximum number of hosts in a list, after its ranges have been expanded.
 const maxHosts = 1 << 16
 
 var errTooManyHosts = fmt.Errorf("the list has more than %d hosts; shorten its ranges", maxHosts)

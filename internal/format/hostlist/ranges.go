@@ -19,7 +19,7 @@ var (
 	letterRange   = regexp.MustCompile(`^([a-z][-:][a-z]|[A-Z][-:][A-Z])$`)
 )
 
-// expand returns the names that an entry stands for, or errTooManyHosts if they exceed limit.
+// expand returns the names that an entry stands for, or errTooManyHosts if there are more than limit names.
 func expand(entry string, limit int) ([]string, error) {
 	switch {
 	case limit < 1:

@@ -49,7 +49,8 @@ func placeName(selected string) string {
 
 // Find returns the index of the wanted site in names, which lists the sites of a table or a topology. Letter case,
 // accents, spaces and punctuation matter only if they tell two sites apart. Parentheses and commas split a name into
-// parts, and one part is enough if it is unique: "Paris" and "eu-west-3" both find "EU (Paris) eu-west-3".
+// parts. The wanted name may be just one such part, if only one site has that part: "Paris" and "eu-west-3" both find
+// "EU (Paris) eu-west-3".
 func Find(wanted string, names []string) (int, error) {
 	exact, loose, place := siteKey(wanted), looseKey(wanted), placeName(wanted)
 	similar := func(name string) bool { return looseKey(name) == loose }
@@ -71,8 +72,9 @@ func Find(wanted string, names []string) (int, error) {
 	return 0, fmt.Errorf("unknown site %q; %s", wanted, suggest(loose, names))
 }
 
-// suggest returns a hint for an unknown site. It lists the names that contain key, are a prefix of key, or have the
-// smallest edit distance to it. If no name is similar, it lists all names.
+// suggest returns a hint for an unknown site. The parameter key is the looseKey of the unknown name. The hint lists the
+// names that contain key, are a prefix of key, or have the smallest edit distance to key. If no name is similar, it
+// lists all names.
 func suggest(key string, names []string) string {
 	for edits := range min(len(key)/2, maxEdits) + 1 {
 		near := filter(names, func(name string) bool {

@@ -5,11 +5,11 @@
 //
 // Round trips are in milliseconds. A matrix needs only one direction per pair; if both are given, their mean is used. A
 // diagonal cell is the round trip between two hosts of that site; if it is empty or 0, a default is assumed. A list may
-// have several pings per pair, of which the median is used, and a column at_s: the second of the run from which the
-// value applies.
+// have several pings per pair, of which the median is used. It may also have a column at_s: the time, in seconds since
+// the start of the run, from which the value applies.
 //
-// Site names are compared without regard to letter case and Unicode normalization. Package csvtable has the rules for
-// titles and for the order of columns and extra ones.
+// Site names are compared without regard to letter case and Unicode normalization. Package csvtable documents how title
+// lines, the order of columns and extra columns are handled.
 //
 // Properties that pings do not measure get defaults: rates are unlimited, there is no loss, and replicas and clients
 // are assigned to the sites in order. The generated file is meant to be edited.
@@ -51,8 +51,9 @@ func newPair(a, b int) sitePair { return sitePair{min(a, b), max(a, b)} }
 // at the same time.
 type rttSamples map[sitePair][]int64
 
-// Topology converts a table of round trips to a topology file. file is used in error messages. If wanted lists sites
-// (see Find), the topology has only those sites, and the values of other sites are not checked.
+// Topology converts a table of round trips to a topology file. file is used in error messages. If the parameter wanted
+// is not empty (see Find for how its names are matched), the topology has only the sites that it lists, and the values
+// of other sites are not checked.
 func Topology(file string, data []byte, wanted ...string) (source []byte, err error) {
 	switch columns := pingListColumns(data); {
 	case columns != nil:
@@ -76,7 +77,7 @@ func pingListColumns(data []byte) []csvtable.Column {
 		header := csvtable.Header(data, from, to)
 		if !slices.Contains(header, from) || !slices.Contains(header, to) {
 			return nil
-		} else if !slices.Contains(header, rtt) && slices.Contains(header, "avg") { // as in the summary of ping
+		} else if !slices.Contains(header, rtt) && slices.Contains(header, "avg") { // as in ping's summary line
 			rtt = "avg"
 		}
 	}
@@ -233,7 +234,8 @@ func convertList(file string, data []byte, columns []csvtable.Column, wanted []s
 	return formatTopology(file, s, times, moments)
 }
 
-// formatTopology returns the topology file. times are in milliseconds, and start with 0.
+// formatTopology returns the topology file. The parameter times lists the times at which the round trips change, in
+// milliseconds, starting with 0.
 func formatTopology(file string, s *sites, times []int64, moments map[int64]rttSamples) ([]byte, error) {
 	if len(s.names) < 2 {
 		return nil, fmt.Errorf("%s: pings of %d sites; two or more are needed", file, len(s.names))

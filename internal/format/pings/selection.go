@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// selectSites returns the sites that the parameter wanted names, in the same order. It searches the names in header and
-// the cells of the given columns, and reads r to its end to do so.
+// selectSites returns the sites that the user has selected (wanted), in the order of that selection. It looks for them
+// in header and in the cells of the given columns, and reads r to its end to do so.
 func selectSites(file string, wanted, header []string, r *csvtable.Reader, columns ...int) (*sites, error) {
 	if len(wanted) < 2 || len(wanted) > maxSites {
 		return nil, fmt.Errorf("%s: select 2 to %d sites, not %d; commas separate them", file, maxSites, len(wanted))
@@ -58,8 +58,8 @@ func SelectedTwice(name string) error {
 	return fmt.Errorf("site %q is selected twice; to give it more replicas, repeat it in replica_sites", name)
 }
 
-// convertSubmatrix builds a topology from the wanted sites of a matrix. Each site needs a row or a column, but not
-// both. A cell with the value 0 means that the path was not measured.
+// convertSubmatrix builds a topology from the wanted sites of a matrix. Each site needs a row or a column, but need not
+// have both. A cell with the value 0 means that the path was not measured.
 func convertSubmatrix(file string, data []byte, wanted []string) ([]byte, error) {
 	r, names, err := csvtable.NewLabelled(file, data, siteKey, rttUnit)
 	if err != nil {

@@ -3,8 +3,9 @@
 // Package ratetrace reads recordings of a link's capacity.
 //
 // [Parse] accepts two formats. A Mahimahi trace has one time in milliseconds per line, at which the link can deliver
-// 1,500 bytes. A CSV table has a column of times and a column of rates; each rate holds until the next row, and the last
-// one for as long as the one before it. [Encode] and [Decode] convert the result to and from one line of text.
+// 1,500 bytes. A CSV table has a column of times and a column of rates; each rate applies until the time in the next
+// row. The last row lasts as long as the row before it. [Encode] and [Decode] convert the result to and from one line
+// of text.
 package ratetrace
 
 import (
@@ -46,7 +47,8 @@ func Read(path, direction string) ([]Step, error) {
 	return Parse(path, data, direction)
 }
 
-// Parse reads a trace. direction, "up" or "down", selects the column of a table that has both.
+// Parse reads a trace. The parameter direction is "up" or "down". It selects the rate column if a table has a column
+// for each direction.
 func Parse(file string, data []byte, direction string) ([]Step, error) {
 	var steps []Step
 	var err error
@@ -114,8 +116,8 @@ func parseMahimahi(r *csvtable.Reader) (steps []Step, _ error) {
 	return steps, nil
 }
 
-// unit is a unit with which a column name can end. names lists its spellings, and multiplying a value by 10^decimals
-// converts it to ms or bit/s.
+// unit is a unit with which a column name can end. The field names holds the unit's spellings, separated by spaces.
+// Multiplying a value in this unit by 10^decimals converts it to ms or bit/s.
 type unit struct {
 	names    string
 	decimals int
@@ -167,7 +169,7 @@ func parseTable(file string, data []byte, direction string) (steps []Step, _ err
 	if name := r.Spelling(1); strings.Contains(name, "Bps") {
 		return nil, fmt.Errorf("%s: column %q is in bytes per second; multiply it by 8, and write bps for Bps", file, name)
 	}
-	// millibits is the fraction of a byte that the previous steps left over.
+	// millibits is the capacity of less than one byte that the previous steps left over, in thousandths of a bit.
 	last, rate, millis, millibits := int64(-1), int64(0), int64(1000), int64(0)
 	closeStep := func() {
 		millibits += rate % 8000 * millis

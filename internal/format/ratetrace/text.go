@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// Encode returns a trace as numbers separated by spaces. The first number is a unit size in bytes. Two numbers per step
-// follow: its duration in milliseconds, and its capacity in those units. The steps must pass [Check].
+// Encode returns a trace as numbers separated by spaces. The first number is a unit of size, in bytes. Two numbers
+// follow for each step: the step's duration in milliseconds, and its capacity as a multiple of that unit. The steps
+// must pass [Check].
 func Encode(steps []Step) string {
 	var unit int64
 	for _, s := range steps {

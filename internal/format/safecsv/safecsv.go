@@ -3,8 +3,8 @@
 // Package safecsv writes CSV that a spreadsheet does not evaluate.
 //
 // Text that begins with =, +, - or @ gets a leading apostrophe; numbers are unchanged. The same applies after a
-// semicolon, tab or line break, where a spreadsheet that expects another separator starts a new cell. Text that looks
-// escaped already gets a further apostrophe, so Unescape restores every cell.
+// semicolon, tab or line break, because a spreadsheet that expects another separator starts a new cell there. If the
+// original text looks as if it were escaped, it gets a further apostrophe, so Unescape restores every cell.
 package safecsv
 
 import (

@@ -8,8 +8,9 @@ import (
 )
 
 // Bound is a limit whose unit is unknown at parse time. It is either a plain number in the unit of the limited value
-// (0.99, at most three decimals), or a quantity with a unit (5ms, 10k/s, 4kB). The caller uses the method for the
-// expected unit, which rejects other units. The text is kept as it was written.
+// (0.99, at most three decimals), or a quantity with a unit (5ms, 10k/s, 4kB). The caller reads it with the method for
+// the unit that it expects, such as Milliseconds. Each such method rejects other units. The text is kept as it was
+// written.
 type Bound string
 
 // ParseScalar implements Scalar.

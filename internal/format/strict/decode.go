@@ -41,8 +41,8 @@ func (v *Value) Errorf(format string, args ...any) error {
 	return e
 }
 
-// Scalar returns a new scalar value with the given text and with v's position in the file. Callers use it to create the
-// elements of a list that the file abbreviates.
+// Scalar returns a new scalar value with the given text and with v's position in the file. Callers use it to expand a
+// list that the file gives in an abbreviated form.
 func (v *Value) Scalar(text string) *Value {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: v.Node.Line, Column: v.Node.Column}
 	if o, ok := v.Doc.origins[v.Node]; ok {
@@ -58,7 +58,7 @@ func Of(v *Value) *Document {
 	return d.Clone()
 }
 
-// Decode decodes the value into a pointer.
+// Decode decodes the value, and stores the result through the given pointer.
 func (v *Value) Decode(into any) error {
 	d := decoder{doc: v.Doc}
 	d.decodeValue(v.Node, reflect.ValueOf(into).Elem(), v.Path, "")
@@ -75,15 +75,14 @@ func (v *Value) Text() (string, error) {
 	return s, nil
 }
 
-// Pair is one entry of a mapping. Name is the key's node, which has its position.
+// Pair is one entry of a mapping. Name is the key's YAML node, which gives the key's position in the file.
 type Pair struct {
 	Key   string
 	Name  *yaml.Node
 	Value *Value
 }
 
-// Pairs returns the keys of a mapping in the order of the file, and fails on a
-// repeated key.
+// Pairs returns the entries of a mapping in the order in which the file lists them, and fails on a repeated key.
 func (v *Value) Pairs() ([]Pair, error) {
 	d := decoder{doc: v.Doc}
 	if v.Node.Kind != yaml.MappingNode {
@@ -173,7 +172,7 @@ func (d *decoder) readPairs(n *yaml.Node, path string) []pair {
 }
 
 // Shorthands is implemented by types that accept extra keys besides their fields. The caller removes these keys before
-// decoding. Errors about unknown keys include them in their suggestions.
+// decoding. An error about an unknown key also lists the extra keys among its suggestions.
 type Shorthands interface{ Shorthands() []string }
 
 func (d *decoder) decodeStruct(n *yaml.Node, into reflect.Value, path string) {
@@ -217,7 +216,7 @@ func (d *decoder) decodeStruct(n *yaml.Node, into reflect.Value, path string) {
 	}
 }
 
-// checkBounds checks the min and max tags.
+// checkBounds checks a value against the struct tags "min" and "max" of its field.
 func (d *decoder) checkBounds(n *yaml.Node, v reflect.Value, path string, f *field) {
 	if v.Kind() != reflect.Int && v.Kind() != reflect.Int64 {
 		return
@@ -418,8 +417,8 @@ func ParseBool(text string) (bool, error) {
 	return false, fmt.Errorf("%q is not allowed; write true or false", text)
 }
 
-// Suggest returns a hint to append to an error about the unknown name got. The hint has the most similar allowed name,
-// and lists all allowed names.
+// Suggest returns a hint to append to an error about an unknown name, which is the first argument. The hint has the
+// most similar allowed name, and lists all allowed names.
 func Suggest(got string, allowed []string) string {
 	s := protocols.Suggest(got, allowed)
 	if len(allowed) > 0 && len(allowed) <= 40 && !strings.Contains(s, "allowed:") {
@@ -437,7 +436,7 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// field is one key of a struct.
+// field describes a struct field that corresponds to a key in the file.
 type field struct {
 	key            string
 	index          []int

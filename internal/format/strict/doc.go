@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package strict reads YAML so that nothing is guessed: an unknown key, a
-// missing unit, a number with a leading zero, a null, a repeated key or a value
-// out of range is an error that names file, line, column, the value, the values
-// allowed and the nearest name.
+// Package strict reads YAML so that nothing is guessed: an unknown key, a missing unit, a number with a leading zero, a
+// null, a repeated key or a value out of range is an error. The message gives the file, line and column, the value, the
+// allowed values and the most similar valid name.
 //
-// A struct describes a file by tags, and the same tags drive decoding, the JSON
-// Schema, the canonical form that identifies a suite's cells, and the resolved file that
-// is written next to results:
+// The field tags of a Go struct describe a file's format. The same tags drive decoding, the JSON Schema, the canonical
+// form that identifies a suite's cells, and the file with all resolved values that is written next to results:
 //
 //	key:"rate"        the key; a field without one is not part of the file
 //	doc:"..."         one line for the schema

@@ -202,7 +202,8 @@ func (d *Document) Override(assignment string) error {
 	return d.Set(key, value, origin)
 }
 
-// Set parses value as YAML and stores it at path. Error messages about the value name origin as its source.
+// Set parses value as YAML and stores it at path. The parameter origin says where the value came from, and is shown in
+// error messages about the value.
 func (d *Document) Set(path, value, origin string) error {
 	var doc yaml.Node
 	if err := yaml.Unmarshal([]byte(value), &doc); err != nil {
@@ -351,8 +352,8 @@ func (d *Document) find(path string) (n *yaml.Node, exact bool) {
 	return at, true
 }
 
-// Errorf builds an error about the value at path. It works on a nil document
-// too, for values that were built by a program.
+// Errorf builds an error about the value at path. d may be nil, for values that a program has built instead of reading
+// them from a file.
 func (d *Document) Errorf(path, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	e := &Error{Path: path, Msg: err.Error(), Err: errors.Unwrap(err)}

@@ -14,7 +14,8 @@ import (
 const DurationTermPattern = `([0-9]+(,[0-9]{3})*(\.[0-9]+)?[` + spaces + `]*` +
 	`(ns|us|µs|ms|s|m|min|h|d|(millisecond|second|minute|hour|day)s?)[` + spaces + `]*)`
 
-// spaces lists the characters that may surround a unit. It includes the no-break space, which web pages print.
+// spaces lists the characters that may surround a unit. It includes the no-break space, because text that is copied
+// from a web page may contain that character.
 const spaces = " \u00a0"
 
 var durationUnits = []unit{
@@ -77,8 +78,8 @@ func parseDuration(s string) (int64, error) {
 	return total, nil
 }
 
-// cutDurationTerm splits the first number and its unit off s, and abbreviates them: "1,000 days" becomes 1000d. A comma
-// counts as a thousands separator only before a spelled-out unit, because 1,500s may mean 1.5s.
+// cutDurationTerm splits the first number and its unit off s, and returns them in their short form: "1,000 days"
+// becomes 1000d. A comma counts as a thousands separator only before a spelled-out unit, because 1,500s may mean 1.5s.
 func cutDurationTerm(s string) (term, rest string) {
 	name := strings.TrimLeft(s, "0123456789.,")
 	number := s[:len(s)-len(name)]

@@ -21,7 +21,7 @@ type TextEncoder interface{ EncodeText() any }
 // Ordered is a mapping that keeps its order.
 type Ordered []Entry
 
-// Entry is one key of an Ordered mapping.
+// Entry is one key of an Ordered mapping, with its value.
 type Entry struct {
 	Key   string
 	Value any
@@ -67,9 +67,9 @@ func (o Ordered) MarshalYAML() (any, error) {
 	return n, nil
 }
 
-// Text returns a tagged struct as it would be written in a file, with units, so that Decode can read it back. Keys are
-// in the order of the struct's fields. A field is omitted only if both its value and its default are zero. def holds
-// the defaults of v, and may be nil.
+// Text returns a struct with this package's tags as it would be written in a file, with units, so that Decode can read
+// it back. Keys are in the order of the struct's fields. A field is omitted only if both its value and its default are
+// zero. def holds the defaults of v, and may be nil.
 func Text(v, def any) Ordered {
 	d := reflect.Value{}
 	if def != nil {
@@ -258,7 +258,7 @@ func JSONSchema(v any, title, description string) map[string]any {
 	return s
 }
 
-// Written forms of quantities.
+// These JSON Schema patterns match quantities as they are written in a file.
 const (
 	durationPattern = `^-?([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$|^-?` + DurationTermPattern + `+$`
 	ratePattern     = `^[0-9]+(\.[0-9]+)?[kM]?/(s|min|h)$`

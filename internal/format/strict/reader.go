@@ -15,9 +15,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Reader reads a document through a sequence of calls. It keeps the first error, so one check of Err at the end is
-// enough. After an error, all calls return zero values. Use a Reader for files with tuples and tables that no struct
-// describes, and Document.Decode for all other files.
+// Reader reads a document value by value, with one method call for each value. It keeps the first error, so one check
+// of Err at the end is enough. After an error, all calls return zero values. Use a Reader for files with tuples and
+// tables that no struct describes, and Document.Decode for all other files.
 type Reader struct {
 	doc *Document
 	err error
@@ -85,7 +85,7 @@ func (c Cursor) expectKind(kind yaml.Kind, want string) bool {
 	return true
 }
 
-// Fields is a mapping whose keys were checked.
+// Fields is a mapping that [Cursor.Map] or [Cursor.AnyMap] has read and checked.
 type Fields struct {
 	c     Cursor
 	pairs []Pair
@@ -146,7 +146,7 @@ func (m Fields) Need(key string) Cursor {
 	return c
 }
 
-// List reads a list of lo to hi values.
+// List reads a list with at least lo and at most hi entries.
 func (c Cursor) List(lo, hi int) []Cursor {
 	if !c.expectKind(yaml.SequenceNode, "a list") {
 		return nil
@@ -186,7 +186,7 @@ func (c Cursor) Int(lo, hi int64) int64 {
 	return 0
 }
 
-// Ints reads a list of exactly n integers from lo to hi.
+// Ints reads a list of exactly n integers, each in the range from lo to hi.
 func (c Cursor) Ints(n int, lo, hi int64) []int64 {
 	out := make([]int64, n)
 	for i, e := range c.List(n, n) {

@@ -11,8 +11,8 @@ import (
 
 var yamlLine = regexp.MustCompile(`^(?:yaml: )?line (\d+): (.*)$`)
 
-// syntaxError explains why a text is not valid YAML. It names the author's likely mistake if it can find one, and
-// otherwise uses the parser's message.
+// syntaxError explains why a text is not valid YAML. It describes the likely mistake in the text if it recognises that
+// mistake, and otherwise uses the parser's message.
 func syntaxError(file, text string, err error) *Error {
 	msg := strings.TrimPrefix(err.Error(), "yaml: ")
 	if strings.Contains(msg, "UTF-8 octet") {

@@ -21,7 +21,8 @@ type Scalar interface {
 // string.
 type Based interface{ Base() any }
 
-// Quantities. The canonical form uses the base units given here.
+// These types are quantities with units. Each is stored in the base unit that its comment gives, and [Canonical]
+// encodes it in that unit.
 type (
 	// Duration in nanoseconds, written 5ms, 1m30s or "30 days".
 	Duration int64
@@ -36,7 +37,7 @@ type (
 	PPM int64
 	// Milli is a plain decimal number in thousandths, written 0.99.
 	Milli int64
-	// Length on paper in micrometres, written 85mm or 3.33in.
+	// Length is a length on a printed page, in micrometres, written 85mm or 3.33in.
 	Length int64
 )
 
@@ -260,7 +261,7 @@ func isDigits(s string) bool {
 	return true
 }
 
-// formatQuantity writes v in the largest unit that leaves a short exact number.
+// formatQuantity writes v in the largest unit in which it can be written exactly and with few digits.
 func formatQuantity(v int64, order ...unit) string {
 	for _, u := range order {
 		if u.num >= u.den && v%(u.num/u.den) == 0 && v != 0 {

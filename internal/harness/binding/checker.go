@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// maxDeliveries limits the length of a run, because every trial has to repeat the run.
+	// maxDeliveries limits the length of a run, in delivered messages, because every tampering trial has to repeat the
+	// run.
 	maxDeliveries = 8000
 	// samplesPerShape is the number of delivered messages that are examined per deliveryShape in one run.
 	samplesPerShape = 2
@@ -27,21 +28,23 @@ const (
 )
 
 // unsealedMarker is inserted into the field names of a message that is not fully authenticated. Such a message holds no
-// proof (MAC or signature) of its own, and its seal does not cover all of it.
+// proof (MAC or signature) of its own, and the MAC or signature on its envelope (the seal) does not cover all its
+// fields.
 const unsealedMarker = ".(unsealed)"
 
-// Run executes one deterministic simulation. It must call the function configure on its configuration before it starts.
-// It must return nil if a node panics.
+// Run executes one deterministic simulation. Before it starts the simulation, it must pass the simulator's
+// configuration to the given callback. It must return nil if a node panics.
 type Run func(configure func(*netsim.Config)) error
 
-// Checker collects the statements of one protocol, which are the structs that hold a MAC or signature. It tampers with
-// their fields and checks that receivers can detect each change.
+// Checker tests the authentication of one protocol. It collects the protocol's statements, which are the structs in its
+// messages that hold a MAC or signature. It then tampers with their fields and checks that receivers can detect each
+// change.
 type Checker struct {
-	// TrustLinks makes the checker accept messages without any MAC or signature. Set it for crash fault tolerant
-	// protocols, which may send such messages.
+	// TrustLinks makes the checker accept messages without any MAC or signature. Set it for protocols that tolerate only
+	// crash faults, which may send such messages.
 	TrustLinks bool
-	// Counts has the number of changes that authentication detected (Bound), and the number for which the receiver did
-	// not verify the proof (Dropped). Check updates it.
+	// Counts holds the number of tamperings that authentication detected (Bound), and the number after which the receiver
+	// did not verify the proof at all (Dropped). The method Check updates both.
 	Counts struct{ Bound, Dropped int }
 
 	coverage     *Coverage
@@ -50,10 +53,10 @@ type Checker struct {
 
 // testedField is one field of one type of statement.
 type testedField struct {
-	trials    map[fields.Change][]trial // the cheapest trials for each change
+	trials    map[fields.Change][]trial // for each kind of tampering, the trials that are fastest to run
 	lastValue reflect.Value             // the value in the previous statement
 	// missingFromHash records whether the field's value was ever missing from the bytes hashed for a MAC or signature.
-	// The key true is for statements that the receiver authenticated, and false for the others.
+	// The map's key is whether the receiver authenticated the statement.
 	missingFromHash map[bool]bool
 	exempt          bool // see statement.isExempt
 	is64Bit         bool // 64-bit integers are often truncated by mistake
@@ -124,8 +127,8 @@ func (c *Checker) fieldNamed(name string) *testedField {
 func nameOf(outer, f fields.Field) string { return outer.Type().String() + f.Path[len(outer.Path):] }
 
 func (c *Checker) addChangeTrials(s *statement, all []fields.Field, others []*statement, inputs [][]byte) {
-	// Iterate backwards to try the last element of each list first, because a faulty digest most likely omits that
-	// element.
+	// Iterate backwards to try the last element of each list first, because a buggy digest function is most likely to
+	// omit that element.
 	for i := all[s.position].End - 1; i > s.position; i-- {
 		f := all[i]
 		if len(f.Changes()) == 0 || c.coverage.exceptionReasons["any "+nameOf(all[enclosingStruct(all, i)], f)] != "" {
@@ -190,16 +193,16 @@ func (s *testedField) add(x trial) {
 	s.trials[x.change] = list[:min(len(list), maxTrials)]
 }
 
-// Check performs the trials. It returns a line for each field that no MAC or signature covers, unless the field has an
-// exception.
+// Check performs the trials. It returns a finding, one line of text, for each field that no MAC or signature covers,
+// unless the field has an exception.
 func (c *Checker) Check(ctx context.Context) (findings []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.testedFields)) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		if message, _, ok := strings.Cut(name, unsealedMarker); ok && c.coverage.statementTypes[message] {
-			// Skip a false finding: this message type does have a MAC or signature. The tap did not recognise it in this
-			// message, because a Byzantine node created it.
+			// Skip a false finding: this message type does have a MAC or signature. The tap did not recognise the MAC or
+			// signature in this message, because a Byzantine node created that proof.
 			continue
 		}
 		if s := c.testedFields[name]; !s.exempt && !c.coverage.hasException(name) {

@@ -16,11 +16,11 @@ import (
 // Coverage finds the message types, fields and proofs that the protocols define but that no checker has seen.
 type Coverage struct {
 	exceptionReasons map[string]string
-	// expected holds the names of the types, fields and proofs that the runs should cover. It maps each name to the Go
-	// type that it belongs to.
+	// expected holds the names of the types, fields and proofs that the runs should cover. Its values are the Go types to
+	// which the names belong.
 	expected map[string]reflect.Type
 	seen     map[string]bool
-	// messageTypes and statementTypes hold the names of the types that are already in the map expected.
+	// messageTypes and statementTypes hold the names of the types that have already been added to Coverage.expected.
 	messageTypes, statementTypes map[string]bool
 }
 
@@ -109,8 +109,8 @@ func (c *Coverage) add(all []fields.Field, statements []*statement) {
 	}
 }
 
-// Unseen returns a line for each type, field and kind of proof that no checker saw and that has no exception. The
-// function include selects the types to consider, by import path.
+// Unseen returns a line for each type, field and kind of proof that no checker saw and that has no exception. The given
+// callback selects the types to consider, by import path.
 func (c *Coverage) Unseen(include func(importPath string) bool) (findings []string) {
 	reported := ""
 	for _, name := range slices.Sorted(maps.Keys(c.expected)) {

@@ -13,11 +13,11 @@
 //
 // # Trials
 //
-// A [Checker] first records what the correct nodes of some runs hash, sign and verify. It then tests each field of each
-// statement type in trials. A trial repeats a run up to the statement's delivery, and tampers with the field. It flips
-// the low or high bit, changes the length, or substitutes the value from another statement. The substitution replays
-// the proof for another view, instance, epoch or request. Other trials deliver a whole message to another instance or
-// epoch.
+// A [Checker] first runs some simulations, and records the data that the correct nodes hash, sign and verify. It then
+// tests each field of each statement type in trials. A trial repeats a run up to the statement's delivery, and tampers
+// with the field. It flips the low or high bit, changes the length, or substitutes the value from another statement.
+// The substitution replays the proof for another view, instance, epoch or request. Other trials deliver a whole message
+// to another instance or epoch.
 //
 // All verifications are forced to succeed during that delivery. Otherwise an inner proof could fail first, and hide
 // that the outer proof omits the field. A trial has one of three results:
@@ -25,17 +25,18 @@
 //   - Bound: the receiver would detect the change. It verifies the proof against a different digest, signer or path.
 //     Alternatively, it computes a different value for a digest in the statement, such as a batch digest.
 //   - Accepted: the receiver verifies and computes the same values as before. The checker reports this as a finding.
-//   - Dropped: the receiver does not verify the proof, for example because the statement now names another view. A
-//     receiver in that view might accept the statement. The checker therefore requires the field's full value to occur
-//     in the hashed input of every recorded proof.
+//   - Dropped: the receiver does not verify the proof, for example because the tampered statement names another view. A
+//     receiver in that view might accept the statement. The checker therefore requires that the field's full value
+//     occurs in the hashed input of every recorded proof.
 //
 // The checker also reports message types, fields and kinds of proof that occurred in no run. reasons.go lists the
 // exceptions.
 //
 // # Limits
 //
-// The checker does not test that a handler acts on a failed verification; mutation testing does. It does not decode
-// statements inside byte strings. It cannot change the inputs of digests that receivers compute from their own state,
-// such as history chains. It cannot check a boolean or always-zero field whose trials all end as Dropped. The
-// digests_test.go of each package therefore also tests the digest functions directly, with [fields.Unbound].
+// The checker does not test that a handler acts on a failed verification; mutation testing covers that. It does not
+// decode statements inside byte strings. It cannot change the inputs of digests that receivers compute from their own
+// state, such as history chains. It cannot check a boolean or always-zero field whose trials all end as Dropped. The
+// file digests_test.go in each protocol's package therefore also tests the digest functions directly, with
+// [fields.Unbound].
 package binding

@@ -57,7 +57,7 @@ func (t *tap) hashInputsOf(s *statement) (inputs [][]byte) {
 }
 
 // occursIn reports whether one of the inputs contains the whole value of a field. Zero values, booleans and the lengths
-// of lists cannot be recognised, and count as present.
+// of lists cannot be recognised in the inputs, so occursIn returns true for them.
 func occursIn(f fields.Field, inputs [][]byte) bool {
 	if !f.IsScalar() || f.IsZero() || f.Kind() == reflect.Bool {
 		return true

@@ -2,7 +2,7 @@
 
 package binding
 
-// Reasons that apply to several fields.
+// These explanations of why a finding is harmless are each shared by several entries of builtinExceptions.
 const (
 	reasonOwnProof        = "It carries proofs of its own, and is tested as a separate statement."
 	reasonSealed          = "It is the sender's own claim and is not forwarded, so the seal suffices."
@@ -16,7 +16,7 @@ const (
 )
 
 // builtinExceptions lists the findings that are harmless in the included protocols. A key is the name in a finding, or
-// a prefix that ends before a dot. "any T.F" stands for field F of type T inside any statement.
+// a prefix of that name that ends before a dot. "any T.F" stands for field F of type T inside any statement.
 var builtinExceptions = map[string]string{
 	"any protocols.Request.Auth": "One request may have several valid authenticators. Where an outer digest must " +
 		"cover them (PBFT, RBFT, XPaxos), digests_test.go tests it.",

@@ -16,12 +16,12 @@ import (
 type statement struct {
 	*delivery
 	position int
-	// proofPositions locates the statement's MACs and signatures. It is empty for a message that has none, and that is
-	// tested because its envelope's seal does not cover every field.
+	// proofPositions locates the statement's MACs and signatures. It is empty if the statement is a whole message without
+	// a MAC or signature of its own. Such a message is tested because its envelope's seal does not cover every field.
 	proofPositions []int
 	proofInputs    []proofInput // the signers, contexts and digests that the proofs authenticate
-	// verifications holds the receiver's checks of the proofs. recomputedDigests holds the digests in the statement that
-	// the receiver also computed itself.
+	// verifications lists the proof verifications that the receiver performed for this statement. recomputedDigests holds
+	// the digests in the statement that the receiver also computed itself.
 	verifications     []verification
 	recomputedDigests []protocols.Digest
 	// opaqueDigests are the digests in the statement that the receiver did not compute.

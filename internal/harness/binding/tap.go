@@ -101,7 +101,7 @@ func (t *tap) traceAdmission(d *delivery, m protocols.WireMessage) *trace {
 	return t.currentTrace
 }
 
-// deliver passes m to a node and sets the trace of the delivery.
+// deliver passes m to a node, and stores the resulting trace in d.trace.
 func (t *tap) deliver(node protocols.Node, d *delivery, m protocols.WireMessage) {
 	d.trace = t.traceAdmission(d, m)
 	envelope := d.envelope
@@ -126,8 +126,8 @@ func (t *tap) recordVerification(c proofInput, proof []byte, valid bool) bool {
 	return valid
 }
 
-// record stores in t.proofs that the proof authenticates c, and returns the proof. A proof may consist of several MACs,
-// so each MAC-sized chunk becomes a key.
+// record adds a proof and its inputs c to t.proofs, and returns the proof. A proof may consist of several MACs, so each
+// MAC-sized chunk becomes a key.
 func (t *tap) record(c proofInput, proof []byte) []byte {
 	for mac := range slices.Chunk(proof, len(proofPrefix{})) {
 		if t.proofs != nil && len(mac) == len(proofPrefix{}) && proofPrefix(mac) != (proofPrefix{}) {

@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// These changes replay a proof in another context. They complement the changes of package fields.
+// These kinds of tampering replay a proof in another context. They are used in addition to the kinds that package
+// fields defines.
 const (
 	substituteValue   fields.Change = "value of another statement"
 	replayOnOtherPath fields.Change = "path of another instance or epoch"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package browser lets tests open the project's web pages in a headless Chromium. It is not a general driver: a test
-// injects a script into the page and reads its result. Use Look for a self-contained page, Site for a page that loads
-// resources from its server, and Tab for a test with several steps or users.
+// injects a script into the page and reads its result. Use [Look] for a self-contained page, [Site] for a page that
+// loads resources from its server, and [Tab] for a test with several steps or users.
 package browser
 
 import (
@@ -69,7 +69,7 @@ func findChromium(t *testing.T) string {
 	return ""
 }
 
-// elementText returns the text of an element that Look added.
+// elementText returns the text of an element that the function [Look] has added to the page.
 func elementText(dom, id string) (string, bool) {
 	_, rest, found := strings.Cut(dom, `<pre id="`+id+`">`)
 	inner, _, _ := strings.Cut(rest, "</pre>")

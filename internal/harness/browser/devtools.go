@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// timeout bounds one script or command. It is longer than the timeout of the JavaScript helper until(), which gives a
-// better error message.
+// timeout is the maximum duration of one script or DevTools command. It is longer than the timeout of the JavaScript
+// helper until(), which gives a better error message.
 const timeout = 3 * time.Minute
 
-// command returns a headless Chromium that can reach only 127.0.0.1.
+// command returns the command that starts a headless Chromium, which can reach only 127.0.0.1.
 func command(ctx context.Context, program, profile string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, append([]string{
 		"--headless", "--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",

@@ -66,8 +66,8 @@ window.until = async condition => {
 };
 `
 
-// Open starts a site. A failed request fails the test, unless the parameter refused lists the request in the form "404
-// /v1/accounts".
+// Open starts a site. A failed request fails the test, unless the request is one of the expected failures in the last
+// argument, written in the form "404 /v1/accounts".
 func Open(t *testing.T, pages http.Handler, refused ...string) *Site {
 	t.Helper()
 	if testing.Short() {
@@ -115,7 +115,7 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	a := httptest.NewRecorder()
 	s.pages.ServeHTTP(a, r)
-	if r.Context().Err() != nil { // Look closes the browser with requests in flight, which a proxy reports as 502
+	if r.Context().Err() != nil { // Site.Look closed the browser mid-request; a proxy reports that as 502
 		return
 	}
 	if what := fmt.Sprintf("%d %s", a.Code, r.URL.Path); a.Code >= 400 && !slices.Contains(s.allowedFailures, what) {
@@ -132,7 +132,7 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header()[name] = values
 	}
 	if policy := w.Header().Get("Content-Security-Policy"); policy != "" {
-		// Allow framing, because Site.Look shows narrow pages in a frame.
+		// Allow the page to be embedded in a frame, because Site.Look shows narrow pages in a frame.
 		w.Header().Set("Content-Security-Policy", strings.Replace(policy, "frame-ancestors 'none'", "frame-ancestors 'self'", 1))
 	}
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))

@@ -105,7 +105,8 @@ func (b *Tab) Fill(selector string, value any) {
 		selector, fmt.Sprint(value)))
 }
 
-// Wait waits for a visible element that contains a text, and returns its whole text with single spaces.
+// Wait waits for a visible element that contains a text, and returns the element's whole text, with each run of white
+// space reduced to one space.
 func (b *Tab) Wait(selector, text string) string {
 	b.t.Helper()
 	return b.Eval(fmt.Sprintf(`const text = e => e.innerText.replace(/\s+/g, ' ').trim();

@@ -22,12 +22,13 @@ const blockSize = 64 << 10
 type App struct {
 	protocols.Application
 	Size int
-	// Most is the peak live heap in bytes, sampled after each snapshot and restore of the extra state.
+	// The field Most holds the peak size of the live heap in bytes. It is sampled whenever the padding has been written
+	// to a snapshot or read from one.
 	Most *atomic.Int64
 }
 
 // AwaitRest waits up to five seconds until the memory of earlier tests is freed. A stopped host keeps its memory for up
-// to a second, and App.Most would count it.
+// to a second, and App.Most would include that memory.
 func AwaitRest() {
 	for end := time.Now().Add(5 * time.Second); liveHeap() > 12<<20 && time.Now().Before(end); {
 		time.Sleep(50 * time.Millisecond)

@@ -19,7 +19,7 @@ import (
 func Run(t *testing.T, modules []string, script string, args ...string) string {
 	t.Helper()
 	testenv.Needs(t, "Python with "+strings.Join(modules, " and "))
-	for _, name := range []string{"python3", "/usr/bin/python3"} { // the second sees the system's packages
+	for _, name := range []string{"python3", "/usr/bin/python3"} { // the latter has the system's packages
 		path, err := exec.LookPath(name)
 		if err != nil || exec.Command(path, "-c", "import "+strings.Join(modules, ", ")).Run() != nil {
 			continue

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package scripted hosts one lane of a node without a network. The caller invokes the node's handlers and reads what
-// they sent, logged and emitted. Tests use it to show that a node rejects a crafted message:
+// Package scripted runs one lane (event loop) of a node without a network. The caller invokes the node's handlers and
+// reads what they sent, logged and emitted. Tests use the package to show that a node rejects a crafted message:
 //
 //	h := scripted.NewHost(ring.Keys(1), table, 4)
 //	node.Start(h.Env(""), protocols.Boot{})
@@ -59,7 +59,7 @@ type Timer struct {
 	At protocols.Time
 }
 
-// NewHost returns a host for the owner of the keys in a cluster of n replicas.
+// NewHost returns a host for the node that owns the given keys. n is the number of replicas in the cluster.
 func NewHost(keys auth.Keys, table *protocols.MessageTable, n int) *Host {
 	return &Host{keys: keys, table: table, n: n, random: rand.New(rand.NewPCG(1, uint64(keys.Self())))}
 }

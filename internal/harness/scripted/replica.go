@@ -55,7 +55,8 @@ func (r *Replica) FireTimer() {
 	r.drainLocalMessages()
 }
 
-// drainLocalMessages delivers the posts between lanes and the node's messages to itself, until none is left.
+// drainLocalMessages delivers the messages that the lanes post to each other and that the node sends to itself, until
+// none is left.
 func (r *Replica) drainLocalMessages() {
 	for again := true; again; {
 		again = false

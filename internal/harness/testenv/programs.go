@@ -21,7 +21,8 @@ var programs struct {
 	paths map[string]string
 }
 
-// Main runs the tests of a package that calls Program, removes the programs and exits. TestMain calls it.
+// Main runs a package's tests, removes the binaries that [Program] has built, and exits. A package that uses Program
+// must call Main from its TestMain.
 func Main(m *testing.M) {
 	var err error
 	if programs.dir, err = os.MkdirTemp("", "edgebft-test"); err != nil {
@@ -54,7 +55,8 @@ func Program(t testing.TB, name string, flags ...string) string {
 	}
 	args := slices.Concat([]string{"build", "-ldflags=-w", "-o", path}, flags, []string{"github.com/edgebft/edgebft/cmd/" + name})
 	build := exec.Command("go", args...)
-	// Only the race detector needs cgo. Disabling cgo lets this build reuse the cached packages of other builds.
+	// A test run with the race detector has cgo enabled, but this program does not need cgo. Disabling it lets this build
+	// reuse the cached packages of other builds.
 	if raceEnabled() {
 		build.Env = append(build.Environ(), "CGO_ENABLED=0")
 	}

@@ -18,13 +18,13 @@ func isSet(variable string) bool {
 	return value != "" && value != "0"
 }
 
-// All reports whether the tests of make test-all run. The long tier includes them.
+// All reports whether the tests of "make test-all" are enabled. They are also enabled in the long tier.
 func All() bool { return isSet(allTestsEnvVar) || IsLong() }
 
-// IsLong reports whether the long tier runs, as with make test-long.
+// IsLong reports whether the long tier of tests is enabled, as with "make test-long".
 func IsLong() bool { return isSet(longTestsEnvVar) }
 
-// Long skips a test that is too long to run on every change.
+// Long skips the test unless the long tier is enabled. Use it for a test that takes too long to run on every change.
 func Long(t testing.TB) {
 	t.Helper()
 	if !IsLong() {
@@ -32,7 +32,8 @@ func Long(t testing.TB) {
 	}
 }
 
-// Needs skips a test in the quick tier. The skip message names the test's requirement, for example "Chromium".
+// Needs skips the test if only the quick tier is enabled. The skip message names the test's requirement, for example
+// "Chromium".
 func Needs(t testing.TB, requirement string) {
 	t.Helper()
 	if !All() {
@@ -40,7 +41,7 @@ func Needs(t testing.TB, requirement string) {
 	}
 }
 
-// Campaign skips a test that is too long for the quick tests.
+// Campaign skips the test if only the quick tier is enabled. Use it for a test that takes too long for that tier.
 func Campaign(t testing.TB) {
 	t.Helper()
 	Needs(t, "more time than the quick tests have")
@@ -54,7 +55,8 @@ func Size[T any](quick, all T) T {
 	return quick
 }
 
-// Sample returns n evenly spaced cases, starting with the first, in the quick tier. Otherwise it returns all cases.
+// Sample selects test cases by tier. In the quick tier it returns n evenly spaced cases, starting with the first case.
+// Otherwise it returns all cases.
 func Sample[S ~[]E, E any](cases S, n int) S {
 	if All() || len(cases) <= n {
 		return cases

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clienttap passes the requests and results of the clients of one process to a listener: a history checker or a
-// meter. It is transparent to the load and its host.
+// Package clienttap passes the requests and results of the clients of one process to a listener, such as a history
+// checker or a meter. It does not affect the load generator or the host that runs the generator.
 package clienttap
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Listener holds functions that are called on the event loop of the clients, before the load or its host gets
+// Listener holds functions that are called on the event loop of the clients, before the load generator or its host gets
 // the same event. Each may be nil.
 type Listener struct {
 	// Started is called when the load starts.
@@ -19,7 +19,7 @@ type Listener struct {
 	Restarted func(at protocols.Time, client protocols.NodeID)
 }
 
-// Load wraps a load generator so that its events also reach the listener. The parameter first is the id of the
+// Load wraps a load generator so that its events also reach the listener. The second argument is the id of the
 // process's first client.
 func Load(inner protocols.Load, first protocols.NodeID, l Listener) protocols.Load {
 	t := &tappedLoad{Load: inner, listener: l, firstClient: first}

@@ -3,8 +3,8 @@
 // Package hostprobe takes measurements on one machine for `edgebft calibrate --machines`.
 //
 // The controlling machine starts `edgebftd --probe` over SSH and exchanges one line of JSON per [Request] and [Reply].
-// The probe exits when its input ends. It listens only after a Listen request, and serves only peers that send the
-// token of that request. The controlling machine runs a [Probe] in its own process, and never listens.
+// The probe exits when its input ends. It listens only after a Listen request, and serves only peers that present the
+// token from that request. The controlling machine runs a [Probe] in its own process, and never listens.
 //
 // Package survey chooses the measurements and interprets them.
 package hostprobe
@@ -21,7 +21,8 @@ import (
 // Version identifies the format of requests, replies and probe traffic.
 const Version = 1
 
-// idleTimeout ends a probe whose controlling machine has vanished without closing the input.
+// idleTimeout is the time without a request after which a probe exits. It is needed if the controlling machine vanishes
+// without closing the probe's input.
 const idleTimeout = 10 * time.Minute
 
 // Token is a random value that authenticates the traffic between the probes of one calibration.
@@ -67,7 +68,8 @@ func (p *Probe) Do(ctx context.Context, q Request) (Reply, error) {
 	return Reply{}, errors.New("empty probe request")
 }
 
-// Serve answers requests until in ends or stays idle. It does not wait for a measurement that is still running.
+// Serve answers requests until its input ends or stays idle for idleTimeout. It does not wait for a measurement that is
+// still running.
 func Serve(in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	idle := time.AfterFunc(idleTimeout, func() { cancel(fmt.Errorf("no probe request for %v", idleTimeout)) })

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// Costs measures the CPU and the disk of Dir. It sets Reply.RAMDisk and, unless CheckOnly is set, Reply.Profile and
-// Reply.Noisy.
+// Costs is the request to measure the CPU, and the disk that holds Dir. It sets Reply.RAMDisk and, unless CheckOnly is
+// set, Reply.Profile and Reply.Noisy.
 type Costs struct {
 	Dir       string
 	Rounds    int

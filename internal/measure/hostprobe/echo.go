@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// DialEcho connects p to another probe until ctx ends. Each call of ping times one short round trip; the connection is
-// silent in between.
+// DialEcho connects p to another probe until ctx ends. Each call of the returned function measures the round trip of
+// one short message; the connection is silent in between.
 func DialEcho(ctx context.Context, p *Probe, to string) (ping func() (time.Duration, error), _ error) {
 	c, err := p.dial(ctx, to, header{Role: roleEcho, Bytes: PongBytes})
 	buffer := make([]byte, PongBytes)

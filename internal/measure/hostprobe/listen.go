@@ -18,7 +18,8 @@ import (
 const (
 	// connectTimeout bounds a dial and the wait for the token.
 	connectTimeout = 5 * time.Second
-	// maxPendingConns bounds the connections that have not sent the token yet. Further ones wait in the kernel.
+	// maxPendingConns is the maximum number of accepted connections that have not sent the token yet. Further connections
+	// wait in the kernel's accept queue.
 	maxPendingConns = 64
 )
 
@@ -29,7 +30,7 @@ const (
 	roleSource
 )
 
-// header begins every connection.
+// header is the first data that the dialling side sends on every connection.
 type header struct {
 	Token Token
 	Role  uint8
@@ -43,8 +44,8 @@ type Probe struct {
 	udpConn       net.PacketConn // nil if the UDP port is taken
 }
 
-// Listen accepts peers at the TCP and UDP port of Address until the context of the request ends. It sets
-// Reply.Address.
+// Listen is the request to accept peers at the TCP and UDP port of Address, until the context of the request ends. It
+// sets Reply.Address.
 type Listen struct {
 	Address string
 	Token   Token

@@ -20,8 +20,8 @@ const (
 	StartDelay = 100 * time.Millisecond
 )
 
-// Ping measures round trips over TCP: Bytes in one direction and PongBytes back, with a pause before each. It sets
-// Reply.RTTs, and Reply.Wireless for the interface that it used.
+// Ping is the request to measure round trips over TCP: Bytes in one direction and PongBytes back, with a pause before
+// each ping. It sets Reply.RTTs, and Reply.Wireless for the interface that it used.
 type Ping struct {
 	To              string
 	Bytes           uint16
@@ -50,8 +50,9 @@ func (p *Probe) ping(ctx context.Context, q *Ping) (r Reply, err error) {
 	return r, nil
 }
 
-// Transfer sends to the addresses To and receives from the addresses From, as fast as TCP allows. It sets
-// Reply.Samples: the bytes received so far at each SampleInterval, including those on connections that peers opened.
+// Transfer is the request to send to the addresses in To and to receive from the addresses in From, as fast as TCP
+// allows. It sets Reply.Samples: the bytes received so far at each SampleInterval, including the bytes on connections
+// that peers opened.
 type Transfer struct {
 	To, From []string
 	Duration time.Duration

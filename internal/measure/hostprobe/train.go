@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// A datagram of a train holds the token, its sequence number and its send time.
+// Each datagram of a packet train holds the token, followed by the datagram's sequence number and send time.
 const (
 	sequenceOffset   = len(Token{})
 	timeOffset       = sequenceOffset + 4
@@ -28,7 +28,7 @@ type Train struct {
 	Duration         time.Duration
 }
 
-// Arrivals describes received trains. It is zero if too few datagrams arrived.
+// Arrivals describes the packet trains that a probe has received. It is zero if too few datagrams arrived.
 type Arrivals struct {
 	// PerSecond is the median rate of datagrams.
 	PerSecond float64

@@ -3,14 +3,16 @@
 // Package jitter turns a distribution of delays into the delay of a path over time. The simulator and the traffic
 // shaper share it.
 //
-// A connection delivers in order. With an independent draw per message, every message would wait for the worst recent
-// draw, and the delay would grow with the message rate. Here a draw holds for an interval that is long compared with
-// the delay itself, so that only the few messages right after a drop in delay wait for their predecessors.
+// A connection delivers in order. If each message drew an independent random delay, every message would wait behind the
+// most delayed recent message, and the delay would grow with the message rate. Here a drawn delay stays in effect for
+// an interval that is long compared with the delay itself, so that only the few messages right after a drop in delay
+// wait for their predecessors.
 //
-// One interval cannot suit a heavy-tailed distribution: a short one inflates the tail, and a long one freezes the usual
-// delays for a whole run. The distribution is therefore split into bands of quantiles, each with its own interval. The
-// highest band whose draw falls inside it determines the delay. At any instant, the delay has exactly the given
-// distribution.
+// No single interval length suits a heavy-tailed distribution: a short interval inflates the tail, and a long interval
+// keeps the usual delays constant for a whole run. The distribution is therefore split into bands of quantiles, each
+// with its own interval. In each of its intervals, a band draws a random quantile below its upper boundary. The delay
+// is set by the highest band whose drawn quantile lies within that band. At any instant, the delay has exactly the
+// given distribution.
 package jitter
 
 import (
@@ -18,7 +20,7 @@ import (
 	"math/bits"
 )
 
-// Distribution is a quantile function: Sample maps u/2^64 to nanoseconds.
+// Distribution is a quantile function: Sample returns the delay, in nanoseconds, at the quantile u/2^64.
 type Distribution interface{ Sample(u uint64) int64 }
 
 // Uniform is the uniform distribution from 0 to its value.
@@ -30,7 +32,7 @@ func (d Uniform) Sample(u uint64) int64 {
 	return int64(v)
 }
 
-// Delay returns the delay of a path at a time. Keep a Process instead if speed matters.
+// Delay returns the delay of a path at the given time. Keep a Process instead if speed matters.
 func Delay(d Distribution, path uint64, at int64) int64 {
 	p := New(d)
 	return d.Sample(p.Quantile(path, at))
@@ -61,8 +63,8 @@ func New(d Distribution) Process {
 	return p
 }
 
-// Quantile returns the argument for Distribution.Sample at a time in nanoseconds. path holds 64 uniform bits that
-// identify one direction between two hosts.
+// Quantile returns the argument for Distribution.Sample at the given time, which is in nanoseconds. path holds 64
+// uniform bits that identify one direction between two hosts.
 func (p *Process) Quantile(path uint64, at int64) (u uint64) {
 	t := uint64(at) + path>>2 // shift the time per path, so that the paths' delays do not all change at once
 	for i, frequency := range &p.redrawFrequencies {

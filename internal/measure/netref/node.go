@@ -56,7 +56,7 @@ func (n *node) Timeout(t protocols.Timer) {
 
 func (n *node) Receive(e *protocols.Envelope, received protocols.Message, _ protocols.Verdicts) {
 	m, ok := received.(*message)
-	if !ok { // a notice of dropped messages
+	if !ok { // the simulator reports that it has dropped messages
 		n.meter.overflow = true
 		return
 	}
@@ -120,7 +120,7 @@ func (n *node) completeRounds() {
 	}
 }
 
-// send queues a message of the same operation as m.
+// send queues a message that belongs to the same operation as m.
 func (n *node) send(to int, k kind, m message) {
 	m.kind, m.size = k, n.row.Size
 	if k == kindReply {

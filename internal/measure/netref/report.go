@@ -35,7 +35,7 @@ type Comparison struct {
 	ID      string `json:"id"`
 	Link    string `json:"link"`
 	Pattern string `json:"pattern"`
-	// Parameters summarises the other columns for readers.
+	// Parameters is a human-readable summary of the row's other columns.
 	Parameters string `json:"parameters"`
 	// Metric is ops_per_s or mean_ms.
 	Metric    string  `json:"metric"`
@@ -120,7 +120,7 @@ func (r *Row) parameters() string {
 	return text
 }
 
-// Err returns an error with an exit code if the targets are missed.
+// Err returns an error with an exit code if the accuracy targets are missed.
 func (r *Report) Err() error {
 	if r.WithinTargets {
 		return nil

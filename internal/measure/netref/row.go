@@ -20,7 +20,8 @@ var builtinCSV []byte
 // Row is a traffic pattern with its reference value. docs/results/network.md defines the patterns and the columns.
 type Row struct {
 	ID, Link, Pattern string
-	// Profile names the hosts' profile. If it is empty, they have the profile that the topology names, if any.
+	// Profile is the name of the hosts' hardware profile. If it is empty, the hosts use the topology's profile, if there
+	// is one.
 	Profile string
 	// Origin is the file and line, for errors.
 	Origin string
@@ -191,7 +192,7 @@ func (t table) integer(column string, fallback, low, high int) int {
 	return v
 }
 
-// duration reads milliseconds, up to an hour.
+// duration parses a cell as a duration in milliseconds, of at most one hour.
 func (t table) duration(column string) time.Duration {
 	micros, _ := t.Number(slices.Index(columns, column), 3, time.Hour.Microseconds())
 	return time.Duration(micros) * time.Microsecond

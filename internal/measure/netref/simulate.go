@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// minMeasureTime is the shortest simulated measurement. The ns-3 rows have shorter windows, which would make the
-	// simulated results noisy.
+	// minMeasureTime is the shortest simulated measurement. The rows that were measured with ns-3 have shorter
+	// measurement periods, which would make the simulated results noisy.
 	minMeasureTime = 10 * time.Second
 	// pollInterval is the virtual time between checks for cancellation.
 	pollInterval = 50 * time.Millisecond
@@ -27,7 +27,8 @@ const (
 // meter accumulates the operations that complete after the warm-up.
 type meter struct {
 	warmupEnd protocols.Time
-	// from is when the last operation of the warm-up completed, and to is when the latest operation completed.
+	// These times delimit the measurement: the completion of the warm-up's last operation, and the completion of the
+	// latest operation.
 	from, to     protocols.Time
 	operations   int
 	totalLatency time.Duration // sum

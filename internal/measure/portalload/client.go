@@ -30,8 +30,8 @@ type Config struct {
 	Shape        Shaper
 }
 
-// Client sends HTTP requests to one portal, each on a connection of its own, and keeps the connections open. It is safe
-// for concurrent use.
+// Client sends HTTP requests to one portal, with a separate connection for each concurrent request. It keeps the
+// connections open for reuse. It is safe for concurrent use.
 type Client struct {
 	// These counters hold the numbers of requests and responses, and their sizes without TLS overhead.
 	Requests, Responses, RequestBytes, ResponseBytes atomic.Uint64

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// resendAfter is the time after which a real portal returns 202, and the client sends the same bytes again.
+	// resendAfter is the time after which a real portal stops waiting for a result and returns HTTP status 202. The
+	// client then sends the same bytes again.
 	resendAfter = 10 * time.Second
 	// retryAfter is the delay that a portal requests in its Retry-After header when it has too many pending transactions.
 	retryAfter = time.Second
@@ -25,8 +26,9 @@ const (
 )
 
 // NewDevice returns a client that posts its transactions to the first portal that is up. If Batch is 1, each
-// transaction is an HTTP request. Otherwise the devices of a host share a concentrator, which posts a full batch at
-// once, and a partial batch when it has no open request. A device thus waits for one round of earlier requests at most.
+// transaction is an HTTP request. Otherwise the devices of a host share an HTTP client that batches their transactions.
+// That client posts a full batch immediately, and a partial batch only when it has no open request. A device's
+// transaction thus waits for at most one set of concurrent earlier requests.
 func NewDevice(c *gateway.Config) protocols.Client { return NewDeviceAt(c, 0) }
 
 // NewDeviceAt is like [NewDevice], but tries the portal with the given index first.

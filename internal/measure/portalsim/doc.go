@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package portalsim simulates portals, the HTTP servers between devices and replicas. Create each device with
-// [NewDevice], and the nodes of each portal with [NewNodes]. [NewRealDevice] runs the same device against real portals.
+// [NewDevice], and the nodes of each portal with [NewNodes]. [NewRealDevice] creates a device that behaves the same
+// way, but sends to real portals.
 //
 // To communicate with the replicas, a simulated portal runs production code: the batcher, the collector of clock
 // readings and the follower. It verifies the signatures of new transactions and executes certified blocks. It answers a
@@ -13,6 +14,6 @@
 //
 //   - the CPU time of parsing HTTP and writing JSON, beyond the cost of a message of that size;
 //   - handshakes and parallel connections: the requests of a host share one connection;
-//   - rate limits, and the trial execution with which a portal rejects a transaction without ordering it;
+//   - rate limits, and the dry run with which a portal rejects a transaction before it is ordered;
 //   - the portal's disk: after a restart, the portal fetches the ledger again.
 package portalsim

@@ -17,7 +17,7 @@ const Step = relay.PollInterval
 
 // Federation connects the portals of one simulation to other ledgers.
 type Federation struct {
-	// Founding are the ledger's first validators, with their public keys.
+	// The field Founding holds the ledger's first validators, with their public keys.
 	Founding federation.Validators
 	// Uplink is nil at the hub.
 	Uplink *Uplink
@@ -44,7 +44,7 @@ func (h *Handle) Applied() uint64 { return h.ledger.certificate.Applied }
 // Submit makes the portal send operations to its validators in the next step, without checking them.
 func (h *Handle) Submit(ops ...[]byte) { h.queue = append(h.queue, ops...) }
 
-// federatedApp is a *market.State, or a wrapper with an injected bug.
+// federatedApp is a *market.State, or a wrapper around it that injects a bug.
 type federatedApp interface {
 	Federation() federation.View
 	ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte

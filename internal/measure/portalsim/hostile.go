@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// Hostile is the name of HostileAttack.
+// Hostile is the name of the attack that [HostileAttack] returns.
 const Hostile = "hostile-portal"
 
 // HostileAttack returns an attack in which a portal drops, delays, replays and forges its devices' transactions. The

@@ -36,7 +36,8 @@ func RequestSize(batch bool, transactions [][]byte) int {
 	return size
 }
 
-// ResponseSize returns the size of the HTTP response with these results of the ledger. An empty result is status 503.
+// ResponseSize returns the size of the HTTP response that carries the given transaction results. An empty result stands
+// for HTTP status 503.
 func ResponseSize(batch bool, results [][]byte) int {
 	size := responseHeaderBytes
 	if batch {
@@ -61,15 +62,15 @@ func ResponseSize(batch bool, results [][]byte) int {
 // Number field of the gateway messages that simulate HTTP exchanges.
 const statusRequestNumber = 0
 
-// statusHasOpenRequests in a status reply means that the portal still has an open request from the host. After any
-// other status, the host resends its requests. This models the broken connection by which a real client detects a lost
-// request.
+// statusHasOpenRequests is the value in a status reply which means that the portal still has an open request from the
+// host. After any other status, the host resends its requests. This models the broken connection by which a real client
+// detects a lost request.
 const statusHasOpenRequests = 1
 
 // messageOverhead is the size of a message of package gateway without its body, in bytes.
 var messageOverhead = protocols.FrameSize(gateway.Path, 8, protocols.SealMAC)
 
-// encode returns a message body with these entries, padded so that the message has the given size.
+// encode returns a message body with the given entries, padded so that the message has the given size.
 func encode(entries [][]byte, size int) []byte {
 	body := binary.AppendUvarint(make([]byte, 0, size), uint64(len(entries)))
 	for _, e := range entries {

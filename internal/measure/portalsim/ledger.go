@@ -77,8 +77,8 @@ func (l *ledger) isValid(c protocols.SigCheck) bool {
 	return known != nil && known.Key == c.Key && known.Cofactored == c.Cofactored && bytes.Equal(known.Message, c.Message)
 }
 
-// appendUnverified appends the signature checks of op that the portal has not already passed. It implements
-// follow.Config.Checks.
+// appendUnverified appends the signature checks that op needs, except for the signatures that the portal has already
+// verified. It implements follow.Config.Checks.
 func (l *ledger) appendUnverified(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
 	return append(dst, slices.DeleteFunc(l.app.Checks(nil, op), l.isValid)...)
 }

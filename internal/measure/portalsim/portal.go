@@ -20,9 +20,10 @@ import (
 type Config struct {
 	Gateways *gateway.Config
 	Ledger   *follow.Ledger
-	// Instances names the kinds of instance through which a composed protocol cycles; see protocols.Entry.BaseInstances.
+	// Instances lists the kinds of protocol instance through which a composed protocol cycles; see
+	// protocols.Entry.BaseInstances.
 	Instances []string
-	// Collector is workloads.Workload.Collector.
+	// Collector wraps a protocol client in the workload's collector of clock readings; see workloads.Workload.Collector.
 	Collector func(inner protocols.Client) protocols.Client
 	// OnCommit is like batcher.Config.OnCommit, but also receives the portal's first node id.
 	OnCommit func(portal protocols.NodeID, view uint64, transactions int)
@@ -32,8 +33,8 @@ type Config struct {
 
 // NewNodes returns a function that wraps a protocol client in a portal node. A portal consists of several nodes. The
 // host must call the function for all of a portal's ids in order, and again after each restart. It must run these nodes
-// on one event loop. As in a deployed portal, the first id reads blocks, the second collects clock readings, and the
-// others send requests.
+// on one event loop. As in a deployed portal, the node with the first id reads blocks, the second node collects clock
+// readings, and the other nodes send requests.
 func NewNodes(c *Config) func(inner protocols.Client, id protocols.NodeID) protocols.Client {
 	var p *portal
 	return func(inner protocols.Client, id protocols.NodeID) protocols.Client {
@@ -55,7 +56,7 @@ func NewNodes(c *Config) func(inner protocols.Client, id protocols.NodeID) proto
 type portal struct {
 	*follow.Follower
 	config  *Config
-	env     protocols.Env // of gateway.Path
+	env     protocols.Env // the Env for gateway.Path
 	batcher *batcher.Batcher
 	ledger  *ledger
 	relays  *relayService // nil without Config.Federation

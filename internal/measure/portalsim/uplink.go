@@ -57,8 +57,8 @@ func (u *Uplink) takeResponses(sitePortal int) (responses []Message) {
 	return responses
 }
 
-// Swap moves the last step's messages between the two simulations, which must both be paused. The function keep returns
-// false to drop a message, and may replace the message's body.
+// Swap moves the last step's messages between the two simulations, which must both be paused. The callback is called
+// for each message. It returns false to drop the message, and may replace the message's body.
 func (u *Uplink) Swap(keep func(*Message) bool) {
 	for _, m := range slices.Concat(u.postedRequests, u.receivedResponses) {
 		switch {
@@ -72,7 +72,7 @@ func (u *Uplink) Swap(keep func(*Message) bool) {
 	u.postedRequests, u.receivedResponses = nil, nil
 }
 
-// Dialer returns the HTTP client of the site's portals.
+// Dialer returns the node that acts as the HTTP client of the site's portals in the hub's simulation.
 func (u *Uplink) Dialer(protocols.NodeID) protocols.Client { return &dialer{Uplink: u} }
 
 type dialer struct {

@@ -15,7 +15,7 @@ const tolerance = 0.2
 // TLS and of hand-offs between goroutines, which only simulated pings include.
 const delayToleranceMS = 0.25
 
-// Comparison is the result of one probe on the real network and in the simulator.
+// Comparison holds the results of one measurement (probe), on the real network and in the simulator.
 type Comparison struct {
 	Probe     string  `json:"probe"`
 	Unit      string  `json:"unit"`
@@ -23,7 +23,7 @@ type Comparison struct {
 	Simulated float64 `json:"simulated"`
 }
 
-// Compare repeats the main probes in the simulator, on the encoded topology.
+// Compare repeats the main measurements in the simulator, on the topology that [Model.Encode] produces.
 func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 	n, err := x.simulatedNetwork()
 	if err != nil {

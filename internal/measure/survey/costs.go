@@ -16,10 +16,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// roundTimeout bounds one round of profile.Measure on a slow board with a slow disk.
+// roundTimeout is the time allowed for one round of profile.Measure. It suffices for a slow board with a slow disk.
 const roundTimeout = 20 * time.Second
 
-// Board holds the costs of one machine.
+// Board holds the measured CPU and disk costs of one machine.
 type Board struct {
 	Name          string
 	Profile       *profile.Profile

@@ -12,7 +12,7 @@ import (
 )
 
 // Doubts returns the reasons to distrust a calibration. It reports the largest mismatch between simulation and
-// measurement that exceeds the tolerance, and noisy CPU times.
+// measurement, if that mismatch exceeds the tolerance. It also reports CPU times that varied too much.
 func Doubts(boards []Board, compared []Comparison) (reasons []string) {
 	if missed := mismatchedProbes(compared); len(missed) > 0 {
 		worst := slices.MaxFunc(missed, func(a, b Comparison) int {

@@ -21,7 +21,7 @@ const (
 	// A sleeping radio wakes for beacons, usually every 102.4 ms. idleTimeIncrement spreads the pings evenly over that
 	// interval.
 	idlePings, idleTimeIncrement = 5, 41 * time.Millisecond
-	// MaxIdle is how long Machine.Quietly must keep the link idle.
+	// MaxIdle is how long the function Machine.Quietly must keep the link idle.
 	MaxIdle = minIdleTime + idlePings*idleTimeIncrement
 	// radioWakeThreshold is the extra delay after a silence that indicates a sleeping radio rather than a sleeping CPU.
 	radioWakeThreshold = 20 * time.Millisecond
@@ -35,8 +35,8 @@ func PowerSavingWarning(interfaces []string) string {
 	return "Wi-Fi power saving is enabled on " + strings.Join(interfaces, ", ") + ". " + powerSavingAdvice
 }
 
-// measureIdleRTTs returns each board's sorted round trips after silence. The controller sends the pings, because a
-// radio wakes at once to send, but receives only after a beacon.
+// measureIdleRTTs returns, for each board, the sorted round-trip times of pings that follow a period without traffic.
+// The controller sends the pings, because a radio wakes at once to send, but receives only after a beacon.
 func (n *realNetwork) measureIdleRTTs(ctx context.Context) ([][]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, idlePings*(MaxIdle+replyTimeout))
 	defer cancel()
@@ -76,13 +76,13 @@ func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Durati
 	return times, nil
 }
 
-// RoundTrips returns the median round trip from the controller to a board whose link is active, and the median and
-// the maximum after silence.
+// RoundTrips returns three round-trip times from the controller to a board: the median while the link is active, and
+// the median and the maximum after a period without traffic.
 func (m *Measurements) RoundTrips(board int) (active, idle, maxIdle time.Duration) {
 	return m.rtt[flow{m.controllerIndex(), board}].median, m.idleRTTs[board][idlePings/2], m.idleRTTs[board][idlePings-1]
 }
 
-// idleWarnings names the boards that answer late after silence.
+// idleWarnings returns warnings about the boards that answer late after a period without traffic.
 func (m *Measurements) idleWarnings() []string {
 	var late []string
 	for board := range m.idleRTTs {

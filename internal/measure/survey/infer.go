@@ -35,7 +35,7 @@ const (
 	// between two wireless stations.
 	wiredHostGoodputRatio = 1.4
 
-	// Bounds of the topology format.
+	// These are the limits that a topology file allows.
 	minRTT                         = 2 * time.Microsecond
 	minChannelRate, maxChannelRate = 100e3, 100e9
 )
@@ -64,7 +64,8 @@ type Model struct {
 	paths                                map[flow]roundTrip
 }
 
-// Infer derives a model from measurements. costs, which may be nil, is the profile that will be simulated with it.
+// Infer derives a model from measurements. The parameter costs is the hardware profile that will be simulated together
+// with the model, or nil.
 func Infer(ctx context.Context, m *Measurements, costs *profile.Profile) (*Model, error) {
 	x := &Model{
 		Sharing: m.inferSharing(), measured: m, costs: costs, framingBytes: m.inferFraming(), paths: maps.Clone(m.rtt),
@@ -105,8 +106,8 @@ func (m *Measurements) inferSharing() Sharing {
 	return Plain
 }
 
-// inferFraming returns the link's overhead per packet in bytes, or 0 if it is unknown. It assumes that the trains of
-// large and small packets arrived at the same bit rate, and solves for the overhead.
+// inferFraming returns the link's overhead per packet in bytes, or 0 if it is unknown. It assumes that the packet
+// trains with large and with small packets arrived at the same bit rate, and solves for the overhead.
 func (m *Measurements) inferFraming() int64 {
 	large, small := m.largeDatagramArrivals.PerSecond, m.smallDatagramArrivals.PerSecond
 	if large == 0 || small <= large {

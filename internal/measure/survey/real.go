@@ -18,9 +18,9 @@ import (
 const (
 	pingDuration  = 600 * time.Millisecond
 	trainDuration = 1500 * time.Millisecond
-	// A transfer lasts transferDuration, plus slowStartRTTs of the longest path.
+	// A transfer lasts transferDuration, plus slowStartRTTs round trips on the path with the longest delay.
 	transferDuration, slowStartRTTs = 1800 * time.Millisecond, 20
-	// replyTimeout is how much longer than its measurement a probe may take to reply.
+	// replyTimeout is the time that a probe may take to reply, in addition to the duration of its measurement.
 	replyTimeout = 15 * time.Second
 )
 
@@ -49,7 +49,7 @@ func (m *Machine) ask(ctx context.Context, q hostprobe.Request, takes time.Durat
 	return r, nil
 }
 
-// realNetwork measures through probes.
+// realNetwork measures the physical network, by sending requests to the probe on each machine.
 type realNetwork struct {
 	hosts           []Machine
 	controllerProbe *hostprobe.Probe
@@ -57,8 +57,8 @@ type realNetwork struct {
 	maxRTT          time.Duration
 }
 
-// MeasureNetwork measures the network between the boards, and between them and this machine. It calls progress with
-// the subject of each step.
+// MeasureNetwork measures the network between the boards, and between them and this machine. It calls the callback
+// progress with a description of each step.
 func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)) (*Measurements, error) {
 	n, err := connect(ctx, boards)
 	if err != nil {

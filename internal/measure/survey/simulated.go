@@ -23,7 +23,7 @@ const (
 	// The warm-up and the measurement of a transfer each end after phaseDuration or phaseBytes.
 	phaseDuration, phaseBytes = 5 * time.Second, 32 << 20
 	simulationStep            = time.Millisecond
-	// maxSimulatedTime ends a simulation whose traffic does not arrive.
+	// maxSimulatedTime is the virtual time after which a simulation is aborted because its traffic has not arrived.
 	maxSimulatedTime = time.Hour
 	tlsOverhead      = 22
 )
@@ -31,8 +31,8 @@ const (
 // simulatedNetwork has one host at each place of a topology.
 type simulatedNetwork struct {
 	topology *topology.Topology
-	// costs is the hosts' profile, or nil. It applies only to pings, because its costs per byte include TLS, which the
-	// real transfers do not use.
+	// costs is the hosts' hardware profile, or nil. It applies only to pings, because its costs per byte include TLS,
+	// which the real transfers do not use.
 	costs *profile.Profile
 }
 
@@ -126,7 +126,7 @@ func (n simulatedNetwork) run(
 	return errors.New("the simulated probe traffic did not arrive")
 }
 
-// node calls onTimer at its start and for each timer, and onMessage for each message.
+// node is a simulated host. It calls onTimer when it starts and whenever a timer fires, and onMessage for each message.
 type node struct {
 	env       protocols.Env
 	onTimer   func(protocols.Env)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package survey measures a set of boards and their network, and derives a profile and a topology for the simulator.
-// No protocol runs during a survey, so protocol runs are an independent test of the result.
+// Package survey measures a set of boards and their network, and derives a profile and a topology for the simulator. No
+// protocol runs during a survey, so running a protocol later is an independent test of the result.
 //
 // [MeasureCosts] and [MeasureNetwork] direct the probes of package hostprobe. [Infer] is a pure function from the
 // measurements to a topology, and [Model.Compare] repeats the main measurements in the simulator.
@@ -19,19 +19,20 @@ import (
 )
 
 const (
-	// MinBoards and MaxBoards bound a survey. A topology has at most 64 places, and the controller needs one.
+	// MinBoards and MaxBoards bound the number of boards in a survey. A topology has at most 64 places, and the
+	// controller takes one of them.
 	MinBoards, MaxBoards = 2, 63
 	// maxPeers is the maximum number of peers that exchange data with a host while its link is measured.
 	maxPeers = 4
 
-	// Sizes of pings. The long one fits into the initial congestion window.
+	// Sizes of pings, in bytes. The long ping fits into TCP's initial congestion window.
 	shortPingBytes, packetPingBytes, longPingBytes = hostprobe.PongBytes, 1400, 9 * segmentBytes
 	pingPause                                      = 2 * time.Millisecond
 
 	// maxGoodputForPacketTiming is the rate in bit/s above which single packets are too short to time from user space.
 	maxGoodputForPacketTiming = 120e6
-	// These are the datagram sizes of packet trains, in bytes. maxPacketRate bounds the small datagrams per second, so
-	// that the network is the bottleneck rather than a CPU.
+	// These are the datagram sizes of packet trains, in bytes. maxPacketRate is the maximum number of small datagrams per
+	// second, so that the network is the bottleneck rather than a CPU.
 	largeDatagramBytes, minSmallDatagramBytes, maxPacketRate = 1400, 100, 8000
 )
 
@@ -71,8 +72,8 @@ type Measurements struct {
 func (m *Measurements) boardCount() int      { return len(m.boardNames) }
 func (m *Measurements) controllerIndex() int { return len(m.boardNames) }
 
-// pingRounds returns every pair of hosts once. Each host sends at most once per round, and the controller, which
-// accepts no connections, only sends.
+// pingRounds returns a schedule of pings, as rounds of concurrent flows, that covers every pair of hosts once. Each
+// host sends at most once per round, and the controller, which accepts no connections, only sends.
 func (m *Measurements) pingRounds() [][]flow {
 	n := m.boardCount()
 	rounds := make([][]flow, n)
@@ -94,8 +95,8 @@ func (m *Measurements) ringFlows() (flows []flow) {
 	return flows
 }
 
-// peerFlows returns the flows from a host to several boards, and the reverse flows. Several are needed, because a
-// single peer could itself be the bottleneck.
+// peerFlows returns the flows from a host to several boards, and the reverse flows. Several boards are needed, because
+// a single peer could itself be the bottleneck.
 func (m *Measurements) peerFlows(host int) (out, in []flow) {
 	for i := range min(m.boardCount(), maxPeers) {
 		peer := (host + 1 + i) % m.boardCount()
@@ -162,7 +163,7 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 	return nil
 }
 
-// measureRTTsBySize times pings of three sizes, with pauses in which a token bucket can refill.
+// measureRTTsBySize measures the round trips of pings of three sizes, with pauses in which a token bucket can refill.
 func (m *Measurements) measureRTTsBySize(ctx context.Context, n network) error {
 	results := []*time.Duration{&m.shortPingRTT, &m.packetPingRTT, &m.longPingRTT}
 	for i, bytes := range []int{shortPingBytes, packetPingBytes, longPingBytes} {

@@ -39,7 +39,8 @@ type Conn struct {
 	close  func() error
 }
 
-// Dial locks the identity and returns when a quorum of replicas is connected.
+// Dial connects to the cluster. It locks the client identity against use by other connections, and returns when a
+// quorum of replicas is connected.
 func Dial(ctx context.Context, id *Identity) (*Conn, error) {
 	return dial(ctx, id, min(runtime.GOMAXPROCS(0), maxEventLoops), nil)
 }
@@ -48,8 +49,8 @@ func Dial(ctx context.Context, id *Identity) (*Conn, error) {
 // order.
 func DialOrdered(ctx context.Context, id *Identity) (*Conn, error) { return dial(ctx, id, 1, nil) }
 
-// dial implements Dial. For each request in the parameter resend, it rewinds that request's client, so that the
-// client's next request reuses the original timestamp.
+// dial implements Dial. The last argument lists requests that will be resent. dial rewinds the timestamp of each such
+// request's client, so that the client's next request reuses the original timestamp.
 func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Conn, err error) {
 	x, err := cluster.NewClientSystem(id.cluster, nil, id.node, id.logger, nil)
 	if err != nil {

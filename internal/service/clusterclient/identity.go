@@ -26,8 +26,8 @@ type Identity struct {
 	logger  *slog.Logger
 }
 
-// LoadIdentity reads a client identity. path is a clients-N directory, or the node file in that directory. The
-// parameter own adds custom protocols, and may be nil.
+// LoadIdentity reads a client identity. path is a clients-N directory, or the node file in that directory. The second
+// argument adds the caller's custom protocols, and may be nil.
 func LoadIdentity(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
 	return load(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Clients })
 }

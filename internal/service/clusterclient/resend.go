@@ -14,18 +14,19 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Request is an operation that an earlier process may have sent under the key from Session.Next.
+// Request is an operation that an earlier process may have sent, with the client id and timestamp that Session.Next
+// returned for it.
 type Request struct {
 	Key protocols.RequestKey
 	Op  []byte
 }
 
-// Resent is the outcome of Resend.
+// Resent holds the outcome of a call of [Resend].
 type Resent struct {
 	// Results maps each answered request to its result. Requests that timed out are absent.
 	Results map[protocols.RequestKey][]byte
-	// Ordering is true if the cluster kept executing other requests while results were missing. The missing results
-	// were then discarded by the replicas, and not delayed by an outage.
+	// Ordering is true if the cluster kept executing other requests while results were missing. In that case the replicas
+	// have discarded the missing results; no outage has delayed them.
 	Ordering bool
 }
 
@@ -33,12 +34,14 @@ type Resent struct {
 // least minProbes of them are executed.
 const minProbes, maxProbes = 3, 7
 
-// Resend sends requests again under their original client ids and timestamps. Replicas execute a request that is new to
-// them, and answer the others from their reply cache. They ignore a request if its client id has been used since.
-// If no quorum connects within the timeout, the error wraps context.DeadlineExceeded. Resend can be repeated.
+// Resend sends requests again under their original client ids and timestamps. Replicas execute the requests that are
+// new to them, and answer the other requests from their reply cache. They ignore a request if its client id has since
+// been used for a later request. If no quorum connects within the timeout, the error wraps context.DeadlineExceeded.
+// Resend can be repeated.
 //
 // It uses a separate connection, so that new requests never continue from old timestamps. It sends no-ops under a
-// client id that is not among the requests, so requests must include every request whose result the caller still needs.
+// client id that is not among the requests, so the list that is passed in must include every request whose result the
+// caller still needs.
 func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.Duration) (Resent, error) {
 	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

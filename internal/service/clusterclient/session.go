@@ -49,7 +49,7 @@ func (s *Session) Invoke(ctx context.Context, op []byte) ([]byte, error) {
 	}
 }
 
-// View returns the view or instance that answered the last Invoke.
+// View returns the number of the view or protocol instance in which the last Invoke completed.
 func (s *Session) View() uint64 { return s.view }
 
 // Release returns the client id to the pool. Protocols cannot withdraw a request, so the id of an abandoned operation

@@ -75,7 +75,7 @@ func (a *Admin) readRoster(ctx context.Context) error {
 		return err
 	}
 	var tooOld error
-	a.Authority, tooOld = a.conn.Authority() // the read has brought the connection to the current epoch
+	a.Authority, tooOld = a.conn.Authority() // reading the roster has updated the connection's epoch
 	return exit.Wrap(exit.Usage, cmp.Or(tooOld, err))
 }
 

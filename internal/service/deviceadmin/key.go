@@ -22,7 +22,8 @@ import (
 )
 
 // PublicKey returns the public key for a PEM file with a private or a public key, as OpenSSL writes them. If the file
-// does not exist, it generates a private key there, unless the name suggests a public key. The path "-" means stdin.
+// does not exist, PublicKey generates a private key and writes it to that path, unless the file name suggests a public
+// key. The path "-" means stdin.
 func PublicKey(path string, stdin io.Reader) (key ed25519.PublicKey, generated bool, err error) {
 	var data []byte
 	if path == "-" {

@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	// ProposalFile holds a Proposal.
+	// ProposalFile is the name of the file that holds a [Proposal].
 	ProposalFile   = cluster.DeviceProposalFile
 	proposalSchema = 1
 )
 
-// HexKey is a public key whose text is hexadecimal.
+// HexKey is a public key that is written as hexadecimal text.
 type HexKey device.Key
 
 // MarshalText implements encoding.TextMarshaler.
@@ -107,7 +107,7 @@ func (p *Proposal) check() error {
 	return nil
 }
 
-// Write replaces a file atomically.
+// Write saves the proposal, and atomically replaces any existing file at path.
 func (p *Proposal) Write(path string) error {
 	data, _ := json.MarshalIndent(p, "", " ") // its types always encode
 	return disk.ReplacePublic(path, append(data, '\n'))

@@ -16,7 +16,7 @@ const (
 	RoleSite = "site"
 )
 
-// Federation describes a ledger's place in a federation.
+// Federation describes a ledger's role and peers in a federation.
 type Federation struct {
 	Chain       uint32  `json:"chain"`
 	Role        string  `json:"role" doc:"hub, site or none."`
@@ -38,7 +38,7 @@ func (f *Federation) Peer(chain uint32) *Peer {
 	return nil
 }
 
-// Hub returns the hub of a site, or nil if it is frozen or the ledger is not a site.
+// Hub returns the hub of a site, or nil if the hub is frozen or the ledger is not a site.
 func (f *Federation) Hub() *Peer {
 	for i := range f.Peers {
 		if p := &f.Peers[i]; f.Role == RoleSite && !p.Frozen {
@@ -102,7 +102,7 @@ type RemotePayment struct {
 	Reason string `json:"reason,omitempty" doc:"unknownKey, unknownSite, frozen or backlog; if received, unmatchedReturn."`
 }
 
-// Packet is an unacknowledged payment or return.
+// Packet is a payment, or a returned payment, that the peer has not acknowledged yet.
 type Packet struct {
 	Number uint64 `json:"number,string" doc:"Position in the stream; compare with received at the peer."`
 	From   uint32 `json:"from" doc:"The ledger of the payment's sender."`

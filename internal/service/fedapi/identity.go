@@ -21,7 +21,8 @@ import (
 
 const identityVersion = 1
 
-// LedgerIdentity proves a ledger's validators, and the terms on which a site has joined its hub. Strings are hex.
+// LedgerIdentity proves which validators a ledger has and, for a site, the terms on which it has joined its hub. The
+// string fields are hexadecimal.
 type LedgerIdentity struct {
 	Version     int       `json:"version"`
 	Chain       uint32    `json:"chain"`
@@ -42,7 +43,7 @@ type HubProof struct {
 
 // Fingerprint returns the hash that the operators of two ledgers compare to authenticate a ledger. It covers the
 // current validators as well as the founding validators, because retired founding keys could sign a different chain of
-// epochs. s need not contain a state.
+// epochs. s need not contain a ledger state.
 func Fingerprint(chain uint32, s *relay.Source) string {
 	first, last := s.Validators(0).Digest(), s.Validators(uint64(len(s.Links))).Digest()
 	head := binary.BigEndian.AppendUint32([]byte("BFTMKT/fingerprint/v1"), chain)
@@ -77,15 +78,15 @@ func NewIdentity(s *relay.Source) (x LedgerIdentity, err error) {
 
 // Verified is the content of a valid LedgerIdentity.
 type Verified struct {
-	// Current names the ledger and its current validators.
+	// Current identifies the ledger and its current validators.
 	Current federation.Identity
 	// Hub is the site's stored entry for its hub, or nil.
 	Hub    *federation.Peer
 	epochs *relay.Source
 }
 
-// Had reports whether i is a current or former identity of this ledger. The chain id must match, and so must the
-// validators of epoch i.Epoch.
+// The method Had reports whether i is a current or former identity of this ledger. The chain id must match, and so must
+// the validators of epoch i.Epoch.
 func (v *Verified) Had(i federation.Identity) bool {
 	return i.Epoch <= v.Current.Epoch && v.epochs.Validators(i.Epoch).Identity(v.Current.Chain) == i
 }

@@ -123,7 +123,8 @@ func siteOpenTx(t federation.Terms) *market.SiteOpen {
 	}
 }
 
-// CheckSponsor returns an error unless the sender of a hub's SiteOpen can pay the backing.
+// CheckSponsor returns an error unless the sender of a hub's SiteOpen transaction can pay the collateral (backing) for
+// the site.
 func CheckSponsor(ctx context.Context, c *client.Client, x *market.Tx, backing uint64) error {
 	a, err := accountOf(ctx, c, x.Sender)
 	if err == nil && !a.canPay(backing, x.Fee) {

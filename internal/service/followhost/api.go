@@ -102,8 +102,8 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.Handle("POST /v1/follow", a.limitedHandler(maxSubscribers, "application/octet-stream", a.serveFollow))
 }
 
-// handler serves a request and returns the response body. slot is a small index that is unique among the route's
-// concurrent requests.
+// handler serves a request and returns the response body. The parameter slot is a small index that no other concurrent
+// request on the same route has.
 type handler func(w http.ResponseWriter, r *http.Request, slot int) ([]byte, error)
 
 func (a *API) limitedHandler(limit int, contentType string, h handler) http.HandlerFunc {
@@ -151,8 +151,8 @@ func checkCaller(r *http.Request, local bool) error {
 	return httpserver.RequireLoopbackHost(r, "use 127.0.0.1")
 }
 
-// runOnLaneAndWait runs the function start on the follower's event loop, and waits for the result that is passed to its
-// callback. If no result arrives in time, it returns the error given as timeout.
+// runOnLaneAndWait runs the given function on the follower's event loop, and waits until that function passes a result
+// to its callback done. If no result arrives in time, runOnLaneAndWait returns the error in the parameter timeout.
 func (a *API) runOnLaneAndWait(r *http.Request, timeout error, start func(done func([]byte, error))) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), resultTimeout)
 	defer cancel()
@@ -284,7 +284,7 @@ func (a *API) serveInvoke(w http.ResponseWriter, r *http.Request, _ int) ([]byte
 	if err := checkCaller(r, true); err != nil {
 		return nil, err
 	}
-	if r.Header["Idempotency-Key"] != nil { // ignoring it would make retries look safe
+	if r.Header["Idempotency-Key"] != nil { // ignoring this header would make retries look safe
 		return nil, httpserver.BadRequest.With("followers do not support Idempotency-Key; omit it, or use edgebft gateway")
 	}
 	op, err := httpserver.ReadBody(w, r, "operation", protocols.MaxOperation)

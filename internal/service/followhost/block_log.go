@@ -15,11 +15,12 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// logMagic begins a block log, and names its format and version. Records follow. Each record has the length and the
-// CRC-32 of its body, as 32-bit big-endian integers, and then the body.
+// logMagic is the first line of a block log, and identifies the format and its version. A sequence of records follows
+// it. Each record has the length and the CRC-32 of its body, as 32-bit big-endian integers, and then the body.
 //
 // A body holds consecutive blocks. It begins with the last block's certificate, whose root authenticates all the
-// blocks. Each request follows as its client id (varint), length (varint) and operation.
+// blocks. The requests follow, each encoded as its client id (varint), the operation's length (varint) and the
+// operation.
 const logMagic = "edgebft follower log 1\n"
 
 const recordHeaderBytes = 8

@@ -33,7 +33,7 @@ type Demand struct {
 
 // ParseDemand parses a Demand from a URL query, and also returns the remaining parameters. maxAge and minHeight are the
 // names of the URL parameters for those fields; Wait is read from "wait". A malformed query that mentions maxAge or
-// minHeight is rejected, because ignoring it would let stale data pass as fresh.
+// minHeight is rejected, because ignoring the query would let stale data pass as fresh.
 func ParseDemand(query, maxAge, minHeight string) (Demand, url.Values, error) {
 	params, err := url.ParseQuery(query)
 	if err != nil && (strings.Contains(query, maxAge) || strings.Contains(query, minHeight)) {
@@ -87,7 +87,7 @@ type Prover interface {
 }
 
 // Checker returns a function that returns an error as long as the follower's state is not as fresh as d requires. That
-// function must run on the follower's event loop. MaxAge is measured from its first call.
+// function must run on the follower's event loop. MaxAge is measured from the first call of that function.
 func (d Demand) Checker(f Prover) func() error {
 	var fresh func() bool
 	return func() error {
@@ -112,8 +112,8 @@ func (d Demand) Checker(f Prover) func() error {
 // Waiters limits the number of reads that are waiting for a fresher state, so that they cannot crowd out other reads.
 type Waiters struct{ count atomic.Int32 }
 
-// Await polls check until it succeeds or the given duration has passed. If the number of waiting reads has already
-// reached the limit, Await calls check only once.
+// Await calls the function check repeatedly, until that function succeeds or the given duration has passed. If the
+// number of waiting reads has already reached the limit, Await calls check only once.
 func (w *Waiters) Await(ctx context.Context, limit int32, wait time.Duration, check func() error) error {
 	err := check()
 	if err == nil {

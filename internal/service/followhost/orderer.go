@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Bounds on the operations that wait for a free client.
+// Limits on the number and total size of the operations that wait for a free client.
 const (
 	maxQueued      = 1024
 	maxQueuedBytes = 8 << 20

@@ -11,8 +11,8 @@ const (
 	// settleTime is how long the content must stay unchanged to count as settled. It exceeds the interval between a
 	// marketplace's clock ticks, even when gossip delivers them in bursts.
 	settleTime = 5 * time.Second
-	// maxEarlyWrites is the size of the token bucket for writes that do not wait for the period. The bucket gains one
-	// token per period.
+	// maxEarlyWrites is the size of the token bucket for early writes, which take place before the period has ended. The
+	// bucket gains one token per period.
 	maxEarlyWrites = 16
 )
 
@@ -28,8 +28,8 @@ type Pacer struct {
 // Changed records a change of the content.
 func (p *Pacer) Changed(now time.Time) { p.changedAt = now }
 
-// Due reports whether the caller should write its pending changes now. If Due returns true, it assumes that the write
-// takes place.
+// Due reports whether the caller should write its pending changes now. If Due returns true, the Pacer records the write
+// as done.
 func (p *Pacer) Due(now time.Time, urgent bool) bool {
 	if now.Sub(p.writtenAt) < p.Period {
 		debt := max(p.bucketFullAt.Sub(now), 0)

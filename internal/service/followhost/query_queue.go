@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// queueTimeout bounds the wait of a query for its turn.
+	// queueTimeout is the maximum time that a query waits in the queue.
 	queueTimeout = 10 * time.Second
 	// slowQueryThreshold is the minimum duration of a query that is logged as slow. At most one such warning is logged
 	// per warningPeriod.

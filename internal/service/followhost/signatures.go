@@ -53,7 +53,7 @@ func (s *Signatures) verifyCached(c signatureKey, signature []byte, verify func(
 	return true
 }
 
-// Share returns a node that verifies signatures through the cache.
+// Share wraps the node c so that it verifies signatures through the cache.
 func (s *Signatures) Share(c protocols.Client) protocols.Client { return cachingClient{c, s} }
 
 type cachingClient struct {
@@ -99,7 +99,8 @@ func (a cachingAuth) VerifyApp(c protocols.SigCheck) bool {
 
 func (a cachingAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 	verify := func() bool { return a.Auth.VerifyPart(p, index, size) }
-	// Bypass the cache if the host chooses the verification rule or the key.
+	// Cache only signatures with a fixed verification rule and an explicit key. In all other cases the result depends on
+	// the host's configuration, which is not part of the cache key.
 	if p.Kind != protocols.PartSignature || !p.Outside || p.Key == [32]byte{} {
 		return verify()
 	}

@@ -18,8 +18,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// stateMagic names the format and its version. It is followed by the certificate's length as a 32-bit big-endian
-// integer, the certificate, and the application's snapshot. The certified root makes a checksum unnecessary.
+// stateMagic is the first line of a state file, and identifies the format and its version. It is followed by the
+// certificate's length as a 32-bit big-endian integer, the certificate, and the application's snapshot. The certified
+// root makes a checksum unnecessary.
 const stateMagic = "edgebft follower state 1\n"
 
 const maxCertificateBytes = 1 << 20
@@ -27,9 +28,9 @@ const maxCertificateBytes = 1 << 20
 // ErrStopped is returned when the follower's host stops during a call.
 var ErrStopped = errors.New("the follower is shutting down")
 
-// SaveState atomically replaces a file with the machine's state. If the machine has discarded its state, the file is
-// removed. The disk sync runs outside the follower's event loop. So does the encoding, if the application provides an
-// immutable view of its state.
+// SaveState atomically replaces a file with the state of the follow.Machine m. If m has discarded its state, the file
+// is removed. The disk sync runs outside the follower's event loop. So does the encoding, if the application provides
+// an immutable view of its state.
 func SaveState(path string, m follow.Machine, lane Lane) error {
 	discarded := false
 	if !lane(func() { discarded = m.Certificate().Applied == 0 }) {
@@ -68,7 +69,7 @@ func beginStateFile(w *bufio.Writer, m follow.Machine) (*view.Snapshot, error) {
 	return view.Split(w, m.Application().Snapshot)
 }
 
-// LoadState reads a file written by SaveState. The callback verify must check the file's certificate, and return a new
+// LoadState reads a file written by SaveState. The given callback must verify the file's certificate, and return a new
 // application for the certificate's epoch.
 func LoadState(
 	path string, verify func(*smr.Certificate) (protocols.Application, error),

@@ -23,12 +23,13 @@ import (
 const LogSuffix = ".log"
 
 const (
-	// Unsaved requests are written without waiting for the save period once they reach this number or size. Both limits
-	// are well below what peers retain, so peers can resupply what a crash loses.
+	// Once the unsaved requests reach flushRequests in number or flushBytes in size, they are written without waiting for
+	// the save period. Both limits are well below the amount that peers retain, so peers can supply again the requests
+	// that a crash loses.
 	flushRequests = 512
 	flushBytes    = 1 << 20
-	// maxUnsavedBytes limits the requests that are buffered while the disk is stalled. Above this limit the buffer is
-	// dropped, and the next save writes a snapshot.
+	// maxUnsavedBytes limits the total size of the requests that are buffered while the disk is stalled. Above this limit
+	// the buffer is dropped, and the next save writes a snapshot.
 	maxUnsavedBytes = 32 << 20
 	// maxLogToSnapshotRatio is the ratio of log size to snapshot size at which a new snapshot replaces the log. A
 	// larger value writes fewer snapshots, but lengthens the replay after a crash. With 4, snapshots add a quarter to
@@ -39,8 +40,9 @@ const (
 	maxDiskPause = time.Hour
 )
 
-// Store keeps a machine's state on disk as a snapshot and a log of the later requests, so that the bytes written are
-// proportional to the requests and not to the state. A crash loses only recent blocks, which peers supply again.
+// Store keeps the state of a follow.Machine on disk as a snapshot and a log of the later requests, so that the bytes
+// written are proportional to the requests and not to the state. A crash loses only recent blocks, which peers supply
+// again.
 //
 // The owner loads the snapshot, calls Recover, and then calls Save about once a second and Close at the end, never
 // concurrently.
@@ -61,14 +63,15 @@ type Store struct {
 	needsSnapshot bool // some change is in neither the files nor unsavedBatch
 }
 
-// NewStore returns the store of a snapshot file. snapshot atomically replaces that file with the current state.
+// NewStore returns a Store whose snapshot file is at path. The callback snapshot must atomically replace that file with
+// the current state.
 func NewStore(path string, period time.Duration, snapshot func() error) *Store {
 	return &Store{path: path, writeSnapshot: snapshot, freeBytes: freeBytes, pacer: Pacer{Period: period}, openedAt: time.Now()}
 }
 
 // Recover verifies the log and replays it on m, which must hold the snapshot's state or, without a snapshot, the
-// genesis. It returns the machine that the follower must use. That machine is valid even with an error; the log is then
-// truncated before its first unusable record.
+// genesis. It returns the machine that the follower must use. That machine is valid even if Recover also returns an
+// error; the log is then truncated before its first unusable record.
 func (s *Store) Recover(m follow.Machine, trail *epoch.Trail, a protocols.Auth) (follow.Machine, error) {
 	s.needsSnapshot = s.measureSnapshot() != nil || len(m.Certificate().Signers) == 0
 	stored := storedMachine{m, s}
@@ -140,7 +143,7 @@ func (s *Store) Close() (err error) {
 	dirty, gap := s.dirty, s.needsSnapshot
 	s.mu.Unlock()
 	if dirty && !gap {
-		_ = s.write(false) // in case the process is killed before a large snapshot is complete
+		_ = s.write(false) // append to the log first, in case the process is killed during a large snapshot
 	}
 	if dirty || s.logSize > 0 {
 		err = s.write(true)
@@ -165,7 +168,7 @@ func (s *Store) write(compact bool) (err error) {
 	return err
 }
 
-// invalidate records a change that the log cannot express. The next save is a snapshot.
+// invalidate records a change that the log cannot express. The next save then writes a snapshot.
 func (s *Store) invalidate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +190,7 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// storedMachine reports the changes of a machine to its store.
+// storedMachine wraps a follow.Machine, and reports each change of its state to a Store.
 type storedMachine struct {
 	follow.Machine
 	store *Store

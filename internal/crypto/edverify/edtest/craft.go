@@ -12,7 +12,7 @@ import (
 	"filippo.io/edwards25519"
 )
 
-// Craft returns a signature that ZIP-215 accepts and crypto/ed25519 rejects. It does not protect the private key.
+// Craft returns a signature that ZIP-215 accepts and crypto/ed25519 rejects. The signature may reveal the private key.
 func Craft(key ed25519.PrivateKey, message []byte) []byte {
 	return CraftWith(key, key[32:], message, make([]byte, 32)) // y = 0 has order 4
 }
@@ -27,7 +27,7 @@ func CraftWith(key ed25519.PrivateKey, public, message, small []byte) []byte {
 	return append(r, k.MultiplyAdd(k, private, nonce).Bytes()...)
 }
 
-// Shift adds two encoded points.
+// Shift returns the sum of two curve points. The arguments and the result are encoded.
 func Shift(a, b []byte) []byte {
 	p := must(new(edwards25519.Point).SetBytes(a))
 	return p.Add(p, must(new(edwards25519.Point).SetBytes(b))).Bytes()

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command strict rewrites msgp-generated codecs to reject non-canonical input: they decode with package canonical, and
-// each type gets a marker method. Usage: strict NAME_gen.go, where NAME.go declares the types.
+// Command strict rewrites msgp-generated codecs to reject non-canonical input. The rewritten codecs decode with package
+// canonical, and each type gets a method that marks it as canonical. Usage: strict NAME_gen.go, where NAME.go declares
+// the types.
 package main
 
 import (
@@ -82,8 +83,8 @@ func makeDecodersStrict(data []byte, source *ast.File) ([]byte, error) {
 	return format.Source(data)
 }
 
-// addContainingTypes extends the set types with every type in source that contains a type of the set, directly or
-// indirectly.
+// addContainingTypes extends the given set of type names. It adds every type in source that contains a type of the set,
+// directly or indirectly.
 func addContainingTypes(types map[string]bool, source *ast.File) {
 	for before := 0; before < len(types); {
 		before = len(types)

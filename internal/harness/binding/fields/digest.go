@@ -16,12 +16,13 @@ type hasher struct{}
 
 func (hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
-// Unbound finds the inputs that a digest function ignores. It calls the function with example arguments, applies every
-// [Change] to every field, and returns the changes that do not affect the first result. A protocols.Hasher parameter
-// receives SHA-256.
+// Unbound finds the inputs that a digest function ignores. It calls the function with example arguments, and applies
+// every [Change] to every field of those arguments. It returns the fields and changes that do not affect the function's
+// first return value. A protocols.Hasher parameter receives SHA-256.
 //
-// A field's name is the position of its parameter followed by its path, such as "0.Signature". The parameter except
-// names fields to skip. Unnecessary exceptions are also returned.
+// A field's name is the position of its parameter followed by its path, such as "0.Signature". The remaining arguments
+// of Unbound are the names of fields that the function is allowed to ignore. If the function does not ignore such a
+// field, Unbound reports that too.
 func Unbound(function any, except ...string) (unbound []string) {
 	fn := reflect.ValueOf(function)
 	call := func(parameter int, change func([]Field)) any {

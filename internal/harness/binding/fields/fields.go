@@ -13,14 +13,15 @@ import (
 // Field is a value inside a message: a struct, a list, a pointer or a scalar. Byte strings count as scalars.
 type Field struct {
 	reflect.Value
-	// Path names the struct fields that lead to the value, each after a dot. The elements of a list share its path.
+	// Path holds the names of the struct fields that lead to the value, each after a dot. The elements of a list have the
+	// same path as the list.
 	Path string
-	// Parent is the position of the enclosing field in the result of Of, or -1. End is the position after the last
-	// field inside this one.
+	// Parent is the position of the enclosing field in the list that [Of] returns, or -1. End is the position after the
+	// last field inside this one.
 	Parent, End int
 }
 
-// Of returns the value that pointer refers to and all fields inside it, in preorder.
+// Of returns the value that its argument points to, and all fields inside that value, in preorder.
 func Of(pointer any) []Field { return walk(nil, reflect.ValueOf(pointer).Elem(), "", -1) }
 
 func walk(all []Field, v reflect.Value, path string, parent int) []Field {
@@ -76,7 +77,8 @@ const (
 	Length  Change = "length"
 )
 
-// Changes returns the changes that apply to the current value of the field.
+// Changes returns the kinds of mutation (bit flips, a different length) that are possible for the field, given its type
+// and its current length.
 func (f Field) Changes() []Change {
 	switch kind := f.Kind(); {
 	case kind == reflect.Bool:
@@ -91,7 +93,7 @@ func (f Field) Changes() []Change {
 	return []Change{Length}
 }
 
-// Apply makes one of the field's Changes in place.
+// Apply mutates the field in place. c must be one of the mutations that [Field.Changes] returns.
 func (f Field) Apply(c Change) {
 	switch {
 	case f.Kind() == reflect.String:
