@@ -281,8 +281,8 @@ func (p *deceivableNode) run(handler func()) {
 	p.deferredActions = nil
 }
 
-// maxDeferredActions limits how many deferred actions run after one handler call. Each fake vote can make the node send a
-// message that triggers more fake votes, so without a limit the node could decide slots endlessly.
+// maxDeferredActions limits how many deferred actions may run after one handler call. Each fake vote can make the node
+// send a message that triggers more fake votes, so without a limit the node could decide slots endlessly.
 const maxDeferredActions = 256
 
 func (p *deceivableNode) Start(e protocols.Env, b protocols.Boot) {

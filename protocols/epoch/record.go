@@ -38,11 +38,11 @@ const (
 	// support version 5 of the marketplace's rules, and certificates in speculative protocols. From this version on,
 	// Options.LegacyBatchDigest has no effect.
 	Cofactored = 4
-	// versionSpeculativeBlocks is the cluster version from which a speculative protocol can enable blocks of any length. Replicas
-	// at this version also support the option "switching" of package abstract, and version 6 of the marketplace's rules.
-	// From this version on, Options.LegacySnapshots has no effect.
+	// versionSpeculativeBlocks is the cluster version from which a speculative protocol can turn on blocks of any length.
+	// Replicas at this version also support the option "switching" of package abstract, and version 6 of the
+	// marketplace's rules. From this version on, Options.LegacySnapshots has no effect.
 	versionSpeculativeBlocks = 5
-	// versionAnyBlockLength is the cluster version from which every protocol can change its block length. Replicas at this
+	// versionAnyBlockLength is the cluster version from which any protocol can change its block length. Replicas at this
 	// version also support version 7 of the marketplace's rules.
 	versionAnyBlockLength = 6
 	maxVersion            = versionAnyBlockLength

@@ -69,8 +69,9 @@ func (r *Record) blockLength(founding protocols.Options) uint64 {
 }
 
 // checkBlockLength rejects a change of the block length if some member might be unable to convert its state. From
-// versionAnyBlockLength on, any positive length is allowed: all members convert their state, and block readers catch up by a
-// state transfer. A speculative protocol that began without blocks may also enable blocks and disable them again.
+// versionAnyBlockLength onwards, any positive length is allowed: all members convert their state, and block readers
+// catch up by a state transfer. A speculative protocol that began without blocks may also enable blocks and disable
+// them again.
 func (x *system) checkBlockLength(founding protocols.Options, old, next *Record) error {
 	_, wasSet := old.Setting(blockOption)
 	if _, isSet := next.Setting(blockOption); !x.hasBlocks() || !wasSet && !isSet {
@@ -89,7 +90,8 @@ func (x *system) checkBlockLength(founding protocols.Options, old, next *Record)
 	case !optional || before > 0 && after > 0:
 		return fmt.Errorf("the option block cannot change from %d to %d below cluster version %d; upgrade the cluster",
 			before, after, versionAnyBlockLength)
-	case smr.StateBlock(after, true) > 0 && old.Version < versionSpeculativeBlocks: // older releases would not convert their state
+	// Older releases would not convert their state.
+	case smr.StateBlock(after, true) > 0 && old.Version < versionSpeculativeBlocks:
 		return fmt.Errorf("enabling blocks of %d requests needs cluster version %d; upgrade the cluster",
 			after, versionSpeculativeBlocks)
 	}

@@ -18,18 +18,19 @@ func (r *Replica) Backlog() int { return r.base().Backlog() }
 // even if its batch is empty.
 func (r *Replica) PeerWaiting() bool { return r.base().Urged() }
 
-// NextBatch returns the oldest queued requests, within options batch_max and batch_bytes. It omits those for which
-// inFlight, if not nil, returns true. Requests stay queued until they are decided, so an abandoned proposal needs no
-// cleanup. The batch is empty unless [Replica.InWindow] allows requests.
+// NextBatch returns the oldest queued requests, up to the limits of the options "batch_max" and "batch_bytes". It omits
+// the requests for which the callback, if not nil, returns true. Requests stay queued until they are decided, so an
+// abandoned proposal needs no cleanup. The batch is empty unless [Replica.InWindow] allows requests.
 func (r *Replica) NextBatch(inFlight func(protocols.RequestKey) bool) []protocols.Request {
 	return r.base().Take(inFlight)
 }
 
 // WellFormed reports whether a batch is within the size limits and its requests have the form that clients send. Check
-// every received batch, also a certified one: a malformed batch can have the [BatchDigest] of a valid batch.
+// every received batch, even a certified batch: a malformed batch can have the [BatchDigest] of a valid batch.
 func (r *Replica) WellFormed(batch []protocols.Request) bool { return r.base().Fits(batch) }
 
-// Authentic reports whether every request of a batch is authenticated by its client. Check it before voting.
+// Authentic reports whether every request of a batch is authenticated by its client. Call it before voting for the
+// batch.
 func (r *Replica) Authentic(batch []protocols.Request) bool { return r.base().Authentic(batch) }
 
 // Preverify starts the application's signature checks for a batch that will probably be decided with this digest. It

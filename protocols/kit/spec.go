@@ -22,10 +22,11 @@ type Spec struct {
 	Name, Doc, Paper string
 	// Replicas returns the smallest n that tolerates f Byzantine replicas. The default is 3f+1.
 	Replicas func(f int) int
-	// Quorum returns the number of votes that a commit needs. Checkpoints, recovery, readiness and the safety checks
-	// of the cluster commands use it too. The default is [protocols.Quorum], which is 2f+1 for n = 3f+1.
+	// Quorum returns the number of votes that a commit needs. The same number applies to checkpoints, recovery, readiness
+	// checks, and the safety checks of the "edgebft cluster" commands. The default is [protocols.Quorum], which is 2f+1
+	// for n = 3f+1.
 	Quorum func(n, f int) int
-	// TimeoutDoc is the help text of option round_timeout.
+	// TimeoutDoc is the help text of the option "round_timeout".
 	TimeoutDoc string
 	// Options are added to the options that all protocols on the kit share.
 	Options []protocols.Option
@@ -38,8 +39,8 @@ type Spec struct {
 }
 
 // Entry returns a registry entry with replica, client, options and message table, for edgebft.Main. The caller may add
-// Attacks and Observers, and replace Throughput, whose default suits rotating leaders. edgebft.Main and
-// edgebft.Program reject the entry of an invalid Spec with an error that names the field.
+// Attacks and Observers, and replace Throughput, whose default suits rotating leaders. If the Spec is invalid,
+// edgebft.Main and edgebft.Program reject the entry with an error that names the invalid field.
 func (s Spec) Entry() protocols.Entry {
 	e := protocols.Entry{
 		Name: s.Name, Doc: s.Doc, Paper: s.Paper, Replicas: s.Replicas, Quorum: s.Quorum,
@@ -85,7 +86,8 @@ func (s Spec) validate(options []protocols.Option) error {
 	return nil
 }
 
-// NewNode builds one replica as the entry does, and also returns its Protocol, for tests that inspect or modify it.
+// NewNode builds one replica in the same way as the registry entry from [Spec.Entry]. It also returns the replica's
+// Protocol, so that tests can inspect or modify the Protocol.
 func (s Spec) NewNode(c *protocols.Config) (protocols.Node, Protocol) {
 	cfg := slots.Configure(c, 1)
 	cfg.NoteMax = maxCheckpointData

@@ -8,8 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// RoundTimeout returns the timeout for a leader with exponential backoff: option round_timeout, or eight round trips
-// if that is longer, doubled the given number of times up to option round_timeout_max.
+// RoundTimeout returns how long to wait for a leader, with exponential backoff. The base value is the option
+// "round_timeout", or eight round trips if that is longer. It is doubled the given number of times, up to the option
+// "round_timeout_max".
 func (r *Replica) RoundTimeout(doublings uint64) time.Duration {
 	return r.base().RoundTimeout(doublings)
 }

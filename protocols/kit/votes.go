@@ -19,17 +19,18 @@ func Subject(h protocols.Hasher, id protocols.Digest, numbers ...uint64) protoco
 	return h.Digest(b)
 }
 
-// Sign signs a subject. The signature is valid only with this message tag, in this cluster and membership.
+// Sign signs a digest, usually a result of [Subject]. The signature is valid only with this message tag, in this
+// cluster and membership.
 func (r *Replica) Sign(tag protocols.Tag, subject protocols.Digest) []byte {
 	return r.base().Sign(tag, subject)
 }
 
-// Verify reports whether signer is a replica and has signed the subject with this tag.
+// Verify reports whether the signer is a replica, and has signed the given digest (see [Subject]) with this tag.
 func (r *Replica) Verify(tag protocols.Tag, signer protocols.NodeID, subject protocols.Digest, signature []byte) bool {
 	return r.base().Signed(tag, signer, subject, signature)
 }
 
-// Certificate holds the signatures of several replicas on one subject. [Votes.Certificate] builds it and
+// Certificate holds the signatures of several replicas on one digest (see [Subject]). [Votes.Certificate] builds it and
 // [Replica.VerifyCertificate] checks it. It has a codec, so it can be a field of a message. Its fields are:
 //
 //	Signers []byte // bitmap: replica i is bit i%8 of byte i/8
@@ -41,8 +42,8 @@ func (r *Replica) VerifyCertificate(tag protocols.Tag, subject protocols.Digest,
 	return slots.AllSigned(r.base(), tag, c, threshold, func(int) protocols.Digest { return subject })
 }
 
-// Votes tallies one phase of one view. It keeps only the first vote of each replica, which bounds its size. The zero
-// value is empty.
+// Votes counts the votes of one phase of one view. It keeps only the first vote of each replica, which bounds its size.
+// The zero value is empty.
 type Votes struct {
 	voters  slots.Set
 	count   int
@@ -54,7 +55,7 @@ type votesForID struct {
 	slots.Ballot
 }
 
-// Add counts a vote for id, unless the voter has voted. Check the vote with [Replica.Verify] first.
+// Add counts a vote for id, unless the voter has already voted. Check the vote with [Replica.Verify] first.
 func (v *Votes) Add(voter protocols.NodeID, id protocols.Digest, signature []byte) {
 	if v.Has(voter) {
 		return

@@ -34,7 +34,7 @@ func attacks() []protocols.Attack {
 	}
 }
 
-// clientAttacks returns the attack of a client that colludes with slow-primary.
+// clientAttacks returns the attack of a client that colludes with a leader that runs the attack "slow-primary".
 func clientAttacks() []protocols.Attack {
 	size := protocols.Option{Name: "bytes", Kind: protocols.OptionBytes, Default: 64 << 10, Min: 1, Max: 256 << 10, Doc: "size to which it pads its operations"}
 	return []protocols.Attack{adversary.Own("heavy-requests", "sends large requests to inflate the round-trip times between replicas, and so the delay that a leader is allowed",

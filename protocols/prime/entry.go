@@ -46,8 +46,9 @@ func (m *Summary) subject(h protocols.Hasher) protocols.Digest {
 	return kit.Subject(h, renew, append([]uint64{m.Era}, m.Seqs...)...)
 }
 
-// progressRank orders a correct replica's summaries within an era: a newer summary has a higher rank. Each batch adds 2
-// and the Renew flag adds 1. A new batch thus raises the rank even if a restart has cleared the flag.
+// progressRank orders a correct replica's summaries within an era: a newer summary has a higher rank. Each pre-ordered
+// batch adds 2, and the flag Summary.Renew adds 1. A new batch thus raises the rank even if a restart has cleared the
+// flag.
 func (m *Summary) progressRank() (sum uint64) {
 	for _, seq := range m.Seqs {
 		sum += 2 * seq

@@ -40,7 +40,8 @@ const (
 )
 
 // Name identifies a batch by its era, its originator and its sequence number. Sequence numbers restart in each era. An
-// era is identified by the last slot decided before it began.
+// era is a period of pre-ordering; a new era begins after a replica has lost its disk. An era is identified by the last
+// slot that was decided before the era began.
 type Name struct {
 	Era    uint64
 	Origin protocols.NodeID
@@ -54,7 +55,7 @@ type PORequest struct {
 	Signature []byte              `msg:",zerocopy,limit=64"`
 }
 
-// POAck (PO-ACK) confirms that its sender has stored a batch, and acknowledges no other batch with that name.
+// POAck (PO-ACK) confirms that its sender has stored a batch, and will acknowledge no other batch with the same [Name].
 type POAck struct {
 	Name      Name
 	Digest    protocols.Digest
@@ -62,7 +63,7 @@ type POAck struct {
 }
 
 // Summary (PO-SUMMARY) lists, per originator, the sequence number up to which its sender has pre-ordered all batches.
-// Renew requests a new era.
+// The flag Renew is set if the sender requests a new era (see [Name]).
 type Summary struct {
 	Era       uint64
 	By        protocols.NodeID
@@ -97,8 +98,8 @@ type Preordered struct {
 }
 
 // Ping (PING) measures a round trip. It also reports on the leader's turnaround, the time that the leader takes to
-// order new batches. Worst is the longest turnaround that the sender has recently seen in the view, and Allowed is the
-// sender's limit. Both are in nanoseconds.
+// order new batches. The field Worst is the longest turnaround that the sender has recently seen in the view, and the
+// field Allowed is the sender's limit. Both are in nanoseconds.
 type Ping struct {
 	At                   int64
 	View, Worst, Allowed uint64
@@ -113,7 +114,7 @@ type State struct {
 	Executed  []uint64 `msg:",limit=16384"`
 }
 
-// Kept is the record of batches that a replica has acknowledged, or seen pre-ordered.
+// Kept is the log record of batches that a replica has acknowledged, or seen pre-ordered.
 type Kept struct {
 	Batches []Preordered `msg:",limit=1048576"`
 }

@@ -21,8 +21,8 @@ type monitor struct {
 	// The turnarounds that each replica has reported for the current view.
 	worstTurnarounds, allowedTurnarounds []uint64
 	suspectsLeader                       bool
-	// These arrays hold one maximum per period, with the current period first. They track the leader's turnaround, and
-	// the time to pre-order one of this replica's batches.
+	// These arrays hold one maximum per STATUS period, with the current period first. They track the leader's turnaround,
+	// and the time to pre-order one of this replica's batches.
 	turnarounds       [2]uint64
 	preorderDurations [4]uint64
 
@@ -45,8 +45,8 @@ func (o *Orderer) resetTurnarounds() {
 	o.suspectsLeader, o.expectedSeqs, o.isMeasuring = false, nil, false
 }
 
-// watchLeader starts waiting for the leader when new batches become eligible, and leaves the view if the leader is too
-// slow.
+// watchLeader starts waiting for the leader when new batches become eligible for ordering, and leaves the view if the
+// leader is too slow.
 func (o *Orderer) watchLeader() {
 	if o.kit.Recovering() || o.Round() > 0 || o.Primary() == o.Self || covers(o.state.Executed, o.eligibleSeqs) {
 		return

@@ -27,7 +27,7 @@ type Orderer struct {
 	eligibleSeqs     []uint64         // per originator: the highest sequence number that a quorum of summaries covers
 	nextEraAllowedAt []protocols.Time // per replica: the earliest time at which it may trigger a new era
 	wantsNewEra      bool
-	// These timers limit summaries and proposals to one per period each.
+	// These timers limit the replica to one summary and one proposal per Orderer.period.
 	summaryTimer, proposalTimer *kit.Timer
 }
 
@@ -37,7 +37,8 @@ const (
 	maxSlotBytes    = 8 << 20
 )
 
-// timeoutsBetweenEras limits how often each replica may trigger a new era. It is the interval in round timeouts.
+// timeoutsBetweenEras limits how often each replica may trigger a new era. It is the minimum interval, as a multiple of
+// the round timeout.
 const timeoutsBetweenEras = 8
 
 var (
@@ -294,7 +295,7 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 	upTo, requests, ok := o.selectBatches(reach)
 	switch {
 	case !ok:
-		// A batch is missing. Record the proposal's summaries, which show from which replicas it can be fetched.
+		// A batch is missing. Record the proposal's summaries, because they show which replicas hold the batch.
 		for i := range order.Matrix.Rows {
 			o.onSummary(&order.Matrix.Rows[i])
 		}

@@ -13,10 +13,10 @@ import (
 
 // preordering holds the unexecuted batches.
 type preordering struct {
-	streams        [][]*batch // per originator: the batches after its last executed batch
-	preorderedSeqs []uint64   // per originator: the sequence number up to which all batches are pre-ordered
-	introduced     map[protocols.RequestKey]bool
-	backlogScanned int // the queue length at the last scan that found no full batch
+	streams           [][]*batch // per originator: the batches after its last executed batch
+	preorderedSeqs    []uint64   // per originator: the sequence number up to which all batches are pre-ordered
+	introduced        map[protocols.RequestKey]bool
+	backlogAtLastScan int // the queue length at the last scan that found no full batch
 
 	log     protocols.Env
 	records int // the number of log records since the last compaction
@@ -30,8 +30,8 @@ type preordering struct {
 	isWithholding []bool
 }
 
-// batch holds the state of one sequence number of one originator. Until a batch is pre-ordered for that number, it
-// holds the requests that arrived first.
+// batch holds the state of one sequence number of one originator. Until a quorum has acknowledged a PO-REQUEST with
+// that number, the struct holds the requests of the first PO-REQUEST that arrived.
 type batch struct {
 	Preordered
 	digest protocols.Digest // zero without requests
@@ -42,15 +42,16 @@ type batch struct {
 
 func (b *batch) isPreordered() bool { return len(b.Acks.Signers) > 0 }
 
-// logPath is the log path of the batches. The log is compacted after compactAfter times n records.
+// logPath is the log path of the batches. The log is compacted once it has grown by recordsPerReplicaToCompact*n
+// records.
 const (
-	logPath      = "p"
-	compactAfter = 64
+	logPath                    = "p"
+	recordsPerReplicaToCompact = 64
 )
 
-// batchFor returns the batch with a name, creating it if necessary, or nil if the name is out of range. A correct
-// originator has at most o.window unexecuted batches. Twice as many are accepted, because this replica may lag
-// slightly.
+// batchFor returns the batch that n identifies, and creates the batch if necessary. It returns nil if n is out of
+// range. A correct originator has at most o.window unexecuted batches. Twice as many are accepted, because this replica
+// may lag slightly.
 func (o *Orderer) batchFor(n Name) *batch {
 	if n.Era != o.state.Era || !o.Member(n.Origin) || n.Seq <= o.state.Executed[n.Origin] || n.Seq-o.state.Executed[n.Origin] > 2*o.window {
 		return nil
@@ -68,7 +69,7 @@ func (o *Orderer) logBatch(b *batch, sync bool) {
 		return
 	}
 	m := new(Kept)
-	if o.records++; o.records >= compactAfter*o.N {
+	if o.records++; o.records >= recordsPerReplicaToCompact*o.N {
 		for _, s := range o.streams {
 			for _, b := range s {
 				if b.ownAck != nil || b.isPreordered() {
@@ -111,17 +112,17 @@ func (o *Orderer) sign(b *batch) {
 	b.votes.Add(o.Self, b.digest, b.ownAck.Signature)
 }
 
-// sendPORequests sends PO-REQUESTs for the requests that came to this replica.
+// sendPORequests sends PO-REQUESTs for the requests that clients have sent to this replica.
 func (o *Orderer) sendPORequests() {
 	for !o.kit.Recovering() && uint64(len(o.streams[o.Self])) < o.window && o.kit.Backlog() > 0 {
 		seq := o.state.Executed[o.Self] + uint64(len(o.streams[o.Self])) + 1
 		idle := o.preorderedSeqs[o.Self]+1 == seq
-		if o.backlogScanned = min(o.backlogScanned, o.kit.Backlog()); !idle && o.kit.Backlog() < o.backlogScanned+o.BatchMax {
+		if o.backlogAtLastScan = min(o.backlogAtLastScan, o.kit.Backlog()); !idle && o.kit.Backlog() < o.backlogAtLastScan+o.BatchMax {
 			return
 		}
 		requests := o.kit.NextBatch(func(k protocols.RequestKey) bool { return o.introduced[k] })
 		if len(requests) == 0 || !idle && len(requests) < o.BatchMax {
-			o.backlogScanned = o.kit.Backlog() - len(requests)
+			o.backlogAtLastScan = o.kit.Backlog() - len(requests)
 			return
 		}
 		for i := range requests {
@@ -217,8 +218,9 @@ func (o *Orderer) noteMissing(n Name) {
 	}
 }
 
-// fetchDelay returns how long the missing batch may still be in transit. On a slow network, needless copies cost more
-// than waiting. On a fast network, the delay is zero if the originator's last batch also had to be fetched.
+// fetchDelay returns how long to wait before fetching the missing batch, which may still be in transit. On a slow
+// network, needless copies cost more than waiting. On a fast network, the delay is zero if the originator's last batch
+// also had to be fetched.
 func (o *Orderer) fetchDelay() time.Duration {
 	trip := max(o.kit.RoundTrip(), time.Duration(slices.Max(o.preorderDurations[:])))
 	switch {
@@ -251,8 +253,8 @@ func (o *Orderer) fetch() {
 	o.Env.Multicast(holders, &Fetch{o.state.Era, slices.Clone(o.preorderedSeqs)})
 }
 
-// onFetch handles FETCH. It sends the pre-ordered batches, this replica's PO-REQUESTs or PO-ACKs for other batches, and
-// its summary.
+// onFetch handles FETCH. It sends the pre-ordered batches, this replica's PO-REQUESTs or PO-ACKs for the other batches,
+// and this replica's summary.
 func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.kit.AllowQuery(from) {
 		return

@@ -9,27 +9,30 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// The library's clock ticks only on leaders, where it sends heartbeats and detects the loss of a majority. Followers
-// draw their election timeouts in this file, because the library's randomness does not depend on the seed.
+// The logical clock of the library go.etcd.io/raft ticks only on leaders, where the library sends heartbeats and
+// detects the loss of a majority. Followers draw their election timeouts in this file, because the library's randomness
+// does not depend on the seed.
 
 const (
 	// minElectionRoundTrips is the minimum election timeout in measured round trips.
 	minElectionRoundTrips = 8
-	// minSilence is how long the leader must be silent, at least, before a follower measures the round trip. A much
-	// shorter election timeout expires first, and so is never adapted. That is intended, since such a timeout is chosen
-	// for quick failover.
-	minSilence = 250 * time.Millisecond
+	// minSilenceBeforeProbe is the minimum time for which the leader must be silent before a follower measures the round
+	// trip. If the election timeout is much shorter, it expires before any measurement, and so never adapts to the
+	// network. That is intended, since such a timeout is chosen for quick failover.
+	minSilenceBeforeProbe = 250 * time.Millisecond
 	// maxRoundTripFactor bounds the measured round trip, in multiples of OrdererConfig.Election.
 	maxRoundTripFactor = 64
 )
 
-// electionTimeout returns OrdererConfig.Election, raised for a slow network.
+// electionTimeout returns OrdererConfig.Election, or minElectionRoundTrips measured round trips if that is longer.
 func (o *Orderer) electionTimeout() time.Duration {
 	return max(o.cfg.Election, minElectionRoundTrips*o.roundTripMeter.Trip())
 }
 
 // silenceBeforeProbe returns how long the leader must be silent before a follower measures the round trip.
-func (o *Orderer) silenceBeforeProbe() time.Duration { return max(o.electionTimeout()/4, minSilence) }
+func (o *Orderer) silenceBeforeProbe() time.Duration {
+	return max(o.electionTimeout()/4, minSilenceBeforeProbe)
+}
 
 // randomizeTimeout draws a new random election timeout.
 func (o *Orderer) randomizeTimeout() {

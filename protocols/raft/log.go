@@ -15,7 +15,7 @@ type log struct {
 	entries             []*raftpb.Entry // starting at index prevIndex+1
 	bytes               int             // total size of entries
 	snapshot            SnapshotRecord  // describes the last durable application state; Index 0 is genesis
-	// The initial state of a node that is built from this log.
+	// The state with which a raft.RawNode starts when it is built from this log.
 	hardState raftpb.HardState
 	members   Members
 }
@@ -75,7 +75,7 @@ func (l *log) LastIndex() (uint64, error) { return l.lastIndex(), nil }
 // FirstIndex implements raft.Storage.
 func (l *log) FirstIndex() (uint64, error) { return l.prevIndex + 1, nil }
 
-// Snapshot implements raft.Storage. Its data are the digest of the state.
+// Snapshot implements raft.Storage. The snapshot's data is only the digest of the application state.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
 	s := &l.snapshot
 	return &raftpb.Snapshot{Data: s.Digest[:], Metadata: &raftpb.SnapshotMetadata{

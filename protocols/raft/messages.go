@@ -127,7 +127,8 @@ type Snapshot struct {
 	Digest    protocols.Digest
 }
 
-// Join (JOIN) asks the leader to readmit a replica that lost its disk. Life is the incarnation in which that happened.
+// Join (JOIN) asks the leader to readmit a replica that lost its disk. The field Life is the number of the incarnation
+// in which the replica lost its disk.
 type Join struct{ Life uint64 }
 
 // Batch is the payload of a normal entry.
@@ -135,8 +136,8 @@ type Batch struct {
 	Requests []protocols.Request `msg:",limit=4096"`
 }
 
-// LogRecord replaces all earlier records. The state at Slot is durable, Members is the configuration at Slot, and
-// Entries is the log after Slot.
+// LogRecord is the record that compaction writes. It replaces all earlier log records. The state at Slot is durable,
+// Members is the configuration at Slot, and Entries is the log after Slot.
 type LogRecord struct {
 	Life, Term, Vote, Commit uint64
 	Slot, SlotTerm           uint64

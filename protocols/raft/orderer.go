@@ -28,16 +28,16 @@ type OrdererConfig struct {
 	// BatchMax bounds the requests in an entry, and BatchBytes the bytes of their operations. A larger request gets its
 	// own entry.
 	BatchMax, BatchBytes int
-	// Pipeline bounds the leader's uncommitted entries. Window bounds the leader's entries beyond its last checkpoint.
-	// Interval is the number of entries between checkpoints.
+	// Pipeline is the maximum number of uncommitted entries at the leader. Window is the maximum number of entries beyond
+	// the leader's last checkpoint. Interval is the number of entries between checkpoints.
 	Pipeline, Window, Interval int
 	// Trailing is how many entries below the last durable state are kept in memory for
 	// followers that are a little behind.
 	Trailing int
 	// PendingMax is the maximum number of queued requests.
 	PendingMax int
-	// Election is the minimum election timeout; the actual timeout is drawn from up to twice this value. The heartbeat
-	// interval is a tenth of it.
+	// Election is the minimum election timeout; the actual timeout is chosen at random, between this value and twice this
+	// value. The heartbeat interval is a tenth of this value.
 	Election time.Duration
 }
 
@@ -90,10 +90,10 @@ type Orderer struct {
 	ticking         bool
 	durableDigest   protocols.Digest
 	recovering      bool   // observers were told that this replica lost its disk and cannot vote yet
-	rejoining       bool   // the end of recovery was announced, but no view has been reported since
+	rejoining       bool   // recovery is complete, but observers have not been told the view since
 	confChangeIndex uint64 // index of the last proposed membership change
 	awaitingState   bool   // the replica has no application state yet: see AwaitState
-	snapshotTicks   []int  // per replica: the ticks for which it has been waiting for a snapshot
+	snapshotTicks   []int  // per replica: how many ticks it has been waiting for a snapshot
 }
 
 // checkpoint describes a checkpoint that the orderer has requested from the executing replica.
@@ -175,7 +175,7 @@ func (o *Orderer) rebuildNode() {
 	l.hardState.Commit = proto.Uint64(min(max(l.hardState.GetCommit(), o.deliveredSlot, l.prevIndex), l.lastIndex()))
 	o.appliedIndex, o.members, o.isLeader, o.leader = l.prevIndex, l.members, false, protocols.Nobody
 	o.leaderMember = raft.None
-	clear(o.inFlight) // a leader steps down here, and its entries may be overwritten
+	clear(o.inFlight) // rebuilding ends any leadership, so the proposed entries may be overwritten
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: o.self, ElectionTick: electionTicks, HeartbeatTick: 1, Storage: l, Applied: l.prevIndex,
 		MaxSizePerMsg: maxAppendBytes, MaxCommittedSizePerReady: 4 * maxAppendBytes, MaxInflightMsgs: 2*o.cfg.Pipeline + 2,
@@ -258,7 +258,7 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		o.onRejoined()
 		return
 	}
-	if d, ok := m.(*stored); ok && e.Local {
+	if d, ok := m.(*logWriteDone); ok && e.Local {
 		if d.node == o.node {
 			_ = o.node.Step(d.m)
 			o.processReady()
@@ -311,8 +311,8 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 // step hands a message of a peer to Raft.
 func (o *Orderer) step(in *raftpb.Message) {
 	if t := in.GetType(); t == raftpb.MsgVote || t == raftpb.MsgPreVote {
-		// The library rejects candidates while it considers the leader alive. It cannot detect a silent leader, because its
-		// clock does not tick on followers, so the timeout is checked here.
+		// The library rejects candidates while it considers the leader alive. The library cannot detect a silent leader,
+		// because its clock does not tick on followers, so the timeout is checked here.
 		if o.env.Now().Sub(o.lastContact) >= o.electionTimeout() {
 			_ = o.node.ForgetLeader()
 		}
@@ -365,8 +365,8 @@ func (o *Orderer) processReady() {
 	}
 }
 
-// handleReady processes one raft.Ready. It sends the messages that need no disk write, logs, sends the messages that
-// wait for the log, and delivers the entries that are committed and locally durable.
+// handleReady processes one raft.Ready. It first sends the messages that need no disk write. It then writes the log,
+// sends the messages that depend on that write, and delivers the entries that are committed and locally durable.
 func (o *Orderer) handleReady() {
 	rd := o.node.Ready()
 	var stores, applies []*raftpb.Message
@@ -397,15 +397,15 @@ func (o *Orderer) handleReady() {
 	o.compact()
 }
 
-// stored signals that a log write is durable. The replica posts this message to itself after the write, and the host
-// delivers it only once the write has completed.
-type stored struct {
+// logWriteDone is a message that signals that a log write is durable. The replica posts this message to itself after
+// the write, and the host delivers it only once the write has completed.
+type logWriteDone struct {
 	m    *raftpb.Message
 	node *raft.RawNode // the node that requested the write
 }
 
 // Tag implements protocols.Message.
-func (*stored) Tag() protocols.Tag { return TagStored }
+func (*logWriteDone) Tag() protocols.Tag { return TagStored }
 
 // store logs the term, vote and entries in m. The responses attached to m are delivered once that write is durable.
 func (o *Orderer) store(m *raftpb.Message) {
@@ -425,7 +425,7 @@ func (o *Orderer) store(m *raftpb.Message) {
 	}
 	for _, r := range m.GetResponses() {
 		if r.GetTo() == o.self {
-			o.env.Post(o.env.Lane(), &stored{r, o.node})
+			o.env.Post(o.env.Lane(), &logWriteDone{r, o.node})
 		} else {
 			o.send(r)
 		}

@@ -65,17 +65,19 @@ func (o *Orderer) startAsNewMember(incarnation uint32) {
 	o.env.Compact(&LogRecord{Life: o.lossIncarnation, Members: o.log.members})
 }
 
-// isMember reports whether this replica is a member.
+// isMember reports whether this replica's current member ID is a voter in Raft's configuration.
 func (o *Orderer) isMember() bool { return o.members.voterID(o.cfg.Self) == o.self }
 
-// isFullyRecovered reports whether this replica has a state, and its member ID from before the disk loss has left the
-// configuration. During joint consensus the old ID still counts toward a majority, so recovery is not complete yet.
+// isFullyRecovered reports whether this replica has an application state, and whether its member ID from before the
+// disk loss has left the configuration. During joint consensus the old ID still counts toward a majority, so recovery
+// is not complete yet.
 func (o *Orderer) isFullyRecovered() bool {
 	outgoing := o.members.Outgoing
 	return o.isMember() && !o.awaitingState && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))
 }
 
-// rejoined is posted by a replica to itself, and arrives when its recovery is durable.
+// rejoined is a message that a replica posts to itself. It arrives once the replica's recovery from a disk loss is
+// durable.
 type rejoined struct{}
 
 // Tag implements protocols.Message.
@@ -247,18 +249,18 @@ func (o *Orderer) compact() {
 	l.compact(o.compactionIndex())
 }
 
-// keptEntries and keptBytes bound the log that a leader retains for lagging followers.
+// maxRetainedEntries and maxRetainedBytes bound the log that a leader retains for lagging followers.
 const (
-	keptEntries = 1 << 16
-	keptBytes   = 64 << 20
+	maxRetainedEntries = 1 << 16
+	maxRetainedBytes   = 64 << 20
 )
 
-// compactionIndex returns the index up to which the in-memory log can be discarded: Trailing entries below the durable
-// state. A leader also retains the entries that responsive followers lack, including those after a snapshot that a
-// follower is fetching.
+// compactionIndex returns the index up to which the in-memory log can be discarded. That index is normally
+// OrdererConfig.Trailing entries below the durable state. A leader also retains the entries that responsive followers
+// lack, including those after a snapshot that a follower is fetching.
 func (o *Orderer) compactionIndex() uint64 {
 	low := o.durableSlot - min(o.durableSlot, uint64(o.cfg.Trailing))
-	if !o.isLeader || o.log.bytes > keptBytes || len(o.log.entries) > keptEntries {
+	if !o.isLeader || o.log.bytes > maxRetainedBytes || len(o.log.entries) > maxRetainedEntries {
 		return low
 	}
 	o.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -275,7 +277,7 @@ func (o *Orderer) compactionIndex() uint64 {
 }
 
 // announceNewSnapshot announces the new durable state to followers that are fetching an older state, so that they
-// accept the new state if their source sends it.
+// accept the new state if the replica from which they fetch sends it.
 func (o *Orderer) announceNewSnapshot() {
 	if !o.isLeader {
 		return

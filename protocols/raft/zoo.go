@@ -63,7 +63,7 @@ func withBug(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols
 	}
 }
 
-// injectBug wraps this orderer's replica in a faulty rule.
+// injectBug wraps this orderer's replica x so that the given rule injects its bug.
 func (o *Orderer) injectBug(x *smr.Replica, rule func(o *Orderer) zoo.Rule) []protocols.Node {
 	r := rule(o)
 	if after := r.After; after != nil {

@@ -28,16 +28,18 @@
 //  1. Simplex follows Commonware's specification: NULLIFY replaces the vote for a dummy block, and a proposal names its
 //     parent instead of carrying the chain. A proposal counts as its leader's NOTARIZE. Leaders rotate round-robin.
 //  2. The leader extends the notarized block of the highest view; in Minimmit, the first of several in that view.
-//  3. The proposal timeout (2D) is option round_timeout, and Simplex's view timeout (3D) is half as long again. Both
-//     follow the measured round trip, and double after every f+1 timeouts without a commit.
-//  4. A proposal is answered, and stops the proposal timer, only when all its ancestors are present. A replica sends no
-//     NOTARIZE after NULLIFY.
+//  3. With D as the assumed bound on the message delay, the proposal timeout (2D) is the option "round_timeout", and
+//     Simplex's view timeout (3D) is 1.5 times that option. Both adapt to the measured round trip, and double after
+//     every f+1 timeouts without a commit.
+//  4. A replica votes for a proposal, and stops the proposal timer, only when all ancestors of the proposed block are
+//     present. A replica sends no NOTARIZE after NULLIFY.
 //  5. A notarization of an earlier view still triggers FINALIZE in Simplex, and NOTARIZE in Minimmit, unless the
-//     replica has sent NULLIFY for it. Neither vote waits for the block, which f+1 correct replicas have logged.
-//  6. Certificates are forwarded only to the next leader. A replica from which Byzantine voters withhold their votes
-//     can therefore need up to twice option resend and a round trip, not one message delay, to follow the others.
-//  7. Fast skip (option leaders): a replica sends NULLIFY at once if the leader has sent no vote since it last missed a
-//     view. Idleness therefore never looks like a crash. Skipped views count as view changes.
+//     replica has sent NULLIFY for that view. Neither vote waits for the block, which f+1 correct replicas have logged.
+//  6. Certificates are forwarded only to the next leader. If Byzantine voters withhold their votes from a replica, that
+//     replica therefore falls behind by more than one message delay: by up to twice the option "resend", plus a round
+//     trip.
+//  7. Fast skip (option "leaders"): a replica sends NULLIFY at once if the leader missed an earlier view and has sent
+//     no vote since. Idleness therefore never looks like a crash. Skipped views count as view changes.
 //  8. Minimmit keeps M = 2f+1 and L = n-f in clusters of more than 5f+1 replicas. Checkpoints and recovery from a lost
 //     disk need n-f replicas too.
 package simplex

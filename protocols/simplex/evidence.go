@@ -10,11 +10,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit/blockchain"
 )
 
-// Limits on the observer's memory. It keeps observedViews views above and below the highest vote, and observedParents
-// proposed parent blocks per view.
+// Limits on the observer's memory. It keeps maxObservedViews views above and below the highest view with a vote, and
+// maxObservedParents proposed parent blocks per view.
 const (
-	observedViews   = 1024
-	observedParents = 16
+	maxObservedViews   = 1024
+	maxObservedParents = 16
 )
 
 // ruleChecker checks the votes and commits of correct replicas against the messages that were really sent, and so
@@ -28,7 +28,7 @@ type ruleChecker struct {
 	hasUnknownVotes []bool
 
 	views                   map[uint64]*sentView
-	lowestView, highestView uint64 // views below lowestView are pruned, and pass every check
+	lowestView, highestView uint64 // views below lowestView are pruned, and are not checked
 	committableView         uint64 // the highest view that is known to have enough votes for a commit
 	violations              []protocols.Violation
 }
@@ -36,11 +36,12 @@ type ruleChecker struct {
 // sentView holds the messages that were sent for one view.
 type sentView struct {
 	parents []blockchain.Ref
-	// votes holds block ids by kind and voter. The id is zero for NULLIFY and for a leader's proposal.
+	// votes holds the ID of the block that each replica voted for, by kind of vote and voter. The id is zero for NULLIFY
+	// and for a leader's proposal.
 	votes [finalize + 1]map[protocols.NodeID]protocols.Digest
 }
 
-// withRuleChecker returns the entry of Simplex or Minimmit with its observer.
+// withRuleChecker returns the registry entry for a Spec of Simplex or Minimmit, with a ruleChecker as its observer.
 func withRuleChecker(s blockchain.Spec) protocols.Entry {
 	entry := s.Entry()
 	entry.Observers = func(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
@@ -64,7 +65,7 @@ func (e *ruleChecker) viewRecord(view uint64) *sentView {
 	v := e.views[view]
 	if v == nil {
 		v = &sentView{votes: [...]map[protocols.NodeID]protocols.Digest{{}, {}, {}}}
-		if view >= e.lowestView && view <= e.highestView+observedViews {
+		if view >= e.lowestView && view <= e.highestView+maxObservedViews {
 			e.views[view] = v
 		}
 	}
@@ -85,7 +86,7 @@ func (e *ruleChecker) Sent(
 		if uint64(from) != (b.View-1)%uint64(len(e.hasUnknownVotes)) {
 			return
 		}
-		if v := e.viewRecord(b.View); len(v.parents) < observedParents && !slices.Contains(v.parents, b.Parent) {
+		if v := e.viewRecord(b.View); len(v.parents) < maxObservedParents && !slices.Contains(v.parents, b.Parent) {
 			v.parents = append(v.parents, b.Parent)
 		}
 		e.onVote(at, from, notarize, blockchain.Ref{View: b.View})
@@ -98,13 +99,13 @@ func (e *ruleChecker) onVote(at protocols.Time, voter protocols.NodeID, kind blo
 	if !e.shouldCheck(voter) {
 		return
 	}
-	// A jump this large means that only unchecked replicas voted for many views. Their proposals were not recorded, so
-	// checking resumes at a later view.
-	if ref.View > e.highestView+observedViews {
+	// A jump this large means that, during many views, the only votes came from replicas that are not checked. The
+	// proposals of those views were not recorded, so checking resumes at a later view.
+	if ref.View > e.highestView+maxObservedViews {
 		clear(e.views)
-		e.lowestView = ref.View + observedViews
+		e.lowestView = ref.View + maxObservedViews
 	}
-	for e.highestView = max(e.highestView, ref.View); e.lowestView+observedViews < e.highestView; e.lowestView++ {
+	for e.highestView = max(e.highestView, ref.View); e.lowestView+maxObservedViews < e.highestView; e.lowestView++ {
 		delete(e.views, e.lowestView)
 	}
 	v := e.viewRecord(ref.View)
@@ -121,14 +122,14 @@ func (e *ruleChecker) onVote(at protocols.Time, voter protocols.NodeID, kind blo
 func (e *ruleChecker) checkVote(voter protocols.NodeID, kind blockchain.Kind, ref blockchain.Ref) string {
 	v := e.viewRecord(ref.View)
 	switch {
-	case kind == finalize && !e.mayHave(e.certificateSize, notarize, ref):
+	case kind == finalize && !e.mayHaveVotes(e.certificateSize, notarize, ref):
 		return "sends FINALIZE for a block without a notarization"
 	case kind == nullify && e.minimmit && v.has(notarize, voter) && !e.isContradicted(voter, v):
 		return "sends NULLIFY after NOTARIZE, although fewer than 2f+1 replicas contradict its vote"
-	case kind != notarize || len(v.parents) == observedParents:
+	case kind != notarize || len(v.parents) == maxObservedParents:
 	case !slices.ContainsFunc(v.parents, func(p blockchain.Ref) bool { return e.mayExtend(p, ref.View) }):
 		return "votes, although the leader proposed no block with a notarized parent and nullifications of the views between"
-	case e.minimmit && !e.mayHave(e.certificateSize, notarize, ref) &&
+	case e.minimmit && !e.mayHaveVotes(e.certificateSize, notarize, ref) &&
 		!slices.ContainsFunc(v.parents, func(p blockchain.Ref) bool { return !e.isVoteMissing(voter, p.View) }):
 		return "accepts the notarization of an uncommitted parent without having voted in the parent's view"
 	}
@@ -150,8 +151,9 @@ func (e *ruleChecker) count(condition func(protocols.NodeID) bool) (n int) {
 	return n
 }
 
-// mayHave reports whether a subject may have received at least threshold votes. A zero ID matches every block.
-func (e *ruleChecker) mayHave(threshold int, kind blockchain.Kind, ref blockchain.Ref) bool {
+// mayHaveVotes reports whether ref may have received at least threshold votes of the given kind. A zero ID matches
+// every block.
+func (e *ruleChecker) mayHaveVotes(threshold int, kind blockchain.Kind, ref blockchain.Ref) bool {
 	votes := e.viewRecord(ref.View).votes[kind]
 	return ref.View < max(e.lowestView, 1) || threshold <= e.count(func(voter protocols.NodeID) bool {
 		id, ok := votes[voter]
@@ -163,11 +165,11 @@ func differ(a, b protocols.Digest) bool { return a != b && !a.IsZero() && !b.IsZ
 
 func (e *ruleChecker) mayExtend(parent blockchain.Ref, view uint64) bool {
 	for skipped := view - 1; skipped > max(parent.View, e.lowestView); skipped-- {
-		if !e.mayHave(e.certificateSize, nullify, blockchain.Ref{View: skipped}) {
+		if !e.mayHaveVotes(e.certificateSize, nullify, blockchain.Ref{View: skipped}) {
 			return false
 		}
 	}
-	return parent.View < view && e.mayHave(e.certificateSize, notarize, parent)
+	return parent.View < view && e.mayHaveVotes(e.certificateSize, notarize, parent)
 }
 
 func (e *ruleChecker) isContradicted(voter protocols.NodeID, v *sentView) bool {
@@ -189,7 +191,7 @@ func (e *ruleChecker) mayCommit(view uint64) bool {
 		kind = notarize
 	}
 	for later := view; e.committableView < view && later <= max(e.highestView, view); later++ {
-		if e.mayHave(e.commitQuorum, kind, blockchain.Ref{View: later}) {
+		if e.mayHaveVotes(e.commitQuorum, kind, blockchain.Ref{View: later}) {
 			e.committableView = later
 		}
 	}

@@ -30,8 +30,8 @@ func minimmitSpec() blockchain.Spec {
 func quorumM(_, f int) int { return 2*f + 1 }
 func quorumL(n, f int) int { return n - f }
 
-// onMNotarization leaves a view once a block has M = 2f+1 votes. If this replica has not voted in that view, it votes
-// for the block, which might otherwise never reach the L = n-f votes for a commit.
+// onMNotarization leaves a view once a block has M = 2f+1 votes. If this replica has not voted in that view, it also
+// votes for the block. Without such votes, the block might never reach the L = n-f votes for a commit.
 func onMNotarization(c *blockchain.Chain) {
 	for block := range c.Certificates(notarize) {
 		c.Enter(block.View + 1)
@@ -41,7 +41,8 @@ func onMNotarization(c *blockchain.Chain) {
 	}
 }
 
-// onLNotarization commits the block and its ancestors, also in a view that the replica has left.
+// onLNotarization commits a block that has L = n-f votes, together with its ancestors. It does so even if the replica
+// has left the block's view.
 func onLNotarization(c *blockchain.Chain) {
 	for block := range c.Certificates(notarize) {
 		if c.Count(notarize, block) >= quorumL(c.Config().N, c.Config().F) {
@@ -52,13 +53,13 @@ func onLNotarization(c *blockchain.Chain) {
 
 // onProposalTimeout sends NULLIFY, unless this replica has sent NOTARIZE.
 func onProposalTimeout(c *blockchain.Chain) {
-	if !c.Voted(notarize, c.View()) && c.Expired(proposalTimeout) {
+	if !c.Voted(notarize, c.View()) && c.Expired(proposalTimeoutInDeltas) {
 		c.Vote(nullify, blockchain.Ref{View: c.View()})
 	}
 }
 
-// onContradiction sends NULLIFY after NOTARIZE once M replicas have sent NULLIFY or voted for another block. The block
-// that this replica voted for can then no longer reach L votes.
+// onContradiction sends NULLIFY after NOTARIZE once M = 2f+1 replicas have sent NULLIFY or voted for another block. The
+// block that this replica voted for can then no longer reach the L = n-f votes for a commit.
 func onContradiction(c *blockchain.Chain) {
 	view, config := c.View(), c.Config()
 	if !c.Voted(notarize, view) {

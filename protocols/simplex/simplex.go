@@ -14,10 +14,10 @@ const (
 	finalize
 )
 
-// Timeouts, in multiples of the delay bound.
+// Timeouts, in multiples of the assumed bound on the message delay (the papers' delta).
 const (
-	proposalTimeout = 2
-	viewTimeout     = 3
+	proposalTimeoutInDeltas = 2
+	viewTimeoutInDeltas     = 3
 )
 
 // Simplex returns the registry entry of Simplex.
@@ -61,15 +61,16 @@ func nullifiedSince(c *blockchain.Chain, parent blockchain.Ref) bool {
 	return true
 }
 
-// onPropose sends NOTARIZE for a proposal that skips only nullified views. The Chain has checked that its parent is
-// notarized.
+// onPropose sends NOTARIZE for a proposal if all views between the proposal and its parent are nullified. The Chain has
+// already checked that the parent is notarized.
 func onPropose(c *blockchain.Chain) {
 	if block, ok := c.Proposal(); ok && !c.Voted(nullify, block.View) && nullifiedSince(c, c.Parent(block)) {
 		c.Vote(notarize, block)
 	}
 }
 
-// onNotarization leaves the view, and sends FINALIZE unless this replica has sent NULLIFY for it.
+// onNotarization leaves a view that has a notarized block. It also sends FINALIZE for that block, unless this replica
+// has sent NULLIFY for the view.
 func onNotarization(c *blockchain.Chain) {
 	for block := range c.Certificates(notarize) {
 		c.Enter(block.View + 1)
@@ -82,19 +83,19 @@ func onNotarization(c *blockchain.Chain) {
 // onTimeout sends NULLIFY for the current view. This cannot conflict with a FINALIZE for the same view, because a
 // replica sends FINALIZE only after leaving the view.
 func onTimeout(c *blockchain.Chain) {
-	if _, proposed := c.Proposal(); !proposed && c.Expired(proposalTimeout) || c.Expired(viewTimeout) {
+	if _, proposed := c.Proposal(); !proposed && c.Expired(proposalTimeoutInDeltas) || c.Expired(viewTimeoutInDeltas) {
 		c.Vote(nullify, blockchain.Ref{View: c.View()})
 	}
 }
 
-// onNullification leaves the view.
+// onNullification leaves a view that has a certificate of NULLIFY votes.
 func onNullification(c *blockchain.Chain) {
 	for nullified := range c.Certificates(nullify) {
 		c.Enter(nullified.View + 1)
 	}
 }
 
-// onFinalization commits the block and its ancestors.
+// onFinalization commits a block that has a certificate of FINALIZE votes, together with its ancestors.
 func onFinalization(c *blockchain.Chain) {
 	for block := range c.Certificates(finalize) {
 		c.Commit(block)

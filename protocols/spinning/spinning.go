@@ -13,12 +13,13 @@
 //
 // # Decisions
 //
-//  1. Votes and requests are signed, where the paper has MACs: see package phases. This lowers the peak throughput, but
-//     not the throughput under a slow primary.
+//  1. Votes and requests are signed, whereas the paper uses MACs: see package phases. This lowers the peak throughput,
+//     but not the throughput under a slow primary.
 //  2. The blacklist is derived only from decided values; otherwise replicas would disagree on the primary. A value
-//     records the primaries that were skipped before it was proposed. A primary whose value a MERGE carries over is not
-//     blacklisted.
-//  3. The blacklist holds the last f skipped primaries. A replica leaves it only when a newer entry displaces it.
+//     records the primaries that were skipped before it was proposed. A primary is not blacklisted if a MERGE carries
+//     its value over to a later round.
+//  3. The blacklist holds the last f skipped primaries. A replica is removed from the blacklist only when a newer entry
+//     displaces it.
 package spinning
 
 import (

@@ -43,7 +43,7 @@ func (t *byzantineReplica) Receive(a *adversary.Actor, e *protocols.Envelope, m 
 	}
 }
 
-// voteFor sends both votes for a proposal.
+// voteFor sends both PREVOTE and PRECOMMIT for a proposal.
 func voteFor(a *adversary.Actor, e protocols.Env, to protocols.Group, p *Proposal) {
 	v := Vote{Height: p.Height, Round: p.Round, ID: idOf(e.Auth(), p.Height, p.Requests)}
 	a.Pass(e, to, &Prevote{signVote(e, TagPrevote, v)})

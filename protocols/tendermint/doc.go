@@ -21,20 +21,22 @@
 //  1. The paper's proof requires every message that a correct replica acted on to reach all others, including Byzantine
 //     votes. This implementation sends whole certificates instead: a PROPOSAL of a valid value carries its polka, a
 //     replica whose round has failed sends its polka to the next proposer, and a lagging replica receives DECISION.
-//  2. Where a quorum of arbitrary votes starts a timer, a replica known to be in a later round counts as a vote,
-//     because it may never have voted in the current round.
+//  2. Some timers start on a quorum of votes for any values. For these timers, a replica that is known to be in a later
+//     round counts as a voter, because it may never have voted in the current round.
 //  3. A polka for nil unlocks nothing, and a replica that is locked on another value sends PREVOTE for nil. CometBFT's older rules must not be mixed in.
-//  4. A height begins when a request is pending, or when f+1 others have begun it. Option pause is CometBFT's wait
-//     after a decision; its default is 0, not 1 s.
-//  5. The proposal timeout grows by a sixth of round_timeout with each round, and the vote timeouts are a third of it
-//     and grow as much. On a slow network the adaptive timeout of package kit takes the place of round_timeout.
-//  6. Votes are kept for the last four rounds, the next one, and the first two rounds of the next height. A replica
+//  4. A height begins when a request is pending, or when f+1 others have begun it. The option "pause" is CometBFT's
+//     wait after a decision; its default is 0, not 1 s.
+//  5. The proposal timeout grows by a sixth of round_timeout with each round, and the vote timeouts start at a third of
+//     round_timeout and grow by the same amount. On a slow network the adaptive timeout of package kit takes the place
+//     of round_timeout.
+//  6. Votes are kept for the last four rounds, the next round, and the first two rounds of the next height. A replica
 //     that needs other votes receives DECISION, or decides in a later round.
 //  7. Requests are verified only in new values. A value with a polka has been verified by a correct replica.
 //  8. A proposer that restarts does not propose again in that round.
 //  9. A replica that lost its disk votes again two heights above its recovery horizon (see package kit), because its
-//     previous incarnation was at most one height beyond it.
-//  10. Fast skip (option leaders): a replica sends PREVOTE for nil at once if the proposer has sent no vote since it last
-//     missed a turn, and leaves that round on a quorum of nil PRECOMMITs. Both only end a timer early, so safety is not
-//     affected. A dead proposer costs two message delays per turn, and leads again after its first vote.
+//     previous incarnation was at most one height beyond that horizon.
+//  10. Fast skip (option "leaders"): if the proposer missed an earlier turn and has sent no vote since, a replica sends
+//     PREVOTE for nil at once, and leaves that round on a quorum of nil PRECOMMITs. Both shortcuts only end a timer
+//     early, so safety is not affected. A crashed proposer costs two message delays per turn, and leads again after its
+//     first vote.
 package tendermint

@@ -16,7 +16,7 @@ type heightState struct {
 	participants int      // the number of replicas that have started the height
 }
 
-// round holds the first proposal of a round, and the first votes of each replica.
+// round holds the first proposal of a round, and each replica's first PREVOTE and first PRECOMMIT in that round.
 type round struct {
 	number               uint64
 	proposal             *Proposal

@@ -31,8 +31,8 @@ const (
 	TagPromise
 )
 
-// Proposal (PROPOSAL) proposes a value for a round. Rounds count from 1. Valid is the round of the value's Polka, or 0
-// for a new value.
+// Proposal (PROPOSAL) proposes a value for a round. Round numbers start at 1. The field Valid is the round in which the
+// value got a quorum of PREVOTEs (a polka), or 0 for a new value.
 type Proposal struct {
 	Height, Round uint64
 	Requests      []protocols.Request `msg:",limit=8192"`

@@ -13,12 +13,12 @@ import (
 type Orderer struct {
 	slots.Base
 	kit *kit.Replica
-	// state holds the current height and round, and the messages that this replica has signed in that round. Its Valid
-	// field stays empty.
+	// state holds the current height and round, and the messages that this replica has signed in that round. The field
+	// state.Valid is always empty.
 	state            Promise
 	validValue       *value
 	loggedValidValue *value // the validValue that was logged last
-	polkaSentFor     uint64 // the last round to whose proposer this replica sent POLKA
+	polkaSentFor     uint64 // the last round for which this replica sent POLKA to the proposer
 	current          *heightState
 	next             *heightState
 	recoveredVotes   Promise // logged before a restart, for a height that this incarnation has not reached

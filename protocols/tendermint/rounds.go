@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// step applies the rules until none applies.
+// step applies the protocol's rules repeatedly, until no rule is enabled.
 func (o *Orderer) step() {
 	for o.tryDecide() {
 	}
@@ -77,7 +77,7 @@ func (o *Orderer) propose(r *round) bool {
 }
 
 // prevote answers the proposal. It votes for the value, unless the requests are invalid or this replica locked another
-// value after the proposal's polka. In those cases it votes nil.
+// value in a later round than the proposal's quorum of PREVOTEs (polka). In those cases it votes nil.
 func (o *Orderer) prevote(r *round) bool {
 	m := r.proposal
 	if o.state.Step != stepPropose || m == nil || !o.kit.InWindow(len(m.Requests) > 0 && m.Valid == 0) {
@@ -116,7 +116,7 @@ func (o *Orderer) precommit(r *round) bool {
 	return true
 }
 
-// vote enters a step, and logs and broadcasts the step's vote.
+// vote enters the prevote or precommit step, and logs and broadcasts this replica's vote for that step.
 func (o *Orderer) vote(step uint8, id protocols.Digest) {
 	o.timers[step-1].Stop()
 	if o.state.Step = step; step == stepPrevote {
@@ -181,7 +181,7 @@ func (o *Orderer) skipSilentProposer(r *round) bool {
 	return false
 }
 
-// updateTimers starts the timers that are due.
+// updateTimers starts each step's timer once the condition for that timer holds in round r.
 func (o *Orderer) updateTimers(r *round) {
 	if o.mustNotVote() {
 		return

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package appbugs tests how the protocols respond to bugs in an application, and to their fixes. Most of its
-// clusters are simulated, but have journals and change their program between restarts.
+// Package appbugs tests how the protocols respond to bugs in an application, and to their fixes. Most test clusters are
+// simulated, but their replicas keep a journal on disk, and restart with a different version of the application.
 package appbugs

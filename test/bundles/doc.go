@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bundles tests in the simulator that large bundles leave logs, memory and restarts bounded.
+// Package bundles runs simulator tests with large bundles (operations that pack several transactions). The tests check
+// that log size, memory use and the work of a restart stay bounded.
 package bundles

@@ -4,7 +4,7 @@
 // Hop and nothing else takes any time, so that tests can count message delays. Every cluster is checked by the
 // observers of netsim/observe and of its protocol.
 //
-// Scenario files, result records and random faults are in experiments.
+// For scenario files, result records and random faults, see package experiments.
 package cluster
 
 import (
@@ -53,8 +53,8 @@ type Setup struct {
 	Options             map[string]int64
 	Topology            *topology.Topology // defaults to OneHop; also determines where hosts are placed
 	Config              func(*netsim.Config)
-	// Liars are the Byzantine nodes. Taps wrap nodes that the checkers still treat as correct, in order to count, modify
-	// or drop their messages, or to inject bugs.
+	// Liars holds the adversary of each Byzantine node. The field Taps holds wrappers for nodes that the checkers still
+	// treat as correct. Such a wrapper can count, modify or drop the node's messages, or inject bugs.
 	Liars, Taps map[protocols.NodeID]protocols.Adversary
 	// Readers lists the nodes that may fetch certified blocks.
 	Readers protocols.Group
@@ -84,7 +84,7 @@ type World struct {
 	Samples []protocols.Sample
 }
 
-// New builds a world at time 0.
+// New builds a simulated cluster, with the simulated time at 0.
 func New(t testing.TB, s Setup) *World {
 	t.Helper()
 	if s.F == 0 {
@@ -200,8 +200,8 @@ func (w *World) Answered(t testing.TB, d time.Duration, want int) bool {
 	return len(w.Samples) >= want
 }
 
-// Finish runs for at most d, until all operations of correct clients have completed. It fails the test if any is
-// incomplete or an invariant was violated.
+// Finish runs the simulation until all operations of correct clients have completed, but for at most d. It fails the
+// test if an operation is incomplete or an invariant was violated.
 func (w *World) Finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	w.Answered(t, d, w.Want())

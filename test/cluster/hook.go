@@ -9,7 +9,7 @@ import (
 )
 
 // Hook is called once per recipient for each message that a node sends. It returns the message to send instead, or nil
-// to drop it. Use it in Setup.Liars or Setup.Taps.
+// to drop the message. Use a Hook in Setup.Liars or Setup.Taps.
 type Hook func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage
 
 // Env implements protocols.Adversary.

@@ -4,6 +4,6 @@
 // program. The files are never regenerated, because they represent the data on users' disks. These tests enforce the
 // guarantees of COMPATIBILITY.md.
 //
-// make.sh writes the files of a revision with the programs of that revision. Each cluster, backup and demo has a JSON
-// file beside it with what the old programs reported about it.
+// make.sh writes the files of a revision with the programs of that revision. Next to each stored cluster, backup and
+// demo, a JSON file holds what the old programs reported about that data.
 package golden

@@ -52,8 +52,8 @@ func (p *peer) latestCheckpoint() uint64 {
 	return p.checkpoints[len(p.checkpoints)-1].Slot
 }
 
-// maxPeriodFactor limits the interval between STATUS messages, in multiples of the option "resend". maxAnswersPerInterval is the
-// maximum number of queries answered per peer and resend interval.
+// maxPeriodFactor limits the interval between STATUS messages, in multiples of the option "resend".
+// maxAnswersPerInterval is the maximum number of queries that are answered per peer and resend interval.
 const (
 	maxPeriodFactor       = 64
 	maxAnswersPerInterval = 64

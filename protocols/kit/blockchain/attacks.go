@@ -33,7 +33,7 @@ func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.At
 	return all
 }
 
-// attacker replaces the proposals of a correct replica, and adds votes.
+// attacker makes a correct replica Byzantine: it replaces the replica's outgoing proposals, and sends additional votes.
 type attacker struct {
 	adversary.Honest
 	tactics
@@ -103,7 +103,7 @@ func (t *attacker) propose(a *adversary.Actor, e protocols.Env, to protocols.Gro
 	t.vote(a, e, to, ref)
 }
 
-// vote casts every kind of vote for a block, and sometimes also votes to abandon its view.
+// vote casts every kind of vote for a block, and sometimes also casts a timeout vote for the block's view.
 func (t *attacker) vote(a *adversary.Actor, e protocols.Env, to protocols.Group, block Ref) {
 	for kind, v := range t.spec.Votes {
 		switch {

@@ -10,21 +10,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// Chain is the state of one replica, which rules query and act on. An action that violates its documented precondition
-// stops the replica with a message that names the call.
+// Chain is the state of one replica. Each [Rule] of the protocol queries the Chain and acts on it. An action that
+// violates its documented precondition stops the replica with a message that names the call.
 type Chain struct {
 	spec       *Spec
 	replica    *kit.Replica
-	successors protocols.Group // the other replicas, in the order in which they lead after this one
+	successors protocols.Group // the other replicas, in the order in which they lead after this replica
 	err        error           // the first API misuse by the Spec or its rules
 
 	view         uint64
-	reportedView uint64   // the last view reported to observers
-	rounds       []*round // ascending
-	peerViews    []uint64 // by replica, the highest view that it has reported
+	reportedView uint64          // the last view reported to observers
+	storedViews  []*viewMessages // ascending
+	peerViews    []uint64        // by replica, the highest view that it has reported
 
-	// committed is the highest block that is known to be committed. root is the last block that was passed on for
-	// execution; it lags behind while committed blocks have not arrived.
+	// committed is the highest block that is known to be committed. The field root is the last block that was passed on
+	// for execution. It lags behind while the content of a committed block has not arrived.
 	committed Ref
 	root      *node
 	blocks    map[Ref]*node
@@ -96,7 +96,8 @@ func (e engine) Receive(from protocols.NodeID, m protocols.Message) {
 	}
 }
 
-// Step runs the rules until none has an effect, and then starts the timers and fetches that they wait for.
+// Step runs the rules until no rule has an effect. It then starts the timers that the rules wait for, and requests any
+// missing blocks and certificates.
 func (e engine) Step() {
 	c := e.Chain
 	// Step can be reentered, because executing a block can submit a request. Leave the work to the outer call.
@@ -131,7 +132,7 @@ func (c *Chain) isBusy() bool {
 	if c.root.ref != c.committed || c.peersActive() {
 		return true
 	}
-	if r := c.round(c.view); r != nil && (r.proposal != nil || r.hasOwnVote()) {
+	if r := c.viewMessages(c.view); r != nil && (r.proposal != nil || r.hasOwnVote()) {
 		return true
 	}
 	for ref := range c.Certificates(0) {
@@ -144,7 +145,7 @@ func (c *Chain) isBusy() bool {
 // peersActive reports whether at least one correct replica has voted in the current view or left it.
 func (c *Chain) peersActive() bool {
 	count := 0
-	r := c.round(c.view)
+	r := c.viewMessages(c.view)
 	for _, id := range c.replica.Replicas {
 		if c.peerViews[id] > c.view || r != nil && r.hasVoteOf(id) {
 			count++
@@ -153,9 +154,10 @@ func (c *Chain) peersActive() bool {
 	return count > c.replica.F
 }
 
-// Bounds implements protocols.Bounded. A view has one proposal, and at most one certified block for each replica.
+// Bounds implements protocols.Bounded. A view has at most n+1 stored blocks: the proposal, and at most n certified
+// blocks.
 func (e engine) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
-		protocols.Bound{Quantity: "views with votes", Value: uint64(len(e.rounds)), Max: maxRounds},
-		protocols.Bound{Quantity: "undecided blocks", Value: uint64(len(e.nodes)), Max: maxRounds * uint64(e.replica.N+1)})
+		protocols.Bound{Quantity: "views with votes", Value: uint64(len(e.storedViews)), Max: maxStoredViews},
+		protocols.Bound{Quantity: "undecided blocks", Value: uint64(len(e.nodes)), Max: maxStoredViews * uint64(e.replica.N+1)})
 }

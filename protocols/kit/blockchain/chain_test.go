@@ -180,7 +180,7 @@ func TestFloodsDoNotGrowTheTables(t *testing.T) {
 		f.deliver(0, proposalBy(0, &Block{View: view, Requests: signedRequests(1)}))
 		f.deliver(0, &Block{View: view})
 	}
-	require.Len(t, f.rounds, 2*viewWindow+1)
+	require.Len(t, f.storedViews, 2*viewWindow+1)
 	require.Empty(t, f.nodes, "this far above the committed view, only empty proposals are stored")
 }
 
@@ -337,11 +337,11 @@ func TestLogIsCompactedWithoutVotes(t *testing.T) {
 
 func TestFullTableRejectsFurtherViews(t *testing.T) {
 	f := newFixture(t)
-	for view := range uint64(maxRounds) {
-		f.openRound(view + 1)
+	for view := range uint64(maxStoredViews) {
+		f.openViewMessages(view + 1)
 	}
-	f.certify(abandonKind, Ref{View: maxRounds + 1})
-	require.Len(t, f.rounds, maxRounds)
+	f.certify(abandonKind, Ref{View: maxStoredViews + 1})
+	require.Len(t, f.storedViews, maxStoredViews)
 }
 
 func TestRequiredCertificatesAreFetched(t *testing.T) {

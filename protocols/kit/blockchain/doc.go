@@ -71,9 +71,10 @@
 //
 // # Writing rules
 //
-// Rules test conditions instead of handling messages, so the order in which messages arrive does not matter. They keep
-// no state. After a restart the Chain has the replica's votes, and the view, certificates and blocks on which these
-// were based; derive a lock or the longest chain from [Chain.Certificates], [Chain.Parent] and [Chain.Height].
+// A rule tests conditions instead of handling messages, so the order in which messages arrive does not matter. A rule
+// keeps no state. After a restart the Chain has the replica's votes, and the view, certificates and blocks on which
+// those votes were based; derive a lock or the longest chain from [Chain.Certificates], [Chain.Parent] and
+// [Chain.Height].
 //
 // A replica enters a view only on a certificate for the preceding view. If the paper advances views or epochs by
 // synchronized clocks, declare a Timeout vote, cast it when [Chain.Expired] returns true, and enter the next view on a
@@ -86,8 +87,10 @@
 //
 //   - Certificates go to the next leader only, because forwarding them to all replicas costs a cubic number of bytes. A
 //     replica that missed a certificate requests it (FETCH-CERTIFICATES) when a proposal depends on it, or receives it
-//     in answer to STATUS after option resend. Votes and proposals are repeated only in answer to STATUS.
-//   - A missing block is requested (FETCH-ANCESTORS) after it has had a round trip to arrive; a leader does not wait.
+//     in answer to STATUS after the retransmission period (option "resend"). Votes and proposals are repeated only in
+//     answer to STATUS.
+//   - A replica waits one round trip for a missing block before it requests the block (FETCH-ANCESTORS). A leader
+//     requests it immediately.
 //   - An idle cluster runs no timers and sends nothing. A leader proposes an empty block only if requests remain
 //     uncommitted or another replica waits for a decision.
 //   - A replica that lost its disk votes again after a commit in a later view than any in which it may have voted.
@@ -96,6 +99,7 @@
 //
 // Votes and proposals are accepted up to 16 views ahead, and everything below the committed block is pruned. After n+16
 // views without a commit, blocks are empty, and views advance only while enough replicas for a commit take part, so a
-// minority partition stops. After twice as many, leaders slow down gradually to four blocks per round_timeout_max. A
-// replica stores at most 65,536 uncommitted views, which take twelve days at that default rate, and votes in no more.
+// minority partition stops. After twice as many views, leaders slow down gradually to four blocks per
+// round_timeout_max. A replica stores at most 65,536 uncommitted views, and does not vote in further views. At that
+// rate and with the default options, the limit is reached after twelve days.
 package blockchain

@@ -14,7 +14,7 @@ const (
 	// Limits of the answer to one FETCH-ANCESTORS. The first block is sent even if it exceeds the byte limit.
 	maxFetchBlocks = 32
 	maxFetchBytes  = 1 << 20
-	// maxFetchDoublings bounds the backoff between two requests.
+	// maxFetchDoublings bounds how often the delay between two fetch attempts is doubled.
 	maxFetchDoublings = 3
 )
 
@@ -32,11 +32,11 @@ type fetcher struct {
 	isMissing  func(fetchItem) bool
 	newRequest func(fetchItem) protocols.WireMessage
 
-	wantedItem fetchItem // the item that was missing in the last step
-	timerItem  fetchItem // the item for which the timer runs
-	attempts   int
-	source     protocols.NodeID // the replica that probably has the item; an attacker can influence this guess
-	nextPeer   protocols.NodeID // the last replica asked in round-robin order, as an offset from this replica's ID
+	wantedItem     fetchItem // the item that was missing in the last step
+	timerItem      fetchItem // the item for which the timer runs
+	attempts       int
+	source         protocols.NodeID // the replica that probably has the item; an attacker can influence this guess
+	lastPeerOffset protocols.NodeID // the last replica asked in round-robin order, as an offset from this replica's ID
 }
 
 func (f *fetcher) update(urgent bool) {
@@ -64,8 +64,8 @@ func (f *fetcher) delay() time.Duration {
 func (f *fetcher) send() {
 	to, r := f.source, f.replica
 	if f.attempts > 0 || to == r.Self {
-		f.nextPeer = f.nextPeer%protocols.NodeID(max(r.N-1, 1)) + 1
-		to, f.timerItem = (r.Self+f.nextPeer)%protocols.NodeID(r.N), f.wantedItem
+		f.lastPeerOffset = f.lastPeerOffset%protocols.NodeID(max(r.N-1, 1)) + 1
+		to, f.timerItem = (r.Self+f.lastPeerOffset)%protocols.NodeID(r.N), f.wantedItem
 	}
 	f.attempts++
 	r.Env().Send(to, f.newRequest(f.timerItem))
@@ -98,7 +98,8 @@ func (c *Chain) initFetchers() {
 func (c *Chain) updateFetchers() {
 	c.certificateFetch.update(false)
 	block := c.missingBlock()
-	// Prefer an early voter. It has the block, and unlike the proposer it has no copies waiting in its send queue.
+	// Prefer to fetch from a replica that voted early. That replica has the block, and unlike the proposer it has no
+	// copies waiting in its send queue.
 	for voter, ref := range c.Votes(0, block.View) {
 		if ref == block && voter != c.replica.Self && voter != c.leader(block.View) {
 			c.blockFetch.source = voter
@@ -126,7 +127,7 @@ func (c *Chain) missingBlock() Ref {
 	return Ref{}
 }
 
-// firstMissing returns the highest missing block between a block and the root, or the zero Ref.
+// firstMissing returns the highest missing block between the given block and the last decided block, or the zero Ref.
 func (c *Chain) firstMissing(ref Ref) Ref {
 	for ref.View > c.root.View {
 		n := c.blocks[ref]
@@ -162,7 +163,7 @@ func (c *Chain) onFetchAncestors(from protocols.NodeID, m *fetchAncestors) {
 	}
 }
 
-// findDecided searches the retained decisions for a block, from a slot downwards.
+// findDecided searches the retained decisions for a block, from the given slot down to older slots.
 func (c *Chain) findDecided(ref Ref, slot uint64) (*Block, uint64) {
 	for ; ; slot-- {
 		decision, id := c.replica.Decision(slot)

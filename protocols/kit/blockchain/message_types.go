@@ -10,14 +10,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// Ref hashes the block. Attacks and observers need it; rules do not.
+// Ref hashes the block and returns its reference. Attacks and observers need this method; a [Rule] does not.
 func (b *Block) Ref(h protocols.Hasher) Ref {
 	batch := kit.BatchDigest(h, b.Requests)
 	header := binary.BigEndian.AppendUint64(slices.Concat(batch[:], b.Parent.ID[:]), b.Parent.View)
 	return Ref{b.View, h.Digest(binary.BigEndian.AppendUint64(header, b.View))}
 }
 
-// NewVote signs a vote without logging it, for attacks and tests. Rules call [Chain.Vote].
+// NewVote signs a vote without logging it, for attacks and tests. A [Rule] calls [Chain.Vote] instead.
 func NewVote(a protocols.Auth, kind Kind, ref Ref) *Vote {
 	return &Vote{Ref: ref, Signature: a.Sign(kind.Tag(), ref.subject(a)), kind: kind}
 }
@@ -30,7 +30,8 @@ func (r Ref) round(phase uint8) (protocols.Round, protocols.Digest) {
 
 func (b *Block) dropRequest() { b.Requests = b.Requests[:max(len(b.Requests)-1, 0)] }
 
-// The phases of a view are the proposal, one for each kind of vote, and one for fetching.
+// Phase numbers within a view. The proposal has the first phase, then each kind of vote has its own phase, and fetching
+// has the last phase.
 const (
 	phaseProposal  = 1
 	phaseFirstVote = 2

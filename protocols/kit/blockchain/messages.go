@@ -27,7 +27,7 @@ type Ref struct {
 	ID   protocols.Digest
 }
 
-// Block (ANCESTOR) is a batch of requests that extends its parent. Rules refer to it by its Ref.
+// Block (ANCESTOR) is a batch of requests that extends its parent. A [Rule] refers to a block by its Ref.
 type Block struct {
 	View     uint64
 	Parent   Ref
@@ -54,7 +54,7 @@ type certificate struct {
 	Votes kit.Certificate
 }
 
-// fetchCertificates (FETCH-CERTIFICATES) requests the certificates of a view and of the views before it.
+// fetchCertificates (FETCH-CERTIFICATES) requests the certificates of the views from Above+1 to View.
 type fetchCertificates struct{ View, Above uint64 }
 
 // fetchAncestors (FETCH-ANCESTORS) requests a block, and those of its ancestors whose view is higher than Above.

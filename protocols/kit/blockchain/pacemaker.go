@@ -17,7 +17,7 @@ type pacemaker struct {
 	//   - awaitedDelays is the next time that a rule waits for, or 0.
 	elapsedDelays, deadlineDelays, awaitedDelays int
 	viewTimer                                    *kit.Timer
-	// timeouts counts the views that have timed out here since the last commit.
+	// timeouts counts the views that have timed out at this replica since the last commit.
 	timeouts uint64
 
 	// emptyTimer delays an empty block.
@@ -38,7 +38,7 @@ func (c *Chain) initPacemaker() {
 // Expired returns true without waiting if the proposal is invalid, or if the leader has been silent since it missed a
 // view (fast skip).
 func (c *Chain) Expired(multiple int) bool {
-	r := c.round(c.view)
+	r := c.viewMessages(c.view)
 	switch {
 	case c.elapsedDelays >= multiple:
 		return true
@@ -104,8 +104,8 @@ func (c *Chain) updateTimers() {
 	}
 }
 
-// viewTimeout returns the duration of viewTimer. It doubles only after f+1 timeouts, since up to f timeouts may be due
-// to faulty leaders rather than a slow network.
+// viewTimeout returns the duration of viewTimer. The duration doubles only after f+1 timeouts, since up to f timeouts
+// may be due to faulty leaders rather than a slow network.
 func (c *Chain) viewTimeout() time.Duration {
 	doublings := max(c.timeouts/uint64(c.replica.F+1), c.stallDoublings())
 	return c.replica.RoundTimeout(doublings) / 2 * time.Duration(c.deadlineDelays-c.elapsedDelays)
@@ -114,7 +114,7 @@ func (c *Chain) viewTimeout() time.Duration {
 // suspectLeader reports the current leader as suspect if its proposal was invalid or the view has timed out. It is
 // called before a timeout vote.
 func (c *Chain) suspectLeader() {
-	r, leader := c.round(c.view), c.leader(c.view)
+	r, leader := c.viewMessages(c.view), c.leader(c.view)
 	switch {
 	case r.invalid:
 		c.replica.Suspect(leader, c.view, "invalid proposal")

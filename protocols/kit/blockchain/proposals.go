@@ -20,7 +20,7 @@ func (c *Chain) Propose(parent Ref) {
 		return
 	}
 	tip, r := c.linkedNode(parent), c.replica
-	if !c.isLeader() || tip == nil || !c.maySign(0, c.view) || c.round(c.view).hasOwnVote() || !r.InWindow(false) ||
+	if !c.isLeader() || tip == nil || !c.maySign(0, c.view) || c.viewMessages(c.view).hasOwnVote() || !r.InWindow(false) ||
 		!c.shouldAdvanceViews() {
 		return
 	}
@@ -34,15 +34,15 @@ func (c *Chain) Propose(parent Ref) {
 	if len(b.Requests) == 0 && !c.emptyBlockDue(tip) {
 		return
 	}
-	n, round := c.addBlock(b.Ref(c.auth()), b), c.round(c.view)
+	n, round := c.addBlock(b.Ref(c.auth()), b), c.viewMessages(c.view)
 	round.proposal, round.verified = n, true
 	m := &Proposal{Block: *b, Signature: c.castVote(0, n.ref).Signature}
 	r.Env().Multicast(c.successors, m) // on a slow uplink, the next leader gets its copy first
 	r.Preverify(n.ref.ID, n.Requests)
 }
 
-// awaitsBlockAbove reports whether a certified block above a view, or one of its ancestors, has yet to arrive. This is
-// common, because votes often overtake their block. [Chain.Height] returns 0 for such a block.
+// awaitsBlockAbove reports whether a certified block of a later view than the given view, or one of its ancestors, has
+// yet to arrive. This is common, because votes often overtake their block. [Chain.Height] returns 0 for such a block.
 func (c *Chain) awaitsBlockAbove(view uint64) bool {
 	for ref := range c.Certificates(0) {
 		if ref.View > view && c.firstMissing(ref) != (Ref{}) {
@@ -65,9 +65,9 @@ func (c *Chain) inFlightFilter(tip Ref) func(protocols.RequestKey) bool {
 
 // Proposal returns the leader's first block in the current view, once it is ready for a vote: its requests are
 // authentic, its parent has a certificate of kind 0, and it extends [Chain.Committed] through blocks that are present.
-// The rules decide whether that parent is the right one.
+// The protocol's rules must still check that the block may extend that parent.
 func (c *Chain) Proposal() (block Ref, ok bool) {
-	r := c.round(c.view)
+	r := c.viewMessages(c.view)
 	if r == nil || r.proposal == nil || r.invalid {
 		return Ref{}, false
 	}

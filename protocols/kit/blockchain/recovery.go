@@ -21,8 +21,9 @@ func (c *Chain) logVote(v *Vote) {
 	c.replica.Persist(m, c.summaryRecord)
 }
 
-// logCertificate logs a certificate, normally without waiting for the disk. After every viewWindow certificates without
-// a vote it calls Persist instead, so that the log is compacted even if the replica never votes.
+// logCertificate logs a certificate, normally without waiting for the disk. If the replica has logged viewWindow
+// certificates without voting, logCertificate calls Persist instead, so that the log is compacted even if the replica
+// never votes.
 func (c *Chain) logCertificate(m *certificate) {
 	r := &record{Certificates: []certificate{*m}}
 	if c.lazyRecords++; c.lazyRecords%viewWindow == 0 {
@@ -32,7 +33,8 @@ func (c *Chain) logCertificate(m *certificate) {
 	}
 }
 
-// summaryRecord returns a log record with the whole durable state. It replaces all earlier records on compaction.
+// summaryRecord returns a log record with the whole durable state. That record replaces all earlier records on
+// compaction.
 func (c *Chain) summaryRecord() protocols.WireMessage {
 	m := &record{View: c.view, Committed: c.committed}
 	for _, n := range c.nodes {
@@ -40,7 +42,7 @@ func (c *Chain) summaryRecord() protocols.WireMessage {
 			m.Blocks = append(m.Blocks, *n.Block)
 		}
 	}
-	for _, r := range c.rounds {
+	for _, r := range c.storedViews {
 		for _, proof := range r.certificates() {
 			m.Certificates = append(m.Certificates, *proof)
 		}
@@ -65,7 +67,7 @@ func (e engine) Start(log []protocols.Record) {
 		}
 	}
 	// Count the votes only after everything is restored, because counting can log a certificate and compact the log.
-	for _, r := range e.rounds {
+	for _, r := range e.storedViews {
 		for kind := range r.tallies {
 			if own := r.tallies[kind].ownVote; own != nil {
 				e.countVote(e.replica.Self, own)
@@ -88,7 +90,7 @@ func (c *Chain) restore(m *record) {
 		}
 	}
 	for _, v := range m.Votes {
-		if r := c.openRound(v.Ref.View); r != nil && c.isRelevant(Kind(v.Kind), v.Ref) {
+		if r := c.openViewMessages(v.Ref.View); r != nil && c.isRelevant(Kind(v.Kind), v.Ref) {
 			r.tallies[v.Kind].ownVote = NewVote(c.auth(), Kind(v.Kind), v.Ref)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // current view, bit 1 for the next view, and so on.
 func (e engine) Position() (uint64, [2]uint64) {
 	var proposals uint64
-	for _, r := range e.lastRounds(e.view, e.view+viewWindow-1) {
+	for _, r := range e.lastStoredViews(e.view, e.view+viewWindow-1) {
 		if r.proposal != nil {
 			proposals |= 1 << (r.view - e.view)
 		}
@@ -29,7 +29,7 @@ func (e engine) Retransmit(to protocols.NodeID, s kit.Status) {
 	e.peerViews[to] = max(e.peerViews[to], view)
 	e.resendCertificates(to, max(view, e.committed.View+1), e.view)
 	e.resendCommit(to, committed)
-	for _, r := range e.lastRounds(max(committed, e.committed.View)+1, e.view) {
+	for _, r := range e.lastStoredViews(max(committed, e.committed.View)+1, e.view) {
 		for kind := range r.tallies {
 			own := r.tallies[kind].ownVote
 			switch {
@@ -44,21 +44,21 @@ func (e engine) Retransmit(to protocols.NodeID, s kit.Status) {
 	}
 }
 
-// lastRounds returns the stored rounds with views in the range [first, last]. If there are more than viewWindow, it
-// returns only the highest.
-func (c *Chain) lastRounds(first, last uint64) []*round {
-	from, _ := c.findRound(first)
-	end, found := c.findRound(last)
+// lastStoredViews returns the stored messages of each view in the range [first, last]. If more than viewWindow of these
+// views are stored, it returns only the highest viewWindow views.
+func (c *Chain) lastStoredViews(first, last uint64) []*viewMessages {
+	from, _ := c.findViewIndex(first)
+	end, found := c.findViewIndex(last)
 	if found {
 		end++
 	}
-	return c.rounds[min(max(from, end-viewWindow), end):end]
+	return c.storedViews[min(max(from, end-viewWindow), end):end]
 }
 
 // resendCertificates sends a peer the certificates of a range of views. It starts with the highest view, so that the
 // peer does not enter views that have already ended.
 func (c *Chain) resendCertificates(to protocols.NodeID, first, last uint64) {
-	for _, r := range slices.Backward(c.lastRounds(first, last)) {
+	for _, r := range slices.Backward(c.lastStoredViews(first, last)) {
 		for _, m := range r.certificates() {
 			c.replica.Resend(to, m, r.view, binary.BigEndian.Uint64(m.Ref.ID[:])^uint64(m.size()*maxKinds+int(m.Kind)))
 		}
@@ -79,7 +79,7 @@ func (c *Chain) resendCommit(to protocols.NodeID, committed uint64) {
 // informNextLeader sends the recent certificates to the next leader when a view of a chained protocol times out. This
 // replica may have withheld its vote because of a longer chain or a lock that no other replica has seen.
 func (c *Chain) informNextLeader() {
-	if next := c.leader(c.view + 1); c.spec.Chained && c.round(c.view).proposal != nil && next != c.replica.Self {
+	if next := c.leader(c.view + 1); c.spec.Chained && c.viewMessages(c.view).proposal != nil && next != c.replica.Self {
 		c.resendCertificates(next, c.committed.View, c.view)
 	}
 }

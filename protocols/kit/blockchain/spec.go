@@ -19,13 +19,14 @@ type Spec struct {
 	Replicas func(f int) int
 	// Votes declares up to eight kinds of vote, indexed by Kind. Kind 0 is the vote for a proposal.
 	Votes []VoteSpec
-	// Rules run in this order after every event, and again from the first whenever one has had an effect.
+	// Rules lists the protocol's rules. They run in this order after every event. Whenever a rule has had an effect, they
+	// run again from the first rule.
 	Rules []Rule
 	// Chained must be set if a block is committed only through its descendants, as in Streamlet. Leaders then propose
 	// empty blocks without delay until all requests are committed. Otherwise each empty block waits for a quarter of
 	// round_timeout, which shows as high latency at light load.
 	Chained bool
-	// Options are added to those of package kit. Rules read them through [Chain.Config].
+	// Options are added to the options of package kit. A [Rule] reads them through [Chain.Config].
 	Options []protocols.Option
 }
 
@@ -45,7 +46,8 @@ func (k Kind) Tag() protocols.Tag { return tagFirstVote + protocols.Tag(k) }
 type VoteSpec struct {
 	// Name is the paper's name of the message, such as "NOTARIZE".
 	Name string
-	// Timeout marks a vote to abandon a view. Its subject is Ref{View: v}, and its certificate counts as a view change.
+	// Timeout marks a vote to abandon a view. Such a vote is cast for Ref{View: v}, and a certificate of such votes
+	// counts as a view change.
 	Timeout bool
 	// Threshold returns the number of votes in a certificate. The default is protocols.Quorum. Recovery from a lost
 	// disk is safe only with at least 2f+1.
@@ -53,11 +55,12 @@ type VoteSpec struct {
 	// Max returns the number of votes at which [Chain.Count] stops counting; further votes are not verified. Set it if
 	// a rule needs a second, higher threshold. The default is Threshold.
 	Max func(n, f int) int
-	// Excludes lists the kinds that a correct replica never casts in the same view as this one. The rules must ensure
-	// that; the simulator checks it.
+	// Excludes lists the kinds that a correct replica never casts in the same view as a vote of this kind. The protocol's
+	// rules must ensure this exclusion; the simulator checks it.
 	Excludes []Kind
-	// Evidence declares the messages that must precede a *Vote of this kind, for the simulator to check. A requirement
-	// for votes of kind 0 must ask for one vote fewer, because the leader sends its vote as a *Proposal.
+	// Evidence declares the messages that must precede a *Vote of this kind, for the simulator to check. If those
+	// messages are votes of kind 0, require one vote fewer than the threshold, because the leader sends its vote as a
+	// *Proposal.
 	Evidence *protocols.Evidence
 }
 

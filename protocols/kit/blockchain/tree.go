@@ -13,7 +13,8 @@ type node struct {
 	ref    Ref
 	logged bool
 
-	// linked is set if all ancestors down to the root are present. The fields below it are valid only then.
+	// linked is set if all ancestors down to the last decided block are present. The remaining fields are valid only
+	// then.
 	linked           bool
 	height           uint64
 	lastNonEmptyView uint64 // the highest view with requests among the block and its ancestors
@@ -26,7 +27,7 @@ func (c *Chain) node(ref Ref) *node {
 	return c.blocks[ref]
 }
 
-// firstIndexAbove returns the index of the first node above a view.
+// firstIndexAbove returns the index of the first stored block whose view is higher than the given view.
 func (c *Chain) firstIndexAbove(view uint64) int {
 	return sort.Search(len(c.nodes), func(i int) bool { return c.nodes[i].View > view })
 }
@@ -81,7 +82,8 @@ func (c *Chain) Height(block Ref) uint64 {
 	return 0
 }
 
-// linkedNode returns the node of a block that is the committed block or is linked to it; otherwise nil.
+// linkedNode returns the tree node of a block if that block is the committed block, or descends from it through blocks
+// that are all present. Otherwise it returns nil.
 func (c *Chain) linkedNode(block Ref) *node {
 	if n := c.node(block); n != nil && n.linked && c.root.ref == c.committed {
 		return n
@@ -93,8 +95,8 @@ func (c *Chain) linkedNode(block Ref) *node {
 func (c *Chain) Committed() Ref { return c.committed }
 
 // Commit commits a block and its ancestors, and leaves the block's view. Missing blocks are fetched, and all are
-// executed in order. Commit has no effect if a block of that view or a later one is committed. The block must have a
-// certificate, or be an ancestor of a block that has one.
+// executed in order. Commit has no effect if a block of that view or of a later view is already committed. The block or
+// one of its descendants must have a certificate.
 func (c *Chain) Commit(block Ref) {
 	if block.View <= c.committed.View {
 		return
@@ -109,8 +111,8 @@ func (c *Chain) Commit(block Ref) {
 
 // coveredByCertificate reports whether a certificate covers a block or one of its descendants.
 func (c *Chain) coveredByCertificate(block Ref) bool {
-	at, _ := c.findRound(block.View)
-	for _, r := range c.rounds[at:] {
+	at, _ := c.findViewIndex(block.View)
+	for _, r := range c.storedViews[at:] {
 		for _, m := range r.certificates() {
 			if m.Ref == block || slices.ContainsFunc(c.path(m.Ref), func(n *node) bool { return n.Parent == block }) {
 				return true
@@ -128,12 +130,12 @@ func (c *Chain) setCommitted(block Ref) {
 		c.view = block.View + 1
 		c.resetTimers()
 	}
-	c.pruneRounds()
+	c.pruneViews()
 }
 
-func (c *Chain) pruneRounds() {
-	at, _ := c.findRound(c.firstView())
-	c.rounds = slices.Delete(c.rounds, 0, at)
+func (c *Chain) pruneViews() {
+	at, _ := c.findViewIndex(c.firstView())
+	c.storedViews = slices.Delete(c.storedViews, 0, at)
 }
 
 // decide hands the committed blocks to the kit once all of them are present.
@@ -148,9 +150,9 @@ func (c *Chain) decide() {
 	c.prune()
 }
 
-// prune drops the rounds and blocks that the last decided block has made obsolete.
+// prune drops the per-view messages and the blocks that the last decided block has made obsolete.
 func (c *Chain) prune() {
-	c.pruneRounds()
+	c.pruneViews()
 	c.dropBlocks(func(n *node) bool { return n.View <= c.root.View })
 }
 
@@ -168,7 +170,7 @@ func (c *Chain) dropBlocks(obsolete func(*node) bool) {
 			return false
 		}
 		delete(c.blocks, n.ref)
-		if r := c.round(n.View); r != nil && r.proposal == n {
+		if r := c.viewMessages(n.View); r != nil && r.proposal == n {
 			r.proposal = nil
 		}
 		return true

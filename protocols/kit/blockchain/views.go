@@ -12,24 +12,24 @@ import (
 const (
 	// viewWindow is the number of views by which a proposal or vote may be early or late.
 	viewWindow = 16
-	// maxRounds bounds the views that a replica stores. See "Limits" in the package comment.
-	maxRounds = 1 << 16
+	// maxStoredViews bounds the number of views whose messages a replica stores. See "Limits" in the package comment.
+	maxStoredViews = 1 << 16
 )
 
-// round holds the messages of one view.
-type round struct {
+// viewMessages holds the messages of one view.
+type viewMessages struct {
 	view    uint64
 	tallies []tally // by kind
-	// proposal is the leader's first block. Its requests are verified when a rule first asks for it.
+	// proposal is the leader's first block. The block's requests are verified when a rule first calls [Chain.Proposal].
 	proposal          *node
 	verified, invalid bool
 }
 
-func (r *round) hasOwnVote() bool {
+func (r *viewMessages) hasOwnVote() bool {
 	return slices.ContainsFunc(r.tallies, func(t tally) bool { return t.ownVote != nil })
 }
 
-func (r *round) hasVoteOf(id protocols.NodeID) bool {
+func (r *viewMessages) hasVoteOf(id protocols.NodeID) bool {
 	for i := range r.tallies {
 		if r.tallies[i].votes.Has(id) {
 			return true
@@ -38,36 +38,36 @@ func (r *round) hasVoteOf(id protocols.NodeID) bool {
 	return false
 }
 
-// certificates returns the certificates of a round, which may be nil, in the order of their kinds.
-func (r *round) certificates() (all []*certificate) {
+// certificates returns the view's certificates, ordered by kind of vote. The receiver may be nil.
+func (r *viewMessages) certificates() (all []*certificate) {
 	for i := 0; r != nil && i < len(r.tallies); i++ {
 		all = append(all, r.tallies[i].certificates...)
 	}
 	return all
 }
 
-func (c *Chain) findRound(view uint64) (int, bool) {
-	return slices.BinarySearchFunc(c.rounds, view, func(r *round, v uint64) int { return cmp.Compare(r.view, v) })
+func (c *Chain) findViewIndex(view uint64) (int, bool) {
+	return slices.BinarySearchFunc(c.storedViews, view, func(r *viewMessages, v uint64) int { return cmp.Compare(r.view, v) })
 }
 
-func (c *Chain) round(view uint64) *round {
-	if at, ok := c.findRound(view); ok {
-		return c.rounds[at]
+func (c *Chain) viewMessages(view uint64) *viewMessages {
+	if at, ok := c.findViewIndex(view); ok {
+		return c.storedViews[at]
 	}
 	return nil
 }
 
-// openRound returns the round of a view, and creates it if necessary. It returns nil if the view has been pruned or
-// the table is full.
-func (c *Chain) openRound(view uint64) *round {
-	at, ok := c.findRound(view)
+// openViewMessages returns the message store of a view, and creates that store if necessary. It returns nil if the view
+// has been pruned, or if maxStoredViews views are already stored.
+func (c *Chain) openViewMessages(view uint64) *viewMessages {
+	at, ok := c.findViewIndex(view)
 	if !ok {
-		if view < c.firstView() || len(c.rounds) >= maxRounds {
+		if view < c.firstView() || len(c.storedViews) >= maxStoredViews {
 			return nil
 		}
-		c.rounds = slices.Insert(c.rounds, at, &round{view: view, tallies: make([]tally, len(c.spec.Votes))})
+		c.storedViews = slices.Insert(c.storedViews, at, &viewMessages{view: view, tallies: make([]tally, len(c.spec.Votes))})
 	}
-	return c.rounds[at]
+	return c.storedViews[at]
 }
 
 // firstView returns the lowest view whose messages are stored. It can be below the committed view, because proposals of
@@ -76,9 +76,10 @@ func (c *Chain) firstView() uint64 {
 	return max(c.root.View, max(c.committed.View, viewWindow+1)-viewWindow)
 }
 
-// admit records that a replica takes part in a view, and returns the round for its message. It returns nil if the view
-// is too far from the current view.
-func (c *Chain) admit(from protocols.NodeID, view uint64) *round {
+// admit is called when a message of the given view arrives from a peer. It records that the peer takes part in that
+// view, and returns the store in which to keep the message. It returns nil if the view is too far ahead of the current
+// view, or is too far behind and has no store.
+func (c *Chain) admit(from protocols.NodeID, view uint64) *viewMessages {
 	c.peerViews[from] = max(c.peerViews[from], view)
 	c.fastSkip.Heard(from)
 	switch {
@@ -86,12 +87,12 @@ func (c *Chain) admit(from protocols.NodeID, view uint64) *round {
 		c.replica.CatchUp(from)
 		return nil
 	case view+viewWindow < c.view:
-		return c.round(view)
+		return c.viewMessages(view)
 	}
-	return c.openRound(view)
+	return c.openViewMessages(view)
 }
 
-// View returns the current view. Views begin at 1, and replica (view-1) mod n leads.
+// View returns the current view. View numbers start at 1, and the leader is replica (view-1) mod n.
 func (c *Chain) View() uint64 { return c.view }
 
 func (c *Chain) leader(view uint64) protocols.NodeID {
@@ -100,13 +101,14 @@ func (c *Chain) leader(view uint64) protocols.NodeID {
 
 func (c *Chain) isLeader() bool { return c.leader(c.view) == c.replica.Self }
 
-// Enter moves to a later view and restarts the view's timer. It has no effect if the replica has reached that view.
-// The replica must hold a certificate, of any kind, for the preceding view; Enter forwards it to the new leader.
+// Enter moves to a later view and restarts the view's timer. It has no effect if the replica has reached that view. The
+// replica must hold a certificate, of any kind, for the preceding view; Enter forwards that certificate to the new
+// leader.
 func (c *Chain) Enter(view uint64) {
 	if view <= c.view {
 		return
 	}
-	proofs := c.round(view - 1).certificates()
+	proofs := c.viewMessages(view - 1).certificates()
 	if len(proofs) == 0 {
 		c.stopOnMisuse("Enter(%d) in view %d needs a certificate for view %d; to leave a view on a timer, cast a Timeout vote "+
 			"and enter the next view on its certificate", view, c.view, view-1)

@@ -16,7 +16,7 @@ type tally struct {
 	votes        kit.Votes
 	ballots      []ballot // the same votes, in the order of arrival
 	ownVote      *Vote
-	certificates []*certificate // the largest certificate for each subject
+	certificates []*certificate // for each Ref, the certificate with the most signers
 }
 
 type ballot struct {
@@ -50,7 +50,7 @@ func (c *Chain) checkKindDeclared(kind Kind) bool {
 }
 
 func (c *Chain) tally(kind Kind, view uint64) *tally {
-	if r := c.round(view); c.checkKindDeclared(kind) && r != nil {
+	if r := c.viewMessages(view); c.checkKindDeclared(kind) && r != nil {
 		return &r.tallies[kind]
 	}
 	return nil
@@ -93,7 +93,7 @@ func (c *Chain) Vote(kind Kind, ref Ref) {
 
 func (c *Chain) maySign(kind Kind, view uint64) bool {
 	return c.err == nil && !c.replica.Recovering() && view >= c.committed.View && !c.Voted(kind, view) &&
-		c.openRound(view) != nil
+		c.openViewMessages(view) != nil
 }
 
 // castVote signs, logs and counts a vote of this replica.
@@ -105,14 +105,15 @@ func (c *Chain) castVote(kind Kind, ref Ref) *Vote {
 	return t.ownVote
 }
 
-// Voted reports whether this replica has cast a vote of a kind in a view. A proposal is its leader's vote of kind 0.
+// Voted reports whether this replica has cast a vote of the given kind in the given view. A proposal is its leader's
+// vote of kind 0.
 func (c *Chain) Voted(kind Kind, view uint64) bool {
 	t := c.tally(kind, view)
 	return t != nil && t.ownVote != nil
 }
 
-// Votes yields the voter and the subject of each vote of a kind in a view, including the vote of this replica. Votes
-// that are known only from a certificate are omitted.
+// Votes yields each vote of the given kind in the given view, as the voter and the Ref that it voted for, including the
+// vote of this replica. Votes that are known only from a certificate are omitted.
 func (c *Chain) Votes(kind Kind, view uint64) iter.Seq2[protocols.NodeID, Ref] {
 	return func(yield func(protocols.NodeID, Ref) bool) {
 		t := c.tally(kind, view)
@@ -124,7 +125,7 @@ func (c *Chain) Votes(kind Kind, view uint64) iter.Seq2[protocols.NodeID, Ref] {
 	}
 }
 
-// Count returns the number of votes of a kind for a subject, received singly or as a certificate. See VoteSpec.Max.
+// Count returns the number of votes of the given kind for ref, received singly or as a certificate. See VoteSpec.Max.
 func (c *Chain) Count(kind Kind, ref Ref) int {
 	if t := c.tally(kind, ref.View); t != nil {
 		return max(t.votes.Count(ref.ID), t.certificateSize(ref.ID))
@@ -132,18 +133,18 @@ func (c *Chain) Count(kind Kind, ref Ref) int {
 	return 0
 }
 
-// Certificates yields the subjects for which the replica holds a certificate of a kind, from the highest view down to
-// the view of [Chain.Committed]. Their blocks may not have arrived yet. The loop body may act on the Chain.
+// Certificates yields each Ref for which the replica holds a certificate of the given kind, from the highest view down
+// to the view of [Chain.Committed]. Their blocks may not have arrived yet. The loop body may act on the Chain.
 func (c *Chain) Certificates(kind Kind) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
-		for at := len(c.rounds); c.checkKindDeclared(kind) && at > 0 && c.rounds[at-1].view >= c.committed.View; {
-			r := c.rounds[at-1]
+		for at := len(c.storedViews); c.checkKindDeclared(kind) && at > 0 && c.storedViews[at-1].view >= c.committed.View; {
+			r := c.storedViews[at-1]
 			for _, m := range r.tallies[kind].certificates {
 				if !yield(m.Ref) {
 					return
 				}
 			}
-			at, _ = c.findRound(r.view)
+			at, _ = c.findViewIndex(r.view)
 		}
 	}
 }
@@ -178,8 +179,8 @@ func (c *Chain) signedBy(voter protocols.NodeID, m *Vote) bool {
 	return c.replica.Verify(m.Tag(), voter, m.Ref.subject(c.auth()), m.Signature)
 }
 
-// countVote adds a verified vote to its round, which must exist. It builds a certificate whenever the votes reach a
-// threshold.
+// countVote adds a verified vote to the message store of the vote's view, which must exist. It builds a certificate
+// whenever the votes reach a threshold.
 func (c *Chain) countVote(voter protocols.NodeID, m *Vote) {
 	t, id := c.tally(m.kind, m.Ref.View), m.Ref.ID
 	if t.votes.Has(voter) {
@@ -192,7 +193,8 @@ func (c *Chain) countVote(voter protocols.NodeID, m *Vote) {
 	}
 }
 
-// reachesNewThreshold reports whether a number of votes reaches a threshold that the stored certificate does not.
+// reachesNewThreshold reports whether the given number of votes reaches VoteSpec.Threshold or VoteSpec.Max, while the
+// stored certificate for ref is still below that value.
 func (c *Chain) reachesNewThreshold(kind Kind, ref Ref, votes int) bool {
 	threshold, limit := c.thresholds(kind)
 	held := c.tally(kind, ref.View).certificateSize(ref.ID)
@@ -208,14 +210,15 @@ func (c *Chain) onCertificate(from protocols.NodeID, m *certificate) {
 	}
 }
 
-// addCertificate stores and logs a valid certificate. It becomes durable before the next vote leaves.
+// addCertificate stores and logs a valid certificate. The certificate becomes durable before this replica's next vote
+// is sent.
 func (c *Chain) addCertificate(m *certificate) {
 	c.storeCertificate(m)
 	c.logCertificate(m)
 }
 
 func (c *Chain) storeCertificate(m *certificate) {
-	r := c.openRound(m.Ref.View)
+	r := c.openViewMessages(m.Ref.View)
 	if r == nil {
 		return
 	}

@@ -83,8 +83,8 @@ func readDisk(dir string, logger hclog.Logger) (d *diskState, err error) {
 	return d, err
 }
 
-// readPosition computes the log position from the last entry's index. It reports corruption if a higher position was
-// recorded earlier.
+// readPosition computes the log position from the last entry's index. The position is defined at the top of log.go. If
+// a higher position was recorded earlier, readPosition reports corruption.
 func (d *diskState) readPosition(last uint64) error {
 	b, err := d.meta.GetStable([]byte(keyTruncated))
 	if err != nil {

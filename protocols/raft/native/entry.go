@@ -13,7 +13,7 @@ const (
 	TagLifeRecord = nativeraft.TagLifeRecord
 )
 
-// Tags of the events that the library's goroutines post to the lane.
+// Tags of the events that the library's goroutines post to the replica's lane (event loop).
 const (
 	tagApply        protocols.Tag = 0x0322
 	tagSnapshot     protocols.Tag = 0x0323
@@ -22,8 +22,8 @@ const (
 )
 
 type (
-	// Join (JOIN) asks the leader to readmit a replica that lost its disk. Life is the incarnation in which that
-	// happened.
+	// Join (JOIN) asks the leader to readmit a replica that lost its disk. The field Life is the number of the
+	// incarnation in which the replica lost its disk.
 	Join = nativeraft.Join
 	// LifeRecord logs the incarnation in which a replica lost its disk.
 	LifeRecord = nativeraft.LifeRecord
@@ -32,10 +32,10 @@ type (
 // Messages returns the message types. The library sends its own messages over separate streams.
 func Messages() *protocols.MessageTable { return nativeraft.Messages() }
 
-// Options returns the options of raft.
+// Options returns the options of the protocol "raft".
 func Options() []protocols.Option { return nativeraft.Options() }
 
-// Protocol returns the entry of Raft as implemented by hashicorp/raft.
+// Protocol returns the registry entry of Raft as implemented by hashicorp/raft.
 func Protocol() protocols.Entry {
 	e := nativeraft.Entry()
 	e.NewReplica = newLanes

@@ -22,7 +22,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/raft/native/internal/nosync"
 )
 
-// segmentSize is the size of a preallocated log segment. snapshotsKept is the number of snapshots on disk.
+// segmentSize is the size of a preallocated log segment, in bytes. snapshotsKept is the number of snapshots on disk.
 const (
 	segmentSize   = 8 << 20
 	snapshotsKept = 2
@@ -39,7 +39,7 @@ type library struct {
 	trans *transport
 	files []io.Closer
 
-	requests chan []byte // entries for the library; the capacity is option window
+	requests chan []byte // entries for the library; the capacity is the option "window"
 	joins    chan joinRequest
 	stop     chan struct{}
 	stopped  chan struct{} // closed once the library has stopped
@@ -56,7 +56,8 @@ func hcLogger(host protocols.NativeHost) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, Output: logWriter{host}, DisableTime: true})
 }
 
-// libraryConfig returns the library's configuration. The option bounds keep it within the library's limits.
+// libraryConfig returns the library's configuration. The allowed range of each option keeps the configuration within
+// the library's limits.
 func libraryConfig(o protocols.Options, self raft.ServerID, logger hclog.Logger) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = self, logger
@@ -119,8 +120,9 @@ func startLibrary(
 	return lib, nil
 }
 
-// openStores opens the log, stable and snapshot stores. They are in memory if the replica has no data directory. The
-// latest log entries are cached; the cache is no larger than the number of entries that compaction retains.
+// openStores opens the library's three stores: for the log, for term and vote (raft.StableStore), and for snapshots.
+// They are in memory if the replica has no data directory. The latest log entries are cached; the cache is no larger
+// than the number of entries that compaction retains.
 func (lib *library) openStores(
 	d *diskState, incarnation uint64, cached int, logger hclog.Logger,
 ) (raft.LogStore, raft.StableStore, raft.SnapshotStore, error) {
@@ -183,7 +185,7 @@ func (lib *library) watchLeader(news chan raft.Observation) {
 	}
 }
 
-// leader returns the leader and its term, and whether it is this replica.
+// leader returns the current leader, whether this replica is that leader, and the term.
 func (lib *library) leader() (id protocols.NodeID, leads bool, term uint64) {
 	leads, term, id = lib.raft.State() == raft.Leader, lib.raft.CurrentTerm(), protocols.Nobody
 	if _, s := lib.raft.LeaderWithID(); s != "" {
@@ -194,8 +196,9 @@ func (lib *library) leader() (id protocols.NodeID, leads bool, term uint64) {
 	return id, leads && id != protocols.Nobody, term
 }
 
-// submit queues an entry for the library without blocking, and reports whether it fitted. The queue holds a full
-// window, so it overflows only if entries from before a leader change are still queued.
+// submit queues an entry for the library without blocking, and reports whether it fitted. The queue has room for as
+// many entries as the option "window" allows, so it overflows only if entries from before a leader change are still
+// queued.
 func (lib *library) submit(body []byte) bool {
 	select {
 	case lib.requests <- body:

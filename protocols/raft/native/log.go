@@ -16,7 +16,7 @@ import (
 )
 
 // The position of a log is the index of its last entry (or of the latest snapshot, if that is higher), plus the number
-// of entries that were ever truncated from its end because they conflicted with a leader's. The position never
+// of entries that were ever truncated from its end because they conflicted with a leader's entries. The position never
 // decreases, so a log with a lower position than before has lost acknowledged entries. The log itself cannot reveal the
 // loss of its last entries. The position is therefore recorded
 //
@@ -33,8 +33,8 @@ const (
 
 // logStore wraps raft-wal and changes two behaviours.
 //
-// First, it hides compacted entries. They may still be readable in the last segment, which would make the log appear
-// uncompacted.
+// First, it hides compacted entries. Otherwise they might still be readable in the last segment, and the log would
+// appear uncompacted.
 //
 // Second, it allows appending after a gap. With a store that forbids gaps, the library removes all entries when a late
 // snapshot arrives. That would include entries above the snapshot, which this replica may have acknowledged.

@@ -25,8 +25,9 @@ import (
 // Replica is a replica of the protocol "raft". Its handlers run in its lane (event loop), and the library's goroutines
 // communicate with it by messages.
 //
-// Memory is bounded. The option "window" limits the requests in the library and in the entry that is being filled. The
-// option "pending_max" limits the queued requests. At most one committed batch waits for the lane.
+// Memory is bounded. The option "window" limits the requests that are in the library or in the next log entry, which is
+// still being filled. The option "pending_max" limits the queued requests. At most one committed batch waits for the
+// lane.
 type Replica struct {
 	cfg  *protocols.Config
 	env  protocols.Env
@@ -321,7 +322,7 @@ func (x *Replica) releaseInFlight(entry []byte) {
 	}
 }
 
-// apply asks the replica to execute a batch of committed entries. The channel done is closed after execution.
+// apply asks the replica to execute a batch of committed entries. The channel apply.done is closed after execution.
 type apply struct {
 	logs []*raft.Log
 	done chan struct{}
@@ -368,8 +369,8 @@ func (x *Replica) execute(r *protocols.Request) {
 	}
 }
 
-// checkpoint compares the state root with the root that an earlier incarnation recorded, and records it for the next
-// incarnation.
+// checkpoint compares the state root with the root that an earlier incarnation recorded, and records the current root
+// for the next incarnation.
 func (x *Replica) checkpoint() {
 	index, root := x.exec.Executed(), x.exec.Application().Root()
 	if x.replayErr = divergence.CheckReplay(x.cfg.Journal, index, root); x.replayErr != nil {
@@ -382,7 +383,7 @@ func (x *Replica) checkpoint() {
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: index, Digest: root, Root: true})
 }
 
-// emitTransfer reports the position and the root of a restored state.
+// emitTransfer reports a restored state to observers: its number of executed requests and its state root.
 func (x *Replica) emitTransfer() {
 	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.exec.Executed()})
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed(), Digest: x.exec.Application().Root(), Root: true})

@@ -15,11 +15,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A snapshot consists of the state digest followed by the state. The lane serialises the state, into the host's storage
-// if it is large, and then continues while the library copies it to its own files. To restore a state, the lane streams
-// it from those files while the library waits.
+// A snapshot consists of the state digest followed by the state. The replica's lane (event loop) serialises the state,
+// and uses the host's storage if the state is large. The lane then continues while the library copies the state into
+// the library's snapshot files. To restore a state, the lane streams it from those files while the library waits.
 
-// snapshot asks the replica to serialise its state. The channel done receives an *fsmSnapshot or an error.
+// snapshot asks the replica to serialise its state. The channel snapshot.done receives an *fsmSnapshot or an error.
 type snapshot struct{ done chan any }
 
 // Tag implements protocols.Message.
@@ -124,7 +124,7 @@ func (*snapshotReader) Write([]byte) (int, error) {
 	return 0, errors.New("raft: the snapshot is read-only")
 }
 
-// Release implements protocols.State. The library closes its file.
+// Release implements protocols.State. It does nothing, because the library closes the snapshot file.
 func (*snapshotReader) Release() {}
 
 // fsmSnapshot is a state that the lane has serialised and the library has yet to store.
@@ -132,7 +132,7 @@ type fsmSnapshot struct {
 	digest    protocols.Digest
 	state     *smr.State
 	index     uint64
-	persisted *atomic.Uint64 // set to the field index once the state is stored
+	persisted *atomic.Uint64 // set to fsmSnapshot.index once the state is stored
 }
 
 // Persist implements raft.FSMSnapshot.

@@ -23,7 +23,8 @@ var (
 	_ raft.WithPreVote = (*transport)(nil)
 )
 
-// checkResponder returns err, or an error if a response does not come from the server that was addressed.
+// checkResponder returns err if that is not nil. Otherwise it returns an error if the response does not come from the
+// server that was addressed.
 func checkResponder(id raft.ServerID, h raft.RPCHeader, err error) error {
 	if err == nil && raft.ServerID(h.ID) != id {
 		return fmt.Errorf("server %s lost its disk; its address now belongs to server %s", id, h.ID)

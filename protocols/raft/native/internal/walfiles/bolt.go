@@ -28,9 +28,9 @@ const boltMaxSize = 16 << 20
 // only stores entries). It never writes or maps memory. It reports invalid content as types.ErrCorrupt; any other error
 // is an I/O error.
 //
-// The format checksums only the roots of its last two versions. The versions differ in one key, so comparing them
-// detects corruption of any other key. The value that was written last exists only once. It is checked for plausibility
-// if it is the segment list, and is otherwise unchecked.
+// A bbolt file holds the last two versions of its content, and has checksums only for the root of each version. The two
+// versions differ in one key, so comparing them detects corruption of any other key. The value that was written last
+// exists only once. It is checked for plausibility if it is the segment list, and is otherwise unchecked.
 func ReadBolt(path string) (types.PersistentState, map[string][]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -71,8 +71,8 @@ const (
 	boltValuePrefix = "stable/"
 )
 
-// Constants of the bbolt file format. Numbers are read as little-endian, because all machines that ran the release with
-// bbolt files are little-endian.
+// Constants of the bbolt file format. Numbers are read as little-endian, because the edgebft release that wrote bbolt
+// files ran only on little-endian machines.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2

@@ -27,8 +27,8 @@ import (
 // atomically on every change. A wrong checksum therefore means corruption, never an unfinished write.
 const metaFile = "meta"
 
-// changesFile stores, as a [Level], how often metaFile was replaced. The count reveals a stale metaFile, which would
-// list the wrong segments and lose a vote.
+// changesFile stores, as a [Level], how often metaFile was replaced. The count reveals a stale metaFile, which could
+// list the wrong segments or lack the latest vote.
 const changesFile = "meta.changes"
 
 // Meta is a types.MetaStore. The zero value is ready for Read or Load.
@@ -166,7 +166,7 @@ func (m *Meta) sealLastSegment() {
 // and delete the segments. With the placeholder, it rejects the file as invalid.
 const boltPlaceholder = "The file meta has taken the place of this one. This text keeps programs that do not know it from removing the log.\n"
 
-// write makes a new content durable.
+// write replaces the metadata with c, and makes the change durable.
 func (m *Meta) write(c metaContent) error {
 	c.Changes = m.content.Changes + 1
 	body, err := json.Marshal(c)

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// The segment format. Entries are written in groups, and each group ends with a checksum. The first group's checksum
-// also covers the file header. All frames are aligned to 8 bytes.
+// Constants of raft-wal's segment file format. Entries are written in groups, and each group ends with a checksum. The
+// first group's checksum also covers the file header. All frames are aligned to 8 bytes.
 const (
 	segmentMagic      = 0x58eb6b0d
 	segmentHeaderSize = 32

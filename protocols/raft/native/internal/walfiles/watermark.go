@@ -17,10 +17,10 @@ import (
 // value, which detects fewer losses but causes no false alarms.
 type Level struct{ file *os.File }
 
-// levelSize is the size of the number and its checksum, in bytes.
+// levelSize is the size of a Level's file in bytes: the high-water mark and its checksum.
 const levelSize = 8 + 4
 
-// ReadLevel returns the number in a file. A missing or corrupt file counts as 0.
+// ReadLevel returns the high-water mark that is stored in a Level's file. A missing or corrupt file counts as 0.
 func ReadLevel(path string) (uint64, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -38,14 +38,14 @@ func OpenLevel(path string) (*Level, error) {
 	return &Level{f}, err
 }
 
-// Set writes the number. The data that it describes must already be durable.
+// Set writes a new high-water mark. The data that the mark describes must already be durable.
 func (l *Level) Set(n uint64) error {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, levelSize), n)
 	_, err := l.file.WriteAt(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)), 0)
 	return err
 }
 
-// WriteLevel opens the file of a Level, writes the number, and closes the file.
+// WriteLevel opens the file of a Level, writes the high-water mark n, and closes the file.
 func WriteLevel(path string, n uint64) error {
 	l, err := OpenLevel(path)
 	if err != nil {
