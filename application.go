@@ -17,12 +17,12 @@ import (
 // state, the results or the snapshots.
 //
 // A state machine may also have the method Query(q []byte) []byte, with which followers answer reads from their own
-// copy of the state. Query must not change the state. To change its behaviour in a running cluster, it may implement
-// [workloads.Versioned].
+// copy of the state. Query must not change the state. A state machine whose behaviour has to change in a running
+// cluster may implement [workloads.Versioned].
 type StateMachine interface {
 	// Apply executes an operation and returns its result. Clients can send any bytes, so report an invalid operation in
 	// the result. Apply must have no effects outside the state, because operations are replayed and may be rolled back.
-	// It may retain op and reuse the result's memory.
+	// Apply may retain op and reuse the result's memory.
 	//
 	// If Apply panics, its changes are discarded and the client receives an error text as the result. A result above
 	// 1 MiB is also replaced by an error text, but the changes stay.
@@ -40,8 +40,8 @@ type StateMachine interface {
 // newState returns a new state machine in the initial state. It is called many times, also concurrently, and its
 // results must not share variables.
 //
-// generate returns a random operation of at most 1 MiB, using only r. The commands that create load, such as sim, check
-// and load, need it. It may be nil for an application that only serves real clients.
+// generate returns a random operation of at most 1 MiB, using only r. The commands "sim", "check", "load" and others
+// that create load need this function. generate may be nil for an application that only serves real clients.
 //
 // Replicas take and hash a snapshot at every checkpoint, and roll back by restoring a snapshot and replaying
 // operations, so the cost grows with the size of the state: see docs/operations/applications.md. For a large state,

@@ -5,8 +5,8 @@ package edgebft
 import "embed"
 
 // instanceSources holds the packages that "edgebft new instance --from" copies: the instances, and the internal
-// packages that they need. It is here because a package can embed only files below its own directory, and because
-// edgebftd does not link this package.
+// packages that they need. The variable is in the root package because a package can embed only files below its own
+// directory, and because edgebftd does not link this package.
 //
 //go:embed abstract/chain/*.go abstract/quorum/*.go abstract/zlight/*.go
 //go:embed internal/consensus/edge/*.go internal/format/canonical/*.go internal/format/canonical/strict/*.go

@@ -23,9 +23,9 @@ type Outcome = result.Outcome
 // check results. "edgebft schema result" describes every field.
 type Result = result.Result
 
-// Run simulates a scenario given as YAML or JSON ("edgebft schema scenario" lists the keys). Each element of set
-// overrides one key, as path=value. An error means that the scenario did not run; invariant violations are reported
-// in the Result.
+// Run simulates a scenario given as YAML or JSON ("edgebft schema scenario" lists the keys). Each element of the
+// parameter set overrides one key, as path=value. An error means that the scenario did not run; invariant violations
+// are reported in the Result.
 func Run(ctx context.Context, text string, set ...string) (*Outcome, error) {
 	return Program{}.Run(ctx, text, set...)
 }
@@ -77,7 +77,8 @@ func (p Program) Check(ctx context.Context, protocol string, seeds int) error {
 // with the values and paths of other statements. The error lists the fields that are not bound, and the protocol's own
 // message types that could hold a proof but occurred in no schedule.
 //
-// reasons maps a name in that list, such as "main.Vote.Hint", to the reason why it is harmless. It may be nil.
+// The parameter reasons maps a name in that list, such as "main.Vote.Hint", to the reason why the finding is harmless.
+// The map may be nil.
 func (p Program) CheckBinding(ctx context.Context, protocol string, seeds int, reasons map[string]string) error {
 	if seeds < 1 {
 		return fmt.Errorf("the number of seeds is %d; it must be at least 1", seeds)

@@ -29,8 +29,8 @@ func (s *Store) Delete(key string) { s.tx.Delete(key) }
 // end means no upper bound. The loop may call Put and Delete; it still yields the pairs that existed when it began.
 func (s *Store) Range(start, end string) iter.Seq2[string, []byte] { return s.tx.Range(start, end) }
 
-// Rules returns the version of the application's behaviour that applies to this call. It is 1 until
-// "cluster upgrade --rules" raises it, up to the application's MaxRules; see docs/operations/application-bugs.md.
+// Rules returns the version of the application's behaviour that applies to this call. The version is 1 until "cluster
+// upgrade --rules" raises it, up to the application's MaxRules; see docs/operations/application-bugs.md.
 func (s *Store) Rules() int { return s.tx.Rules() }
 
 // Caller returns the name of the enrolled device that signed the operation; the replicas have verified the signature.
@@ -47,10 +47,11 @@ func (s *Store) Caller() string { return s.tx.Caller() }
 // several stores may run concurrently. If apply panics, its changes are discarded and the result is an error text. A
 // result above 1 MiB is also replaced by an error text, but the changes stay.
 //
-// query answers a read on a follower, where Put and Delete panic. If it is nil, a query is a key and returns its value.
+// query answers a read on a follower, where Put and Delete panic. If query is nil, the bytes of a read are taken as a
+// key, and the answer is that key's value.
 //
-// generate returns a random operation of at most 1 MiB, using only r. The commands that create load, such as sim, check
-// and load, need it. It may be nil for an application that only serves real clients.
+// generate returns a random operation of at most 1 MiB, using only r. The commands "sim", "check", "load" and others
+// that create load need this function. generate may be nil for an application that only serves real clients.
 func NewStoreApplication(
 	name string, apply, query func(s *Store, op []byte) []byte, generate func(r *rand.Rand) []byte,
 ) workloads.App {

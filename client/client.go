@@ -21,8 +21,8 @@ var (
 	ErrIdentityInUse = clusterclient.ErrIdentityInUse
 	// ErrTooLarge means that an operation exceeds protocols.MaxOperation (1 MiB).
 	ErrTooLarge = clusterclient.ErrTooLarge
-	// ErrOutcomeUnknown means that an operation was sent and is executed at most once, but Invoke stopped waiting. The
-	// error also wraps the reason: the context's cause, or ErrClosed.
+	// ErrOutcomeUnknown means that an operation was sent, but Invoke stopped waiting for the result. The operation may or
+	// may not be executed, but never twice. The error also wraps the reason: the context's cause, or ErrClosed.
 	ErrOutcomeUnknown = clusterclient.ErrOutcomeUnknown
 )
 
@@ -75,5 +75,6 @@ func (c *Client) Invoke(ctx context.Context, op []byte) ([]byte, error) {
 	return c.conn.Invoke(ctx, op)
 }
 
-// Close ends all calls with ErrClosed, disconnects and unlocks the identity. It may be called more than once.
+// Close ends all calls with ErrClosed, disconnects from the cluster, and unlocks the identity. It may be called more
+// than once.
 func (c *Client) Close() error { return c.conn.Close() }

@@ -24,8 +24,9 @@ type Proof struct {
 }
 
 // Prove reads a key of an edgebft.Store with its verified Merkle proof. The read is ordered like an Invoke, so it is
-// linearizable and works on every protocol, without followers. The replies authenticate the root only to this client;
-// a [Reader] verifies roots that the replicas have signed. Prove fails if value and proof together exceed 1 MiB.
+// linearizable and works on every protocol, without followers. The replicas' replies authenticate the Merkle root only
+// to this client, not to a third party. For a root that the replicas have signed, use a [Reader]. Prove fails if value
+// and proof together exceed 1 MiB.
 func (c *Client) Prove(ctx context.Context, key string) (*Proof, error) {
 	result, err := c.Invoke(ctx, []byte(keyproof.Operation+key))
 	if err != nil {

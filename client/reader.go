@@ -33,14 +33,14 @@ var followerClient = http.Client{
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// Reader reads the keys of an edgebft.Store from a follower that it does not trust. It is safe for concurrent use.
+// Reader reads the keys of an edgebft.Store from an untrusted follower. A Reader is safe for concurrent use.
 type Reader struct {
 	followerURL string
 
 	mu           sync.Mutex // guards the remaining fields
 	epochHistory *epoch.Trail
 	verifier     protocols.Auth
-	cachedClaim  freshnessClaim // the latest claim whose height the follower has reached
+	cachedClaim  freshnessClaim // the latest quorum statement whose height the follower has reached
 }
 
 // NewReader returns a Reader for a follower's URL, such as http://127.0.0.1:8480. It trusts the public keys in dir,
@@ -84,7 +84,7 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 // Get verifies the Merkle proof, the replicas' certificate of the root, and the membership changes that led to these
 // replicas.
 //
-// A follower can answer from an old state. Use [Reader.GetFresh] to bound its age.
+// A follower can answer from an old state. Use [Reader.GetFresh] to bound the age of the state.
 func (r *Reader) Get(ctx context.Context, key string) (value []byte, applied uint64, err error) {
 	if value, applied, err = r.get(ctx, "/v1/proof", keyproof.Table, key); err != nil {
 		return nil, 0, fmt.Errorf("reading %.64q from %s: %w", key, r.followerURL, err)

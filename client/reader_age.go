@@ -31,11 +31,11 @@ func (c freshnessClaim) age() time.Duration {
 // GetFresh is like Get, but reads a state that holds every write acknowledged more than maxAge before the call. With a
 // maxAge of 0, it sees all writes that were acknowledged before the call.
 //
-// It does not trust the follower for the age. It sends a random nonce through the follower to the replicas, verifies
-// the heights that a quorum has signed with that nonce, and rejects a state below them. Later calls reuse this proof
-// while it is younger than their maxAge. GetFresh returns an error if it needs a new proof and the follower reaches no
-// quorum, or if the follower does not catch up. A correct follower waits about 10 seconds for each; use ctx to bound
-// the call.
+// GetFresh does not rely on the follower's report of how old its state is. Instead, GetFresh sends a random nonce
+// through the follower to the replicas, verifies the heights that a quorum has signed with that nonce, and rejects a
+// state below those heights. Later calls reuse this proof while it is younger than their maxAge. GetFresh returns an
+// error if it needs a new proof and the follower reaches no quorum, or if the follower does not catch up. A correct
+// follower waits up to about 10 seconds for the quorum, and as long again to catch up; use ctx to bound the call.
 func (r *Reader) GetFresh(
 	ctx context.Context, key string, maxAge time.Duration,
 ) (value []byte, applied uint64, err error) {

@@ -20,11 +20,11 @@ import (
 
 // Options holds the settings of an assembly that are not part of the scenario.
 type Options struct {
-	// Cluster is the id that messages are bound to.
+	// Cluster is the cluster's id. Message authentication binds every message to this id.
 	Cluster uint64
 	// Apart gives every process its own machine, including twins and the client that advances ledger time. It also gives
 	// client hosts the replicas' hardware. A replica's agents then no longer fail or become Byzantine together with the
-	// replica. The only exception is its source agent, which passes blocks to the relays.
+	// replica. The only exception is the replica's source agent, which passes blocks to the relays.
 	Apart bool
 	// Federated gives the validators public keys, with which other simulations verify their certificates.
 	Federated bool
@@ -273,15 +273,16 @@ func (a *Assembly) Anarchy() (*observe.Anarchy, error) {
 	})
 }
 
-// Crew holds the parts of a simulation that the caller supplies, such as the loads and the observers.
+// Crew holds the parts of a simulation that the caller supplies, such as the load generators and the observers.
 type Crew struct {
 	// Checker audits the applications of the replicas.
 	Checker *observe.Checker
-	// Observers includes the checker. The protocol's own observers are appended to this list.
+	// Observers lists the run's observers, and must include the checker. The protocol's own observers are appended to
+	// this list.
 	Observers []protocols.Observer
 	// Primary returns the current primary, for faults that target it.
 	Primary func() protocols.NodeID
-	// Process returns the load of a client process.
+	// Process returns the load generator of a client process.
 	Process func(i int, p scenario.Process) (Load, error)
 	// Collector wraps the client that makes ledger time advance; nil if the
 	// application keeps no time.
@@ -299,7 +300,7 @@ type Crew struct {
 // Load drives one client process.
 type Load struct {
 	protocols.Load
-	// Outstanding bounds the open operations of each client.
+	// Outstanding bounds the number of unanswered operations of each client.
 	Outstanding int
 	// Record receives the samples; may be nil.
 	Record func(protocols.Sample)
@@ -352,7 +353,7 @@ func (a *Assembly) firstReplicaOnHost(i int) int {
 	return i
 }
 
-// Place returns the place of the host of a replica: an index into Topology.Places.
+// Place returns the location of a replica's host, as an index into Topology.Places.
 func (a *Assembly) Place(replica int) int {
 	return a.Topology.Replicas[a.firstReplicaOnHost(replica)%len(a.Topology.Replicas)]
 }
@@ -488,7 +489,8 @@ func (a *Assembly) hostForClients(name string, i int) (netsim.HostID, error) {
 	return host, err
 }
 
-// addClients puts the clients, the collector, the operator and the gateways on their hosts.
+// addClients puts all protocol clients on their hosts: the workload's clients, the client that advances ledger time
+// (the collector), the client that submits reconfigurations (the operator), and the gateways.
 func (a *Assembly) addClients(c *Crew) error {
 	if a.opt.Apart && c.Collector != nil {
 		host, err := a.hostForClients("collector", a.Scenario.Clients)
@@ -535,7 +537,8 @@ func (a *Assembly) addClients(c *Crew) error {
 	return a.addGateways(c)
 }
 
-// GatewayPlace returns the place of gateway i if it has its own host.
+// GatewayPlace returns the location of gateway i, as an index into Topology.Places. The result applies only to a
+// gateway with its own host.
 func (a *Assembly) GatewayPlace(i int) int { return a.Topology.Gateways[i%len(a.Topology.Gateways)] }
 
 // addGateways adds the gateways. A gateway with its own host gets the hardware that replicas have at its place.

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// CheckChannels rejects a simulated scenario that does not fit the shared channels or uplinks of its topology. fail
-// returns the error for a key of the scenario.
+// CheckChannels rejects a simulated scenario that does not fit the shared channels or uplinks of its topology. The
+// callback fail builds the error, given the scenario key at fault.
 func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...any) error) error {
 	t, err := topofile.LoadShared(s.Topology, s.EffectiveTopology())
 	if err != nil || s.Mode != scenario.Sim {
@@ -78,7 +78,8 @@ func clientPlaces(s *scenario.Scenario, t *topology.Topology) []int {
 	return t.Clients
 }
 
-// countStations returns how many hosts are on a channel if the given number of hosts is assigned to places round-robin.
+// countStations assigns the given number of hosts to the listed places round-robin, and returns how many of these hosts
+// are on the given channel.
 func countStations(t *topology.Topology, channel int, places []int, hosts int) (n int) {
 	for i, place := range places {
 		if t.ChannelOf(place) == channel {
@@ -100,8 +101,8 @@ const (
 // airtime returns the time that a channel needs for a number of transmissions with a total size.
 func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 	micros := transmissions*(channelAccessTime+time.Duration(c.Preamble)).Microseconds() + bytes*8000/(c.Rate/1000)
-	// Halve the time. Callers count one transmission for the sender and one for the receiver, but a packet crosses a
-	// channel marked Plain only once.
+	// On a channel marked Plain, count only the time for the data, and halve it. Callers count one transmission for the
+	// sender and one for the receiver, but a packet crosses such a channel only once.
 	if c.Plain {
 		micros = bytes * 4000 / (c.Rate / 1000)
 	}
@@ -110,8 +111,8 @@ func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 
 // channelDelays returns how long a message between replicas, and one between a client and a replica, may wait for
 // shared channels. Unlike on a private link, a message waits for the traffic of all hosts. The estimate is the airtime
-// of one round: every active client sends a request of the given size to every replica, and all replicas exchange a
-// batch.
+// of the following traffic: every active client sends a request of the given size to every replica, and all replicas
+// exchange a batch.
 func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (replica, client time.Duration) {
 	n, hosts, active := int64(s.N), int64(s.ClientHosts), s.ActiveClients()
 	for i := range t.Channels {
@@ -146,9 +147,9 @@ func radioDelay(t *topology.Topology, places []int, profileAt func(place int) *p
 	return delay
 }
 
-// channelEstimate estimates the effect of shared channels. latency is the time that they add to a request while each
-// wireless client host has one request outstanding. interval is a lower bound on the airtime of one transaction, given
-// that every replica must receive the transaction.
+// channelEstimate estimates the effect of shared channels. The result latency is the time that the channels add to a
+// request while each wireless client host has one request outstanding. The result interval is a lower bound on the
+// airtime of one transaction, given that every replica must receive the transaction.
 func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, interval time.Duration) {
 	if s.Mode == scenario.Local { // local processes have private links
 		return 0, 0

@@ -18,9 +18,10 @@ type Costs struct {
 	// Replica and Client return the profile of a replica host or client host at a place in the topology. A nil profile
 	// charges no costs.
 	Replica, Client func(place int) *profile.Profile
-	// clientCores replaces the cores of a client's profile, if not 0.
+	// clientCores, if not 0, overrides the number of cores in a client host's profile.
 	clientCores int
-	// Used lists each profile once. The first Replicas entries are used by replicas, and the rest only by clients.
+	// Used lists each profile once. The field Replicas is the number of leading entries that replicas use. Only clients
+	// use the remaining entries.
 	Used     []*profile.Profile
 	Replicas int
 }

@@ -18,7 +18,8 @@ const (
 	// minRTO is the shortest retransmission timeout of TCP on Linux.
 	minRTO = 200 * time.Millisecond
 	// frequentLossPPM is the minimum packet loss rate at which the estimated delay between replicas includes a whole
-	// retransmission. Rarer losses need no such allowance, because the replicas' timeouts span several delays.
+	// retransmission. Rarer losses need no such allowance, because each replica timeout is a multiple of the estimated
+	// delay.
 	frequentLossPPM = 1000
 	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
 	requestBytes, batchBytes = 256, 4096
@@ -86,8 +87,9 @@ func maxTransferDelay(t *topology.Topology, from, to []int, bytes, lossPPM int64
 	return longest
 }
 
-// tailDelay returns the one-way delay that a route rarely exceeds. Any loss adds minRTO. A loss of at least lossPPM
-// also adds one round trip, the remainder of a retransmission timeout.
+// tailDelay returns the one-way delay that a route rarely exceeds. If the route loses any packets, minRTO is added. If
+// its loss rate is at least lossPPM, one round-trip time is added as well, so that the result covers a whole
+// retransmission timeout.
 func tailDelay(t *topology.Topology, from, to int, lossPPM int64) time.Duration {
 	delay, loss := t.Route(from, to, tailPPM)
 	d := time.Duration(delay)

@@ -4,8 +4,8 @@
 // adversaries, faults and the settings of the kernel. Only this package turns the keys of a scenario into
 // machines, so that edgebft sim and edgebft check run the same system.
 //
-// The caller adds the load and the observers, and decides how long to run. A simulation is made in three
-// steps, because each needs the one before:
+// The caller adds the load and the observers, and decides how long to run. A simulation is made in three steps, because
+// each step needs the result of the previous step:
 //
 //   - [Parts.Begin] finds protocol, topology and profiles, and translates the network settings;
 //   - [Assembly.Equip] takes application and agents, and builds the adversaries and the faults: this fixes the set of
@@ -15,10 +15,11 @@
 // # Decisions
 //
 //   - Client hosts are not the bottleneck under study: when costs are charged they have the profile "server" and 8
-//     cores, whatever the replicas have. Only with "costs: topology" do they have the profile that the topology names
-//     for their place, as replicas do.
-//   - A twin shares the machine of its replica, and the collector of ledger time shares the machine of the first
-//     clients. Nodes co-located with a replica fail with it, and are Byzantine if it is.
+//     cores, regardless of the replicas' hardware. Only with "costs: topology" do they have the profile that the
+//     topology names for their place, as replicas do.
+//   - A twin (a second copy of a Byzantine replica) shares the machine of its replica. The client that advances ledger
+//     time shares the machine of the first clients. Nodes co-located with a replica fail with that replica, and are
+//     Byzantine if the replica is.
 //   - [Options].Apart selects the layout for exploration: every process has its own machine, and all machines are
 //     identical.
 //

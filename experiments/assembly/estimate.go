@@ -14,8 +14,8 @@ import (
 )
 
 // estimatePerformance returns the performance that a workload should expect, based on the link delays and on the cost
-// of verifying one signature per transaction. The parameter replicas lists the replicas' places. host is the first
-// replica's CPU profile, or nil without CPU costs. fsync is the sync time of the slowest disk.
+// of verifying one signature per transaction. The parameter replicas lists the replicas' places. The parameter host is
+// the first replica's CPU profile, or nil without CPU costs. The parameter fsync is the sync time of the slowest disk.
 func estimatePerformance(
 	s *scenario.Scenario, t *topology.Topology, replicas []int, host *profile.Profile, fsync time.Duration,
 	radio radioDelays,

@@ -16,7 +16,7 @@ import (
 // HoldBack is the default bound on the extra delay of a reordered or duplicated datagram.
 const HoldBack = 20 * time.Millisecond
 
-// NodeID returns the id of a node of a scenario; the primary is netsim.Leader.
+// NodeID returns the id of a node that a scenario names. For the name "primary", it returns netsim.Leader.
 func NodeID(n scenario.Node) protocols.NodeID { return NodeIDs([]scenario.Node{n})[0] }
 
 // NodeIDs returns the ids of a list of nodes.
@@ -189,7 +189,8 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 var clockShapes = map[string]netsim.ClockShape{"periodic": netsim.ClockPeriodic, "step": netsim.ClockStep, "noisy": netsim.ClockNoisy}
 
 // faultsPerSender returns one copy of f for each sending machine. A single fault would not suffice, because netsim does
-// not apply a fault between the nodes that the fault lists. An empty list of senders or receivers means all nodes.
+// not apply a fault between the nodes that the fault lists. An empty list of senders or of receivers stands for all
+// nodes.
 func (t *Faults) faultsPerSender(f netsim.Fault, from, to [][]protocols.NodeID) []netsim.Fault {
 	if len(from) == 0 {
 		f.Peers = slices.Concat(to...)

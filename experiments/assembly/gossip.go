@@ -23,14 +23,14 @@ import (
 type Gossip struct {
 	// Config is common to all members. The caller adds Produce, Deliver and Sizes before Build.
 	Config *pag.Config
-	// Members and Sources hold the current incarnation of each node, by number. A stream has one source. For blocks, the
-	// sources are validator agents, one per replica.
+	// Members and Sources hold the current incarnation of each node, by number. A gossiped data stream has one source. If
+	// ledger blocks are gossiped, the sources are validator agents, one per replica.
 	Members, Sources []protocols.Node
 	// Registrar decides the order in which members are evicted from a gossiped stream. It is nil if the dissemination
 	// method convicts no members. It is also nil if blocks are gossiped, because the replicas then order the evictions.
 	Registrar *pag.Registrar
-	// Blocks configures the gossip of ledger blocks. It is nil for a stream, and for relays and leaves. The caller may
-	// set Blocks.Applied before Build.
+	// Blocks configures the gossip of ledger blocks. It is nil if a data stream is gossiped, or if the members are relays
+	// and leaves. The caller may set Blocks.Applied before Build.
 	Blocks *blocks.Config
 	// Followers is set by Equip if the members are relays and leaves. Sources is then empty.
 	Followers *followers.Group
@@ -116,7 +116,8 @@ func (a *Assembly) setUpRelaysAndLeaves(app func() protocols.Application) {
 		c.Founding, c.Links = t.foundingRecord, func() []epoch.Link { return t.epochChain }
 	}
 	a.Gossip.Followers, a.Gossip.Sources = followers.New(c), nil
-	// Set the nodes that may read blocks only if the membership is fixed. With reconfigurations, they are set per epoch.
+	// Config.Readers lists the nodes that may read blocks. With a fixed membership, the list is set once, here. With
+	// reconfigurations, it is set per epoch.
 	if a.reconfig == nil {
 		a.Config.Readers = a.Gossip.Followers.Readers(nil)
 	}
@@ -136,8 +137,8 @@ func (a *Assembly) addSourceAgents() error {
 	return nil
 }
 
-// addValidators puts an agent that injects blocks into the gossip on each replica's host. It is used with "roster:
-// ledger".
+// addValidators adds an agent to each replica's host. The agent injects blocks into the gossip. These agents are used
+// if the scenario sets "roster: ledger".
 func (a *Assembly) addValidators(watch func(inner protocols.Client, id protocols.NodeID) protocols.Client) error {
 	for i, host := range a.Hosts {
 		id := scenario.FirstValidator + protocols.NodeID(i)
@@ -202,7 +203,8 @@ func (a *Assembly) addGossipMembers(c *Crew) error {
 	})
 }
 
-// assignFreeRiders makes the first members free riders, using the attack with the greatest savings.
+// assignFreeRiders turns the lowest-numbered gossip members into free riders. They run the attack that saves a member
+// the most resources.
 func (a *Assembly) assignFreeRiders() error {
 	if a.Gossip == nil || a.Gossip.spec.Riders() == 0 {
 		return nil

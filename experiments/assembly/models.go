@@ -16,8 +16,8 @@ import (
 // profileHashes caches the hashes of embedded profiles by name, because every cell of a suite needs them.
 var profileHashes sync.Map
 
-// TopologyModel describes a topology for the resolution of a scenario: an embedded one by name, or the content
-// of a file.
+// TopologyModel returns the properties of a topology that Scenario.Resolve needs. The topology is read from the given
+// file. If file is nil, the embedded topology with the given name is used.
 func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, error) {
 	t, err := topofile.LoadShared(name, file)
 	if err != nil {

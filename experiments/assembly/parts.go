@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Parts caches read-only data that runs can share: topologies, profiles, message tables and attacks. It grows with each
-// name that is used. It is not safe for concurrent use, so each worker has its own.
+// Parts caches read-only data that runs can share: topologies, profiles, message tables and attacks. The cache never
+// evicts an entry. It is not safe for concurrent use, so each worker has its own Parts.
 type Parts struct {
 	catalog    *scenario.Catalog
 	topologies map[string]*topology.Topology
@@ -36,7 +36,7 @@ type protocolParts struct {
 	attacks *byzantine.Attacks
 }
 
-// NewParts returns the parts for scenarios that were resolved against the catalog.
+// NewParts returns an empty cache for scenarios that were resolved against the catalog.
 func NewParts(c *scenario.Catalog) *Parts {
 	return &Parts{
 		catalog:    c,

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// Placement describes the sites of a scenario's hosts on its effective topology t. It returns nil if there was no
-// choice, because the topology has all replicas at one place.
+// Placement describes the sites of a scenario's hosts on its effective topology t. It returns nil if the topology has
+// all replicas at one place, so that there were no sites to choose from.
 func Placement(s *scenario.Scenario, t *topology.Topology) *result.Placement {
 	distinct := len(slices.Compact(slices.Sorted(slices.Values(t.Replicas))))
 	if distinct == 1 && s.SiteKey() == "" {
@@ -73,7 +73,8 @@ func Placement(s *scenario.Scenario, t *topology.Topology) *result.Placement {
 	return p
 }
 
-// meanHopDelay returns the mean delay, at a quantile, from each of n replicas to the next.
+// meanHopDelay returns the mean delay of the hops along a chain of n replicas. Each hop's delay is taken at the
+// quantile ppm, in parts per million.
 func meanHopDelay(t *topology.Topology, n int, ppm int64) time.Duration {
 	var sum time.Duration
 	for i := 1; i < n; i++ {

@@ -47,7 +47,8 @@ func LinkPrice(s *scenario.Scenario, l *topology.Link) cost.Milli {
 	return l.GB
 }
 
-// Kept returns the bytes that a replica stores for a number of transactions. bytes is the total size of their requests.
+// Kept returns the bytes that a replica stores for a number of transactions. The parameter bytes is the total size of
+// the requests that carried these transactions.
 func Kept(s *scenario.Scenario, transactions int64, bytes uint64) int64 {
 	if x := int64(s.Prices.Record); x > 0 {
 		return x * transactions
@@ -55,8 +56,8 @@ func Kept(s *scenario.Scenario, transactions int64, bytes uint64) int64 {
 	return int64(bytes)
 }
 
-// Metered returns the CPU usage of the replica and gateway hosts, and the traffic of all hosts, with their prices. cpu
-// and bytes return the measurements for one host.
+// Metered returns the CPU usage of the replica and gateway hosts, and the traffic of all hosts, with their prices. The
+// callbacks cpu and bytes return the measurements for one host.
 func (a *Assembly) Metered(cpu, bytes func(netsim.HostID) int64) (hosts []cost.Used, traffic []cost.Traffic) {
 	s := a.Scenario
 	for h := range netsim.HostID(len(a.Links)) {

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// reconfigDriver holds a run's membership changes and the administrator key that approves them. It is the load of the
-// operator client, which submits the changes.
+// reconfigDriver holds a run's membership changes and the administrator key that approves them. It implements
+// protocols.Load for the operator, which is the client that submits the changes.
 type reconfigDriver struct {
 	scheme            protocols.AppScheme
 	administratorSeed [32]byte
@@ -102,8 +102,8 @@ func (a *Assembly) setValidators(app protocols.Application, r *epoch.Record) {
 	}
 }
 
-// Prepare sets up an application that replays the history. It gives app the validator set that the replicas used for
-// the request at the given index.
+// Prepare sets up an application on which the agreed order of requests is replayed. Prepare gives app the validator set
+// that the replicas used for the request at the given index.
 func (a *Assembly) Prepare(app protocols.Application, index uint64) {
 	if a.reconfig == nil || a.Gossip == nil {
 		return

@@ -10,15 +10,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// churnRegistrar wraps the registrar to implement the scenario's "leave" faults. It removes members at the fault's
-// start time. An absent member asks to rejoin in every round; these requests are dropped until the fault ends.
+// churnRegistrar wraps the gossip's registrar (the node that manages membership) to implement the scenario's "leave"
+// faults. It removes members at the fault's start time. An absent member asks to rejoin in every gossip round; these
+// requests are dropped until the fault ends.
 type churnRegistrar struct {
 	*pag.Registrar
 	env         protocols.Env
 	leaveFaults []*scenario.Fault
 }
 
-// newChurnRegistrar returns the registrar itself if no member leaves.
+// newChurnRegistrar wraps r in a churnRegistrar. It returns r unwrapped if the scenario has no "leave" fault.
 func newChurnRegistrar(r *pag.Registrar, s *scenario.Scenario) protocols.Node {
 	o := &churnRegistrar{Registrar: r}
 	for i := range s.Faults {
@@ -32,8 +33,8 @@ func newChurnRegistrar(r *pag.Registrar, s *scenario.Scenario) protocols.Node {
 	return o
 }
 
-// leaveTimerKind is the timer kind that starts a leave fault. Its argument is an index into churnRegistrar.leaveFaults.
-// The wrapped registrar's timers have kind 0.
+// leaveTimerKind is the timer kind that starts a leave fault. The timer's argument is an index into
+// churnRegistrar.leaveFaults. The wrapped registrar's timers have kind 0.
 const leaveTimerKind = 1
 
 // Start implements protocols.Node.

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// countHostsAt returns how many hosts are at a place if the given number of hosts is assigned to places round-robin.
+// countHostsAt assigns the given number of hosts to the listed places round-robin, and returns how many of these hosts
+// are at the given place.
 func countHostsAt(place int, places []int, hosts int64) (n int64) {
 	for i, p := range places {
 		if p == place {
@@ -37,9 +38,9 @@ func transferTime(r *topology.Rate, bytes, ppm int64) time.Duration {
 	return min(time.Duration(times[ppm*(samples-1)/1_000_000]), time.Hour)
 }
 
-// uplinkDelay returns a quantile of the time that one round takes on the busiest shared uplink. In a round, each client
-// sends a request to every replica, and each replica sends a vote to every other replica. The parameters request and
-// vote are sizes in bytes.
+// uplinkDelay returns a quantile of the time that the busiest shared uplink needs to carry the following traffic: each
+// client sends a request to every replica, and each replica sends a vote to every other replica. The parameters request
+// and vote are sizes in bytes.
 func uplinkDelay(s *scenario.Scenario, t *topology.Topology, clients, request, vote, ppm int64) (longest time.Duration) {
 	n := int64(s.N)
 	for i := range t.Places {

@@ -24,7 +24,7 @@ const (
 	trailer = "\nbackup\n"
 )
 
-// Names of parts. A file's part is named filePart followed by the file name.
+// Names of parts. The name of a part that holds a file is the prefix filePart followed by the file name.
 const (
 	aboutPart       = "about"
 	filePart        = "file/"
@@ -35,7 +35,7 @@ const (
 
 // Limits of a backup: the number of parts, the total bytes of all parts before the state, and the bytes of the state.
 const (
-	maxParts      = 1 << 16 // each epoch needs a part for its link
+	maxParts      = 1 << 16 // each epoch needs one part, for its entry in Head.Links
 	maxHeadBytes  = 512 << 20
 	maxStateBytes = 1 << 40
 	// zstdWindowBytes is the zstd window size, which determines a reader's memory use.
@@ -58,7 +58,7 @@ type Head struct {
 type About struct {
 	// Taken is the time of the backup, by the clock of the machine that took it.
 	Taken time.Time `json:"taken"`
-	// Program is the release that wrote the backup.
+	// Program is the edgebft release that wrote the backup.
 	Program string `json:"program"`
 }
 
@@ -322,8 +322,8 @@ func (r *Reader) storePart(at int, name string, data []byte) error {
 	return nil
 }
 
-// Read implements io.Reader for the current part. It returns io.EOF only if the part's checksum matches and, for the
-// state, no data follows.
+// Read implements io.Reader for the current part. It returns io.EOF only if the part's checksum matches. The state must
+// be the last part, so for the state Read also checks that no data follows.
 func (r *Reader) Read(b []byte) (int, error) {
 	if r.err != nil {
 		return 0, r.err

@@ -31,13 +31,13 @@ type Bench struct {
 	Dir string
 	// Results is the results directory. All benchmarks share one store in its subdirectory [Name].
 	Results string
-	// Pairs is the number of measurement pairs per benchmark.
+	// Pairs is the number of measurement pairs per benchmark. A pair measures each of the benchmark's two sides once.
 	Pairs int
 	// Duration of one measurement.
 	Duration time.Duration
 	// Profile, if set, adds one run of each side that records a CPU profile.
 	Profile bool
-	// Logger receives warnings, and Say receives progress messages.
+	// Logger receives warnings, and the callback Say receives progress messages.
 	Logger *slog.Logger
 	Say    func(format string, args ...any)
 
@@ -50,7 +50,8 @@ type Bench struct {
 // Name is the name of the result store for benchmarks.
 const Name = "bench"
 
-// MaxPairs bounds Bench.Pairs: each cluster keeps its ports reserved until this process ends.
+// MaxPairs bounds Bench.Pairs. The bound is needed because every measured cluster keeps its ports reserved until this
+// process ends.
 const MaxPairs = 50
 
 // Find returns the named benchmarks, or the default set if names is empty.

@@ -37,8 +37,8 @@ type Side struct {
 	Measure Measure
 }
 
-// Measure measures one side of a benchmark once. The scenario s is already resolved, or nil if the side has no
-// scenario.
+// Measure is a function that measures one side of a benchmark once. The scenario s is already resolved, or nil if the
+// side has no scenario.
 type Measure func(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error)
 
 // Value is the result of measuring one configuration of a benchmark once.
@@ -88,7 +88,8 @@ type Verdict string
 
 // Verdicts.
 const (
-	// Reached and Missed mean that the ratio's whole confidence interval is inside or outside the target.
+	// Reached means that the ratio's whole confidence interval is inside the target range. Missed means that the whole
+	// interval is outside that range.
 	Reached Verdict = "reached"
 	Missed  Verdict = "missed"
 	// Open means that the confidence interval contains a bound of the target.

@@ -21,8 +21,8 @@ const (
 	syncedLogSettings    = "fsync=always "
 	noLogSettings        = "fsync=off options.log=false "
 
-	// Settings for comparing the simulator with real processes. The first three apply to both sides, and the last two
-	// select the side.
+	// Settings for comparing the simulator with real processes. The first three constants apply to both sides of such a
+	// benchmark. realSettings selects real processes, and simSettings selects the simulator.
 	simVersusRealSettings = smallRequestSettings + "protocol=pbft n=4 client_hosts=1 options.log=false "
 	closedLoopSettings    = simVersusRealSettings + "clients=64 "
 	lightLoadSettings     = simVersusRealSettings + "clients=256 workload.kind=open workload.rate=1000/s "
@@ -42,7 +42,7 @@ func defaultBenchmarks() []Contest { return append(marketBenchmarks(), microBenc
 const signaturesPerTransaction = 1.22
 
 // marketBenchmarks returns benchmarks that compare the marketplace's goodput with a CPU limit. The limit is the rate
-// that this machine would reach if it only verified the signatures, using crypto/ed25519.
+// that this machine would reach if it did nothing but verify the signatures, using crypto/ed25519.
 func marketBenchmarks() (list []Contest) {
 	for _, p := range []struct {
 		protocol, name string
@@ -77,7 +77,8 @@ func microBenchmarks() []Contest {
 			Aim: Aim{Least: 0.9},
 		},
 		{
-			// Chain gets a longer checkpoint interval, because PBFT's interval counts batches of up to 64 requests.
+			// Chain gets a longer checkpoint interval to keep the comparison fair: Chain's interval counts requests, whereas
+			// PBFT's interval counts batches of up to 64 requests.
 			Name: "chain-pbft", Doc: "throughput of Chain, with a checkpoint every 1,024 requests, versus PBFT: 1,024 clients, no log", Unit: unitOpsPerSecond,
 			A:   Side{"Chain", manyClientsSettings + noLogSettings + "compose=[chain,backup] options.checkpoint=1024", measureReal("throughput")},
 			B:   Side{"PBFT", manyClientsSettings + noLogSettings + "protocol=pbft", measureReal("throughput")},

@@ -24,7 +24,7 @@ var syncedProtocols = []string{"chain", "rbft", "xpaxos"}
 
 // largeStateBenchmarks compare an initial state of a million keys or devices with one of 10,000.
 func largeStateBenchmarks() (list []Contest) {
-	// The warm-up must end before the first snapshot.
+	// The warm-up must end before the first snapshot, so that the measurement includes that snapshot.
 	const common = syncedLogSettings + "mode=local clients=512 checks.linearizability=false window.warmup=300ms protocol="
 	for _, w := range []struct {
 		name, unit, set string
@@ -55,7 +55,7 @@ type Pauses struct {
 	// ViewChanges and Aborts are sums over all runs. An abort ends the current instance of a composed protocol.
 	ViewChanges int64 `json:"view_changes"`
 	Aborts      int64 `json:"aborts"`
-	// Verdict compares Slowest with its target. Any view change or abort misses the target.
+	// Verdict compares Slowest with its target. The target also counts as missed if there was any view change or abort.
 	Verdict Verdict `json:"verdict"`
 }
 

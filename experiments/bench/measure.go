@@ -58,7 +58,7 @@ func (b *Bench) measure(ctx context.Context, c *Contest, side *Side, pair int, m
 	}
 	stats.Judge(v.Outcome, stats.DefaultGates)
 	state, reason := v.Outcome.Result.Judge()
-	// The store keeps an earlier result of the same scenario under "superseded".
+	// If the store already has a result for the same scenario, that earlier result is kept under "superseded".
 	if err := cell.Commit(v.Outcome, state, reason, true); err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (b *Bench) profileMachine(ctx context.Context) (err error) {
 }
 
 // seed returns a seed that differs between benchmarks, so that otherwise equal scenarios are stored in separate cells.
-// Released benchmarks must keep their seeds.
+// The seeds of benchmarks that have been part of a release must not change.
 func seed(contest string, pair int) int64 {
 	all := slices.Concat(microBenchmarks(), marketBenchmarks(), largeStateBenchmarks())
 	i := slices.IndexFunc(all, func(c Contest) bool { return c.Name == contest })

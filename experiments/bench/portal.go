@@ -27,17 +27,18 @@ import (
 
 const (
 	portalAccounts = 256
-	// A site has siteDevices accounts, and each concentrator posts for devicesPerConcentrator of them.
+	// A site has siteDevices devices, each with one account. A concentrator is a client host that submits the
+	// transactions of devicesPerConcentrator devices.
 	siteDevices, devicesPerConcentrator = 1024, 16
-	firstSenderAccount                  = 10_000 // above the accounts of "portal genesis new"
+	firstSenderAccount                  = 10_000 // higher than the account numbers that "portal genesis new" creates
 	senderBalance                       = 1_000_000_000
 )
 
 var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
 
 // portalBenchmarks returns benchmarks that send the "market" workload through a portal. One baseline is the current
-// portal without bundles and batches, and the other is direct access to the replicas. An earlier release cannot be the
-// baseline, because its portal cannot open a workload's initial state.
+// portal with bundling and batching turned off, and the other baseline is direct access to the replicas. An earlier
+// release cannot be the baseline, because its portal cannot open a workload's initial state.
 func portalBenchmarks() (list []Contest) {
 	for _, protocol := range portalProtocols {
 		add := func(name string, devices int, target float64, baseline, set string) {

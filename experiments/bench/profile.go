@@ -17,7 +17,8 @@ import (
 // Hot is a function in a CPU profile.
 type Hot struct {
 	Function string `json:"function"`
-	// Self is the percentage of samples in the function itself. Total includes its callees.
+	// Self is the percentage of samples in the function itself. Total also includes the samples in the function's
+	// callees.
 	Self  float64 `json:"self_percent"`
 	Total float64 `json:"total_percent"`
 }

@@ -53,7 +53,8 @@ type Row struct {
 	Ratio   *Middle `json:"ratio,omitempty"`
 	Aim     Aim     `json:"aim"`
 	Verdict Verdict `json:"verdict,omitempty"`
-	// WindowS is the duration of one measurement. It exceeds Report.WindowS if the benchmark needs a longer run.
+	// WindowS is the duration of one measurement, in seconds. It exceeds Report.WindowS if the benchmark needs a longer
+	// run.
 	WindowS float64 `json:"window_s,omitempty"`
 	// Others is the largest share of the machine that unrelated processes used during a measurement, in thousandths.
 	Others int `json:"others_cpu_permille"`

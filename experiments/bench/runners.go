@@ -102,8 +102,9 @@ func (b *Bench) simulate(ctx context.Context, s *scenario.Scenario, o run.Option
 	return out, err
 }
 
-// measureSignatures measures the operations per second that all cores achieve with crypto/ed25519. signs is the number
-// of signatures per operation, and checks the mean number of verifications.
+// measureSignatures measures the operations per second that all cores achieve with crypto/ed25519. The parameter signs
+// is the number of signatures created per operation. The parameter checks is the mean number of verifications per
+// operation.
 func measureSignatures(signs int, checks float64) Measure {
 	return func(ctx context.Context, b *Bench, _ *scenario.Scenario) (*Value, error) {
 		key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), make([]byte, 64)

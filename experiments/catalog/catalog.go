@@ -13,9 +13,9 @@ import (
 // Protocols returns the registry of all protocols.
 func Protocols() *protocols.Registry { return new(Own).Registry() }
 
-// IsSingleInstance reports whether e is the built-in protocol quorum, chain or zlight. Each of these combines a single
-// fast instance of aliph or azyzzyva with a Backup instance. The result is false for a custom protocol with the same
-// name.
+// IsSingleInstance reports whether e is the built-in protocol quorum, chain or zlight. Each of these protocols combines
+// a Backup instance with just one of the fast instances that make up aliph or azyzzyva. The result is false for a
+// custom protocol with the same name.
 func IsSingleInstance(e *protocols.Entry) bool { return registry.IsSingleInstance(e) }
 
 // IsRival reports whether a protocol is a BFT baseline for comparisons. Programs for edge nodes omit the baselines.

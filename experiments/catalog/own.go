@@ -10,13 +10,14 @@ import (
 )
 
 // Own holds the protocols, instances, applications and topologies that a program adds to the built-in ones. A nil Own
-// adds nothing. The other methods may panic if Check returns an error.
+// adds nothing. Call the method Check first: if it returns an error, the other methods may panic.
 type Own struct {
 	// Protocols need names that no built-in protocol has, except that quorum, chain and zlight may be replaced.
 	Protocols []protocols.Entry
 	// Instances can be used in compositions.
 	Instances []abstract.Kind
-	// Applications need NewApplication and Classes. Without NewGenerator they serve only real clients.
+	// Applications must set the fields NewApplication and Classes. An application without NewGenerator serves only real
+	// clients.
 	Applications []workloads.App
 	// Topologies holds files in the format of package netsim/topology. Each is selected by the name that it declares.
 	Topologies [][]byte
@@ -25,7 +26,7 @@ type Own struct {
 // Empty reports whether the program adds nothing.
 func (o *Own) Empty() bool { return (*registry.Own)(o).Empty() }
 
-// Program returns the name of the running program, or "" if it adds nothing.
+// Program returns the name of the running program, or "" if that program has no extensions.
 func (o *Own) Program() string { return (*registry.Own)(o).Program() }
 
 // Registry returns the built-in protocols and the program's own.

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// Check is a requirement with the measured value of a protocol.
+// Check holds one requirement, together with the value that was measured for a protocol.
 type Check struct {
 	// The field What describes the requirement. Unit is the unit of the fields Asked and Got.
 	What, Unit string
@@ -43,7 +43,7 @@ type Measured struct {
 	Candidate
 	P50, P99 float64 // ms, under the expected load
 	Peak     float64 // ops/s, the highest load within the latency limit
-	// Unbounded is set if no load above Peak was tried.
+	// Unbounded is set if no load above Peak was tried, so the true peak may be higher.
 	Unbounded bool
 	Pause     float64 // ms, the longest outage of the run in which the leader crashes
 	Cost      float64 // US dollars for a million transactions
@@ -53,7 +53,8 @@ type Measured struct {
 	Stuck  bool
 	Checks []Check
 	// Devices is the highest number of devices with which the protocol met the requirements. It applies only if
-	// Need.Devices is set. If no number passed, it is 0 and Failure has the reason.
+	// Need.Devices is set. If the protocol failed with every number of devices that was tried, Devices is 0 and Failure
+	// has the reason.
 	Devices int
 	Failure string
 }
@@ -146,7 +147,8 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 	return a, nil
 }
 
-// ampleMargin is the margin at which every requirement is met twofold. A larger margin gives no further advantage.
+// ampleMargin is the value of Measured.Margin at which a protocol is twice as good as every requirement demands. A
+// larger margin gives no further advantage.
 const ampleMargin = 1
 
 // priceTieFactor defines a tie in price: prices up to this multiple of the lowest price count as equal. The tolerance
@@ -276,7 +278,8 @@ func (m *Measured) checkRateRequirements(n *Need, groups []*stats.Group) error {
 	return nil
 }
 
-// groupsOf returns the groups of a candidate in one part of the suite.
+// groupsOf returns a candidate's result groups in one part of the suite. The parameter run names the part, and variant
+// names the candidate.
 func groupsOf(groups []*stats.Group, run, variant string) []*stats.Group {
 	return stats.Select(groups, suite.Match{"run": run, "variant": variant})
 }

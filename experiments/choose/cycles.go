@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
-// maxLoadCycle is the longest arrival cycle that the measurement windows cover. Longer cycles would make the many runs
-// too slow.
+// maxLoadCycle is the longest period of a cyclic arrival rate that the measurement windows are extended to cover. The
+// suite has many runs, so longer windows would make it too slow.
 const maxLoadCycle = time.Minute
 
 // CoveringSuite is like [Suite], but makes the measurement windows long enough to cover the periodic variation of the

@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// deviceGrowthFactor multiplies the number of devices in a second simulation. A protocol that still meets the
-// requirements in that simulation has a margin of ampleMargin.
+// deviceGrowthFactor is the factor by which an additional simulation raises the expected number of devices. A protocol
+// that still meets the requirements in that simulation has a margin of ampleMargin.
 const deviceGrowthFactor = 1 + ampleMargin
 
 // resolveDevices validates the keys that describe devices, radios and portals, and fills in their defaults.
@@ -76,8 +76,8 @@ func (n *Need) siteScenario(c *Candidate) map[string]any {
 	return s
 }
 
-// makePathsAbsolute rewrites the file paths in a scenario, which would otherwise be relative to the scenario's own
-// file.
+// makePathsAbsolute makes the file paths in a scenario absolute. Relative paths would be interpreted relative to the
+// scenario's own file, not to the working directory.
 func makePathsAbsolute(s map[string]any) {
 	for _, key := range []string{"topology", "costs"} {
 		name, _ := s[key].(string)

@@ -7,10 +7,10 @@
 // with twice as many devices replaces the search for the highest load.
 //
 // A protocol fits if it meets every requirement; its margin is the minimum over all requirements. Margin beyond a
-// factor of two does not count: among the protocols that reach it, the cheapest is recommended, with ties broken by
-// CPU time. Otherwise the protocol with the largest margin is recommended, because it best tolerates conditions that
-// are worse than expected. If no protocol fits, the advice is the smallest relaxation of the requirements that makes
-// one fit.
+// factor of two does not count: among the protocols that reach this factor, the cheapest is recommended, with ties
+// broken by CPU time. If no protocol reaches it, the protocol with the largest margin is recommended, because it best
+// tolerates conditions that are worse than expected. If no protocol fits, the advice is the smallest relaxation of the
+// requirements that makes one fit.
 //
 // The advice applies to one cluster, load and latency limit.
 package choose

@@ -87,12 +87,13 @@ func canCertifyBlocks(e *protocols.Entry) bool {
 		slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == scenario.BlockOption })
 }
 
-// askAllOption is the option that makes clients send requests to all replicas instead of one. On lossy links it
-// determines the tail latency. It is off by default because links may be metered, so both settings are measured.
+// askAllOption is the option that makes clients send requests to all replicas instead of one. On lossy links this
+// option determines the tail latency. The option is off by default because links may be metered, so both settings are
+// measured.
 const askAllOption = "ask_all"
 
 // significantLossPPM is the packet loss, in parts per million, at which 1 % of the requests may wait for a
-// retransmission. A request takes a few packets.
+// retransmission. The loss rate is lower than 1 % because each request involves several packets.
 const significantLossPPM = 1000
 
 // hasLossyClientLinks reports whether any path from a client to a replica has significant packet loss.
@@ -127,7 +128,7 @@ func (n *Need) windowLength(limit time.Duration) time.Duration {
 }
 
 // maxPeakLoadFactor bounds the search for the peak load, as a multiple of the expected load. A cluster with that much
-// headroom needs no exact figure, and finding it would dominate the run time.
+// headroom needs no exact figure, and finding the exact peak would dominate the run time.
 const maxPeakLoadFactor = 4
 
 // requestTimeoutFactor is the request timeout in the search for the peak load, as a multiple of the latency limit.
@@ -169,7 +170,8 @@ func variantsOf(candidates []Candidate) map[string]any {
 	for _, c := range candidates {
 		v, options := map[string]any{"protocol": c.Entry.Name}, map[string]string{}
 		if triesEdge && scenario.HasEdge(c.Entry) {
-			// Disable the option explicitly, so that tuning cannot enable it for the protocol's published variant.
+			// Disable the option "edge" explicitly, so that tuning cannot enable it for the candidate that stands for the
+			// protocol as published.
 			options[edge.Name] = "false"
 		}
 		if maps.Copy(options, c.Options); len(options) > 0 {

@@ -9,7 +9,7 @@ import (
 )
 
 // delaySamples is the number of equally likely delays that approximate a link's distribution. tableSteps is the number
-// of intervals into which the table divides the time between two requests.
+// of intervals into which Divergence.table divides the range of possible times between two requests.
 const (
 	delaySamples = 2048
 	tableSteps   = 4096
@@ -24,8 +24,8 @@ type Divergence struct {
 	table       []float64 // probability by time between the requests; NaN until computed
 }
 
-// NewDivergence returns a Divergence for n replicas. delay maps a uniform random value to a link's one-way delay in
-// nanoseconds, and must be non-decreasing.
+// NewDivergence returns a Divergence for n replicas. The function delay maps a uniform random value to a link's one-way
+// delay in nanoseconds, and must be non-decreasing.
 func NewDivergence(n int, delay func(uniform uint64) int64) *Divergence {
 	d := &Divergence{n: n, delays: make([]float64, delaySamples), table: make([]float64, tableSteps+2)}
 	for i := range d.delays {
@@ -58,7 +58,7 @@ func (d *Divergence) tableEntry(i int) float64 {
 }
 
 // exactProbability computes the probability by counting the pairs of delays with which the later request overtakes the
-// earlier.
+// earlier request.
 func (d *Divergence) exactProbability(gap float64) float64 {
 	pairs, below, equal := 0.0, 0, 0
 	for _, first := range d.delays { // the delay of the earlier request

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/commute"
 )
 
-// Meter observes the invocations and completions of client operations. Its methods must be called in time order, apart
-// from the skew between hosts. It is not safe for concurrent use.
+// Meter observes the invocations and completions of client operations. Its methods must be called in time order,
+// although the times may deviate from that order by the clock skew between hosts. It is not safe for concurrent use.
 type Meter struct {
 	keysTouchedBy commute.Func
 	from, to      protocols.Time
@@ -20,9 +20,9 @@ type Meter struct {
 	conflictingKeys int // keys on which two open operations conflict
 
 	lastEventTime          protocols.Time
-	busyTime               int64 // the number of busy clients integrated over time, in ns
+	busyTime               int64 // the number of clients with an open operation, integrated over time, in ns
 	invocations, conflicts int64
-	freeLists              [][]commute.Touch
+	reusableTouchSlices    [][]commute.Touch
 }
 
 type operation struct {
@@ -44,7 +44,8 @@ func (u *keyUse) hasConflict() bool {
 	return u.byMode[commute.Read] > 0 && u.byMode[commute.Add] > 0
 }
 
-// NewMeter returns a Meter for the interval [from, to). If touches is nil, semantic conflicts are not measured.
+// NewMeter returns a Meter for the interval [from, to). The function touches returns the keys that an operation
+// accesses. If that function is nil, semantic conflicts are not measured.
 func NewMeter(touches commute.Func, from, to protocols.Time) *Meter {
 	return &Meter{
 		keysTouchedBy: touches, from: from, to: to, lastEventTime: from,
@@ -66,8 +67,8 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 	m.advance(at)
 	m.openOpsByClient[client]++
 	var list []commute.Touch
-	if n := len(m.freeLists); n > 0 {
-		list, m.freeLists = m.freeLists[n-1], m.freeLists[:n-1]
+	if n := len(m.reusableTouchSlices); n > 0 {
+		list, m.reusableTouchSlices = m.reusableTouchSlices[n-1], m.reusableTouchSlices[:n-1]
 	}
 	if m.keysTouchedBy != nil {
 		list = m.keysTouchedBy(list, op)
@@ -120,10 +121,10 @@ func (m *Meter) Completed(at protocols.Time, client protocols.NodeID, id uint64)
 	for _, t := range list {
 		m.updateKeyUse(t, -1)
 	}
-	m.freeLists = append(m.freeLists, list[:0])
+	m.reusableTouchSlices = append(m.reusableTouchSlices, list[:0])
 }
 
-// Restarted notes that a client lost its open operations.
+// Restarted records that a client has restarted, and so has lost its open operations.
 func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
 	if m.openOpsByClient[client] == 0 {
 		return
@@ -135,7 +136,7 @@ func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
 	}
 }
 
-// Report fills in overlap and semantic conflict.
+// Report sets the fields Overlap and Conflict of r.
 func (m *Meter) Report(r *result.Contention) {
 	m.advance(m.to)
 	r.Overlap = result.FixedRatio(m.busyTime, max(int64(m.to-m.from), 1))

@@ -13,8 +13,9 @@ import (
 // Order observes the order in which requests reach the replicas. It compares each request that is sent to several
 // replicas with up to maxPredecessors earlier requests of other clients.
 //
-// If requests are addressed to an instance, that instance ends at its first divergence, so its later requests are not
-// counted. Neither are requests that an instance merely answers again from its initial history.
+// In a composed protocol, each request is addressed to one protocol instance. An instance aborts at the first
+// divergence, so later requests to that instance are not counted. A request is not counted either if an earlier
+// instance executed it, and the addressed instance only repeats the answer from its initial history.
 type Order struct {
 	from, to           protocols.Time
 	expectedDivergence *Divergence // nil unless all links have the same delay distribution
@@ -32,7 +33,8 @@ type Order struct {
 }
 
 // maxPredecessors is the number of earlier requests that each request is compared with. maxInFlight limits the requests
-// that await delivery; beyond it, the oldest is compared using its arrivals so far.
+// that await delivery; beyond that limit, the oldest request is compared early, using only the replicas that it has
+// reached so far.
 const (
 	maxPredecessors = 8
 	maxInFlight     = 4096
@@ -52,13 +54,13 @@ type request struct {
 	at                protocols.Time
 	tag               protocols.Tag
 	round             protocols.Round // View is the addressed instance, or 0
-	executed          bool            // the instance executed it
+	executed          bool            // the addressed instance has executed the request
 	undeliveredCopies int
 	arrivalRank       []uint32 // the position in each replica's arrival order, from 1; 0 until it arrives
 }
 
-// NewOrder observes n replicas and counts requests that are sent between two times. expected
-// may be nil.
+// NewOrder returns an Order for n replicas, which counts the requests that are sent between the two given times. The
+// parameter expected predicts the divergence, and may be nil.
 func NewOrder(n int, from, to protocols.Time, expected *Divergence) *Order {
 	return &Order{
 		from: from, to: to, expectedDivergence: expected, arrivalCounts: make([]uint32, n),
@@ -106,7 +108,7 @@ func (o *Order) Request(ev *protocols.RequestEvent) {
 		o.compare(o.nextToCompare)
 		o.nextToCompare++
 	}
-	if o.nextToCompare > 1024 { // keep the last few for comparison with future requests
+	if o.nextToCompare > 1024 { // drop compared requests, except a few that future requests are compared with
 		o.sent = append(o.sent[:0], o.sent[o.nextToCompare-2*maxPredecessors:]...)
 		o.nextToCompare = 2 * maxPredecessors
 	}

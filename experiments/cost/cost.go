@@ -9,8 +9,8 @@
 //	storage  the bytes that each replica stores per transaction, for the retention period
 //
 // The total includes the cost of rejected, repeated and aborted transactions, but is divided only by the number of
-// answered ones. Prices come from profiles and topologies, unless the scenario overrides them. All prices are
-// assumptions, so the results are estimates.
+// confirmed (answered) transactions. Prices come from profiles and topologies, unless the scenario overrides them. All
+// prices are assumptions, so the results are estimates.
 //
 // The package uses rational arithmetic, so results are equal on every machine.
 package cost
@@ -30,8 +30,8 @@ const Month = 730 * time.Hour
 type Host struct {
 	// Month is the monthly price, including building and purchase costs.
 	Month Milli
-	// Idle and Load are the power with all cores idle and with all cores busy; a Load of 0 means unknown. Included is set
-	// if Month already covers energy.
+	// Idle and Load are the power with all cores idle and with all cores busy; a Load of 0 means unknown. The field
+	// Included is set if the monthly price already covers energy.
 	Idle, Load Milli
 	Included   bool
 	Cores      int
@@ -75,7 +75,7 @@ type Use struct {
 type Bill struct {
 	Hosts, Energy, Network, Storage int64
 	Microjoules                     int64
-	// Metered is false if the power of some host is not known.
+	// Metered is false if the power consumption of some host is not known.
 	Metered bool
 }
 

@@ -35,14 +35,15 @@ func ReadSecret(path string) (secret node.Key, err error) {
 	if err != nil {
 		return secret, exit.Wrap(exit.Usage, err)
 	}
-	// The parser's error would reveal the key.
+	// Do not return the parser's error, because its text would reveal the key.
 	if secret.ParseScalar(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))) != nil {
 		return secret, exit.Errorf(exit.Usage, "%s is not a valid administrator private key: expected one line of 64 hexadecimal digits, in ASCII", path)
 	}
 	return secret, nil
 }
 
-// Administrator returns the public key for the private key in a file. It creates the file if it is missing.
+// Administrator returns the public key for the private key in a file. If the file is missing, it is created with a new
+// key.
 func Administrator(path string) (key node.Key, made bool, err error) {
 	secret, err := ReadSecret(path)
 	if made = errors.Is(err, fs.ErrNotExist); made {

@@ -27,7 +27,7 @@ func (c *Cluster) Waiting() (*Proposal, error) {
 	return p, nil
 }
 
-// propose returns the proposal for a plan, with the signatures from ProposalFile and AdministratorFile.
+// propose returns the proposal for a reconfiguration plan, with the signatures from ProposalFile and AdministratorFile.
 func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
 	next, err := plan.Draft(c.Record(), sha256Hasher{}, c.Resolved().Entry().Replicas)
 	if err != nil {

@@ -31,7 +31,8 @@ import (
 // Backup describes a backup whose state has the digest that the replicas certified.
 type Backup struct {
 	File string `json:"file"`
-	// Cluster is the cluster's id. Anchor identifies the cluster without its files; see node.Cluster.Anchor.
+	// Cluster is the cluster's id. Anchor lets a verifier identify the cluster without having the cluster's files; see
+	// node.Cluster.Anchor.
 	Cluster int64  `json:"cluster"`
 	Anchor  string `json:"anchor"`
 	// Height is the number of executed requests.
@@ -46,7 +47,7 @@ type Backup struct {
 	Signers   int   `json:"signers"`
 	// Tentative is true if the state may include requests that were executed but never committed.
 	Tentative bool `json:"tentative"`
-	// Portals is the number of portals whose device descriptions and broker key are included.
+	// Portals is the number of portals whose files (device descriptions and broker key) the backup includes.
 	Portals int `json:"portals"`
 }
 
@@ -72,8 +73,8 @@ const (
 	backupStallTimeout = 5 * time.Minute
 )
 
-// Backup copies the state of the running cluster to a file, which must not exist. The replicas keep running. One of
-// them, preferably not the primary, writes its state to its disk and sends it.
+// Backup copies the state of the running cluster to a file, which must not exist. The replicas keep running. One
+// replica, preferably not the primary, writes its state to its own disk and then sends that copy.
 func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Backup, error) {
 	if err := c.CheckBackup(path); err != nil {
 		return nil, err
@@ -84,7 +85,7 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 	}
 	h := backup.Head{About: backup.About{Taken: time.Now().UTC().Truncate(time.Second), Program: version.Read().Version}}
 	for _, name := range c.Files() {
-		if name == c.Restored.File && name != "" { // the current state supersedes this file
+		if name == c.Restored.File && name != "" { // an earlier restore's state file, superseded by the current state
 			continue
 		}
 		data, err := os.ReadFile(c.Path(name))
@@ -115,7 +116,7 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 		}
 		h.Links = [][]byte{links}
 	}
-	temp := filepath.Base(path) + ".part-" + rand.Text()[:10] // backups to one path may overlap
+	temp := filepath.Base(path) + ".part-" + rand.Text()[:10] // unique, because two backups to one path may run at once
 	if err := disk.WriteAtomic(path, disk.AtomicOptions{TempName: temp}, func(f io.Writer) error {
 		return backup.Write(f, &h, io.NewSectionReader(x.state, 0, x.state.Size()), x.state.Size())
 	}); err != nil {
@@ -288,9 +289,9 @@ func divergedError(position uint64) error {
 		"back up its state with --offline; see docs/operations/application-bugs.md", position)
 }
 
-// chooseBackupSource returns the rank of the replica that should send the state. It reads the replicas' status reports,
-// and prefers a replica that has caught up and is not the primary. The cluster can do without such a replica for a
-// while.
+// chooseBackupSource selects the replica that should send the state, and returns that replica's index in the list of
+// current members. It reads the replicas' status reports, and prefers a replica that has caught up and is not the
+// primary. The cluster can do without such a replica for a while.
 func (c *Cluster) chooseBackupSource(ctx context.Context) (protocols.NodeID, error) {
 	list, err := c.Status(ctx)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
 )
 
-// portalArchiveSuffix is the name suffix of the backup entries that hold a portal's files. The certificate does not cover
-// them; a portal verifies each device description against its hash.
+// portalArchiveSuffix is the name suffix of the backup entries that hold a portal's files. The backup's certificate
+// does not cover these entries; instead, a portal verifies each device description against its hash.
 const portalArchiveSuffix = ".portal.tar"
 
 func (c *Cluster) packPortals(h *backup.Head, o *BackupOptions) error {

@@ -50,8 +50,8 @@ func storageError(dir string, err error) error {
 	return exit.Errorf(exit.Infrastructure, "cannot write the backup to the directory %s: %w", dir, err)
 }
 
-// errorReportingState wraps a state on the local disk, and passes disk errors to onError. Without it, the state
-// transfer would blame these errors on the sending replica.
+// errorReportingState wraps a state on the local disk, and passes disk errors to onError. Without this wrapper, the
+// state transfer would blame these errors on the sending replica.
 type errorReportingState struct {
 	protocols.State
 	dir     string

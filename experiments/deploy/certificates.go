@@ -44,14 +44,16 @@ func (l Lifetimes) authorityLifetime() time.Duration { return cmp.Or(l.Authority
 func (l Lifetimes) nodeLifetime() time.Duration      { return cmp.Or(l.Node, year) }
 
 // notBefore returns the start of validity for a cluster's certificates. It is based on the cluster's creation time
-// rather than the time of issue, so that a machine whose clock is behind still accepts new certificates. The extra hour
-// allows for programs that use their clock uncorrected.
+// rather than the time of issue, so that a machine whose clock is behind still accepts new certificates. The result is
+// one hour before that creation time, to allow for programs that check certificates against their local clock without
+// correcting it.
 func notBefore(origin time.Time) time.Time { return origin.Add(-time.Hour) }
 
-// earliestDate is a date before every release. It replaces the build date in binaries that have none.
+// earliestDate is a date before every release. checkClock uses it as the lower bound on the current date if the binary
+// does not record its build date.
 var earliestDate = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// maxClockLag is how far the clock may be behind the cluster's creation or the binary's build.
+// maxClockLag is how far this machine's clock may be behind the cluster's creation time or the binary's build time.
 const maxClockLag = 30 * 24 * time.Hour
 
 // checkClock rejects a clock that is so far behind that a new certificate might have expired already.
@@ -78,9 +80,10 @@ func certify(a *nettcp.Authority, first protocols.NodeID, key [32]byte, origin, 
 	return a.IssueBetween(first, key, notBefore(origin), now.Add(lifetimes.nodeLifetime()))
 }
 
-// isRenewalDue reports whether two thirds of a certificate's lifetime have passed. A certificate does not record its time
-// of issue, so the test is whether less than a third of the lifetime remains. Longer-lived certificates, such as those
-// from earlier releases, become due at the same time before their expiry.
+// isRenewalDue reports whether two thirds of a certificate's lifetime have passed. A certificate does not record its
+// time of issue, so the test is whether less than a third of the lifetime remains. For a certificate that is valid for
+// longer than the given lifetime, such as a certificate from an earlier release, the threshold is still a third of the
+// given lifetime.
 func isRenewalDue(x *x509.Certificate, now time.Time, lifetime time.Duration) bool {
 	return x.NotAfter.Sub(now) < min(lifetime, x.NotAfter.Sub(x.NotBefore))/3
 }
@@ -115,7 +118,7 @@ type Certificate struct {
 	report         *node.Certificates // nil if the process did not answer
 	runsOldRelease bool               // the process responded, but does not serve /certificates
 
-	unrenewable bool // a leaf whose file is not in the directory
+	unrenewable bool // the certificate belongs to a leaf follower whose file is not in the directory
 }
 
 // Certificates holds the certificates found in a cluster directory.
@@ -131,7 +134,7 @@ type Certificates struct {
 	issuerErr error // set if issuer is nil
 }
 
-// Certificates reads the certificates of a cluster, and asks the processes which ones they use.
+// Certificates reads the certificates of a cluster, and asks each running process which certificates it uses.
 func (c *Cluster) Certificates(ctx context.Context, now time.Time, lifetimes Lifetimes) (*Certificates, error) {
 	list, err := node.ReadCertificates(c.AuthorityFile())
 	if err != nil {
@@ -262,11 +265,12 @@ func (x *Certificate) poll(ctx context.Context) {
 	}
 }
 
-// certReloadTimeout is how long processes on this machine may take to read their files.
+// certReloadTimeout is how long processes on this machine may take to reload their certificate files.
 const certReloadTimeout = 5 * time.Second
 
-// Tell signals the local processes to reload their certificate files, and waits until they use them. Remote processes
-// check their files once a minute. Releases without /certificates are not signalled, because they would exit.
+// Tell signals the local processes to reload their certificate files, and waits until the processes use the new
+// certificates. Remote processes check their files once a minute. Processes of older releases, which do not serve
+// /certificates, are not signalled, because the signal would make them exit.
 func (s *Certificates) Tell(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, certReloadTimeout)
 	defer cancel()
@@ -373,7 +377,7 @@ func (s *Certificates) Renew(all bool) error {
 }
 
 // AddAuthority creates a CA that is trusted alongside the current CA and issues all future certificates. It does
-// nothing and returns false if the previous rotation still awaits Retire.
+// nothing and returns false if the previous CA rotation has not yet been completed with Retire.
 func (s *Certificates) AddAuthority() (bool, error) {
 	if s.issuer == nil {
 		return false, exit.Errorf(exit.Usage, "creating a new CA requires the current CA's private key: %w", s.issuerErr)
@@ -390,7 +394,8 @@ func (s *Certificates) AddAuthority() (bool, error) {
 	// Drop any CA listed after the current issuer. Such a CA is left over from a call that was interrupted before it
 	// wrote the CA's key.
 	list = append(list[:at+1:at+1], a.Certificate)
-	// Write the certificate first. The current CA remains the issuer until the key is replaced.
+	// Write the new CA's certificate before its private key. The current CA remains the issuer until the key file is
+	// replaced.
 	if err := s.writeAuthorities(list); err != nil {
 		return false, err
 	}

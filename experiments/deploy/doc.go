@@ -11,9 +11,9 @@
 // # Administration and measurement
 //
 // [Cluster] administers a cluster: its files, processes, certificates, members and backups. The files measure_*.go
-// generate load, apply a scenario's faults and compute results. Their state is in the type testbed, which wraps a
-// Cluster, and their entry points are [Run] and [Cluster.Load]. Administration never depends on measurement; a test
-// enforces this.
+// generate load, apply a scenario's faults and compute results. This measurement code keeps its state in the type
+// testbed, which wraps a Cluster. Its entry points are [Run] and [Cluster.Load]. Administration never depends on
+// measurement; a test enforces this.
 //
 // # Results
 //
@@ -25,15 +25,15 @@
 //   - root: state roots at checkpoints match in the same way;
 //   - integrity and validity: no replica executed a position out of order since its last start. In addition, each
 //     request of this load was executed exactly once, and no other request was executed for its clients. To check this,
-//     the hashes of the executed requests are summed. The sum must equal that of the requests whose results the clients
-//     accepted;
+//     the hashes of the executed requests are summed. The sum must equal the hash sum of the requests whose results
+//     the clients accepted;
 //   - linearizable: porcupine checks the histories of key-value clients, allowing any initial register values;
 //   - liveness: every operation is answered within the timeout after the load and the faults end.
 //
-// The checks cover the requests executed since the load began. A replica may be unable to report some of them because
-// it is down, restarted from a later snapshot, or received a state transfer. The remaining requests are still checked.
-// Labels (notes in the result) state how much is missing, and the result's field real.positions_compared counts the
-// positions compared. Properties without data are listed as unchecked.
+// The checks cover the requests executed since the load began. A replica may be unable to report some of these requests
+// because it is down, has restarted from a later snapshot, or has received a state transfer. The remaining requests are
+// still checked. Labels (notes in the result) state how much is missing, and the result's field real.positions_compared
+// counts the positions compared. Properties without data are listed as unchecked.
 //
 // Byzantine nodes are not checked, and their reports are not used.
 //
@@ -49,8 +49,8 @@
 //     of all cores. real.host_cpu_permille is the machine's CPU load, and real.others_cpu_permille is the part caused
 //     by processes outside this run.
 //   - Only a cluster created by [Run] has device gateways, adversaries and separate client hosts (setup.Apart). If a
-//     scenario has portals (the marketplace's front ends), they replace its gateways. That also holds for a persistent
-//     cluster.
+//     scenario has portals (the marketplace's front ends), the portals replace its gateways. Unlike gateways, portals
+//     also run in a persistent cluster.
 //   - Replicas are compared after the clients have stopped, because the client that advances ledger time would
 //     otherwise run forever.
 //   - If a process is killed, whatever it counted since its last poll is lost. A label reports this.

@@ -17,15 +17,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// Enrol creates the directories of joining replicas. It first reuses replicas that were enrolled earlier and have not
-// joined. Each entry of hosts is host, host:port, or "" for free ports on this machine. The default port is the port
-// that most remote members use.
+// Enrol creates the directories of the replicas that are about to join. It first reuses replicas that were enrolled
+// earlier and have not joined. Each entry of hosts is host, host:port, or "" for free ports on this machine. The
+// default port is the port that most remote members use.
 func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
 	return c.EnrolReplacing(hosts, nil, now)
 }
 
-// EnrolReplacing is like [Cluster.Enrol], but the new replicas may reuse the addresses of the members listed in the
-// parameter lost. Those members are about to be removed.
+// EnrolReplacing is like [Cluster.Enrol], but the new replicas may reuse the addresses of the members that the
+// parameter named lost lists. Those members are about to be removed.
 func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids []int, err error) {
 	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 )
 
-// leavesPerProcess is the number of a scenario's leaves that share a process.
+// leavesPerProcess is the number of leaf followers that share one process when a scenario is run.
 const leavesPerProcess = 50
 
 // measurementLogLevel is the log level at which followers log each block. A run computes the delivery delays from these
@@ -49,7 +49,7 @@ func (c *Cluster) followerArgs() map[string][]string {
 	return args
 }
 
-// followerDirs names the directories that follower processes can have, including those of revoked relays.
+// followerDirs returns all directory names that follower processes can have, including the names of revoked relays.
 func (c *Cluster) followerDirs() (names []string) {
 	for slot := range enrol.MaxRelays {
 		names = append(names, relayName(slot))

@@ -23,8 +23,9 @@ func GatewayName(i int) string { return gatewayPrefix + strconv.Itoa(i) }
 
 const gatewayPrefix = "gateway-"
 
-// portalProgram returns a daemon binary that includes the portal. edgebftd has no portal, so if daemon names edgebftd,
-// the result is the edgebft binary in the same directory, or else this program.
+// portalProgram returns a daemon binary that includes the portal. edgebftd has no portal, so if the parameter daemon is
+// the path of edgebftd, the result is the edgebft binary in the same directory. If there is no such binary, the result
+// is this program.
 func portalProgram(daemon string) string {
 	if filepath.Base(daemon) != node.DaemonName {
 		return daemon

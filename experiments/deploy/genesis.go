@@ -37,8 +37,8 @@ func (c *Cluster) MissingCertificates() []epoch.Setting {
 
 // FoundedScenario returns the resolved scenario of a cluster for a genesis file, with overrides of the form path=value.
 // If the protocol certifies blocks, each block is one request or one batch, so that no request waits for a block to
-// fill. Replicas then also keep enough certificates for portals that were offline for a while. The scenario has one
-// client because that is the minimum, although it generates no load.
+// fill. Replicas then also keep enough certificates for portals that were offline for a while. The cluster generates no
+// load, but the scenario has one client because every scenario needs at least one.
 func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) (*scenario.Scenario, error) {
 	own := []string{
 		"mode=" + scenario.Local, "protocol=pbft", fmt.Sprintf("n=%d", len(f.Validators)), fmt.Sprintf("f=%d", f.F),

@@ -19,8 +19,8 @@ import (
 // registrar.
 func MemberName(i int) string { return "member-" + strconv.Itoa(i) }
 
-// gossipConnectTimeout is the time allowed per gossip process to connect to all others, when one machine starts them
-// all at once.
+// gossipConnectTimeout is added to the startup timeout once per gossip process. All these processes start at once on
+// one machine, and each must connect to all others.
 const gossipConnectTimeout = 2 * time.Second
 
 // startMembers starts the gossip processes and waits until all are connected to each other. It then schedules the first
@@ -55,7 +55,8 @@ func (c *Cluster) startMembers(ctx context.Context, daemon string) error {
 	if at, err := c.ReadGossipStart(); at > 0 || err != nil {
 		return err // the gossip is already running
 	}
-	// The delay lets every process poll the file many times before the first round.
+	// The processes read the start time of the first round from node.GossipFile. Set that time far enough ahead that
+	// every process polls the file many times before then.
 	begin := time.Now().Add(max(c.Resolved().Gossip.Round.Std(), time.Second))
 	return wal.ReplaceFile(c.Path(node.GossipFile), strconv.FormatInt(begin.UnixNano(), 10)+"\n")
 }

@@ -18,7 +18,8 @@ import (
 // whose timestamp is below the last executed timestamp of its client id. The functions in this file therefore make the
 // identity continue with higher timestamps.
 
-// lastTimestamps returns the timestamp of the last executed request of each client id in a grant.
+// lastTimestamps returns the timestamp of the last executed request of each client id in g, which is the range of ids
+// granted to one identity.
 func lastTimestamps(x *smr.Executor, g node.Grant) map[protocols.NodeID]uint64 {
 	last := make(map[protocols.NodeID]uint64)
 	x.EachExecuted(func(k protocols.RequestKey) {
@@ -29,8 +30,8 @@ func lastTimestamps(x *smr.Executor, g node.Grant) map[protocols.NodeID]uint64 {
 	return last
 }
 
-// advanceClientTimestamps makes the identity stored in dir use timestamps above those of all its requests that x has
-// executed.
+// advanceClientTimestamps makes the identity stored in dir use higher timestamps than any of the identity's requests
+// that x has executed.
 func advanceClientTimestamps(dir string, g node.Grant, x *smr.Executor) error {
 	var incarnation uint32
 	for _, timestamp := range lastTimestamps(x, g) {
@@ -93,8 +94,8 @@ func restoreClientIdentities(a *nettcp.Authority, dir string, c *node.Cluster, o
 	return nil
 }
 
-// writeBackedUpRequestRecords records which requests of each identity a backup contains, for the identity's HTTP
-// gateway.
+// writeBackedUpRequestRecords records, in the directory of each client identity, which of that identity's requests the
+// backup contains. The identity's HTTP gateway reads this record.
 func writeBackedUpRequestRecords(dir string, b *Backup, clients []node.Grant, x *smr.Executor) error {
 	for i, g := range clients {
 		p := cluster.Predecessor{Cluster: b.Cluster, Executed: lastTimestamps(x, g)}

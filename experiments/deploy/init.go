@@ -42,21 +42,22 @@ type InitOptions struct {
 	// Hosts, if set, lists the replicas' machines in order, as host or host:port. The default port is Port, or 7000 if
 	// Port is 0.
 	Hosts []string
-	// Metrics makes the replicas serve metrics. Local replicas use free ports; replicas on Hosts use the port after their
-	// own.
+	// Metrics makes the replicas serve metrics. Local replicas use free ports; a replica on one of the Hosts uses its
+	// replica port plus 1.
 	Metrics bool
 	// Pprof makes local replicas serve profiles on free ports.
 	Pprof bool
-	// Fsync is the policy of all replicas.
+	// Fsync is the policy by which all replicas sync their logs to disk.
 	Fsync string
 	// Log is the minimum log level.
 	Log string
-	// Now is the wall clock.
+	// Now is the current wall-clock time.
 	Now time.Time
 	// Good holds the validity periods of the certificates. A zero field selects the default.
 	Good Lifetimes
 	// Genesis, if set, is the initial state of a production marketplace, whose validators run the replicas. Such a
-	// cluster has no load generator; instead, Portals portals are each granted a range of client ids.
+	// cluster has no load generator; instead, each portal is granted a range of client ids. The field Portals is the
+	// number of portals.
 	Genesis *founding.File
 	Portals int
 	// Seeds are the validators' private keys that are available here, in any order. Each remaining validator copies its
@@ -285,8 +286,8 @@ func Init(dir string, o InitOptions) error {
 	if err := initRelays(authority, dir, c, relays, o); err != nil {
 		return err
 	}
-	// The cluster file marks the directory as a cluster, so it is written almost last. Only the leaf files follow,
-	// because they embed a copy of it.
+	// The cluster file marks the directory as a cluster, so it is written almost last. Only the files of leaf followers
+	// are written later, because they embed a copy of the cluster file.
 	if err := node.Write(filepath.Join(dir, node.ClusterFile), *c); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// relayEndpoints returns the endpoints of the founding relays, and removes their hosts from o.Hosts.
+// relayEndpoints returns the endpoints of the cluster's initial relays, and removes their hosts from o.Hosts.
 func (o *InitOptions) relayEndpoints() ([]endpoint, error) {
 	s, count := o.Scenario, o.Relays
 	if s.Gossip.Tiered() {
@@ -73,7 +73,7 @@ func (o *InitOptions) remoteRelayEndpoints() (places []endpoint, err error) {
 	return places, nil
 }
 
-// initRelays creates the directories of the founding relays and lists them in c.
+// initRelays creates the directories of the cluster's initial relays and lists them in c.
 func initRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []endpoint, o InitOptions) error {
 	var relays []enrol.Relay
 	for slot, at := range places {

@@ -50,7 +50,7 @@ func createGatewayIdentities(a *nettcp.Authority, dir string, c *node.Cluster, p
 // installerKeyFile holds the private key that enrols real devices in a test cluster with portals.
 const installerKeyFile = "installer.key"
 
-// writeInstallerKey creates installerKeyFile if the workload has that account.
+// writeInstallerKey creates installerKeyFile if the workload has an installer account, which enrols real devices.
 func writeInstallerKey(dir string, s *scenario.Scenario) error {
 	if s.Spec().Own != nil || s.Workload.Options.Values["persistent"] == 0 {
 		return nil
@@ -58,9 +58,9 @@ func writeInstallerKey(dir string, s *scenario.Scenario) error {
 	return os.WriteFile(filepath.Join(dir, installerKeyFile), fmt.Appendf(nil, "%x\n", mix.InstallerSeed()), 0o600)
 }
 
-// checkPersistentClusterSupport rejects a scenario with features that a persistent cluster does not support. It accepts
-// adversaries in a simulator scenario, because they belong to the experiment, like the faults and the load, and not to
-// the system.
+// checkPersistentClusterSupport rejects a scenario with features that a persistent cluster does not support.
+// Adversaries are accepted if the scenario's mode is "sim". Like the faults and the load, they then describe the
+// simulated experiment, not the system to deploy.
 func checkPersistentClusterSupport(s *scenario.Scenario) error {
 	switch gateways := s.Gateways != nil && !s.Gateways.Options().Portals; {
 	case s.Mode != scenario.Sim && (gateways || len(s.Adversaries) > 0):

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// unfinishedCommandsFile records unfinished commands. A command may span several epochs. If it is rerun after its first
-// epoch, it must resume instead of adding another set of members.
+// unfinishedCommandsFile records unfinished commands. A command may span several epochs. If a command is rerun after it
+// has completed its first epoch change, it must resume instead of adding another set of members.
 const unfinishedCommandsFile = "unfinished.yaml"
 
 // unfinishedCommands is the content of unfinishedCommandsFile: the last membership change and the last key rotation.
@@ -40,7 +40,8 @@ func (c *Cluster) readUnfinishedCommands() (*unfinishedCommands, error) {
 	return x, doc.Decode(x)
 }
 
-// updateUnfinishedCommands applies change to unfinishedCommandsFile, and removes the file if no command is unfinished.
+// updateUnfinishedCommands applies the function change to the content of unfinishedCommandsFile, and removes the file
+// if no command is unfinished.
 func (c *Cluster) updateUnfinishedCommands(change func(x *unfinishedCommands)) error {
 	x, err := c.readUnfinishedCommands()
 	if err != nil {
@@ -80,8 +81,8 @@ func (c *Cluster) ResumeTurnover(hosts []string, remove []int) (join []int, ok b
 // finished.
 //
 // It returns the number of members that the caller can skip because they already have new keys. That number is 0 unless
-// the same command stopped for approvals and its proposal is still pending. Older attempts do not count, because their
-// keys may have been stolen since.
+// the same command stopped for approvals and its proposal is still pending. Older attempts at the rotation do not
+// count, because the keys that they generated may have been stolen since.
 func (c *Cluster) IntendRotation(ids []int) (done int, err error) {
 	waiting, err := c.Waiting()
 	if err != nil {

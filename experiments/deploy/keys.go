@@ -23,7 +23,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// NeverRan reports whether no replica has yet been given its first-start marker file.
+// NeverRan reports whether the cluster has never run: it has only its initial replicas, and every replica with storage
+// is still marked as never started.
 func (c *Cluster) NeverRan() (bool, error) {
 	if len(c.Replicas) != c.Founders() {
 		return false, nil
@@ -43,8 +44,8 @@ func (c *Cluster) NeverRan() (bool, error) {
 }
 
 // SetKeys adopts the public keys that the replicas' machines generated, for a cluster that has never run. It writes
-// cluster.yaml, issues the certificates, and removes the locally generated private keys that are now obsolete. Call it
-// again after an interruption.
+// cluster.yaml, issues the certificates, and removes the locally generated private keys that are now obsolete. If
+// SetKeys is interrupted, call it again to complete the change.
 func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) error {
 	for i, k := range keys {
 		if other := slices.IndexFunc(keys, func(x node.Keys) bool { return x.TLS == k.TLS }); other < i {
@@ -102,7 +103,7 @@ func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) 
 	return nil
 }
 
-// CertifyNext returns the certificate for the next keys of a replica.
+// CertifyNext issues the certificate for the keys that a replica will use after its key rotation.
 func (c *Cluster) CertifyNext(replica int, k node.Keys, now time.Time) ([]byte, error) {
 	authority, err := c.loadAuthority()
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// AddLeaves writes the files with which the named leaves join. It contacts no replica. A leaf that exists and is not
-// revoked keeps its key; its file gets a new certificate and the cluster's current files.
+// AddLeaves writes the files that the named leaf followers need to join the cluster. It contacts no replica. A leaf
+// that exists and is not revoked keeps its key; its file gets a new certificate and the cluster's current files.
 func (c *Cluster) AddLeaves(names []string, now time.Time) error {
 	authority, err := c.loadAuthority()
 	if err != nil {
@@ -69,7 +69,8 @@ func (c *Cluster) AddLeaves(names []string, now time.Time) error {
 	return nil
 }
 
-// newLeaf draws a key and an unused id. Ids are random, so that copies of the directory can issue leaves independently.
+// newLeaf generates a key and an unused id for a leaf. Ids are random, so that several copies of the cluster directory
+// can add leaves independently.
 func newLeaf(name string, used map[protocols.NodeID]bool) *enrol.LeafFile {
 	leaf := &enrol.LeafFile{Version: enrol.LeafVersion, Name: name}
 	_, _ = rand.Read(leaf.Seed[:]) // never fails

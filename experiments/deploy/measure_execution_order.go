@@ -55,7 +55,8 @@ func (l *orderChecker) addFinding(invariant string, replica int, format string, 
 
 // add compares a replica's reported execution order with the other replicas' reports. The parameter base is the
 // replica's incomplete block at the start of the load. The executions that were later added to that block are also
-// compared on their own, because a restarted replica's blocks may start at a different position.
+// compared as a separate block, because a restarted replica's blocks may start at a different position. A block here is
+// a range of positions in the order, with one hash.
 func (l *orderChecker) add(replica int, o *node.Order, base node.Block) {
 	if o.Breaches > 0 && !slices.ContainsFunc(l.findings, func(f finding) bool { return f.node == replica && f.invariant == "integrity" }) {
 		l.addFinding("integrity", replica, "%s, and %d times more", o.Breach, o.Breaches-1)
@@ -94,8 +95,8 @@ func trimBlockPrefix(b, base node.Block) node.Block {
 	return rest
 }
 
-// compare compares a block with those of the other replicas at the same positions, and reports whether it
-// equals one of them.
+// compare records a replica's block, and compares it with the block that other replicas have reported for the same
+// positions. It returns false if the two blocks differ, and true if they are equal or there is nothing to compare.
 func (l *orderChecker) compare(replica, form int, b node.Block) bool {
 	if b.To <= b.From {
 		return true
@@ -166,9 +167,9 @@ func (l *orderChecker) summarizeExecutions(since, height uint64, incarnation uin
 		if b.Life == incarnation {
 			x.requestHashSum += b.Sum
 		}
-		// Skip blocks until the first request of this load's clients. A block with a higher client incarnation also ends
-		// the skipping. Each block reports only its highest incarnation, so a restarted gateway's requests can hide the
-		// clients' requests.
+		// Skip blocks until the first request of this load's clients. Also stop skipping at a block with a higher client
+		// incarnation, because that block may contain requests of this load: each block reports only its highest
+		// incarnation, which may belong to a restarted gateway.
 		if begun = begun || b.Life >= incarnation; !begun {
 			continue
 		}
@@ -182,7 +183,7 @@ func (l *orderChecker) summarizeExecutions(since, height uint64, incarnation uin
 }
 
 // hasComparedRoots reports whether at least two replicas reported a state root for the same position. Only positions
-// after the given one count.
+// after the given position count.
 func (l *orderChecker) hasComparedRoots(since uint64) bool {
 	for at, r := range l.roots { //lint:allow determinism any of them will do
 		if at > since && len(r.reporters) > 1 {

@@ -41,7 +41,7 @@ type logLine struct {
 	Relay, Kind string
 }
 
-// readLog calls f with each line of a process's log that fits logLine.
+// readLog calls f with each line of a process's log that can be decoded as a logLine.
 func (c *testbed) readLog(process string, f func(*logLine)) error {
 	file, err := os.Open(filepath.Join(c.Path(process), logFile))
 	if err != nil {
@@ -61,7 +61,8 @@ func (c *testbed) readLog(process string, f func(*logLine)) error {
 	}
 }
 
-// checkLeafFaults rejects faults and attacks that name a leaf, because leaves share processes.
+// checkLeafFaults rejects faults and attacks that target a leaf. Many leaves share one process, so a single leaf cannot
+// be targeted.
 func checkLeafFaults(s *scenario.Scenario) error {
 	if !s.Gossip.Tiered() {
 		return nil
@@ -93,8 +94,8 @@ type followerRun struct {
 	rootMismatch      *result.Violation
 }
 
-// measureFollowers fills in the gossip section of the result, and returns the proofs against relays. Only a cluster
-// that Run started has the necessary logs.
+// measureFollowers fills in the gossip section of the result, and returns the proofs of relay misbehaviour. Only a
+// cluster that Run started has the necessary logs.
 func (d *loadRun) measureFollowers(ctx context.Context, r *result.Result, p *observations) ([]result.Attachment, error) {
 	g, w := d.s.Gossip, d.s.Window
 	if !g.Tiered() || !d.c.temporary {

@@ -20,7 +20,8 @@ type gatewayPoller struct {
 	wasKilled    atomic.Bool   // a fault has killed the process at least once
 	report       node.Gateway  // last report of the current incarnation
 	earlierStats gateway.Stats // last polled values of earlier incarnations
-	// earlierServedCounts holds the last per-instance counts of each earlier incarnation.
+	// earlierServedCounts holds, for each earlier incarnation of the gateway, the last polled number of requests that
+	// each protocol instance served.
 	earlierServedCounts []*shares.Gateway
 }
 
@@ -81,7 +82,7 @@ func (all gatewayPollers) resetCounts(ctx context.Context) {
 }
 
 // sumServedCounts sums the correct gateways' latest counts of requests served by each protocol instance. The parameter
-// positions is the number of instances in the composition's cycle.
+// named positions is the number of instances in the composition's cycle.
 func (all gatewayPollers) sumServedCounts(positions int) *shares.Gateway {
 	sum := shares.NewGateway(positions)
 	for _, r := range all {
@@ -101,7 +102,8 @@ func (all gatewayPollers) hasLostRequests() bool {
 	return slices.ContainsFunc(all, func(r *gatewayPoller) bool { return !r.byzantine && r.wasKilled.Load() })
 }
 
-// sumRequests sums the requests of the correct gateways. whole is false if a gateway's report is missing or incomplete.
+// sumRequests sums the requests of the correct gateways. The result whole is false if a gateway's report is missing or
+// incomplete.
 func (all gatewayPollers) sumRequests() (t requestTotals, whole bool) {
 	for _, r := range all {
 		if r.byzantine {

@@ -25,7 +25,7 @@ type gossipMeter struct {
 	roundZeroUnixNanos int64
 }
 
-// newGossipMeter returns nil for a cluster without gossip.
+// newGossipMeter returns a meter for a load that began at the given time, or nil for a cluster without gossip.
 func (d *loadRun) newGossipMeter(begun time.Time) (*gossipMeter, error) {
 	if len(d.c.Members) == 0 {
 		return nil, nil
@@ -78,7 +78,7 @@ func (g *gossipMeter) recordTraffic(ctx context.Context, end bool) {
 	}
 }
 
-// sourceIndex returns the index of the source's process.
+// sourceIndex returns the index of the gossip source among the gossip processes.
 func (g *gossipMeter) sourceIndex() int { return g.c.Resolved().Gossip.Nodes }
 
 // toRunTime converts a time in ns since 1970 to the run's time scale, on which round 0 begins after one round length.

@@ -20,7 +20,7 @@ import (
 // maxRecordedOperations bounds the recorded operations of one client process. Each takes about 200 bytes.
 const maxRecordedOperations = 1 << 20
 
-// clientHistory is the history of one client process. Only its event loop writes it.
+// clientHistory is the history of one client process. Only the event loop of that process writes to the history.
 type clientHistory struct {
 	events      []historyEvent
 	truncated   bool           // operations are missing
@@ -53,7 +53,7 @@ func (r *clientHistory) recordCompletion(at protocols.Time, client protocols.Nod
 	}
 }
 
-// unknownValue is the value of a register before any result has shown it.
+// unknownValue stands for a register's value until the result of some operation reveals the real value.
 type unknownValue struct{}
 
 // kvRegisterModel returns the porcupine model of key-value registers with unknown initial values, since earlier clients
@@ -136,10 +136,10 @@ type requestTracker struct {
 	gatewayTotals requestTotals // from the gateways' last reports
 
 	mu                sync.Mutex
-	pendingClockTicks map[uint64]uint64 // outstanding requests of the client that advances ledger time; it always has some
+	pendingClockTicks map[uint64]uint64 // outstanding requests of the never-idle client that advances ledger time
 }
 
-// observe is the observer of the host that runs the clients.
+// observe receives the events of the host that runs the clients.
 func (r *requestTracker) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
 	if !id.IsClient() || ev.Kind != protocols.EventInvoked && ev.Kind != protocols.EventAccepted {
 		return

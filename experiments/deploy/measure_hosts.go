@@ -57,7 +57,8 @@ func (d *loadRun) openHosts(ctx context.Context) error {
 			return exit.Wrap(exit.Usage, err)
 		}
 		cfg := nettcp.Config{Logger: d.options.Logger}
-		// Devices that use portals do not connect to replicas. Only the first host does, to check that a quorum is up.
+		// Devices that use portals do not connect to replicas. The first host connects to them anyway, to check that a
+		// quorum is up.
 		if d.usesPortals() && i > 0 {
 			cfg.Follower = &nettcp.Follower{Leaf: true}
 		}

@@ -37,8 +37,8 @@ func (d *loadRun) currentInstance() uint64 {
 	return latest
 }
 
-// reportInstances fills in the switches and the requests served by each kind of instance. The clients must have
-// stopped.
+// reportInstances fills in the switches between protocol instances, and the number of requests that each kind of
+// instance served. The clients must have stopped.
 func (d *loadRun) reportInstances(r *result.Result, p *observations) {
 	kinds, x := d.system.Entry.Instances, &d.instances
 	if len(kinds) == 0 {

@@ -67,7 +67,7 @@ const lagWarningThreshold = time.Minute
 // progressTimeout is the timeout for the next reply or advance of ledger time. It allows for a view change.
 const progressTimeout = 30 * time.Second
 
-// wait blocks until all queries are answered. It returns an error if they cannot be.
+// wait blocks until all queries are answered. It returns an error if a query cannot be answered.
 func (a *ledgerInquiry) wait(ctx context.Context) error {
 	for answered, behind := int64(0), int64(0); ; {
 		select {
@@ -112,8 +112,8 @@ func (d *loadRun) queryLedger(ctx context.Context, process int, questions []mark
 	return nil
 }
 
-// resumeFromLedger advances ledger time to the wall clock, and lets the loads continue from the state left by earlier loads.
-// fresh means that there was no earlier load.
+// resumeFromLedger advances ledger time to the wall clock, and lets the loads continue from the state left by earlier
+// loads. The parameter fresh is true if there was no earlier load.
 func (d *loadRun) resumeFromLedger(ctx context.Context, fresh bool) error {
 	if due := d.system.Load.Due; due != nil {
 		clock := func() protocols.Time { return protocols.Time(time.Now().UnixNano()) }

@@ -74,7 +74,8 @@ func checkFixedSettings(a, b *scenario.Scenario) error {
 // connectTimeout is how long the load generator waits to connect to a quorum of replicas before it starts.
 const connectTimeout = 10 * time.Second
 
-// Load runs the cluster's clients for the window of its scenario, with overrides, and returns the measurements.
+// Load runs the cluster's clients for the measurement window of the cluster's scenario, and returns the measurements.
+// The overrides in o.Set are applied to the scenario first.
 func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOptions) (*scenario.Scenario, *result.Outcome, error) {
 	return (&testbed{Cluster: c}).load(ctx, catalog, o)
 }
@@ -121,7 +122,7 @@ func (c *testbed) load(
 		return nil, nil, err
 	}
 	out, err := c.runLoad(ctx, s, o)
-	if err == nil && other != "" { // a model mismatch is only a label, because loads may run during a rolling upgrade
+	if err == nil && other != "" { // a model mismatch is only noted, because loads may run during a rolling upgrade
 		out.Result.Labels = append(out.Result.Labels, other)
 	}
 	return s, out, err
@@ -134,7 +135,7 @@ func (c *testbed) checkInitialState(x *node.System) error {
 		return err
 	}
 	if base.Load.Genesis != nil && reflect.DeepEqual(base.Load.Genesis, x.Load.Genesis) {
-		return nil // equal genesis, so skip building two ledgers, which may be large
+		return nil // the genesis settings are equal, so skip building two ledgers, which may be large
 	}
 	if base.Load.NewApplication().Root() != x.Load.NewApplication().Root() {
 		return exit.Errorf(exit.Usage, "with these settings the application's initial state differs from the replicas'; "+
@@ -172,7 +173,7 @@ func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptio
 		return nil, err
 	}
 	if c.separateHosts {
-		d.requests.incarnation.Store(commonIncarnation) // set explicitly, because devices emit no events that reveal it
+		d.requests.incarnation.Store(commonIncarnation) // set here, because no device event carries the incarnation
 	}
 	keep, end := context.WithCancel(ctx)
 	defer end()
@@ -219,7 +220,8 @@ type processLoad struct {
 	protocols.Load
 	host        *clientHost
 	firstClient protocols.NodeID
-	// byzantine marks a process whose only client is Byzantine. It is neither awaited nor measured.
+	// byzantine marks a process whose only client is Byzantine. The run does not wait for such a process, and does not
+	// measure it.
 	byzantine bool
 	// deviceConfig is the configuration shared by clients that submit through gateways, and nil without gateways.
 	deviceConfig     *gateway.Config
@@ -290,8 +292,9 @@ func (l *processLoad) Completed(client int, c protocols.Completion) {
 	l.Load.Completed(client, c)
 }
 
-// isFinished reports whether the load has ended and no operation is outstanding. It uses the event loop's clock, because
-// the load starts there slightly later than its caller observes.
+// isFinished reports whether the load has ended and no operation is outstanding. The parameter now must come from the
+// event loop's clock, because the load starts on the event loop slightly later than the time at which it was told to
+// start.
 func (l *processLoad) isFinished(now protocols.Time) bool {
 	return now >= l.endsAt && l.outstandingCount == 0
 }
@@ -385,8 +388,8 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	since := d.pollBeforeLoad(ctx)
 	positions := len(x.Entry.Instances)
 	d.instances = instanceCounts{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
-	// Determine whether the ledger is unused. Position 0 alone does not prove that, because restarted Raft replicas
-	// report position 0 until they have a leader.
+	// Determine whether the ledger is unused. An execution position of 0 is not enough to prove that, because restarted
+	// Raft replicas report position 0 until they have a leader.
 	fresh := since == 0 && (d.c.separateHosts || !nettcp.Lived(d.c.Path(ClientsName(0))))
 	quorum := d.quorum()
 	if err := d.checkForeignReplicas(quorum); err != nil {

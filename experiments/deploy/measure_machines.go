@@ -8,17 +8,17 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// Machines runs the replicas of one cluster at a time for scenarios of mode cluster. Package experiments/remote
-// implements it.
+// Machines is a set of remote hosts that runs the replicas for scenarios with "mode: cluster", one cluster at a time.
+// Package experiments/remote implements this interface.
 type Machines interface {
 	// Addresses returns listen addresses (host:port) for n replicas. The next port on each host is also free, as are two
 	// further ports for a gateway.
 	Addresses(n int) ([]string, error)
-	// Up installs and starts the replicas of a cluster, and returns when all are ready. Gateway i runs beside replica
-	// i and shares its faults.
+	// Up installs and starts the replicas of a cluster, and returns when all are ready. Gateway i runs on the machine of
+	// replica i, and every fault of that replica affects the gateway too.
 	Up(ctx context.Context, c *node.Cluster) error
-	// About describes the replicas' machines, and returns the statfs type of their log file systems, or 0 if it is
-	// unknown or differs between machines.
+	// About describes the replicas' machines, and returns the type (as in statfs) of the file systems that hold the
+	// replicas' logs. The type is 0 if it is unknown or differs between machines.
 	About() (what string, logs int64)
 	// Fault applies Kill, Pause, Resume or Start to a replica, or Wipe to a stopped replica.
 	Fault(kind string, replica int) error
@@ -28,5 +28,5 @@ type Machines interface {
 	Down() error
 }
 
-// Wipe empties the disk of a replica.
+// Wipe is the kind of fault that empties the disk of a replica.
 const Wipe = "wipe"

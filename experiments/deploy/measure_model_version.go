@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// findModelVersionMismatch describes a replica that shapes its links with a different model version from this
-// program's, or returns "".
+// findModelVersionMismatch looks for a replica that emulates its network links with a different model version from this
+// program's. It returns a description of that replica, or "" if there is none.
 func (c *testbed) findModelVersionMismatch(ctx context.Context) (string, error) {
 	if c.Topology() == nil {
 		return "", nil

@@ -41,7 +41,7 @@ func (x *netFaults) apply(ctx context.Context, s faultEvent) error {
 		n.Groups, n.Paths = nil, nil
 		for _, f := range x.active {
 			if f.groups != nil {
-				n.Groups = f.groups // at most one, which was checked when the scenario was resolved
+				n.Groups = f.groups // at most one partition is active; resolving the scenario has checked that
 			}
 			n.Paths = append(n.Paths, f.paths...)
 		}

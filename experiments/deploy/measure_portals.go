@@ -21,7 +21,8 @@ import (
 // usesPortals reports whether the clients are devices that post their transactions to portals.
 func (d *loadRun) usesPortals() bool { return d.s.Gateways.Options().Portals }
 
-// portalDeviceFactory returns the constructor of a load's devices. Their connections last until the host stops.
+// portalDeviceFactory returns the constructor of a load's devices. The devices' connections last until the client host
+// stops.
 func (d *loadRun) portalDeviceFactory(l *processLoad) func(protocols.NodeID) protocols.Client {
 	for i, id := range l.deviceConfig.Gateways() {
 		g := &d.c.Gateways[i]
@@ -49,7 +50,7 @@ func (d *loadRun) portalDeviceFactory(l *processLoad) func(protocols.NodeID) pro
 const maxParallelHandshakes = 32
 
 // connectPortal connects the devices to the first portal that accepts all their connections. If transactions are
-// batched, each client process opens one connection. Otherwise each device opens its own.
+// batched, each client process opens one connection. Otherwise each device opens its own connection.
 func (d *loadRun) connectPortal() (err error) {
 	for portal := range d.gateways {
 		handshakes, failed := errgroup.WithContext(context.Background())
@@ -73,7 +74,7 @@ func (d *loadRun) connectPortal() (err error) {
 func (d *loadRun) newestPortal(ctx context.Context) *gatewayPoller {
 	newest, applied := d.gateways[0], uint64(0)
 	for _, portal := range d.gateways {
-		answer, _ := portal.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // an error shows when decoding
+		answer, _ := portal.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // on error, decoding fails later
 		if a, err := market.DecodeAnswer(answer); err == nil && a.Applied >= applied {
 			newest, applied = portal, a.Applied
 		}
@@ -89,7 +90,7 @@ func (r *gatewayPoller) read(ctx context.Context, op []byte) ([]byte, error) {
 }
 
 // queryPortalLedger is like queryLedger, but reads a portal's local state. Reads through consensus would contend with
-// the portal's clock ticks, which would abort the Quorum protocol.
+// the requests by which the portal advances ledger time, and this contention would abort the Quorum protocol.
 func (d *loadRun) queryPortalLedger(ctx context.Context, questions []market.Question) error {
 	portal := d.newestPortal(ctx)
 	answers := make([][]byte, len(questions))

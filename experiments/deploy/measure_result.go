@@ -139,7 +139,7 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 		OperationBytes: p.atWindowEnd.submittedBytes - p.atWindowStart.submittedBytes,
 	}
 	var dropped uint64
-	if d.c.separateHosts { // on a shared host, the clients' traffic cannot be separated from the clock ticks
+	if d.c.separateHosts { // a shared host would also count the requests that advance ledger time
 		access := uint64(0)
 		for i := range d.loads {
 			access += bytesTransferred(&p.atWindowStart.clients[i], &p.atWindowEnd.clients[i])
@@ -236,7 +236,7 @@ func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}
 	reportCPUUsage(r, x, &p.atWindowStart.machine, &p.atWindowEnd.machine)
-	if d.c.machines != nil { // this machine's load says nothing about the replicas
+	if d.c.machines != nil { // this machine's CPU load is unrelated to the remote replicas
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "", -1
 	}
 	if x.OthersPermille > 100 {

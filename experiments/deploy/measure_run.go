@@ -36,7 +36,7 @@ type RunOptions struct {
 	// Logger and Progress are as in LoadOptions.
 	Logger   *slog.Logger
 	Progress func(elapsed, total time.Duration, answered int64)
-	// Machines run the replicas of scenarios of mode cluster.
+	// Machines provides the remote hosts that run the replicas if the scenario has "mode: cluster".
 	Machines Machines
 	// Profile attaches a CPU profile of the leader over the measured window to the outcome, as ProfileFile.
 	Profile bool
@@ -45,12 +45,13 @@ type RunOptions struct {
 	inspect func(*Cluster)
 }
 
-// runDirPrefix begins the name of a temporary cluster's directory. The id of the creating process follows.
+// runDirPrefix begins the name of a temporary cluster's directory. It is followed by the id of the process that created
+// the directory.
 const runDirPrefix = ".edgebft-"
 
-// Run runs a resolved scenario of mode local or cluster. It creates a cluster, starts its replicas, applies the load
-// and the faults, and removes the cluster, even after an error. If this process is killed, the replicas exit too, and
-// the next run in the same directory removes the files.
+// Run runs a resolved scenario whose mode is "local" or "cluster". It creates a cluster, starts its replicas, applies
+// the load and the faults, and removes the cluster, even after an error. If this process is killed, the replicas exit
+// too, and the next run in the same directory removes the files.
 func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o RunOptions) (out *result.Outcome, err error) {
 	if s.Window.Precision > 0 {
 		return steady.Run(catalog, s, func(fixed *scenario.Scenario) (*result.Outcome, error) { return Run(ctx, catalog, fixed, o) })
@@ -172,8 +173,9 @@ func genesisTimeout(s *scenario.Scenario) time.Duration {
 	return time.Duration(keys*int64(s.N)) * perKey
 }
 
-// withEnoughVotingEpochs returns the scenario with enough voting epochs for the marketplace's services to outlast both
-// the cluster's startup and the load.
+// withEnoughVotingEpochs returns the scenario with the workload option "epochs" filled in. That option is the number of
+// voting epochs for which the marketplace's services last, and the services must outlast both the cluster's startup and
+// the load.
 func withEnoughVotingEpochs(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenario, error) {
 	app := slices.IndexFunc(catalog.Apps, func(a scenario.App) bool { return a.Name == s.Workload.App })
 	if app < 0 || !slices.ContainsFunc(catalog.Apps[app].Options, func(o protocols.Option) bool { return o.Name == "epochs" }) || s.Workload.Options.Values["epochs"] != 0 {

@@ -49,8 +49,9 @@ func (d *loadRun) summarizeExecutions(p *observations) executionSummary {
 }
 
 // checkSafety checks the executions since the load began against the reports of replicas and clients. A replica that
-// restarted, received a state transfer or is down cannot report all of them; labels give the number missing, and the
-// verdicts cover the rest. A property is unchecked if there is no data for it, and undecided if there is too little.
+// restarted, received a state transfer or is down cannot report all executions. Notes in r.Labels give the number of
+// missing executions, and the verdicts cover the reported executions. A property is unchecked if there is no data for
+// it, and undecided if there is too little data.
 func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool) {
 	s, w, x := &r.Safety, d.monitor, d.summarizeExecutions(p)
 	note := func(format string, args ...any) { r.Labels = append(r.Labels, fmt.Sprintf(format, args...)) }

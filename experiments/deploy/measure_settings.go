@@ -4,8 +4,8 @@ package deploy
 
 import "github.com/edgebft/edgebft/protocols"
 
-// describeBaselineSettings describes the settings of a crash-fault baseline for the labels of a result: readers have to know
-// whether a baseline was tuned. It is "" for other protocols.
+// describeBaselineSettings describes the settings of a crash-fault baseline as a note in the result, because readers
+// have to know whether a baseline was tuned. It returns "" for other protocols.
 func describeBaselineSettings(e *protocols.Entry, o protocols.Options) string {
 	if e.FaultModel != protocols.Crash {
 		return ""

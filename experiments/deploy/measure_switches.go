@@ -16,8 +16,9 @@ import (
 // instanceSwitchLog merges the instance switches that correct replicas report. It is safe for concurrent use.
 type instanceSwitchLog struct {
 	mu sync.Mutex
-	// stops holds the earliest report of each switch, ordered by epoch and instance. It includes switches from before the
-	// load, so that a lagging replica's report of such a switch is not mistaken for a new switch.
+	// stops holds the earliest report of each switch (the stop of a protocol instance), ordered by epoch and instance. It
+	// includes switches from before the load, so that a lagging replica's report of such a switch is not mistaken for a
+	// new switch.
 	stops []instanceStop
 	// answers records, for each protocol instance, when a client first received a result from that instance.
 	answers []instanceAnswer
@@ -60,8 +61,8 @@ func (l *instanceSwitchLog) recordAnswer(at time.Time, instance uint64) {
 	}
 }
 
-// switchesSince returns the switches between protocol instances that happened after the time origin. The parameter
-// kinds lists the kinds of instance in the composed protocol.
+// switchesSince returns the switches between protocol instances that happened after the given time. The parameter kinds
+// lists the kinds of instance in the composed protocol.
 func (l *instanceSwitchLog) switchesSince(origin time.Time, kinds []string) (list []result.Switch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,9 +78,10 @@ func (l *instanceSwitchLog) switchesSince(origin time.Time, kinds []string) (lis
 	return list
 }
 
-// switchDuration returns the time from the stop of an instance to the first result of a later instance, or nil if that
-// time is unknown. The result may appear to precede the stop, because the stop is recorded late by the transit time of
-// its report. A result that is earlier by more than pollTimeout belongs to an earlier epoch, and is not used.
+// switchDuration returns the time from the stop of an instance until a client first got an answer from a later
+// instance, or nil if that time is unknown. The answer may appear to precede the stop, because the stop is recorded
+// late by the transit time of the replica's report. An answer that is earlier by more than pollTimeout belongs to an
+// earlier epoch, and is not used.
 func (l *instanceSwitchLog) switchDuration(s instanceStop) *result.Millis {
 	i := slices.IndexFunc(l.answers, func(a instanceAnswer) bool { return a.instance > s.Instance })
 	if i < 0 || s.at.Sub(l.answers[i].at) > pollTimeout {

@@ -24,8 +24,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// testbed is a cluster under measurement. Cluster.Load wraps an existing cluster and sets no other field. Run creates a
-// temporary cluster for one load; only such a cluster has device gateways, adversaries and separate client hosts.
+// testbed is a cluster under measurement. Cluster.Load wraps an existing cluster in a testbed, and leaves the other
+// fields unset. Run creates a temporary cluster for one load; only such a cluster has device gateways, adversaries and
+// separate client hosts.
 type testbed struct {
 	*Cluster
 	temporary     bool        // created by Run
@@ -145,8 +146,8 @@ func (d *loadRun) signalLoadStart() error {
 	return wal.ReplaceFile(d.c.Path(node.LoadFile), strconv.FormatInt(time.Now().UnixNano(), 10)+"\n")
 }
 
-// hasByzantineClient reports whether a client or gateway is Byzantine. Correct clients may then read values whose
-// writes are in no recorded history.
+// hasByzantineClient reports whether a client or gateway is Byzantine. Correct clients may then read values that were
+// written by operations outside the recorded histories.
 func (d *loadRun) hasByzantineClient() bool {
 	return slices.ContainsFunc(d.loads, func(l *processLoad) bool { return l.byzantine }) || slices.ContainsFunc(d.gateways, func(r *gatewayPoller) bool { return r.byzantine })
 }

@@ -40,11 +40,11 @@ type nodePoller struct {
 	dataDir     string
 	// remote marks a replica on another machine.
 	remote                      bool
-	incarnationStart            int64         // start of the current incarnation; 0 before the first response
+	incarnationStart            int64         // start time of the current incarnation; 0 before the first response
 	earlierCounters             node.Counters // sum of the last polled counters of earlier incarnations
 	currentCounters             node.Counters // latest counters of the current incarnation
 	nextBlockSerial             uint64        // serial number of the next block to fetch
-	blockSerialIncarnationStart int64         // start of the incarnation that nextBlockSerial refers to
+	blockSerialIncarnationStart int64         // start time of the incarnation that nextBlockSerial refers to
 	restarts                    int
 	paused                      atomic.Bool  // a paused process is not polled
 	isUp                        bool         // the replica answered the last poll
@@ -194,7 +194,7 @@ func (w *monitor) pollOrders(ctx context.Context) {
 				return
 			}
 			if f.blockSerialIncarnationStart != 0 && o.Began != f.blockSerialIncarnationStart {
-				// Serial numbers restart with each incarnation.
+				// Block serial numbers restart with each incarnation of the replica.
 				if o = (node.Order{}); !f.getJSON(ctx, "/order", &o) {
 					return
 				}
@@ -236,8 +236,9 @@ func (w *monitor) awaitConvergence(ctx context.Context, since uint64, done func(
 	}
 }
 
-// knownHeight returns the position up to which the total order is known. Beyond the last final position, it counts the
-// executions shared by a majority of the responding replicas, and stores these in checker.speculativeBlocks.
+// knownHeight returns the position up to which the total order is known. That position may lie beyond the last final
+// position: speculative executions count if a majority of the responding replicas share them. These executions are
+// stored in checker.speculativeBlocks.
 func (w *monitor) knownHeight() uint64 {
 	final := uint64(0)
 	for _, f := range w.replicas {
@@ -274,8 +275,8 @@ func (w *monitor) hasIncomparableBlocks(height uint64) bool {
 }
 
 // adoptMajorityTail looks for a sequence of executions that a majority of the responding replicas share. The sequence
-// must start after position top and reach at least the given height. If there is one, its blocks are passed to the
-// checker and its last position is returned.
+// must start after position top and reach at least the given height. If there is such a sequence, adoptMajorityTail
+// passes its blocks to the checker and returns its last position.
 func (w *monitor) adoptMajorityTail(top, height uint64) (uint64, bool) {
 	// Replicas may agree on the order although they consider different prefixes of it final.
 	type end struct{ to, length, hash uint64 }

@@ -55,7 +55,8 @@ func writeHardwareModel(clusterDir string, s *scenario.Scenario) error {
 	return os.WriteFile(filepath.Join(dir, modelFile), text, 0o644)
 }
 
-// Simulation returns the resolved scenario that simulates Load on the hardware of InitOptions.Model, with overrides.
+// Simulation returns the resolved scenario that simulates a call of [Cluster.Load] on the hardware that
+// InitOptions.Model describes. The given overrides are applied to that scenario.
 func (c *Cluster) Simulation(catalog *scenario.Catalog, overrides ...string) (*scenario.Scenario, error) {
 	if c.Genesis() != nil {
 		return nil, errProductionLedger

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// Move is a change of the addresses of some members that has not been saved yet.
+// Move is a pending change to the addresses of some members. Save writes the change to the cluster directory.
 type Move struct {
 	// Cluster has the new addresses.
 	Cluster *Cluster
@@ -25,7 +25,8 @@ type Move struct {
 	nodes   []*node.Node
 }
 
-// PlanMove validates new hosts, as host or host:port, for members. A member keeps its port unless one is given.
+// PlanMove validates the new hosts of the given members. Each entry of hosts has the form host or host:port. A member
+// keeps its port unless its entry has a port.
 func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
 	if len(hosts) != len(ids) {
 		return nil, exit.Errorf(exit.Usage, "%d hosts for the %d replicas %v; pass one for each with --hosts, in order", len(hosts), len(ids), ids)
@@ -70,7 +71,7 @@ func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
 	return m, nil
 }
 
-// Save writes the new addresses to the cluster directory. Repeating it completes an interrupted call.
+// Save writes the new addresses to the cluster directory. If Save is interrupted, call it again to complete the move.
 func (m *Move) Save() error {
 	for i, id := range m.ids {
 		path := filepath.Join(m.Cluster.Path(ReplicaName(id)), node.NodeFile)

@@ -37,7 +37,7 @@ const (
 // NetworkFaults lists the kinds of network fault.
 func NetworkFaults() []string { return []string{Partition, Heal, Shape, Stall, Clear} }
 
-// reloadTimeout bounds the time in which a process applies a change.
+// reloadTimeout is how long a process may take to apply a change to the network settings.
 const reloadTimeout = 5 * time.Second
 
 // ChangeNetwork applies f to the cluster's network settings, saves them, and waits until every running process has
@@ -179,7 +179,7 @@ func rejectArgs(kind string, args []string) error {
 }
 
 // changeOnPaths returns a function that applies f to every network path named by word[0]. If the parameter err is not
-// nil, it is returned instead.
+// nil, changeOnPaths only returns that error.
 func (c *Cluster) changeOnPaths(word []string, f func(l *node.Link), err error) (func(n *node.Network) error, error) {
 	if err != nil {
 		return nil, err
@@ -235,8 +235,8 @@ func IsPath(word string) bool {
 	return err == nil
 }
 
-// parsePaths reads one path (0->2), both directions of one (0<->2), or all paths from and to a
-// process (1). Each end may be all.
+// parsePaths parses a one-way path ("0->2"), both directions of a path ("0<->2"), or all paths from and to a process
+// ("1"). Either end may be the word "all".
 func (c *Cluster) parsePaths(text string) ([]node.Link, error) {
 	from, to, arrow := strings.Cut(text, "->")
 	both := false
@@ -286,7 +286,7 @@ func (c *Cluster) parsePaths(text string) ([]node.Link, error) {
 	return out, nil
 }
 
-// parseSettings parses the settings of a shape fault.
+// parseSettings parses the link settings of a fault of the kind "shape".
 func parseSettings(words []string) (node.Link, error) {
 	var l node.Link
 	settings := []struct {

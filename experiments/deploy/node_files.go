@@ -66,7 +66,8 @@ func (o *InitOptions) replicaIdentity(i int) (processIdentity, error) {
 	return p, nil
 }
 
-// grantClientRanges creates the directories of client processes, and assigns them consecutive ranges of count ids.
+// grantClientRanges creates the directories of client processes, and assigns them consecutive ranges of client ids. The
+// parameter count is the size of each range.
 func grantClientRanges(
 	a *nettcp.Authority, dirs []string, first protocols.NodeID, count int, o InitOptions,
 ) (list []node.Grant, err error) {

@@ -103,8 +103,8 @@ func (c *Cluster) listenAddresses(n *node.Node) []string {
 	return slices.DeleteFunc(all, func(a string) bool { return a == "" })
 }
 
-// describeListener names the process that listens on a local port. It returns "" if the system does not reveal it, as
-// for processes of other users.
+// describeListener names the process that listens on a local port. It returns "" if the operating system does not
+// reveal the process, as for processes of other users.
 func describeListener(address string) string {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {

@@ -41,7 +41,7 @@ type Cluster struct {
 
 // launchOptions modifies how a Cluster starts processes.
 type launchOptions struct {
-	// parentPipe, if set, is the standard input of all processes, which exit when it is closed.
+	// parentPipe, if set, becomes the standard input of all started processes. They exit when the pipe is closed.
 	parentPipe *os.File
 	// args holds additional daemon arguments, by process name.
 	args map[string][]string
@@ -165,7 +165,8 @@ const startTimeout = 30 * time.Second
 // maxProcsEnv is the environment variable that limits a process's running threads.
 const maxProcsEnv = "GOMAXPROCS"
 
-// Start starts the process of a replica and returns its id; its output goes to its log.
+// Start starts the process of a replica and returns the process id. The process's output goes to the replica's log
+// file.
 func (c *Cluster) Start(i int, daemon string) (int, error) { return c.start(ReplicaName(i), daemon) }
 
 func (c *Cluster) start(name, daemon string) (int, error) {
@@ -262,7 +263,7 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 	return c.startMembers(ctx, daemon)
 }
 
-// awaitReady waits until need replicas are ready. Replicas without a metrics address count as ready.
+// awaitReady waits until the given number of replicas are ready. Replicas without a metrics address count as ready.
 func (c *Cluster) awaitReady(ctx context.Context, need int) error {
 	for size, _ := c.Size(); ; {
 		var reasons []string
@@ -330,8 +331,8 @@ func readLastLines(path string) string {
 	return strings.Join(lines[max(len(lines)-3, 0):], "\n")
 }
 
-// Down stops all processes gracefully, and kills them once ctx is done. If purge is set, it removes the cluster
-// directory.
+// Down stops all processes gracefully, and kills any that still run once ctx is done. If purge is set, it removes the
+// cluster directory.
 func (c *Cluster) Down(ctx context.Context, purge bool) error {
 	var running []process
 	names := append(c.processNames(), c.followerDirs()...)
@@ -363,7 +364,7 @@ func (c *Cluster) Down(ctx context.Context, purge bool) error {
 	return c.purge()
 }
 
-// stopProcesses asks processes to exit, and waits until they have.
+// stopProcesses asks processes to exit, and waits until they have exited.
 func (c *Cluster) stopProcesses(ctx context.Context, running []process) error {
 	for i := range running {
 		if err := running[i].stop(); err != nil {
@@ -500,8 +501,8 @@ func (c *Cluster) applyProcessFault(kind, name, daemon string) error {
 	}
 }
 
-// signalAndWait sends a signal and waits until the process has left a state. On a busy machine a signal takes effect
-// only when the process is next scheduled.
+// signalAndWait sends a signal and waits until the process is no longer in the given state. On a busy machine a signal
+// takes effect only when the process is next scheduled.
 func (p *process) signalAndWait(signal syscall.Signal, state string) error {
 	if err := p.signal(signal); err != nil {
 		return err

@@ -15,7 +15,8 @@ import (
 const (
 	// prometheusTargetsFile lists the members for Prometheus's file-based service discovery.
 	prometheusTargetsFile = "targets.json"
-	// relayTargetsFile lists the relays, which must not count towards the alerts on the quorum.
+	// relayTargetsFile lists the relays, which have a separate file because the alerts on a lost quorum must not count
+	// them.
 	relayTargetsFile = "relay-targets.json"
 	// backupMetricsFile has the time of the last backup, for the textfile collector of the node exporter.
 	backupMetricsFile = "backup.prom"

@@ -21,10 +21,10 @@ import (
 )
 
 // ProposalFile holds a change that awaits approval by administrators whose private keys are not in the cluster
-// directory. It contains no secrets: each administrator signs it on their own machine and returns it.
+// directory. The file contains no secrets: each administrator signs it on their own machine and sends it back.
 const ProposalFile = "proposal.yaml"
 
-// Proposal is a change with the approvals that it has so far.
+// Proposal is a proposed reconfiguration, with the administrators' approvals that it has so far.
 type Proposal struct {
 	Present, Next *epoch.Record
 	signatures    map[protocols.Digest][]byte // by public key; all are verified
@@ -155,7 +155,7 @@ func (p *Proposal) Sign(secret node.Key) bool {
 	return true
 }
 
-// approvals returns the signatures of the administrators of a record.
+// approvals returns the proposal's signatures by those administrators that the epoch record r lists.
 func (p *Proposal) approvals(r *epoch.Record) (list []epoch.Approval) {
 	for i, key := range r.Administrators {
 		if p.Signed(key) {
@@ -193,7 +193,7 @@ func (p *Proposal) Upgrades() bool {
 		slices.Contains(p.Next.Settings, portalBlockSettings[0]) != slices.Contains(p.Present.Settings, portalBlockSettings[0]))
 }
 
-// Changes describes every difference between the current and the proposed record.
+// Changes describes every difference between the current and the proposed epoch record.
 func (p *Proposal) Changes() (lines []string) {
 	old, next := p.Present, p.Next
 	addLine := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }

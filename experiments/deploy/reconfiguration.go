@@ -24,7 +24,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Reserve keeps other commands from changing the cluster until release is called, or this process ends.
+// Reserve locks the cluster against changes by other commands. The lock is held until the returned function is called
+// or this process ends.
 func (c *Cluster) Reserve() (release func(), err error) {
 	f, err := c.openLock()
 	if err != nil {
@@ -41,7 +42,7 @@ func (c *Cluster) Reserve() (release func(), err error) {
 }
 
 // Step plans one reconfiguration. The plan adds all joining replicas, and removes as many of the leaving replicas as is
-// allowed at once. The result left lists the replicas that still have to leave. The plan omits the other members,
+// allowed at once. The second result lists the replicas that still have to leave. The plan omits the other members,
 // because this directory's data on them may be stale.
 func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, err error) {
 	r := c.Record()
@@ -104,7 +105,8 @@ func (c *Cluster) Most(members int) int {
 }
 
 // minMembers returns the number of members needed to tolerate f faults. A marketplace that was founded with 3f+1
-// validators needs 2f+1 clock reports, whatever its protocol.
+// validators always needs 3f+1 members, whatever its protocol, because ledger time needs clock reports from 2f+1 of
+// them.
 func (c *Cluster) minMembers(f int) int {
 	n := c.Resolved().Entry().Replicas(f)
 	if g := c.Ledger(); g != nil && !g.Minimum {
@@ -121,8 +123,8 @@ func (c *Cluster) Room(members int) error {
 	return nil
 }
 
-// More reports whether the members could tolerate more faults than currently configured. f is the requested number, or
-// -1 for the maximum.
+// More reports whether the members could tolerate more faults than currently configured. The parameter f is the
+// requested number of tolerated faults, or -1 for the maximum.
 func (c *Cluster) More(f int) bool {
 	n, now := c.Size()
 	most := c.Most(n)
@@ -231,7 +233,7 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	return os.RemoveAll(c.Path(ProposalFile))
 }
 
-// reconfigurationLoad is the operator client's load, which submits one reconfiguration.
+// reconfigurationLoad implements protocols.Load for the operator's client. It submits one reconfiguration.
 type reconfigurationLoad struct{ done chan []byte }
 
 // Start implements protocols.Load.

@@ -25,9 +25,9 @@ const (
 	evidenceTimeout  = time.Minute
 )
 
-// SaveEvidence downloads the proofs against relays into dir, and returns the directories that edgebft evidence can
-// verify. Each replica has its own subdirectory, so that a Byzantine one cannot overwrite a proof. The error lists the
-// replicas that failed; it is nil if f+1 replicas succeeded.
+// SaveEvidence downloads the proofs of relay misbehaviour into dir, and returns the directories that the command
+// "edgebft evidence" can verify. Each replica has its own subdirectory, so that a Byzantine replica cannot overwrite
+// another replica's proof. The error lists the replicas that failed; it is nil if f+1 replicas succeeded.
 func (c *Cluster) SaveEvidence(ctx context.Context, dir string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
 	defer cancel()

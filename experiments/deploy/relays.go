@@ -32,9 +32,9 @@ func relayName(slot int) string { return enrol.Name(enrol.RelayID(slot)) }
 
 // RelayOptions describe relays to enrol.
 type RelayOptions struct {
-	// Addresses has a host or host:port for each relay. Without any, the relays get free ports of this machine.
+	// Addresses has a host or host:port for each relay. If the list is empty, the relays get free ports on this machine.
 	Addresses []string
-	// Round fixes the duration of a gossip round. 0 keeps the current setting.
+	// Round sets a constant duration for gossip rounds. 0 keeps the current setting.
 	Round time.Duration
 	// AdaptiveRound lets the gossip round grow with the measured delay. This is the default when a cluster's first relays
 	// are enrolled and Round is 0.
@@ -48,8 +48,8 @@ type RelayOptions struct {
 }
 
 // PlanRelays returns the reconfiguration that enrols the named relays, or nil if none is needed. Unless dryRun is set,
-// it writes the directories of new relays. It returns the same plan until the epoch changes, so that a proposal keeps
-// its approvals.
+// it writes the directories of new relays. Repeated calls return the same plan until the epoch changes, so that a
+// pending proposal keeps its approvals.
 func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now time.Time) (*epoch.Plan, error) {
 	if err := cmp.Or(checkCertifiesBlocks(c.Resolved()), c.MayChange(), o.check(len(names))); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)

@@ -35,12 +35,12 @@ type Restored struct {
 	replacedFounders []int
 	// workloadRules is node.Cluster.WorkloadRules of the old cluster.
 	workloadRules int
-	// clients are the old cluster's identities clients-N, which keep their client ids.
+	// clients holds the old cluster's client identities (the directories clients-N), which keep their client ids.
 	clients []node.Grant
 }
 
-// Verify checks a backup against the certificate in it. anchor identifies the expected cluster; if it is "", the keys
-// in the file are trusted.
+// Verify checks a backup against the certificate in it. The parameter anchor identifies the expected cluster (see
+// node.Cluster.Anchor). If anchor is "", the keys in the file are trusted.
 func Verify(path, anchor string, catalog *scenario.Catalog) (*Backup, error) {
 	return RestoreOptions{Anchor: anchor}.Verify(path, catalog)
 }
@@ -52,7 +52,7 @@ func (o RestoreOptions) Verify(path string, catalog *scenario.Catalog) (*Backup,
 }
 
 // loadBackup verifies a backup and copies its state to w. onLoaded, if set, is called with the backup's cluster and the
-// record of the members that signed. That cluster's files are deleted afterwards.
+// epoch record of the members that signed the backup. That cluster's files are deleted afterwards.
 func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.Writer, onLoaded func(*Backup, *Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
 	dir, err := os.MkdirTemp("", "edgebft-backup-")
 	if err != nil {
@@ -130,8 +130,8 @@ type RestoreOptions struct {
 }
 
 // Restore creates a cluster whose ledger continues from a backup. dir must not already contain a cluster. The new
-// cluster has its own id, keys and, for a marketplace, chain id, so that signatures for the old cluster are invalid in
-// it.
+// cluster has its own id, keys and, for a marketplace, chain id, so that signatures made for the old cluster are
+// invalid in the new cluster.
 func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *Backup, err error) {
 	if err := checkNoCluster(dir); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -166,8 +166,8 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	return b, nil
 }
 
-// upgradedOptions returns, as scenario overrides, the protocol options that reconfigurations have set up to and
-// including the given epoch.
+// upgradedOptions returns, as scenario overrides, the protocol options that were changed by reconfigurations in the
+// given epoch or earlier.
 func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
 	for _, o := range c.Resolved().Entry().Options {
 		if value, ok := last.Setting(o.Name); ok {

@@ -21,10 +21,10 @@ type Look struct {
 	Metrics *Metrics
 }
 
-// Metrics are the metrics of one replica whose names begin with edgebft_.
+// Metrics holds one replica's metrics. It includes only the metrics whose names begin with "edgebft_".
 type Metrics struct {
-	// Values is keyed by name and labels, without the prefix and without the labels that all metrics of a replica share.
-	// Examples: view, ready{check="alive"}.
+	// Values is keyed by name and labels, without the prefix "edgebft_" and without the labels that all metrics of a
+	// replica share. Examples: view, ready{check="alive"}.
 	Values map[string]float64
 	// Buckets holds the buckets of each histogram that has only the shared labels, by name, in ascending order.
 	Buckets map[string][]Bucket
@@ -33,7 +33,8 @@ type Metrics struct {
 // Bucket counts the durations up to Bound seconds. The last bucket's bound is +Inf.
 type Bucket struct{ Bound, Count float64 }
 
-// Look polls all replicas concurrently, so unresponsive replicas delay it by one second in total.
+// Look returns the status and metrics of all replicas. It polls them concurrently, so unresponsive replicas add only
+// one second in total.
 func (c *Cluster) Look(ctx context.Context) ([]Look, error) {
 	list := c.activeReplicas()
 	out, errs := make([]Look, len(list)), make([]error, len(list))

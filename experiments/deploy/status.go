@@ -50,8 +50,9 @@ func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
 	return out, nil
 }
 
-// CheckEdge returns an error if options.edge was edited after the given replicas started. They would then refuse to
-// restart, and results would name the wrong form of the protocol. Replicas that did not answer are not checked.
+// CheckEdge returns an error if options.edge was edited after the given replicas started. The replicas would then
+// refuse to restart, and results would name the wrong variant of the protocol. Replicas that did not answer are not
+// checked.
 func (c *Cluster) CheckEdge(replicas []Status) error {
 	for _, r := range replicas {
 		if inFile := r.Said.Edge != r.Said.EdgeChanged; r.Said.Release != "" && inFile != c.Resolved().Edge() {
@@ -129,7 +130,8 @@ var errWrongNode = errors.New("a node with another key answers at that address")
 // errUnknownPath means that a node does not serve the requested path, because it runs an older release.
 var errUnknownPath = errors.New("404 Not Found")
 
-// directClient ignores proxies in the environment, as the connections of clients to replicas do.
+// directClient is an HTTP client that ignores the proxy environment variables. The connections from clients to replicas
+// ignore them too.
 var directClient = &http.Client{
 	Transport: &http.Transport{IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: maxParallelPortalReads},
 }

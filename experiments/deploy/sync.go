@@ -27,7 +27,7 @@ const maxEpochChainBytes = 16 << 20
 
 // Sync asks the running replicas for later epochs, verifies them and updates the directory. It returns an error if the
 // directory is stale and cannot be updated. It changes nothing if no replica answers, or while another command has
-// reserved the directory. now is the time at which it issues certificates for the members' new keys.
+// reserved the directory. The parameter now is the issue time of any certificates for the members' new keys.
 func (c *Cluster) Sync(ctx context.Context, now time.Time) error {
 	for { // new members may know of still later epochs
 		links, err := c.fetchLaterEpochs(ctx)
@@ -66,7 +66,7 @@ func (c *Cluster) fetchLaterEpochs(ctx context.Context) ([]epoch.Link, error) {
 			}
 			anyKey := &node.Node{Metrics: n.Metrics}
 			if data, err := fetch(ctx, anyKey, fmt.Sprint("/epochs?after=", known.Epoch), maxEpochChainBytes); err == nil {
-				chains[i], _ = epoch.Saved(data) // a malformed answer counts as none
+				chains[i], _ = epoch.Saved(data) // treat a malformed answer as no answer
 			}
 		})
 	}
@@ -90,7 +90,7 @@ func (c *Cluster) fetchLaterEpochs(ctx context.Context) ([]epoch.Link, error) {
 }
 
 // adoptEpochs stores a longer epoch chain, and writes the files of the members whose keys the directory lacks. The
-// chain is written last, so that the next Sync repeats an interrupted call.
+// chain is written last, so that after an interruption the next Sync repeats the whole update.
 func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	record := &links[len(links)-1].Record
 	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.knowsKeyOf)

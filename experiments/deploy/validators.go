@@ -16,7 +16,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// HasLedger reports whether the members are the validators of a marketplace, who keep its time and share its fees.
+// HasLedger reports whether the members are the validators of a marketplace, which advance the ledger's time and share
+// the marketplace's fees.
 func (c *Cluster) HasLedger() bool {
 	app, err := c.Resolved().Application()
 	return err == nil && app.Ledger
@@ -108,8 +109,8 @@ func (c *Cluster) Fingerprint() [sha256.Size]byte {
 // later.
 func (r *Restored) inheritAdminsAndAccounts(old *Cluster, last *epoch.Record) error {
 	r.workloadRules = old.WorkloadRules
-	// Trust the administrators only after epoch 0. The members sign later records, whereas the record of epoch 0 comes
-	// only from the backup's files.
+	// Trust the record's list of administrators only if the epoch is later than 0. The members sign the records of later
+	// epochs, whereas the record of epoch 0 comes only from the backup's files.
 	if last.Epoch > 0 {
 		for _, key := range last.Administrators {
 			r.administrators = append(r.administrators, node.Key(key))

@@ -32,7 +32,7 @@ func (c *Cluster) newVerifier() (*verifier, error) {
 }
 
 // verifyAndLoad checks that the members at the end of the epoch chain signed the certificate and that the state matches
-// it. It returns an executor with that state.
+// the certificate. It returns an executor with that state.
 func (v *verifier) verifyAndLoad(links []epoch.Link, cert *smr.Certificate, state protocols.State) (*smr.Executor, error) {
 	members, err := v.c.Proven(links, v.auth)
 	if err != nil {

@@ -43,7 +43,7 @@ type Group struct {
 	publicKeys map[protocols.NodeID]auth.Public
 }
 
-// Node is the public key of one node.
+// Node holds the id and public key of one node.
 type Node struct {
 	ID     int64      `key:"id" min:"0" max:"2147483647" doc:"node id"`
 	Verify strict.Key `key:"verify" doc:"Ed25519 public key that verifies its signatures"`

@@ -13,7 +13,7 @@ import (
 )
 
 // Exit codes. A scheduler may always retry after 1, 6 and 130. It may retry a few times after 5, and with a larger
-// budget after 7. Codes 2 and 3 are deterministic.
+// budget for the checker after 7. Failures with codes 2 and 3 are deterministic, so a retry cannot help.
 const (
 	// OK: all checks passed.
 	OK = 0
@@ -23,7 +23,7 @@ const (
 	Usage = 2
 	// Safety: a safety invariant was violated.
 	Safety = 3
-	// Liveness: liveness, a threshold or a tolerance failed.
+	// Liveness: the liveness check failed, or a result missed a threshold or a tolerance.
 	Liveness = 4
 	// Invalid: the measurement is not valid (generator saturated, replay
 	// diverged, record corrupt).
@@ -43,8 +43,8 @@ type Meaning struct {
 	Text, Retry string
 }
 
-// Meanings returns the codes in ascending order. It is their single source: the command prints it, and a test compares
-// docs/reference/commands.md with it.
+// Meanings returns the codes in ascending order. The list is the single source of their descriptions: the command line
+// prints the list, and a test compares docs/reference/commands.md with it.
 func Meanings() []Meaning {
 	return []Meaning{
 		{OK, "all checks passed", "-"},
@@ -130,8 +130,8 @@ func Worst(codes []int) int {
 }
 
 // OfSweep is like [Worst], but returns Liveness instead of Invalid if noProgress is set, which means that some run made
-// no progress. A failed claim or threshold does not override Invalid, because the invalid measurement may have caused
-// that failure.
+// no progress. A result that misses a suite's expected value or threshold does not override Invalid, because the
+// invalid measurement may have caused that failure.
 func OfSweep(codes []int, noProgress bool) int {
 	code := Worst(codes)
 	if code == Invalid && noProgress {

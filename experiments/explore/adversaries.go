@@ -29,7 +29,8 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 		}
 		return nil
 	}
-	// Attacks are most effective when a primary runs them, so half of the schedules make the first primaries Byzantine.
+	// Attacks are most effective when a primary runs them, so in half of the schedules the Byzantine replicas are the
+	// primaries of the first views.
 	byzantine := d.Perm(s.N)[:count]
 	if d.oneIn(2) {
 		first := 0
@@ -71,7 +72,7 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 }
 
 // drawAttackOptions draws the parameters of an attack. Most attacks last for the whole run; some get a start or an end
-// time within the safety phase.
+// time before GST.
 func drawAttackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[string]string {
 	set := drawOptions(a.Options, d.timeScale(), d)
 	for _, o := range a.Options {

@@ -23,7 +23,7 @@ type Hunt struct {
 	Seeds int
 	// Harm restricts the checks to user-visible behaviour; see [Space.Harm].
 	Harm bool
-	// Jobs is the number of workers; 0 takes one per core.
+	// Jobs is the number of workers; 0 means one worker per core.
 	Jobs int
 	// Shrink is the maximum number of runs spent on shrinking the schedule; 0 disables shrinking.
 	Shrink int
@@ -39,7 +39,8 @@ type Catch struct {
 	// Hidden, if set, explains why no schedule can expose the bug. The search is then skipped.
 	Hidden string `json:"hidden,omitempty"`
 	Found  bool   `json:"found"`
-	// Schedules counts the schedules tried, including the failing one. Wall is the wall-clock time of the search.
+	// Schedules counts the schedules tried, including the schedule that exposed the bug. Wall is the wall-clock time of
+	// the search.
 	Schedules int           `json:"schedules"`
 	Wall      time.Duration `json:"wall_ns"`
 
@@ -51,7 +52,7 @@ type Catch struct {
 	Detail string `json:"detail,omitempty"`
 	Replay string `json:"replay,omitempty"`
 	Trace  string `json:"trace,omitempty"`
-	// Scenario is the shrunk schedule. Size counts its faults, Byzantine nodes and requests.
+	// Scenario is the shrunk schedule. The field Size counts that schedule's faults, Byzantine nodes and requests.
 	Scenario *scenario.Scenario `json:"scenario,omitempty"`
 	Size     Size               `json:"size,omitzero"`
 }
@@ -59,7 +60,7 @@ type Catch struct {
 // Size counts the parts of a schedule.
 type Size struct {
 	// Faults counts the scenario's faults, its enabled failpoints, and network-wide loss, duplication and reordering.
-	// Liars counts the Byzantine nodes, and Requests the requests that clients sent before the failure.
+	// Liars counts the Byzantine nodes. Requests counts the requests that clients sent before the failure.
 	Faults   int `json:"faults"`
 	Liars    int `json:"liars"`
 	Requests int `json:"requests"`
@@ -154,7 +155,7 @@ func withoutBug(m *zoo.Mistake, s *scenario.Scenario) *scenario.Scenario {
 	return c
 }
 
-// Median returns the median number of schedules that the successful hunts needed.
+// Median returns the median number of schedules that the successful searches needed to expose their bugs.
 func Median(list []Catch) int {
 	var n []int
 	for i := range list {

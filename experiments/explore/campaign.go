@@ -26,18 +26,18 @@ type Campaign struct {
 	Space *Space
 	// NewRunner returns the runner of one worker.
 	NewRunner func() Runner
-	// First is the first seed, Seeds the number of seeds from there on.
+	// First is the first seed, and Seeds is the number of consecutive seeds to run.
 	First int64
 	Seeds int
-	// Jobs is the number of workers; 0 takes one per core.
+	// Jobs is the number of workers; 0 means one worker per core.
 	Jobs int
 	// KeepGoing makes the campaign continue after the first failing schedule.
 	KeepGoing bool
 	// Progress, if set, is called after each finished schedule, from one goroutine at a time.
 	Progress func(Summary)
 
-	// failOnBudget reports a run that exhausts its event budget as a finding. Hunt then verifies that the correct
-	// protocol stays within the budget.
+	// failOnBudget reports a run that exhausts its event budget as a finding. Hunt sets this field, and then verifies
+	// that the protocol without the injected bug stays within the budget.
 	failOnBudget bool
 }
 
@@ -60,7 +60,8 @@ type Counts struct {
 // Summary is the result of a campaign.
 type Summary struct {
 	Protocol string `json:"protocol"`
-	// First and Seeds are the requested range. Ran is less than Seeds if a finding ended the campaign early.
+	// First and Seeds are the requested range. Ran is the number of schedules that were run, which is less than Seeds if
+	// a finding ended the campaign early.
 	First int64 `json:"first_seed"`
 	Seeds int   `json:"seeds"`
 	Ran   int   `json:"ran"`
@@ -72,7 +73,7 @@ type Summary struct {
 	Gaps Gaps `json:"gaps,omitzero"`
 	// Coverage is empty for a protocol whose schedules do not combine features. Federations set only Coverage.Paths.
 	Coverage Coverage `json:"coverage,omitzero"`
-	// Events, Requests and Virtual are totals over all runs.
+	// Events, Requests and Virtual (the simulated time) are totals over all runs.
 	Events   uint64        `json:"events"`
 	Requests int           `json:"requests"`
 	Virtual  time.Duration `json:"virtual_ns"`
@@ -105,12 +106,13 @@ type Finding struct {
 // PointCounts holds the statistics of one failpoint over a campaign.
 type PointCounts struct {
 	netsim.PointStats
-	// On counts the schedules that enabled the failpoint, and Reached the schedules in which it fired.
+	// The field On counts the schedules that enabled the failpoint. The field Reached counts the schedules in which the
+	// failpoint fired.
 	On      int `json:"on"`
 	Reached int `json:"reached"`
 }
 
-// ReplayLine returns the command that runs the schedule of the finding again.
+// ReplayLine returns the shell command that replays the finding's schedule.
 func (f *Finding) ReplayLine() string {
 	protocol := Selection(f.Schedule.Scenario)
 	if f.Schedule.Scenario.Compose != nil {
@@ -339,8 +341,8 @@ func (r *campaignRun) recordOutcome(sched Schedule, out Outcome, err error) {
 	}
 }
 
-// Run resolves a copy of a drawn scenario and runs it. A panic of a node is a violation: correct code does not
-// panic, whatever messages it gets.
+// Run resolves a copy of a drawn scenario and runs it. A panic in a node counts as a violation, because correct code
+// does not panic on any message.
 func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err error) {
 	c, err := sp.resolve(s)
 	if err != nil {
@@ -365,7 +367,8 @@ func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err erro
 }
 
 // resolve returns a resolved copy of s. If the closed-loop clients of a federation have no think time, they get a
-// default. The checkers often read the whole state of a ledger, so they could not keep up with a saturating load.
+// default think time. The checkers often read the whole state of a ledger, and so could not keep up with a saturating
+// load.
 func (sp *Space) resolve(s *scenario.Scenario) (*scenario.Scenario, error) {
 	c := clone(s)
 	err := c.Resolve(sp.catalog)

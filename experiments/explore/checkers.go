@@ -35,7 +35,7 @@ func newCheckers(x *simulation) *checkers {
 	if x.market != nil {
 		h.NewApplication = x.newReplayApp
 	}
-	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" && x.s.Gateways == nil { // a batch concerns several keys
+	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" && x.s.Gateways == nil { // gateway batches span many keys
 		h.Windows = observe.NewWindows(run.KVModel(), x.s.Checks.Timeout.Std(), x.s.Checks.Timeout.Std())
 	}
 	j.history = observe.NewHistory(h)
@@ -63,7 +63,7 @@ func (h blackBoxChecker) Restarted(node protocols.NodeID) { h.checker.Restarted(
 // Stopped implements netsim.Stopper.
 func (h blackBoxChecker) Stopped() string { return h.checker.Stopped() }
 
-// finish sets the verdict Undecided if the linearizability check was inconclusive.
+// finish sets the verdict to Undecided if the linearizability check was inconclusive.
 func (j *checkers) finish(out *Outcome) {
 	r := j.checker.Report()
 	if r.Linearizable == observe.Undecided && !j.hasByzantineClient {

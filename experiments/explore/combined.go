@@ -19,17 +19,18 @@ import (
 // independently.
 //
 // Some invariants apply only when certain features occur together, which would be rare with uniform probabilities.
-// Several strategies therefore exist that differ only in their featureOdds.
+// There are therefore several strategies that differ only in their featureOdds.
 type featureOdds struct {
 	readers, twoFaults, diskLoss, reconfiguration, edge, gateways, sharedChannel, timedClient int
 	// byzantinePercent is the probability that a schedule has Byzantine replicas. They all run the same attack, which is
 	// drawn from the field attacks.
 	byzantinePercent int
 	attacks          []string
-	// faultPercent is the probability that a schedule has slow links. A failover has the same probability.
+	// faultPercent is the probability that a schedule has slow links. A leader crash (failover) is drawn with the same
+	// probability.
 	faultPercent int
-	// mutePercent is the probability of muting a replica (dropping its outgoing messages). Muting takes the place of a
-	// failover.
+	// mutePercent is the probability of muting a replica (dropping its outgoing messages). A schedule with a muted
+	// replica gets no leader crash.
 	mutePercent int
 	// loadDuration is the duration of the load.
 	loadDuration time.Duration
@@ -128,7 +129,7 @@ func (sp *Space) drawCombinedSchedule(seed int64, st Strategy) Schedule {
 		}
 	}
 	if st.Name == portalsStrategy && !sp.benign {
-		sp.corruptPortal(s, horizon, sp.stream(seed, "hostile portal"))
+		sp.maybeMakePortalByzantine(s, horizon, sp.stream(seed, "hostile portal"))
 	}
 	f.sort()
 	return sp.newSchedule(seed, st, s)
@@ -141,7 +142,7 @@ func (d draw) durationBetween(lo, hi time.Duration) strict.Duration {
 
 // loseDisk wipes a replica's disk early in the run. The parameter spare is the number of further replicas that may be
 // faulty. If spare is 0, the victim is a replica that is already Byzantine. If spare exceeds 1, the messages from one
-// peer are usually held back, so the victim has to recover with incomplete information.
+// peer to the victim are usually held back, so the victim has to recover with incomplete information.
 func (f *faultDraw) loseDisk(spare int) {
 	pair := f.Perm(f.s.N)
 	if spare == 0 {
@@ -170,8 +171,8 @@ func (f *faultDraw) addSlowLinks() {
 	}
 }
 
-// muteReplica drops the messages of one of the first replicas for longer than a view change takes. The replica still
-// receives proposals, so it may execute requests that it later has to roll back.
+// muteReplica drops the outgoing messages of one of the lowest-numbered replicas for longer than a view change takes.
+// The replica still receives proposals, so it may execute requests that it later has to roll back.
 func (f *faultDraw) muteReplica() {
 	at := f.durationBetween(0, f.horizon/2)
 	f.s.Faults = append(f.s.Faults, scenario.Fault{
@@ -179,7 +180,8 @@ func (f *faultDraw) muteReplica() {
 	})
 }
 
-// addLateFailover crashes the leader late, so that a view change has to preserve the state left by earlier faults.
+// addLateFailover crashes the leader late in the run, so that a view change has to preserve the state left by earlier
+// faults.
 func (f *faultDraw) addLateFailover() {
 	at := f.durationBetween(f.horizon/2, f.horizon*3/4)
 	f.s.Faults = append(f.s.Faults, scenario.Fault{

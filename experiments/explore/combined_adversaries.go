@@ -30,8 +30,9 @@ func (sp *Space) addColluders(s *scenario.Scenario, attack string, d draw) []int
 		if !d.oneIn(4) {
 			set["probes"] = oneOf(d, "held", "held", "random")
 		}
-		// Sometimes give each client its own host, so that a censored client cannot compare its latency with other clients.
-		// This would have no effect with portals, because the attack then censors portals rather than devices.
+		// Sometimes give each client its own host, so that a censored client cannot compare its latency with the latency of
+		// other clients on the same host. This would have no effect with portals, because the attack then censors portals
+		// rather than devices.
 		if d.oneIn(4) && !s.Gateways.Options().Portals {
 			s.ClientHosts = s.Clients
 		}
@@ -58,7 +59,7 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 		maxBytes = 2 << 10
 	}
 	gap := d.durationBetween(80*time.Millisecond, 200*time.Millisecond)
-	if s.Gossip != nil || s.Membership != nil { // requests are costly to simulate
+	if s.Gossip != nil || s.Membership != nil { // requests are costly to simulate with these features, so send fewer
 		gap *= 3
 	}
 	set := map[string]string{
@@ -68,7 +69,7 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 	// If there are Byzantine replicas, the client usually sends steadily, which shifts the averages that the protocol
 	// measures. Otherwise the client usually sends bursts, which are more effective for a lone attacker.
 	if d.oneIn(4) == (len(byzantine) > 0) {
-		// round numbers are likely to hit a protocol's sample counts and thresholds
+		// use burst sizes that protocols are likely to have as their sample counts or thresholds
 		set["burst"] = oneOf(d, "4", "8", "10", "16", "20")
 		set["pause"] = d.durationBetween(s.Window.Total()/5, s.Window.Total()/2).String()
 		set["after"] = d.durationBetween(0, s.Window.Total()/3).String() // adaptive timeouts have settled by then
@@ -80,8 +81,8 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 	s.Clients++
 }
 
-// victimMask draws up to f correct replicas, and returns their bit mask as a decimal string. If the parameter leaders
-// is set, it picks the lowest ids, which are the first to lead.
+// victimMask draws up to f correct replicas, and returns their bit mask as a decimal string. If the parameter named
+// leaders is true, victimMask picks the replicas with the lowest ids, which are the first to lead.
 func (d draw) victimMask(s *scenario.Scenario, byzantine []int, leaders bool) string {
 	correct := slices.DeleteFunc(d.Perm(s.N), func(r int) bool { return slices.Contains(byzantine, r) })
 	if leaders {

@@ -19,29 +19,31 @@ type Coverage struct {
 	// Pairs maps a feature, such as "edge", or a pair of features, such as "readers+edge", to the number of schedules
 	// that include it. Entries with a count of zero are present too.
 	Pairs map[string]int `json:"pairs,omitempty"`
-	// Combinations counts the schedules with exactly a set of features; the empty set is "none".
+	// Combinations maps a set of features to the number of schedules that have exactly those features. The key of the
+	// empty set is "none".
 	Combinations map[string]int `json:"combinations,omitempty"`
-	// Paths maps each rare code path of the protocol to the number of schedules that reached it, even if that is zero.
+	// Paths maps each rare code path of the protocol to the number of schedules that reached it, even if that number is
+	// zero.
 	Paths map[string]int `json:"paths,omitempty"`
 }
 
-// rarePath is a part of a protocol that only some schedules reach.
+// rarePath is a code path of a protocol that only some schedules reach.
 type rarePath uint8
 
 const (
 	pathViewChange rarePath = iota
-	pathSwitch
+	pathInstanceSwitch
 	pathRollback
-	pathTransfer
+	pathStateTransfer
 	pathRecovery
 	pathRecoveryInLaterEpoch
 	pathViewChangeAfterRecovery
 	pathViewChangeInLaterEpoch
-	pathSecondEpoch
+	pathSecondReconfiguration
 	pathBlockAfterViewChange
 	pathBlockAfterRecovery
 	pathBlockInLaterEpoch
-	pathFalseAnswer
+	pathFalseProbeAnswer
 	pathCount
 )
 
@@ -65,7 +67,7 @@ func (p *pathRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *prot
 	}
 	switch {
 	case ev.Note == stealth.NoteFalseAnswer:
-		p.reached[pathFalseAnswer] = true
+		p.reached[pathFalseProbeAnswer] = true
 	case ev.Kind == protocols.EventNewView && ev.View > 0:
 		mark(pathViewChange, true)
 		mark(pathViewChangeInLaterEpoch, p.epoch > 0)
@@ -74,19 +76,19 @@ func (p *pathRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *prot
 	case ev.Kind == protocols.EventRolledBack:
 		mark(pathRollback, true)
 	case ev.Kind == protocols.EventTransfer:
-		mark(pathTransfer, ev.Index > 0)
+		mark(pathStateTransfer, ev.Index > 0)
 	case ev.Note == protocols.NoteRecovered:
 		mark(pathRecovery, true)
 		mark(pathRecoveryInLaterEpoch, p.epoch > 0)
 	case ev.Note == protocols.NoteMember:
 		p.epoch = max(p.epoch, ev.Seq)
-		mark(pathSecondEpoch, ev.Seq >= 2)
+		mark(pathSecondReconfiguration, ev.Seq >= 2)
 	case ev.Note == smr.Certified:
 		mark(pathBlockAfterViewChange, p.reached[pathViewChange])
 		mark(pathBlockAfterRecovery, p.reached[pathRecovery])
 		mark(pathBlockInLaterEpoch, p.epoch > 0)
 	case strings.HasPrefix(ev.Note, abstract.NoteStops):
-		mark(pathSwitch, true)
+		mark(pathInstanceSwitch, true)
 	}
 }
 
@@ -138,7 +140,7 @@ func (t *coverageTally) coverage(e *protocols.Entry) Coverage {
 		c.Combinations[strings.Join(names, "+")] = n
 	}
 	for path := range pathCount {
-		absent := path == pathSwitch && len(e.Instances) == 0 || path == pathRollback && e.Finality == protocols.Immediate
+		absent := path == pathInstanceSwitch && len(e.Instances) == 0 || path == pathRollback && e.Finality == protocols.Immediate
 		if !absent {
 			c.Paths[pathNames[path]] = t.paths[path]
 		}
@@ -146,7 +148,8 @@ func (t *coverageTally) coverage(e *protocols.Entry) Coverage {
 	return c
 }
 
-// listCases formats the coverage cases of federations in two columns.
+// listCases formats c.Paths in two columns. For a federation, these entries are the situations (coverage cases) that
+// its schedules should reach.
 func (c Coverage) listCases() string {
 	if len(c.Paths) == 0 {
 		return ""
@@ -166,7 +169,7 @@ func (c Coverage) listCases() string {
 	return "schedules per case:\n" + out.String() + "A case with 0 was not tested; more seeds may reach it.\n"
 }
 
-// String returns a triangular table of the pairs, and a list of the paths.
+// String returns a triangular table of the counts for pairs of features, and a list of the counts for rare code paths.
 func (c Coverage) String() string {
 	if len(c.Pairs) == 0 {
 		return c.listCases()

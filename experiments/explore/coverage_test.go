@@ -34,8 +34,8 @@ func TestDefaultMixDrawsEveryPairOfFeatures(t *testing.T) {
 func TestCoverageCountsPairsCombinationsAndPaths(t *testing.T) {
 	var counts coverageTally
 	counts.add(features{}, [pathCount]bool{})
-	counts.add(features{featureEdge: true}, [pathCount]bool{pathTransfer: true})
-	counts.add(features{featureReaders: true, featureEdge: true, featureGateways: true}, [pathCount]bool{pathTransfer: true})
+	counts.add(features{featureEdge: true}, [pathCount]bool{pathStateTransfer: true})
+	counts.add(features{featureReaders: true, featureEdge: true, featureGateways: true}, [pathCount]bool{pathStateTransfer: true})
 	c := counts.coverage(new(pbft.Protocol()))
 	require.Equal(t, map[string]int{"none": 1, "edge": 1, "readers+edge+gateways": 1}, c.Combinations)
 	require.Subset(t, c.Pairs, map[string]int{"edge": 2, "readers+gateways": 1, "readers+f=2": 0})

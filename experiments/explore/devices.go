@@ -21,9 +21,9 @@ const (
 	minRetryInterval = 8 * time.Second
 )
 
-// drawDevicesSchedule returns a schedule in which hundreds of clients send about one request each, so that most of them
-// have missed every change of view, instance or membership. Options have their defaults and no replica is Byzantine,
-// which allows for a tight bound on each request.
+// drawDevicesSchedule returns a schedule in which hundreds of clients send about one request each, so that most clients
+// are unaware of any earlier change of view, instance or membership when they send. Options have their defaults and no
+// replica is Byzantine, which permits a tight bound on the latency of each request.
 func (sp *Space) drawDevicesSchedule(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, devicesStrategy)
 	s := sp.newScenario(seed, st)
@@ -53,8 +53,8 @@ func (sp *Space) drawDevicesSchedule(seed int64, st Strategy) Schedule {
 	return sp.newSchedule(seed, st, s)
 }
 
-// addFailovers crashes up to f replicas, often including the first leader. A crashed replica restarts with a
-// probability of 1/4, or never if the parameter permanent is set.
+// addFailovers crashes up to f replicas, often including the first leader. If the parameter permanent is set, crashed
+// replicas never restart. Otherwise each restarts with a probability of 1/4.
 func (f *faultDraw) addFailovers(permanent bool) {
 	replicas := f.subset(f.s.N, f.s.F)
 	if f.oneIn(2) {

@@ -36,7 +36,8 @@ func (sp *Space) loseDisks(f *faultDraw) {
 }
 
 // startsAfterRecovery reports whether a fault is triggered by a replica's recovery from a disk loss. The recovered
-// replica no longer counts as faulty, so such a fault does not raise the number of faulty replicas.
+// replica no longer counts as faulty, so the triggered fault does not raise the number of replicas that are faulty at
+// once.
 func startsAfterRecovery(f scenario.Fault) bool {
 	return f.On != nil && f.On.Note == protocols.NoteRecovered && len(f.Nodes) == 1
 }

@@ -38,7 +38,7 @@ func nodes(replicas []int) []scenario.Node {
 	return out
 }
 
-// drawFaults appends faults to the scenario, from a random subset of kinds.
+// drawFaults appends faults to the scenario. The kinds of these faults come from a random subset of the given kinds.
 func (f *faultDraw) drawFaults(kinds []string, st Strategy) {
 	if st.lossy {
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
@@ -101,7 +101,7 @@ func (f *faultDraw) drawLeaderFault() scenario.Fault {
 	return fault
 }
 
-// drawTriggeredFault draws a fault that begins just after an event.
+// drawTriggeredFault draws a fault that is triggered by a protocol event, and begins just after that event.
 func (f *faultDraw) drawTriggeredFault() scenario.Fault {
 	events := [...]protocols.EventKind{
 		protocols.EventNewView, protocols.EventNewView, protocols.EventViewChange, protocols.EventCommitted,
@@ -176,7 +176,7 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		}
 		fault.OneWay = f.oneIn(3)
 	case "partition":
-		for len(fault.Groups) == 0 { // uniform assignment to two or three sides
+		for len(fault.Groups) == 0 { // assign nodes uniformly to the two or three sides of the partition
 			sides := make([][]scenario.Node, f.between(2, 3))
 			for r := range n {
 				i := f.IntN(len(sides))
@@ -311,8 +311,9 @@ func (f *faultDraw) corruptDisk(fault *scenario.Fault) bool {
 	return true
 }
 
-// misdirectWrites misdirects a replica's writes, and restarts the replica so that it detects them. The restart usually
-// falls within the fault, so that the next incarnation's writes are misdirected too.
+// misdirectWrites makes a replica's disk write data to the wrong location, and restarts the replica so that it detects
+// the corruption. The restart usually happens while the fault is still active, so that the next incarnation's writes
+// are misdirected too.
 func (f *faultDraw) misdirectWrites(fault *scenario.Fault) bool {
 	victim := f.IntN(f.s.Machines())
 	if f.volatile || !f.reserveDiskLoss(victim) {
@@ -339,7 +340,8 @@ func (f *faultDraw) drawClientProcess() []scenario.Node {
 	return out
 }
 
-// chooseLinks chooses the senders and the receivers that a fault affects. Each side is either all nodes or a subset.
+// chooseLinks chooses the senders and the receivers that a fault affects. Each of the two lists holds either all nodes
+// or a subset.
 func (f *faultDraw) chooseLinks(fault *scenario.Fault) {
 	n := f.s.Machines()
 	if f.oneIn(2) {

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// federationRun has one simulation for each ledger, with all checkers of a single cluster.
+// federationRun has one simulation for each ledger. Each simulation has the same checkers as a run of a single cluster.
 type federationRun struct {
 	*fedcheck.Check
 	sims []*simulation
@@ -162,14 +162,15 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	return found(OK, "", ""), 0
 }
 
-// Coverage cases of single ledgers, in addition to fedcheck.Cases.
+// Coverage cases are situations that a campaign should reach. The following cases concern a single ledger, and are
+// counted in addition to fedcheck.Cases.
 const (
 	caseByzantine    = "ledger: Byzantine replica"
 	caseReplicaCrash = "ledger: replica crash"
 	casePortalCrash  = "ledger: portal crash"
 )
 
-var ledgerPaths = []rarePath{pathViewChange, pathSwitch, pathTransfer, pathRecovery}
+var ledgerRarePaths = []rarePath{pathViewChange, pathInstanceSwitch, pathStateTransfer, pathRecovery}
 
 // federationCases returns a map from the name of each coverage case of federations to an initial count of zero.
 func federationCases() map[string]int {
@@ -177,7 +178,7 @@ func federationCases() map[string]int {
 	for _, name := range fedcheck.Cases() {
 		cases[name] = 0
 	}
-	for _, path := range ledgerPaths {
+	for _, path := range ledgerRarePaths {
 		cases["ledger: "+pathNames[path]] = 0
 	}
 	for _, name := range federatedProtocols {
@@ -191,7 +192,7 @@ func (f *federationRun) recordCoverage(ledger int, out *Outcome) {
 	f.Reach("hub: "+s.Protocol, ledger == 0)
 	f.Reach("site: "+s.Protocol, ledger > 0)
 	f.Reach(caseByzantine, len(s.Byzantine()) > 0)
-	for _, path := range ledgerPaths {
+	for _, path := range ledgerRarePaths {
 		f.Reach("ledger: "+pathNames[path], out.reachedPaths[path])
 	}
 	for _, fault := range s.Faults {

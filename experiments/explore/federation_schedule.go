@@ -47,7 +47,7 @@ var federationStrategies = []Strategy{
 	{Name: fedByzantineSite, weight: 3, Doc: "all validators of one site are Byzantine"},
 }
 
-// newFederationSpace returns the space of schedules for federations. The parameter name selects the correct ledger
+// newFederationSpace returns the space of schedules for federations. The given name selects either the correct ledger
 // rules or an injected bug. A seed yields the same schedule in either case.
 func newFederationSpace(c *scenario.Catalog, name string, strategies []string) (*Space, error) {
 	var ledgers []*Space
@@ -118,7 +118,7 @@ func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
 	}
 }
 
-// drawLedger draws the hub or one site, with default timeouts.
+// drawLedger draws the settings of one ledger, which is either the hub or a site. The ledger has default timeouts.
 func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
 	sp := oneOf(d.draw, d.space.ledgerSpaces...)
 	if d.strategy == fedRollbacks {
@@ -143,7 +143,7 @@ func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
 	}
 }
 
-// replaceValidators replaces two validators or all, one at a time, while an uplink is down.
+// replaceValidators replaces either two validators or all of them, one at a time, while an uplink is down.
 func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *scenario.Membership {
 	n, at := e.Replicas(1), d.durationBetween(time.Second, federationHorizon/2)
 	if sites == nil {
@@ -157,8 +157,8 @@ func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *sce
 	return planReplacements(e, oneOf(d.draw, 2, n, n), at)
 }
 
-// planReplacements replaces the first count replicas of a minimal cluster. If the cluster cannot spare a member, the
-// successor joins before the old replica leaves.
+// planReplacements plans the replacement of the given number of replicas in a cluster of minimum size, starting with
+// the first replica. If the cluster cannot spare a member, the successor joins before the old replica leaves.
 func planReplacements(e *protocols.Entry, count int, at strict.Duration) *scenario.Membership {
 	m, n := new(scenario.Membership), e.Replicas(1)
 	for i := range count {
@@ -173,7 +173,8 @@ func planReplacements(e *protocols.Entry, count int, at strict.Duration) *scenar
 }
 
 // drawLedgerFaults draws the faults of one ledger. An XPaxos ledger never gets both a Byzantine replica and other
-// replica faults, because that could cause anarchy, in which its certificates prove nothing.
+// replica faults, because that could exceed the XFT fault bound (anarchy), and the ledger's certificates would then
+// prove nothing.
 func (d *federationDraw) drawLedgerFaults(sp *Space, s *scenario.Scenario, portals int) {
 	f := faultDraw{draw: d.draw, s: s, horizon: federationHorizon, wiped: make(map[int]bool)}
 	crossFault := sp.entry.FaultModel == protocols.CrossFault

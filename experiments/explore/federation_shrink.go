@@ -27,7 +27,8 @@ func cloneFederation(original *scenario.Federation) *scenario.Federation {
 	return f
 }
 
-// shrinkList removes elements of a list in the scenario.
+// shrinkList removes as many elements as possible from one list in the federation's scenario. The callback selects the
+// list.
 func shrinkList[T any](sh *shrinker, of func(*scenario.Federation) *[]T) bool {
 	length := func(s *scenario.Scenario) int { return len(*of(s.Federation)) }
 	return sh.ddmin(0, length, func(s *scenario.Scenario, i, j int) {
@@ -50,7 +51,7 @@ func (sh *shrinker) shrinkFederation() bool {
 	}, true)
 }
 
-// shrinkLedgers removes faults, adversaries, reconfigurations and options from the hub and the groups.
+// shrinkLedgers removes faults, adversaries, reconfigurations and options from the hub and from each group of sites.
 func (sh *shrinker) shrinkLedgers() bool {
 	var changed []bool
 	for i := range overridesOf(sh.best.Scenario.Federation) {

@@ -16,16 +16,16 @@ import (
 
 const (
 	invariantFinality = "finality"
-	// commitNote marks XPaxos's event for a commit log entry.
+	// commitNote is the note of the event that XPaxos emits when it adds an entry to its commit log.
 	commitNote = "commits"
-	// viewChangeDelay is the time that a replica has to log and send its VIEW-CHANGE.
+	// viewChangeDelay is the time allowed for a replica to log and send its VIEW-CHANGE.
 	viewChangeDelay = time.Second
 )
 
 // finalityChecker checks the premise of XPaxos's finality rule: a replica finalizes a slot only if t+1 witnesses take
 // part in the next view change. The witnesses are the replica itself and the replicas whose CONFIRM it has received.
-// With fewer witnesses, t Byzantine replicas could roll the slot back. Random schedules almost never time that attack
-// correctly, so the premise is checked directly.
+// With fewer witnesses, t Byzantine replicas could roll the slot back. Random schedules almost never produce the exact
+// timing that this attack needs, so the premise is checked directly.
 type finalityChecker struct {
 	n, t        int
 	isByzantine func(protocols.NodeID) bool
@@ -106,7 +106,7 @@ func (o *finalityChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 		o.recovered[node] = true
 	case ev.Note == commitNote && ev.Index > ev.Timestamp: // the slot is not empty
 		o.slots[replicaAtIndex{r, ev.Index}] = ev.Seq
-	case ev.Kind == protocols.EventFinal && !ev.Root: // Root marks a checkpoint, which has a separate proof
+	case ev.Kind == protocols.EventFinal && !ev.Root: // ev.Root is set for a checkpoint, which has a separate proof
 		if slot, ok := o.slots[replicaAtIndex{r, ev.Index}]; ok {
 			o.decisions = append(o.decisions, finalizedSlot{replicaInView{r, o.views[r]}, slot, at})
 		}

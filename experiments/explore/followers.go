@@ -47,7 +47,8 @@ func (t heightTimeline) heightAt(at protocols.Time) uint64 {
 	return 0
 }
 
-// lag returns how long ago the timeline first rose above the given height, or 0 if it has not done so.
+// lag returns how long ago the timeline first rose above the given height, or 0 if the timeline has never exceeded that
+// height.
 func (t heightTimeline) lag(now protocols.Time, height uint64) time.Duration {
 	if i := sort.Search(len(t), func(i int) bool { return t[i].height > height }); i < len(t) {
 		return now.Sub(t[i].at)
@@ -92,8 +93,9 @@ func (c *certifiedHeights) Observe(at protocols.Time, node protocols.NodeID, e *
 
 func (*certifiedHeights) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// requiredHeight returns the height that followers must reach: normally the last certified one. With checks.timely and
-// a block size of 1, it also covers acknowledged requests, so that replicas cannot pass by certifying nothing.
+// requiredHeight returns the height that followers must reach: normally the last certified height. With checks.timely
+// and a block size of 1, the required height also covers all acknowledged requests. Otherwise replicas that certify
+// nothing would satisfy the check.
 func (x *simulation) requiredHeight() uint64 {
 	height := x.certifiedHeights.ledgerHeights.heightAt(never)
 	if x.s.Checks.Timely && x.s.Options.Set[scenario.BlockOption] == "1" {

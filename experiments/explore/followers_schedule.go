@@ -22,7 +22,7 @@ const (
 	gossipTermLength  = relay.TermRounds * gossipRoundLength
 	// maxValidatorDelay is the longest one-way delay between validators.
 	maxValidatorDelay = 50 * time.Millisecond
-	// deployedCertificates is the number of blocks that the replicas of a real cluster with relays retain.
+	// deployedCertificates is the number of blocks that replicas retain in a real cluster with relays.
 	certificatesOption, deployedCertificates = "certificates", "1024"
 )
 
@@ -71,7 +71,7 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 func setUpManyBlocks(s *scenario.Scenario, d draw) {
 	length := 7 * time.Second
 	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(1, 2)), int(d.between(1, 2))
-	if d.oneIn(16) { // enough time for gossip, and for lag to grow
+	if d.oneIn(16) { // run long enough for gossip to start and for a growing lag to show
 		length, s.Gossip.Nodes = (lagGrowthTerms+2)*gossipTermLength, int(d.between(2, 6))
 	}
 	makeFaultFree(s, length)
@@ -98,7 +98,8 @@ func makeFaultFree(s *scenario.Scenario, length time.Duration) {
 	s.Window.Measure, s.Options.Set[scenario.BlockOption] = strict.Duration(length), "1"
 }
 
-// addByzantineValidator gives an attack to a replica and its source agent.
+// addByzantineValidator makes a replica run an attack, together with the replica's source agent, which passes blocks to
+// the relays.
 func (sp *Space) addByzantineValidator(s *scenario.Scenario, validator scenario.Node, attack string, d draw) {
 	options := map[string]map[string]string{
 		"slow-blocks":  {"by": d.duration(50*time.Millisecond, time.Second).String()},
@@ -120,8 +121,8 @@ func (sp *Space) addByzantineValidator(s *scenario.Scenario, validator scenario.
 	}
 }
 
-// drawFaultyFollowers draws a cluster with default timeouts, whose relays and leaves have faults. At least one relay is
-// correct, and all faults end, so every correct follower must catch up.
+// drawFaultyFollowers draws a cluster in which relays and leaves have faults. The cluster has default timeouts. At
+// least one relay is correct, and all faults end, so every correct follower must catch up.
 func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	d, s := sp.stream(seed, "followers"), sp.newScenario(seed, st)
 	s.N, s.Topology, s.Costs, s.Transport = sp.entry.Replicas(s.F), "lan", scenario.CostsNone, "stream"
@@ -163,7 +164,8 @@ func followersOf(relays, leaves int) *scenario.Gossip {
 	return g
 }
 
-// addByzantineRelays makes up to half of the relays attack their followers. One of them may attack PAG instead.
+// addByzantineRelays makes up to half of the relays attack their followers. One of these relays may attack the gossip
+// protocol PAG instead.
 func addByzantineRelays(s *scenario.Scenario, d draw) {
 	attacks := s.Gossip.Attacks()
 	for _, i := range d.Perm(s.Gossip.Nodes)[:d.IntN(s.Gossip.Nodes/2+1)] {
@@ -174,7 +176,8 @@ func addByzantineRelays(s *scenario.Scenario, d draw) {
 	}
 }
 
-// drawFollowerFaults draws faults of single followers, and perhaps a crash of all followers or of replicas.
+// drawFollowerFaults draws faults of single followers, and sometimes adds a crash of all followers or a crash of
+// replicas.
 func (f *faultDraw) drawFollowerFaults(kinds []string) {
 	add := func(kind string, who scenario.Node, mayWipe bool) {
 		fault := f.drawMemberFault(kind, who)

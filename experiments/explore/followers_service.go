@@ -20,23 +20,23 @@ const (
 )
 
 const (
-	samplePeriod = 250 * time.Millisecond
-	// recoveryGracePeriod is the grace period after a fault or a reconfiguration. A follower's lag is measured from its
-	// end.
+	followerSamplePeriod = 250 * time.Millisecond
+	// recoveryGracePeriod is the grace period after a fault or a reconfiguration. A follower's lag is measured from the
+	// end of this period.
 	recoveryGracePeriod = 10 * time.Second
 	// maxSourceLag bounds how long a source agent may lack a block that its own replica has executed and certified.
 	maxSourceLag = 2 * time.Second
-	// A relay or a leaf may lack a certified block for at most followerLag plus one gossip term. Each Byzantine node adds
-	// byzantineLag to this limit, because a follower may have to try every Byzantine node.
-	followerLag, byzantineLag = 10 * time.Second, 20 * time.Second
-	// A follower's lag counts as growing if its minimum per gossip term rises by lagGrowthPerTerm in lagGrowthTerms
-	// consecutive terms, although blocks arrive.
+	// A relay or a leaf may lack a certified block for at most baseFollowerLagLimit plus one gossip term. Each Byzantine
+	// node adds extraLagPerByzantineNode to this limit, because a follower may have to try every Byzantine node in turn.
+	baseFollowerLagLimit, extraLagPerByzantineNode = 10 * time.Second, 20 * time.Second
+	// A follower's lag counts as growing if, for lagGrowthTerms consecutive gossip terms, the minimum lag in each term is
+	// lagGrowthPerTerm higher than in the previous term, although blocks arrive.
 	lagGrowthPerTerm, lagGrowthTerms = 500 * time.Millisecond, 4
 	// toleratedLag is the delay that a Byzantine validator can add before a follower switches to another peer.
 	toleratedLag = 6 * time.Second
-	// A relay has maxTermsToJoin gossip terms to join. After that, it must gossip in minGossipPercent percent of the
-	// terms. It may miss extraMissedTerms further terms, because a short run can begin and end with the term of a
-	// Byzantine proposer.
+	// A relay must join the gossip within maxTermsToJoin gossip terms. After that, it must gossip in minGossipPercent
+	// percent of the terms. It may miss extraMissedTerms further terms, because a short run can begin and end with the
+	// term of a Byzantine proposer.
 	maxTermsToJoin, minGossipPercent, extraMissedTerms = 3, 70, 1
 )
 
@@ -57,13 +57,13 @@ type serviceChecker struct {
 type followerRecord struct {
 	id protocols.NodeID
 	// connected is true for a relay that no fault affects. mustGossip is true if the relay is also required to gossip,
-	// which takes enough connected relays.
+	// which is the case only if enough relays are connected.
 	connected, mustGossip bool
 	// recovered is set once the follower has a block that was certified after the grace period for recovery.
-	recovered bool
-	transfers uint64
-	height    uint64 // at the last sample
-	growth    lagGrowth
+	recovered      bool
+	stateTransfers uint64
+	height         uint64 // at the last sample
+	growth         lagGrowth
 	// timeInGossip and timeOutOfGossip are how long the relay has and has not been a gossip member.
 	timeInGossip, timeOutOfGossip time.Duration
 }
@@ -82,7 +82,7 @@ func newServiceChecker(x *simulation) *serviceChecker {
 	relays := protocols.Group(scenario.Members(0, s.Gossip.Nodes).IDs())
 	connected := slices.DeleteFunc(slices.Clone(relays), x.Lies)
 	byzantineRelays := len(relays) - len(connected)
-	v.maxLag = followerLag + v.termLength + time.Duration(byzantineRelays+len(s.Byzantine()))*byzantineLag
+	v.maxLag = baseFollowerLagLimit + v.termLength + time.Duration(byzantineRelays+len(s.Byzantine()))*extraLagPerByzantineNode
 	faulty := *s
 	faulty.Faults = slices.DeleteFunc(slices.Clone(s.Faults), isValidatorDelay)
 	for _, t := range disruptions(&faulty) {
@@ -117,7 +117,7 @@ func isValidatorDelay(f scenario.Fault) bool {
 
 // sampleUntil runs the simulation to the last sampling time that is not after end.
 func (v *serviceChecker) sampleUntil(end protocols.Time) (stopped bool, err error) {
-	for ; v.nextSampleAt <= end && v.violation == nil; v.nextSampleAt = v.nextSampleAt.Add(samplePeriod) {
+	for ; v.nextSampleAt <= end && v.violation == nil; v.nextSampleAt = v.nextSampleAt.Add(followerSamplePeriod) {
 		if err = v.x.Sim.Run(v.nextSampleAt); err != nil || v.x.Sim.Now() < v.nextSampleAt {
 			return err == nil, err
 		}
@@ -165,17 +165,17 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 		return
 	}
 	s, name := v.x.statusOf(f.id), f.id-scenario.FirstMember
-	// From epoch 2 on, allow a state transfer if the follower has not reached the start of the epoch. The blocks that it
-	// needs may no longer be certifiable: new replicas start from a snapshot, so after several reconfigurations too few
-	// replicas may have those blocks.
+	// From epoch 2 on, allow a state transfer if the follower has not reached the start of the epoch. The blocks that the
+	// follower needs may no longer be certifiable: new replicas start from a snapshot, so after several reconfigurations
+	// too few replicas may have those blocks.
 	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
-	if f.height = s.Applied; s.Transfers > f.transfers && (f.recovered || f.connected) && !orphaned {
+	if f.height = s.Applied; s.Transfers > f.stateTransfers && (f.recovered || f.connected) && !orphaned {
 		v.recordViolation(invariantContinuity, f.id,
 			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)
 	}
 	ledger := v.x.certifiedHeights.ledgerHeights
-	f.transfers, f.recovered = s.Transfers, f.recovered || s.Applied > ledger.heightAt(steady)
+	f.stateTransfers, f.recovered = s.Transfers, f.recovered || s.Applied > ledger.heightAt(steady)
 	lag := max(0, min(ledger.lag(now, s.Applied), now.Sub(steady))).Round(time.Millisecond)
 	if lag > v.maxLag {
 		v.recordViolation(invariantLag, f.id, "follower m%d at height %d is %s behind the ledger; the limit is %s",
@@ -195,10 +195,10 @@ func (v *serviceChecker) checkMembership(f *followerRecord, now protocols.Time) 
 	}
 	standing := v.x.Gossip.Followers.Relay(i).Standing()
 	if standing == relay.Member {
-		f.timeInGossip += samplePeriod
+		f.timeInGossip += followerSamplePeriod
 		return
 	}
-	f.timeOutOfGossip += samplePeriod
+	f.timeOutOfGossip += followerSamplePeriod
 	total := f.timeInGossip + f.timeOutOfGossip + max(0, protocols.Time(v.x.s.Window.Total()).Sub(now))
 	if f.timeOutOfGossip > total*(100-minGossipPercent)/100+extraMissedTerms*v.termLength {
 		v.recordViolation(invariantMembership, f.id,

@@ -31,7 +31,7 @@ func (sp *Space) usesBlockchainPackage() bool {
 }
 
 // drawForks draws views in which only one replica, the witness, learns that the block is certified. The other replicas
-// time out and build a competing branch, and the witness extends the hidden block when it leads.
+// time out and build a competing branch, and the witness extends the hidden block when it becomes the leader.
 func (sp *Space) drawForks(f *faultDraw) {
 	s, n := f.s, sp.entry.Replicas(1)
 	attack, attacker := sp.findAttack([]string{"", "tail-fork", "tail-fork", "traitor"}[f.IntN(4)]), f.IntN(n)
@@ -42,7 +42,7 @@ func (sp *Space) drawForks(f *faultDraw) {
 		open = 4
 	}
 	words := make([]string, f.between(8, 24))
-	for i := range words { // replica i mod n leads
+	for i := range words { // view i is led by replica i mod n
 		word := bytes.Repeat([]byte{getsProposal}, n)
 		switch {
 		case ambush && (i+1)%n == attacker && f.oneIn(2):
@@ -74,12 +74,13 @@ func (sp *Space) drawForks(f *faultDraw) {
 // some replicas. Retransmissions are hidden too, until the replica is sent a proposal that extends the block. Timeout
 // votes are always delivered.
 //
-// Filtering ends with the first vote after the schedule's last view. It lasts at most Schedule.Tick times the number of
-// views.
+// Filtering ends with the first vote after the schedule's last view. Its total duration is at most Schedule.Tick
+// multiplied by the number of views.
 type forkFilter struct {
 	viewPatterns [][]byte
 	end          protocols.Time
-	// blockVotes holds the rounds of the votes for blocks. A certificate has the round of its votes.
+	// blockVotes holds the protocols.Round of every vote for a block. It also identifies the certificates for blocks,
+	// because a certificate has the same Round as its votes.
 	blockVotes map[protocols.Round]bool
 }
 

@@ -13,7 +13,7 @@ import (
 // Gaps lists what a campaign could not attack or check, so that a clean result is not mistaken for safety. The lists
 // hold names of message types.
 type Gaps struct {
-	// Unforgeable lists the message types that hide content from the attack "forge"; see adversary.Forgeable.
+	// Unforgeable lists the message types with content that the attack "forge" cannot access; see adversary.Forgeable.
 	Unforgeable []string `json:"unforgeable,omitempty"`
 	// Unmutated lists the message types that declare no mutations, so "forge" is the only attack that changes them.
 	Unmutated []string `json:"unmutated,omitempty"`

@@ -14,10 +14,12 @@ import (
 )
 
 // unpunishedAttacks are the gossip attacks that lead to no conviction. A false accusation only causes extra work, and a
-// member that answers its monitors may just have lost a message.
+// member that answers its monitors cannot be convicted for a missing message, because the network may have lost that
+// message.
 var unpunishedAttacks = []string{"no-ack", "false-accuser", "repeat"}
 
-// newGossipChecker returns the observer that checks the gossip members, and routes their deliveries to it.
+// newGossipChecker returns the observer that checks the gossip members, and passes the members' deliveries to that
+// observer.
 func (x *simulation) newGossipChecker() *observe.Gossip {
 	s, a := x.s, x.Assembly.Gossip
 	c := a.Config
@@ -73,7 +75,8 @@ func disruptions(s *scenario.Scenario) (out []observe.Trouble) {
 	for i := range s.Faults {
 		switch f := &s.Faults[i]; {
 		case f.Kind == "clock" && f.Shape == "" && maxClockError(f, s.Window.Total()) <= s.Gossip.Round.Std()/40:
-			// Ignore this clock fault, because gossip tolerates clocks that differ by a twentieth of a round.
+			// Ignore this clock fault, because two clocks with this error differ by at most a twentieth of a gossip round,
+			// which gossip tolerates.
 		case len(f.Nodes) > 0:
 			add(f, f.Nodes)
 		case len(f.Groups) > 0:

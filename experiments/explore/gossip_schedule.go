@@ -47,7 +47,7 @@ func Selection(s *scenario.Scenario) string {
 func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, "members")
 	s := scenario.Default()
-	s.Timing = scenario.TimingFixed // do not raise timeouts: overly short ones should be tested too
+	s.Timing = scenario.TimingFixed // do not raise timeouts, so that overly short timeouts are tested too
 	s.Name = fmt.Sprintf("%s, seed %d", st.Name, seed)
 	s.Protocol, s.Seed = sp.entry.Name, seed
 	s.F, s.N = 1, sp.entry.Replicas(1)
@@ -69,7 +69,7 @@ func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 		g.Window++
 	}
 	g.Regular = d.oneIn(2)
-	g.Expiry = g.Window + int(d.between(4, 8)) // members need updates to forward, or withholding them has no effect
+	g.Expiry = g.Window + int(d.between(4, 8)) // members must hold updates, or a withholding attack has no effect
 	g.Memory = int(d.between(1, int64(g.Expiry)))
 	g.Hash = []string{"modelled-ristretto255", "modelled-modexp-1024"}[d.IntN(2)]
 	g.Buffermap = []string{"mac", "hash"}[d.IntN(2)]
@@ -120,8 +120,8 @@ func gossipSettleTime(g *scenario.Gossip) time.Duration {
 	return g.Round.Std() * time.Duration(g.Expiry+26)
 }
 
-// drawMemberFault draws a fault of one member. It ends within the safety phase, except that a crash or a departure may
-// be permanent.
+// drawMemberFault draws a fault of one member. The fault ends before GST, except that a crash or a departure may be
+// permanent.
 func (f *faultDraw) drawMemberFault(kind string, target scenario.Node) scenario.Fault {
 	at := time.Duration(f.between(0, int64(f.horizon*9/10))).Truncate(time.Microsecond)
 	fault := scenario.Fault{Kind: kind, At: strict.Duration(at), For: strict.Duration(f.duration(f.horizon/100, f.horizon-at)), Nodes: []scenario.Node{target}}

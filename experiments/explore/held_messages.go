@@ -14,7 +14,7 @@ import (
 
 // holdMessageTypes holds back some message types for a large part of the time before GST. In most schedules one replica
 // still receives them, so that it alone gets ahead. That replica then crashes, usually losing its disk if the fault
-// bound allows. From then on the messages to it are held back too.
+// bound allows. After the crash, the messages to that replica are held back too.
 func (sp *Space) holdMessageTypes(f *faultDraw) {
 	s, types := f.s, f.s.MessageTypes(sp.entry)
 	if len(types) == 0 {

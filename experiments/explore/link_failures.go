@@ -33,8 +33,8 @@ func (f *faultDraw) failLinks() {
 	}
 }
 
-// failedLinks returns, for each replica, the bit set of senders whose links to it fail permanently. It returns nil if
-// all links heal.
+// failedLinks returns one bit set per replica. The set holds the senders whose links to that replica fail permanently.
+// It returns nil if all links heal.
 func failedLinks(s *scenario.Scenario) []uint64 {
 	var out []uint64
 	for i := range s.Faults {

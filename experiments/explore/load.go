@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// installApp installs the application on the replicas, and the clock agents if it is the marketplace.
+// installApp installs the application on the replicas. For the marketplace, it also installs the clock agents.
 func (x *simulation) installApp() (err error) {
 	w := &x.s.Workload
 	if x.s.Spec().Own != nil {
@@ -53,7 +53,8 @@ func (x *simulation) newProcessLoad(i int, p scenario.Process) (assembly.Load, e
 	return assembly.Load{Load: driver, Outstanding: x.Entry.Outstanding}, nil
 }
 
-// newLoad creates the load of a client process. first is the global index of its first client.
+// newLoad creates the load of a client process. The parameter first is the index of the process's first client among
+// all clients.
 func (x *simulation) newLoad(process, first int) (load.Load, error) {
 	if x.customWorkload != nil {
 		return x.customWorkload.Loads[process], nil
@@ -106,8 +107,8 @@ func (x *simulation) offerMoreLoad(operations int) {
 	if x.originalRequests == 0 {
 		x.originalRequests, _ = x.requestCounts()
 	}
-	// Disable bundling. The checkpoint interval counts requests, so one request per transaction reaches a checkpoint
-	// sooner.
+	// Stop the portals from bundling several transactions into one request. The checkpoint interval counts requests, so
+	// one request per transaction reaches a checkpoint sooner.
 	if x.s.Gateways.Options().Portals {
 		x.market.Gateways.Unbundled, x.market.Gateways.Delay = true, 0
 	}

@@ -24,7 +24,8 @@ const (
 // isMarket reports whether an application is one of the marketplaces that can be explored.
 func isMarket(app string) bool { return app == "market" || app == "city" }
 
-// drawMarket makes the marketplace the application of a schedule, with the transaction families of tier 1 or 2.
+// drawMarket makes the marketplace the application of a schedule, with the basic transaction families (tier 1). If
+// tier2 is set, the workload "city" runs the tier 2 families, such as charging and energy.
 func drawMarket(s *scenario.Scenario, horizon time.Duration, tier2 bool) {
 	w := &s.Workload
 	w.App, w.Keys = "market", marketDevices
@@ -39,7 +40,7 @@ func drawMarket(s *scenario.Scenario, horizon time.Duration, tier2 bool) {
 // market holds the marketplace workload of a run and its checker.
 type market struct {
 	*workloads.Workload
-	checker *marketmodel.Judge // copy on which the agreed order is replayed
+	checker *marketmodel.Judge // extra copy of the marketplace, on which the agreed order is replayed
 }
 
 func (x *simulation) newMarket() (*market, error) {

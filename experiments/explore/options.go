@@ -11,17 +11,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// drawOptions draws the parameters of a protocol or an attack. Many keep their default, so that each option is also
-// tested in isolation. The others prefer small values, which make buffers wrap and trigger checkpoints and state
-// transfers.
+// drawOptions draws the parameters of a protocol or an attack. Many options keep their default, so that each option is
+// also tested in isolation. For the other options, small values are more likely, because they make buffers wrap around
+// and cause checkpoints and state transfers.
 //
-// Durations share one scale per schedule, usually small, and vary around it by a factor of four. Timeouts may thus be
-// too short or too long, for the network or relative to each other, but not so far apart that retransmissions dominate
-// the run.
+// All durations of a schedule are multiplied by one common scale factor, which is usually small. Each duration then
+// deviates from its scaled default by up to a factor of four. Timeouts may thus be too short or too long, for the
+// network or relative to each other, but not so far apart that retransmissions dominate the run.
 func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string {
 	set := make(map[string]string)
 	for _, o := range decl {
-		if o.Weakens || o.Name == edge.Name { // the option edge is drawn separately, in drawEdgeOption
+		if o.Weakens || o.Name == edge.Name { // the option "edge" is drawn separately, in drawEdgeOption
 			continue
 		}
 		change := d.oneIn(2)
@@ -43,12 +43,12 @@ func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string
 		default:
 			change = !d.oneIn(4)
 			v = d.logUniform(o.Min, min(o.Max, max(o.Min+15, o.Default)))
-			// Draw an attack's "rate" (in thousandths) uniformly. Attacks that multiply messages have a default below 500,
-			// and keep the small value drawn above.
+			// Draw an attack's "rate" (in thousandths) uniformly. Attacks that multiply messages are exempt, and keep the
+			// small value drawn above. They are recognised by a default below 500.
 			if o.Name == "rate" && o.Default >= 500 {
 				v = d.between(o.Min, o.Max)
 			}
-			if o.Name == "limit" { // limits the total that an attack sends
+			if o.Name == "limit" { // the option that bounds how many messages an attack sends or forges
 				change, v = true, d.logUniform(o.Min, min(o.Max, o.Min+500))
 			}
 		}
@@ -86,9 +86,9 @@ func formatOption(o protocols.Option, v int64) string {
 	return o.Format(v)
 }
 
-// drawSwitchingRule draws the option "switching" of a composition. It picks the default rule in three schedules of
-// four, and always with checks.timely. The option is always set explicitly: schedules use scenario.TimingFixed, under
-// which an omitted option selects the published rule instead of the default.
+// drawSwitchingRule draws the option "switching" of a composition. It picks the default rule in three out of four
+// schedules, and always with checks.timely. The option is always set explicitly: schedules use scenario.TimingFixed,
+// under which an omitted option selects the published rule instead of the default.
 func (sp *Space) drawSwitchingRule(s *scenario.Scenario, d draw) {
 	for _, o := range sp.entry.Options {
 		if o.Name != "switching" || o.Legacy == "" {

@@ -21,7 +21,7 @@ const (
 	// OK means that all invariants held and every request was answered.
 	OK Verdict = iota
 	// Excused means that requests stayed unanswered or consistency was lost, but outside the protocol's guarantees. The
-	// reason is either derived from the scenario or measured.
+	// excuse is either derived from the scenario or observed during the run.
 	Excused
 	// Undecided means that a checker exhausted its budget.
 	Undecided
@@ -60,17 +60,17 @@ type Outcome struct {
 	Stalled protocols.Time `json:",omitempty"`
 	// TraceHash identifies the run.
 	TraceHash string
-	// Events and Virtual measure the length of the simulation.
+	// Events is the number of simulator events, and Virtual is the simulated time.
 	Events  uint64
 	Virtual time.Duration
-	// Requests counts the submitted requests, and Answered the answered ones.
+	// Requests counts the submitted requests. Answered counts the requests that got an answer.
 	Requests, Answered int
 	// Offered counts the scenario's own requests, without the extra load that helps lagging replicas to catch up.
 	Offered int
 	// Changes counts the completed reconfigurations.
 	Changes int `json:",omitempty"`
-	// Recoveries counts the recoveries from a disk loss. Rebuilds counts the replica copies that checks.restarts has
-	// started from a log.
+	// Recoveries counts the recoveries from a disk loss. Rebuilds counts the copies of replicas that were started from a
+	// replica's log, because the scenario enables checks.restarts.
 	Recoveries, Rebuilds int `json:",omitempty"`
 	// Untriggered counts the event-triggered faults that were never injected.
 	Untriggered int `json:",omitempty"`
@@ -86,7 +86,7 @@ type Outcome struct {
 	reachedCases map[string]bool // the coverage cases that a federation reached
 }
 
-// isFinding reports whether a campaign stops at the outcome.
+// isFinding reports whether the outcome is a finding, that is, a violation or a lack of progress.
 func (o *Outcome) isFinding() bool { return o.Verdict >= NoProgress }
 
 // sameFinding reports whether o and p have the same verdict and invariant.
@@ -115,9 +115,9 @@ type Runner interface {
 	Run(s *scenario.Scenario) (Outcome, error)
 }
 
-// CalmAt returns GST, the end of a scenario's safety phase: the last fault has ended, and message priorities no longer
-// control delivery. An event-triggered fault is injected only if it can end within the first three quarters of the
-// load.
+// CalmAt returns the global stabilisation time (GST), the end of a scenario's safety phase: the last fault has ended,
+// and message priorities no longer control delivery. An event-triggered fault is injected only if it can end within the
+// first three quarters of the load.
 func CalmAt(s *scenario.Scenario) time.Duration {
 	end := s.Schedule.For.Std() + time.Duration(len(strings.Fields(s.Schedule.Partitions)))*s.Schedule.Tick.Std()
 	for i := range s.Faults {

@@ -35,7 +35,8 @@ func (x *simulation) addGateways(crew *assembly.Crew) {
 	x.UseGateways(crew, w, watch, func(uint64, int) {})
 }
 
-// followsProtocol reports whether a node is correct, or belongs to a portal that attacks only transactions.
+// followsProtocol reports whether a node is correct, or belongs to a Byzantine portal that tampers with transactions
+// but follows the consensus protocol.
 func (x *simulation) followsProtocol(id protocols.NodeID) bool {
 	if !id.IsClient() || !x.Lies(id) {
 		return x.Correct(id)
@@ -57,7 +58,7 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 	g, w := s.Gateways, &s.Workload
 	g.SetDefaults()
 	g.Mode, g.Count, g.Batch = "portal", int(d.between(1, 3)), oneOf(d, 1, 4, 100, 100)
-	g.Delay = d.durationBetween(100*time.Millisecond, time.Second) // so that a light load forms bundles
+	g.Delay = d.durationBetween(100*time.Millisecond, time.Second) // so that portals bundle even under a light load
 	s.Clients = min(s.Clients, 16)
 	drawMarket(s, 2*horizon, false)
 	w.Kind, w.Rate, w.Think = workloads.Closed, 0, d.durationBetween(horizon/8, horizon/2)
@@ -71,7 +72,7 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 		w.Think = d.durationBetween(horizon/2, horizon)
 	}
 	// Usually shorten the checkpoint interval, because a light load would not reach a checkpoint otherwise. A short
-	// interval also shortens the window that PBFT fills with null requests after a disk loss.
+	// interval also shortens the range of sequence numbers that PBFT fills with null requests after a disk loss.
 	if interval := oneOf(d, "8", "16"); !d.oneIn(8) {
 		sp.setCheckpointInterval(s, interval)
 	}
@@ -94,8 +95,8 @@ func (sp *Space) setCheckpointInterval(s *scenario.Scenario, interval string) {
 	}
 }
 
-// corruptPortal may make the first portal Byzantine. Devices prefer that portal.
-func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d draw) {
+// maybeMakePortalByzantine may make the first portal Byzantine. The first portal is the one that devices prefer.
+func (sp *Space) maybeMakePortalByzantine(s *scenario.Scenario, horizon time.Duration, d draw) {
 	a, until := scenario.Adversary{Nodes: []scenario.Node{portalNode(0)}}, d.durationBetween(horizon/2, horizon)
 	switch attack := sp.drawClientAttack(s, d); {
 	case d.oneIn(4):
@@ -116,9 +117,9 @@ func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d dr
 }
 
 // certificateDelay returns the extra time that a device behind a portal may have to wait under XPaxos. A portal answers
-// only from certified blocks, and a Byzantine replica can delay a certificate by withholding its CONFIRM. With f=2, it
-// can do so in nine of the ten synchronous groups, for client_timeout_max each. The result is 0 with f<2 or without
-// Byzantine replicas.
+// only from certified blocks, and a Byzantine replica can delay a certificate by withholding its CONFIRM. With f=2,
+// Byzantine replicas can cause this delay in nine of the ten synchronous groups, and each delay lasts
+// client_timeout_max. The result is 0 with f<2 or without Byzantine replicas.
 func certificateDelay(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if !s.Gateways.Options().Portals || e.FaultModel != protocols.CrossFault || s.F < 2 || len(s.Byzantine()) == 0 {
 		return 0

@@ -46,7 +46,8 @@ func (d draw) between(lo, hi int64) int64 {
 	return lo + d.Int64N(hi-lo+1)
 }
 
-// logUniform draws from lo to hi so that every binary order of magnitude is equally likely, which favours small values.
+// logUniform draws an integer from lo to hi such that every power-of-two range is equally likely, which favours small
+// values.
 func (d draw) logUniform(lo, hi int64) int64 {
 	if hi <= lo {
 		return lo
@@ -60,7 +61,7 @@ func (d draw) logUniform(lo, hi int64) int64 {
 	return lo + d.Int64N(min(top, width+1))
 }
 
-// duration draws a time with logUniform, in whole microseconds for readability.
+// duration draws a duration with logUniform, in whole microseconds for readability.
 func (d draw) duration(lo, hi time.Duration) time.Duration {
 	lo = max(lo, time.Microsecond)
 	return time.Duration(d.logUniform(int64(lo/time.Microsecond), int64(hi/time.Microsecond))) * time.Microsecond

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// drawReconfigurations draws membership changes. Each replaces one replica or as many as possible, adds or removes
-// replicas, or raises f.
+// drawReconfigurations draws membership changes. Each change does one of the following: it replaces one replica,
+// replaces as many replicas as possible, adds replicas, removes replicas, or raises f.
 func drawReconfigurations(s *scenario.Scenario, e *protocols.Entry, minCount int64, horizon time.Duration, d draw) *scenario.Membership {
 	m := new(scenario.Membership)
 	var members []int

@@ -9,11 +9,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// recoveryChecker checks the invariant "recovery": a replica that reports its recovery from a disk loss has a state
-// again, and is back in the last epoch in which it voted.
+// recoveryChecker checks the invariant "recovery": when a replica reports that it has recovered from a disk loss, it
+// must have a state again, and must have reached the last epoch in which it voted.
 type recoveryChecker struct {
 	isCorrect        func(protocols.NodeID) bool
-	executionIsFinal bool // execution is final
+	executionIsFinal bool // the protocol never rolls back an executed request
 	replicas         []recoveryState
 	numRecoveries    int
 	violations       []protocols.Violation

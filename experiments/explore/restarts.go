@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Bounds of checks.restarts.
+// Limits on the work of restartChecker.
 const (
 	maxRebuildsPerReplica = 150 // a replica is rebuilt after every handler call, up to this many times
 	maxInboxMessages      = 24  // recent messages that a rebuilt replica may receive again
@@ -26,9 +26,10 @@ func (*Space) enableRestartCheck(f *faultDraw) {
 	f.s.Checks.Restarts, f.s.Workload.ReplyBytes = !f.volatile, 0
 }
 
-// restartChecker implements checks.restarts. After each handler it starts a copy of the replica from the durable log,
-// outside the simulation, and tries to make the copy contradict the original. It fires timers and redelivers recent
-// messages in a different order, mutating the messages of one Byzantine sender.
+// restartChecker implements the scenario key checks.restarts. After each call of a replica's handler, the checker
+// starts a copy of the replica from the durable log, outside the simulation, and tries to make the copy contradict the
+// original. To that end, the checker fires the copy's timers and redelivers recent messages in a different order,
+// mutating the messages of one Byzantine sender.
 type restartChecker struct {
 	x            *simulation
 	random       *rand.Rand
@@ -138,7 +139,8 @@ func (r *restartChecker) feedInputs(c *scripted.Replica, h *replicaHistory) (inp
 	return inputs
 }
 
-// signedCopy returns a copy of a mutated message with new signatures of its sender, or nil if it does not decode.
+// signedCopy returns a copy of a mutated message, signed anew with the sender's key. It returns nil if the mutated
+// message does not decode.
 func (r *restartChecker) signedCopy(t netsim.Transit, m protocols.WireMessage) protocols.WireMessage {
 	if m == nil {
 		return nil

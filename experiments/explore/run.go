@@ -22,12 +22,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
-// Simulator runs scenarios in netsim, and caches the read-only parts that runs share. Each worker needs its own.
+// Simulator runs scenarios in netsim, and caches the read-only parts that runs share. Each worker needs its own
+// Simulator.
 type Simulator struct {
 	parts *assembly.Parts
 	// Harm restricts the checks to user-visible behaviour; see [Space.Harm].
 	Harm bool
-	// Sink, SinkFrom and SinkTo record each run, as in netsim.Config.
+	// Sink, SinkFrom and SinkTo configure the trace of each run, like the fields of the same name in netsim.Config.
 	Sink             netsim.TraceSink
 	SinkFrom, SinkTo protocols.Time
 	configure        *func(*netsim.Config) // a pointer keeps Simulator comparable
@@ -210,7 +211,7 @@ func (x *simulation) run() (Outcome, error) {
 	total := x.s.Window.Total()
 	gst := CalmAt(x.s)
 	first := max(total, gst)
-	if x.s.Schedule.Partitions != "" { // do not wait for all rounds to time out; most end much earlier
+	if x.s.Schedule.Partitions != "" { // do not wait for every partition round to time out; most end much earlier
 		first = max(total, CalmAt(&scenario.Scenario{Faults: x.s.Faults, Window: x.s.Window}))
 	}
 	err := x.advance(protocols.Time(first))
@@ -295,8 +296,8 @@ func (x *simulation) explainStall(out *Outcome) {
 	}
 }
 
-// outcome ends the simulation and checks safety. The parameter err is the error that stopped the simulation, if any.
-// The result ended is true if the verdict is final, so that liveness need not be checked.
+// outcome finishes the simulation and checks safety. The parameter err is the error that stopped the simulation, if
+// any. The second result is true if the verdict is final, so that liveness need not be checked.
 func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	stats := x.Sim.Stats()
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
@@ -318,7 +319,7 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 		return out, true
 	}
 	found := x.Sim.Finish()
-	slices.SortStableFunc(found, func(a, b protocols.Violation) int { return cmp.Compare(a.At, b.At) }) // the cause first
+	slices.SortStableFunc(found, func(a, b protocols.Violation) int { return cmp.Compare(a.At, b.At) }) // causes first
 	anarchyAt := never
 	if x.anarchy != nil {
 		if at, ok := x.anarchy.Void(); ok {
@@ -341,8 +342,8 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 // never is a time after the end of every run.
 const never = protocols.Time(math.MaxInt64)
 
-// Budget is the number of events that suffices for all but a few runs in 100,000. A run that exceeds
-// budgetOverrunFactor*Budget handler calls is undecided.
+// Budget is a number of simulator events that is enough for nearly every run: only a few runs in 100,000 need more. A
+// run that exceeds budgetOverrunFactor*Budget handler calls is undecided.
 const (
 	Budget              = 5_000_000
 	budgetOverrunFactor = 2
@@ -362,8 +363,9 @@ const (
 	settleTime = 50 * time.Millisecond
 )
 
-// catchUpPause returns the idle time before the next round of extra load. It grows with each round, because a replica
-// may need many timeouts to fetch missing requests, and further load keeps adding to them.
+// catchUpPause returns the idle time before the next burst of extra load, given the number of that burst. The pause
+// grows with each burst, because a replica may need many timeouts to fetch missing requests, and further load keeps
+// adding to the missing requests.
 func catchUpPause(round int) time.Duration { return settleTime << min(max(round/2, round-8), 12) }
 
 // isSettled reports whether all requests of correct clients are answered and every correct replica has reached
@@ -386,7 +388,7 @@ func (x *simulation) isSettled() bool {
 	return x.progress.laggingReplica(x.targetIndex) == protocols.Nobody
 }
 
-// advance runs to a time, unless a checker stops the run before.
+// advance runs the simulation up to the given time, unless a checker stops the run earlier.
 func (x *simulation) advance(to protocols.Time) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -16,7 +16,7 @@ import (
 type Schedule struct {
 	Seed     int64
 	Strategy string
-	// Scenario is not resolved; resolving changes it, so resolve a copy (Clone).
+	// Scenario is not resolved. Resolve modifies a scenario in place, so call it on a copy made with Clone.
 	Scenario *scenario.Scenario
 	// strategyFilter names the strategies that the user selected. It is empty for the default selection.
 	strategyFilter string
@@ -76,7 +76,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 	}
 
 	s := sp.newScenario(seed, st)
-	s.Timing = scenario.TimingFixed // do not raise timeouts: overly short ones should be tested too
+	s.Timing = scenario.TimingFixed // do not raise timeouts, so that overly short timeouts are tested too
 	horizon := sp.drawCluster(s, st, sp.stream(seed, "cluster"))
 	sp.applyFixedOptions(&s.Options)
 	if st.usesPriorities {
@@ -139,9 +139,9 @@ func (sp *Space) newSchedule(seed int64, st Strategy, s *scenario.Scenario) Sche
 	}
 }
 
-// drawLargeReplies gives some schedules very large replies. A state transfer includes the latest replies, so it then
-// takes several messages. Schedules with slow links or with TCP and its loss recovery are skipped, because large
-// replies would congest their network long after GST.
+// drawLargeReplies gives some schedules very large replies. A state transfer includes the latest replies, so with large
+// replies the transfer takes several messages. Schedules with slow links or with TCP and its loss recovery are skipped,
+// because large replies would congest their network long after GST.
 func drawLargeReplies(s *scenario.Scenario, st Strategy, d draw) {
 	limitsCapacity := func(f scenario.Fault) bool { return f.Kind == "capacity" }
 	oneIn := 8
@@ -154,8 +154,8 @@ func drawLargeReplies(s *scenario.Scenario, st Strategy, d draw) {
 	s.Workload.ReplyBytes = strict.Bytes(d.between(20_000, 300_000))
 }
 
-// drawFailpoints enables each failpoint in a quarter of the schedules. Each has its own random stream, so that adding a
-// failpoint does not affect the others.
+// drawFailpoints enables each failpoint in a quarter of the schedules. Each failpoint has its own random stream, so
+// that adding a failpoint does not affect the others.
 func (sp *Space) drawFailpoints(seed int64) []string {
 	var on []string
 	for _, name := range sp.failpoints {
@@ -166,8 +166,7 @@ func (sp *Space) drawFailpoints(seed int64) []string {
 	return on
 }
 
-// drawCluster draws size, options and network, and returns the length of the safety
-// phase.
+// drawCluster draws the cluster's size, protocol options and network, and returns the length of the safety phase.
 func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Duration {
 	if d.oneIn(6) || st.manyEpochs {
 		s.F = 2
@@ -208,8 +207,8 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 	}
 	s.Wire = d.oneIn(16)
 
-	// The scale also applies to the upper limits of timeouts. A limit below the round-trip time or the duration of a step
-	// would be a misconfiguration, so such scales are not drawn.
+	// The common scale of all durations also applies to the upper limits of timeouts. A limit below the round-trip time
+	// or below the CPU time of a handler call would be a misconfiguration, so such scales are not drawn.
 	scale := d.timeScale()
 	if s.Costs != "none" {
 		scale = max(scale, -3)
@@ -228,8 +227,8 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 	if st.manyRequests || st.failsLeaders && d.oneIn(2) {
 		drawSmallValues(&s.Options, sp.entry.Options, d)
 	}
-	// The safety phase lasts from milliseconds with short timeouts to several timeouts with long ones. The default
-	// timeouts are about a second.
+	// The length of the safety phase scales with the timeouts. It ranges from milliseconds, if the timeouts are short, to
+	// several times a long timeout. The default timeouts are about a second.
 	horizon := time.Duration(scaleByPowerOfTwo(int64(time.Second), scale+ratio))
 	horizon = max(20*time.Millisecond, min(horizon, limit)).Round(time.Microsecond)
 	if sp.entry.FaultModel == protocols.CrossFault {
@@ -258,8 +257,8 @@ func (sp *Space) drawPriorities(s *scenario.Scenario, horizon time.Duration, d d
 	}
 }
 
-// drawLoad draws clients and requests. It keeps both few, because bugs are exposed by faults, and a campaign needs many
-// schedules.
+// drawLoad draws clients and requests. It keeps both numbers low, because faults rather than load expose bugs, and a
+// campaign needs many schedules.
 func (sp *Space) drawLoad(s *scenario.Scenario, st Strategy, horizon time.Duration, d draw) {
 	s.Clients = int(d.between(1, 4))
 	s.ClientHosts = int(d.between(1, int64(s.Clients)))

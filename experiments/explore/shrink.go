@@ -21,9 +21,9 @@ type Shrunk struct {
 	Runs int
 }
 
-// Shrink removes the parts of a schedule that a finding does not need, in at most budget runs. It accepts only
-// candidates that violate the same invariant. It also stops after maxShrinkEvents events, because a single candidate
-// without progress may need more than Budget.
+// Shrink removes the parts of a schedule that a finding does not need, using at most the given number of runs. It
+// accepts a smaller schedule (a candidate) only if that schedule violates the same invariant. It also stops after
+// maxShrinkEvents events, because a single candidate without progress may need more than [Budget] events.
 func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 	sh := &shrinker{sp: sp, runner: runner, wantedOutcome: f.Outcome, maxRuns: budget}
 	sh.best = Shrunk{Scenario: clone(f.Schedule.Scenario), Outcome: f.Outcome}
@@ -66,8 +66,8 @@ func (sh *shrinker) budgetSpent() bool {
 	return sh.best.Runs >= sh.maxRuns || sh.events >= maxShrinkEvents
 }
 
-// try applies change to a copy of the best scenario, and keeps the result if it fails in the same way. change returns
-// false if it has nothing to change.
+// try applies the function change to a copy of the smallest failing scenario so far, and keeps the result if it fails
+// in the same way. That function returns false if it has nothing to change.
 func (sh *shrinker) try(change func(s *scenario.Scenario) bool) bool {
 	if sh.budgetSpent() {
 		return false
@@ -86,8 +86,9 @@ func (sh *shrinker) try(change func(s *scenario.Scenario) bool) bool {
 	return true
 }
 
-// ddmin shrinks a list of n elements by delta debugging: it tries to remove all elements first and single ones last,
-// and leaves at least minLen. drop removes the elements [i,j) from a candidate.
+// ddmin shrinks a list of n elements by delta debugging: it tries to remove all elements first, then ever smaller
+// ranges, and single elements last. It leaves at least minLen elements. The callback drop removes the elements [i,j)
+// from a candidate.
 func (sh *shrinker) ddmin(minLen int, n func(*scenario.Scenario) int, drop func(s *scenario.Scenario, i, j int)) bool {
 	changed := false
 	for size := n(sh.best.Scenario); size >= 1; size /= 2 {
@@ -167,8 +168,8 @@ func (sh *shrinker) shrinkNetwork() bool {
 	return changed
 }
 
-// shrinkSchedule removes the message schedule, so that network delays decide the order, or else reduces its depth and
-// length.
+// shrinkSchedule removes the message schedule, so that network delays decide the order, and if that is not possible,
+// reduces the message schedule's depth and length.
 func (sh *shrinker) shrinkSchedule() bool {
 	if sh.try(func(s *scenario.Scenario) bool {
 		was := s.Schedule.Kind
@@ -245,7 +246,7 @@ func (sh *shrinker) shrinkOptions() bool {
 	return sh.resetOptions(func(s *scenario.Scenario) map[string]string { return s.Options.Set })
 }
 
-// resetOptions returns options to their defaults, one by one.
+// resetOptions resets options to their defaults, one by one.
 func (sh *shrinker) resetOptions(of func(s *scenario.Scenario) map[string]string) bool {
 	changed := false
 	for _, name := range slices.Sorted(maps.Keys(of(sh.best.Scenario))) {

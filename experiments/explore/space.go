@@ -37,7 +37,7 @@ type Space struct {
 	noFailpoints     bool
 	benign           bool
 	blackBox         bool
-	testsGossip      bool     // schedules test the gossip; entry is the committee's protocol
+	testsGossip      bool     // schedules test the gossip; the field entry is then the replicas' protocol
 	fixedOptions     []string // options that all schedules have: name=value
 	chosenStrategies []Strategy
 	totalWeight      int    // the sum of the weights of chosenStrategies
@@ -51,7 +51,8 @@ type Space struct {
 }
 
 // NewSpace returns the space of schedules for protocol, which is a name from the catalog, a composition in the syntax
-// of scenario.Select, "pag" or "federation". names restricts the strategies; empty means all that apply.
+// of scenario.Select, "pag" or "federation". The remaining arguments name the strategies to use. If there are none, all
+// applicable strategies are used.
 func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, error) {
 	if _, err := c.Registry.Lookup(protocol); err != nil && (protocol == bugs.Correct || bugs.Named(protocol) != nil) {
 		return newFederationSpace(c, protocol, names)
@@ -93,7 +94,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 		sp.apps = []string{"micro"}
 	}
 	for _, name := range c.Topologies {
-		if t, err := topology.Load(name); err == nil && isFastEnough(t) && len(t.Channels) == 0 { // a channel carries no datagrams
+		if t, err := topology.Load(name); err == nil && isFastEnough(t) && len(t.Channels) == 0 { // channels require TCP
 			sp.topologies = append(sp.topologies, name)
 		}
 	}
@@ -106,7 +107,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	return sp, nil
 }
 
-// Name is the explored protocol.
+// Name returns the name of the explored protocol.
 func (sp *Space) Name() string {
 	if sp.testsGossip {
 		return scenario.WayPAG
@@ -131,7 +132,7 @@ func (sp *Space) Benign() { sp.benign = true }
 // well.
 func (sp *Space) Harm() { sp.blackBox = true }
 
-// Fix gives an option of the protocol one value in all schedules: name=value.
+// Fix sets a protocol option to the same value in all schedules. The argument has the form name=value.
 func (sp *Space) Fix(option string) error {
 	if name, _, ok := strings.Cut(option, "="); !ok || sp.compose != nil || sp.federation != "" {
 		return fmt.Errorf("option %q cannot be fixed; write name=value, for one protocol and no composition", name)
@@ -221,8 +222,8 @@ func (sp *Space) chooseStrategies(names []string) error {
 // periodicStrategies returns the strategies that run at regular intervals of seeds (see Strategy.seedPeriod). It
 // returns nil if the user selected strategies by name.
 //
-// If the user fixed any option, the strategies "throughput" and "devices" are omitted, because their limits assume
-// default options. If that option is not "edge", the strategies that combine features are omitted too.
+// If the user has set any option with [Space.Fix], the strategies "throughput" and "devices" are omitted, because their
+// limits assume default options. If that option is not "edge", the strategies that combine features are omitted too.
 func (sp *Space) periodicStrategies() []Strategy {
 	if !sp.isCluster() || sp.strategyFilter != "" {
 		return nil

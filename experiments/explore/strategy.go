@@ -9,8 +9,8 @@ type Strategy struct {
 	Name, Doc string
 	// weight is the relative probability of drawing this strategy.
 	weight int
-	// faults lists the kinds of fault to draw from. byzantine selects the number of Byzantine replicas: 0 means none, 1
-	// up to f, and 2 exactly f.
+	// faults lists the kinds of fault to draw from. The field byzantine selects the number of Byzantine replicas: 0 means
+	// none, 1 means between 0 and f, and 2 means exactly f.
 	faults    []string
 	byzantine int
 	// attack, if set, names the only attack that is used. The strategy applies only if that attack is registered.
@@ -23,8 +23,8 @@ type Strategy struct {
 	failsLeaders bool
 	// hasTriggeredFaults adds event-triggered faults.
 	hasTriggeredFaults bool
-	// manyRequests gives schedules many requests and small windows, so that checkpoints, snapshots, certificates and
-	// state transfers are frequent.
+	// manyRequests gives schedules many requests and small values for options such as the checkpoint interval, so that
+	// checkpoints, snapshots, certificates and state transfers are frequent.
 	manyRequests bool
 	// manyTimeouts makes the schedule long enough for many timeouts to expire in sequence.
 	manyTimeouts bool

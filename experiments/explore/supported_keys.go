@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
 )
 
-// checkSupportedKeys rejects a resolved scenario with keys that exploration would ignore. Exploration runs only kv,
-// micro, the marketplace or a custom application, and has its own liveness check.
+// checkSupportedKeys rejects a resolved scenario with keys that exploration would ignore. Exploration runs only the
+// applications "kv" and "micro", the marketplace or a custom application, and has its own liveness check.
 func checkSupportedKeys(s *scenario.Scenario) error {
 	for _, a := range s.Adversaries {
 		for _, n := range a.Nodes {

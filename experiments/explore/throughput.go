@@ -12,18 +12,19 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Throughput is the name of the invariant that a protocol reaches its declared share of its fault-free rate
-// ([protocols.ThroughputShare]), and of the strategy whose schedules check it.
+// Throughput names both an invariant and the strategy whose schedules check that invariant. The invariant requires a
+// protocol to reach its declared share of its fault-free rate ([protocols.ThroughputShare]).
 const Throughput = "throughput"
 
 const (
-	// In a campaign of all strategies, one seed in throughputSeedPeriod has a throughput schedule. They are rare because
-	// each costs as much as about 25 other schedules.
+	// In a campaign of all strategies, one seed in throughputSeedPeriod has a throughput schedule. These schedules are
+	// rare because each costs as much as about 25 other schedules.
 	throughputSeedPeriod = 200
 	// maxRecoveryWindows is the number of consecutive measurement windows that a protocol gets to regain its guaranteed
 	// throughput.
 	maxRecoveryWindows = 16
-	// extraQueriesAttack follows the protocol and only sends extra queries, so every protocol must keep its throughput.
+	// extraQueriesAttack names an attack in which a replica follows the protocol, but also sends extra queries. Every
+	// protocol must keep its throughput under this attack.
 	extraQueriesAttack = "questions"
 )
 
@@ -39,9 +40,9 @@ func declaredThroughputShare(e *protocols.Entry, s *scenario.Scenario) int {
 	return e.Throughput.AfterGST
 }
 
-// drawThroughputSchedule returns a schedule that checks throughput. Unlike the others it has default options, a steady
-// load, and either transient faults or Byzantine replicas other than the first leader. With both, a view change could
-// elect a Byzantine leader, which can slow most protocols down arbitrarily.
+// drawThroughputSchedule returns a schedule that checks throughput. Unlike other schedules, it has default options, a
+// steady load, and either transient faults or Byzantine replicas other than the first leader. If it had both faults and
+// Byzantine replicas, a view change could elect a Byzantine leader, which can slow most protocols down arbitrarily.
 func (sp *Space) drawThroughputSchedule(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, Throughput)
 	s := sp.newScenario(seed, st)
@@ -57,7 +58,7 @@ func (sp *Space) drawThroughputSchedule(seed int64, st Strategy) Schedule {
 	w.App, w.Kind, w.Outstanding, w.Timeout = "micro", "closed", 1, strict.Duration(time.Hour)
 
 	// Choose between fast and slow links. Both setups serve about a hundred requests per second. On fast links, every
-	// timeout that a request waits for costs throughput. On slow links, every wasted byte does.
+	// timeout that a request waits for costs throughput. On slow links, every wasted byte costs throughput.
 	s.Topology, w.Think = "lan-1ms", strict.Duration(30*time.Millisecond)
 	slowLinks := d.oneIn(2)
 	if slowLinks {
@@ -155,7 +156,8 @@ func loadEnd(s *scenario.Scenario) time.Duration {
 }
 
 // measureBestWindow runs up to the given number of consecutive windows after the faults and the warm-up, and returns
-// the highest number of answers in one window. It stops early once that number reaches the parameter enough.
+// the highest number of answers in one window. It stops early once that number reaches the threshold in the parameter
+// named enough.
 func (x *simulation) measureBestWindow(windows, enough int) (best int, err error) {
 	err = x.advance(protocols.Time(CalmAt(x.s) + x.s.Window.Warmup.Std()))
 	for ; err == nil && !x.stopped && windows > 0; windows-- {

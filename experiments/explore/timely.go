@@ -23,8 +23,8 @@ const (
 // maxTimelyWait is the longest that a request may wait with checks.timely, even with Byzantine replicas.
 const maxTimelyWait = 30 * time.Second
 
-// timelyProtocols lists the protocols that give the guarantees which checks.timely verifies. Many other protocols
-// rotate their leaders by design.
+// timelyProtocols lists the protocols whose guarantees include the invariants that the scenario key checks.timely
+// enables. Many other protocols rotate their leaders by design.
 var timelyProtocols = []string{"pbft", "quorum", "chain", "aliph", "rbft", "xpaxos"}
 
 // guaranteesTimeliness reports whether a protocol is one of timelyProtocols, or a copy of one.
@@ -41,7 +41,8 @@ func originalName(e *protocols.Entry) string {
 	return e.Name
 }
 
-// monitorsLeader reports whether a protocol replaces a leader that is slow but stays below its timeouts.
+// monitorsLeader reports whether a protocol replaces a slow leader even if the leader's delays are too short to trigger
+// a timeout.
 func monitorsLeader(e *protocols.Entry) bool { return e.Name == "rbft" }
 
 // mayExceedViewChangeBound reports whether XPaxos may need more view changes than its stated bounds allow for. That is
@@ -68,8 +69,9 @@ func (r *Simulator) checkLeader(x *simulation, out *Outcome) error {
 }
 
 // compareWithPublished is called if a slow leader was not replaced under the option "edge". It reruns the scenario
-// without that option, and reports a failure in out if the published protocol does replace the leader. The rerun has
-// only half the delay and half the time, so that chance does not decide a borderline case.
+// without that option, and reports a failure in out if the published protocol does replace the leader. In the rerun,
+// the leader adds only half the delay and the run lasts only half as long, so that a borderline case is not reported by
+// chance.
 func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) error {
 	i := slices.IndexFunc(s.Adversaries, func(a scenario.Adversary) bool {
 		return a.Attack == stealth.SlowDown && slices.Contains(a.Nodes, node(0))

@@ -76,7 +76,7 @@ adversaries: [{nodes: [0, 1], attack: omit-layer, options: {layer: 1, victims: 2
 			out, err := runTimely(t, tt.entry, tt.keys)
 			require.NoError(t, err)
 			require.Equal(t, OK, out.Verdict, out.String())
-			require.Equal(t, tt.invariant == "liveness", out.reachedPaths[pathFalseAnswer])
+			require.Equal(t, tt.invariant == "liveness", out.reachedPaths[pathFalseProbeAnswer])
 
 			out, err = runTimely(t, misconfiguredWithEdge(tt.entry, tt.wrong), tt.keys)
 			require.NoError(t, err)

@@ -17,9 +17,10 @@ import (
 // maxTwinRounds bounds EnumerateTwins: four replicas have 45 million schedules of six rounds.
 const maxTwinRounds = 6
 
-// EnumerateTwins makes the seeds from 1 stand for all Twins schedules of the smallest cluster: each replica in turn has
-// a twin, and each of the first rounds has any of the two-way partitions. It returns the number of schedules and a
-// description of the space.
+// EnumerateTwins replaces random schedules with an enumeration of all Twins schedules of the smallest cluster. Seed 1
+// then selects the first schedule, seed 2 the second, and so on. Each replica in turn has a twin, and each of the given
+// number of rounds has any of the two-way partitions. It returns the number of schedules and a description of the
+// space.
 func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err error) {
 	if rounds < 1 || rounds > maxTwinRounds {
 		return 0, "", fmt.Errorf("cannot enumerate %d rounds; choose 1 to %d", rounds, maxTwinRounds)
@@ -91,7 +92,7 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 	sp.applyFixedOptions(&s.Options)
 	sp.setUpTwinRounds(s, twin, words, 3*time.Second)
 	s.Schedule.Phases, s.Schedule.Silent = !f.oneIn(4), !f.oneIn(4)
-	// Catch-up messages would undo much of the effect of the partitions.
+	// Hold back catch-up messages, because they would undo much of the effect of the partitions.
 	hold := scenario.Fault{Kind: "clog", For: s.Window.Measure}
 	for _, mt := range s.MessageTypes(sp.entry) {
 		if mt.Class == protocols.ClassOrder && mt.Once == nil && !f.oneIn(3) {
@@ -135,8 +136,8 @@ func (sp *Space) setUpPartitions(s *scenario.Scenario, kind string, partitions [
 // Messages whose type declares MessageType.Once define the rounds: the first such message for a new view and slot
 // starts a round. A round also starts one Schedule.Tick after the previous round did.
 //
-// For one tick, a message of these types is filtered by the partition of its own round. All other messages are filtered
-// by the partition of the current round.
+// A message of these types is filtered by the partition of its own round, until one Schedule.Tick after the start of
+// that round. All other messages are filtered by the partition of the current round.
 type partitioner struct {
 	scenario.Schedule
 	roundPatterns    []string

@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// faultMix selects the faults that a schedule of an XFT protocol combines. Such a protocol tolerates any number of
-// benign faults, or a few of any kind, and guarantees nothing in anarchy. Only some schedules combine all kinds, so
-// that most can be checked.
+// faultMix selects the faults that a schedule of an XFT protocol combines. Such a protocol tolerates either any number
+// of benign faults or a few faults of any kind. Beyond that bound (in anarchy) it guarantees nothing. Only some
+// schedules combine all kinds of fault, so that the guarantees can be checked in most schedules.
 type faultMix uint8
 
 const (
@@ -40,7 +40,7 @@ func drawFaultMix(st Strategy, d draw) faultMix {
 
 // drawWithoutAnarchy draws the benign faults for mixTimely. It crashes replicas, with or without disk loss, but keeps
 // the total of crashing and Byzantine replicas at f or below. It also reorders messages, by delaying some links for up
-// to half of the parameter bound.
+// to half of the given synchrony bound.
 func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 	f.s.Loss, f.s.Reorder = 0, 0
 	for range f.between(-2, 2) {
@@ -69,8 +69,9 @@ func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 	f.sort()
 }
 
-// drawSynchronyBound raises Δ to a value that the fault-free network meets, and returns the length of the safety phase.
-// That is 2 to 64 times Δ, so that faults occur both together and in sequence with view changes in between.
+// drawSynchronyBound raises Δ, the assumed bound on message delays, to a value that the fault-free network meets. It
+// returns the length of the safety phase. That length is 2 to 64 times Δ, so that faults occur both together and in
+// sequence with view changes in between.
 func (sp *Space) drawSynchronyBound(s *scenario.Scenario, horizon time.Duration, d draw) time.Duration {
 	i := slices.IndexFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == protocols.DeltaOption })
 	if i < 0 {
@@ -88,7 +89,7 @@ func (sp *Space) drawSynchronyBound(s *scenario.Scenario, horizon time.Duration,
 	return max(20*time.Millisecond, min(delta<<d.between(1, 6), time.Minute)).Round(time.Microsecond)
 }
 
-// deltaOf is the Δ of a schedule.
+// deltaOf returns a schedule's synchrony bound Δ.
 func (sp *Space) deltaOf(s *scenario.Scenario) time.Duration {
 	if set, err := strict.ParseDuration(s.Options.Set[protocols.DeltaOption]); err == nil {
 		return set

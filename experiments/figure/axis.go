@@ -74,7 +74,7 @@ func (b *builder) plotAgainstAxis() ([]Panel, error) {
 	return []Panel{p}, nil
 }
 
-// addPublishedPoints adds the published points of the figure as thin lines.
+// addPublishedPoints draws, as thin lines, the results from a paper that the figure lists for comparison.
 func (b *builder) addPublishedPoints(p *Panel) {
 	for _, c := range b.spec.Published {
 		s := Series{Name: suite.ValueName(seriesAxis(b.spec), c.Series), Line: true, Thin: true}

@@ -13,7 +13,8 @@ import (
 // limit.
 const maxLineMarks = 8
 
-// markBackupSeconds marks the points of a time series at which the Backup was active for most of the second.
+// markBackupSeconds marks the points of a time series at which a composed protocol ran its Backup instance for most of
+// the second.
 func (s *Series) markBackupSeconds(g *stats.Group) {
 	for i := range s.Points {
 		var shares []float64
@@ -24,8 +25,9 @@ func (s *Series) markBackupSeconds(g *stats.Group) {
 	}
 }
 
-// backupShareInSecond returns the share of a second in which the Backup was active. If the recorded switches do not
-// cover that second, it returns the Backup's share of all requests.
+// backupShareInSecond returns the fraction of the given second during which the Backup instance was active. If the
+// recorded instance switches do not cover that second, it returns the share of all requests that the Backup instance
+// served.
 func backupShareInSecond(r *result.Result, second float64) (share float64) {
 	n := len(r.Switches)
 	if n == 0 || int64(n) < r.InstanceChanges && second >= r.Switches[n-1].AtS.Float() {

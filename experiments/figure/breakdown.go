@@ -57,9 +57,9 @@ func (b *builder) plotBreakdown() []Panel {
 	return []Panel{p}
 }
 
-// medianRun returns the run whose mean latency is the median among the runs with a latency breakdown, or nil if no run
-// has a breakdown. The figure shows one whole run, because the medians of the separate parts would not sum to any
-// measured latency.
+// medianRun sorts the runs that have a latency breakdown by their mean latency, and returns the middle run. It returns
+// nil if no run has a breakdown. The figure shows one whole run, because the medians of the separate parts would not
+// sum to any measured latency.
 func medianRun(g *stats.Group) *result.Result {
 	var runs []*result.Result
 	for _, r := range g.Records {

@@ -80,7 +80,7 @@ func trailingNumber(s string) float64 {
 	return v
 }
 
-// DefaultFigures are drawn for a suite that names none.
+// DefaultFigures returns the figures that are drawn for a suite that lists no figures.
 func DefaultFigures() []suite.Figure {
 	return []suite.Figure{
 		{Name: "tput-latency", Kind: "tput-latency", Y: "latency_p50", Band: "latency_p99"},
@@ -101,13 +101,13 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 	f.By, f.Name = orElse(f.By, "protocol"), f.FigureName()
 	b := &builder{data: d, spec: f, groups: stats.Select(d.Groups, f.Where)}
-	if f.Kind != "scorecard" && f.Kind != "claims" { // these also show verdicts on safety
+	if f.Kind != "scorecard" && f.Kind != "claims" { // these two kinds of figure also show verdicts on safety
 		b.groups = stats.Usable(b.groups)
 	}
 	b.noteMissingConfigurations()
 	b.leaveOutShortWindows()
-	// Thin lines will show the simulated results. Omit the second metric and the published points, which are thin lines
-	// too.
+	// Thin lines will show the simulated results. Omit the second metric and the results from papers, which would be
+	// drawn as thin lines too.
 	if b.simulatorError() != "" {
 		b.spec.Band, b.spec.Published = "", nil
 	}
@@ -198,7 +198,7 @@ func (b *builder) panels() ([]Panel, error) {
 	return nil, fmt.Errorf("unknown kind of figure %q", b.spec.Kind)
 }
 
-// RenderAll draws the figures of the suite, or DefaultFigures if it names none.
+// RenderAll draws the figures of the suite, or DefaultFigures if the suite lists no figures.
 func RenderAll(d *Data, style Style, formats ...string) ([]*Rendered, error) {
 	return render(d, "", style, formats...)
 }
@@ -278,7 +278,7 @@ func seriesAxis(f suite.Figure) string {
 	return orElse(f.By, "protocol")
 }
 
-// parallelFor calls do for 0 to n-1 on all cores.
+// parallelFor calls do(i) for each i from 0 to n-1, in parallel on all cores.
 func parallelFor(n int, do func(i int) error) error {
 	var g errgroup.Group
 	g.SetLimit(runtime.GOMAXPROCS(0))
@@ -298,20 +298,22 @@ func orElse[T ~string](s, other T) T {
 type builder struct {
 	data *Data
 	spec suite.Figure
-	// groups and notes belong to the facet that is being built. At other times, groups covers all facets.
+	// While a facet (one cell of the figure's grid) is being built, the fields groups and notes belong to that facet. At
+	// other times, groups covers all facets.
 	groups []*stats.Group
 	notes  []string
 	facets []*facet
-	// facetValues are the values of the axes that divide the figure.
+	// facetValues are the values of the suite axes that divide the figure into facets.
 	facetValues []string
 	// hasLedger is set if a workload of the figure has a ledger.
 	hasLedger     bool
 	omittedPoints []omission
 	// omittedGroups maps a reason for omission to the configurations that the figure selects but does not draw.
 	omittedGroups map[string][]*stats.Group
-	// protocolBySeries maps the name of a series to its protocol, if all its runs use the same one.
+	// protocolBySeries maps the name of a series to its protocol, if all runs of the series use the same protocol.
 	protocolBySeries map[string]string
-	// claimCases maps each group to the value that a claim checks. Only figures of kind "claims" use it.
+	// claimCases maps each group to the value that is checked against one of the suite's claims (expected results). Only
+	// figures of kind "claims" use it.
 	claimCases map[*stats.Group]stats.Case
 }
 
@@ -335,7 +337,7 @@ func shortMetric(name string) string {
 	return strings.TrimPrefix(name, "latency_")
 }
 
-// axisValueIndex returns the position of a value among those that the suite lists for an axis; other values come last.
+// axisValueIndex returns the position of a value in the suite's list of values for an axis. Unlisted values come last.
 func (d *Data) axisValueIndex(axis, value string) int {
 	if d.Suite == nil {
 		return 0

@@ -38,7 +38,8 @@ func (b *builder) addCaption(out *Figure) {
 	b.setCaption(out, parts)
 }
 
-// setCaption sets the figure's title, and uses the non-empty elements of parts and Data.Warnings as its remarks.
+// setCaption sets the figure's title, and its remarks. The remarks are the non-empty elements of the parameter parts
+// and of Data.Warnings.
 func (b *builder) setCaption(out *Figure, parts []string) {
 	out.Title = strings.TrimSuffix(orElse(b.spec.Title, defaultTitle(out)), ".") + "."
 	out.Remarks = slices.DeleteFunc(append(parts, b.data.Warnings...), func(s string) bool { return s == "" })
@@ -121,7 +122,7 @@ func (b *builder) tuningNote() string {
 		at, options := scenario.Position{Run: g.Run, Axes: g.Axes}, "not tuned"
 		if s := tune.SettingOf(t, at, g.Scenario); s != nil {
 			applied := maps.Clone(s.Options)
-			for name := range applied { // the cell may set the option itself
+			for name := range applied { // the scenario may override the tuned value
 				applied[name] = g.Scenario.Options.Set[name]
 			}
 			options = tune.Options(applied)
@@ -206,8 +207,8 @@ func (b *builder) provenance() []string {
 
 var numberInText = regexp.MustCompile(`\b\d+(\.\d+)?\b`)
 
-// caveatNotes returns the caveats of the results. Labels that differ only in their numbers are merged into one sentence
-// with ranges. A label that does not apply to all series is followed by the names of the affected ones.
+// caveatNotes returns the caveats of the results. Caveats that differ only in their numbers are merged into one
+// sentence with ranges. A caveat that does not apply to all series is followed by the names of the affected series.
 func (b *builder) caveatNotes() []string {
 	patterns, allSeries := newSet(), newSet()
 	numbers, series := map[string][][]float64{}, map[string]*orderedSet{}
@@ -217,7 +218,7 @@ func (b *builder) caveatNotes() []string {
 		for _, r := range g.Records {
 			for _, label := range slices.Concat(labelsOf(g, r.Result), doubt.Among(r.Result.Warnings)) {
 				if rest, ok := strings.CutPrefix(label, "anarchy is not detected"); ok {
-					if !hasFaultsOrAttacks(g) { // anarchy needs a faulty replica
+					if !hasFaultsOrAttacks(g) { // without a faulty replica, XFT's fault bound cannot be exceeded
 						continue
 					}
 					label = "anarchy (more faults than XFT tolerates) is not detected" + rest
@@ -261,8 +262,8 @@ func visitShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
 	}
 }
 
-// instanceNote describes, for each series of a composition, the share of requests that each instance served, as a range
-// over the points.
+// instanceNote describes the share of requests that each instance of a composed protocol served. For each series, it
+// gives the range of that share over the series' points.
 func (b *builder) instanceNote(f *Figure) string {
 	names, kinds, values := newSet(), map[string]*orderedSet{}, map[[2]string][]float64{}
 	visitShares(f, func(_ *Panel, s *Series, shares *Shares) {
@@ -294,8 +295,8 @@ func (b *builder) instanceNote(f *Figure) string {
 	return "Requests served in " + strings.Join(parts, "; in ") + "."
 }
 
-// rejectedNote describes the share of requests that the ledger rejected, as a range over the points. If panels differ,
-// it names the panel with the highest share.
+// rejectedNote describes the share of requests that the ledger rejected, as the range of that share over all points. If
+// panels differ, it names the panel with the highest share.
 func rejectedNote(f *Figure) string {
 	titles, values := newSet(), map[string][]float64{}
 	var all []float64

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// limitLabel labels the line at result.Channel.LimitTPS. An axis is extended to that line if the data come close to
-	// the limit.
+	// limitLabel labels the line that marks a shared channel's throughput limit, result.Channel.LimitTPS. An axis is
+	// extended to that line if the data come close to the limit.
 	limitLabel = "channel limit"
 	// An axis is extended to show the channel's limit if the data reach at least minLimitShare of that limit.
 	minLimitShare = 0.75
@@ -76,7 +76,7 @@ func (b *builder) addChannelLimit(panels []Panel) {
 }
 
 // addLimitGuide adds the channel's limit to a panel whose vertical axis is the goodput. If the limit cannot be drawn in
-// full, the caption states it.
+// full, the caption states its value.
 func (b *builder) addLimitGuide(p *Panel) {
 	limits, ys := b.channelLimits(), p.yValues()
 	if len(limits) == 0 || len(ys) == 0 {

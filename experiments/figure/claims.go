@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// selectClaimCases evaluates the suite's claims that the figure shows, and removes the groups that none of these claims
-// checks.
+// selectClaimCases evaluates the claims (expected results in the suite file) that the figure shows. It then removes
+// each group that is not checked by any of these claims.
 func (b *builder) selectClaimCases() {
 	b.claimCases = map[*stats.Group]stats.Case{}
 	for _, c := range b.data.Suite.ClaimsOf(&b.spec) {
@@ -22,8 +22,9 @@ func (b *builder) selectClaimCases() {
 	b.groups = slices.DeleteFunc(b.groups, func(g *stats.Group) bool { return b.claimCases[g].Group == nil })
 }
 
-// plotClaims draws the values that for_each claims check. It has one group of bars per protocol, and one series per
-// value of the axis By. The bound of the first claim is a horizontal line.
+// plotClaims draws the measured values behind the suite's claims (expected results) that have the key "for_each". The
+// panel has one group of bars per protocol, and one series per value of the suite axis Figure.By. The bound of the
+// first claim is a horizontal line.
 func (b *builder) plotClaims() ([]Panel, error) {
 	check := b.data.Suite.ClaimsOf(&b.spec)[0].Check
 	m, err := b.metric(strings.Replace(check.Ratio+check.Value, stats.PeakThroughput, "throughput", 1))
@@ -51,7 +52,7 @@ func (b *builder) plotClaims() ([]Panel, error) {
 			b.data.axisValueIndex("protocol", withoutEdgeSuffix(y))
 	})
 	names, series := b.seriesOf(func(g *stats.Group) string { return b.seriesName(g, "protocol") }, "protocol")
-	if b.spec.By == "protocol" { // the categories name the bars
+	if b.spec.By == "protocol" { // the category labels already identify the bars, so use a single series
 		names, series = []string{m.Label}, map[string][]*stats.Group{m.Label: b.groups}
 	}
 	for _, name := range names {

@@ -8,7 +8,8 @@ import (
 	"github.com/edgebft/edgebft/pag/disclosure"
 )
 
-// plotDisclosure draws the share of interactions that a coalition can discover. It is calculated, and needs no runs.
+// plotDisclosure draws the share of gossip interactions that a coalition of colluding members can discover. The share
+// is calculated, and needs no runs.
 func (b *builder) plotDisclosure() ([]Panel, error) {
 	const interactions = 100_000
 	p := Panel{X: Axis{Label: "Members of the coalition (%)", FromZero: true}, Y: Axis{Label: "Interactions found out (%)", FromZero: true}}

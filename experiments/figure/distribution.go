@@ -14,7 +14,7 @@ import (
 const maxVertices = 400
 
 // plotDistribution draws the share of requests below (or, for the tail, above) each latency. The line merges all runs
-// of a configuration, and the band spans the lowest to the highest run.
+// of a configuration, and the band spans from the lowest to the highest value of any single run.
 func (b *builder) plotDistribution(tail bool) ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Latency (ms)", Scale: Log}, Y: Axis{Label: "Share of requests", FromZero: true}}
 	if tail {
@@ -113,8 +113,8 @@ func setBand(pts []Point, runs []*hdrhistogram.Histogram, tail bool) {
 			}
 			share := float64(seen) / total
 			if tail {
-				// A run without a slower request has a share of 0, which a logarithmic axis cannot show. Clamp the band to the
-				// lowest value of the merged line.
+				// If a run has no request slower than this point's latency, its share is 0, which a logarithmic axis cannot
+				// show. Clamp the band to the lowest value of the merged line.
 				share = math.Max(1-share, pts[len(pts)-1].Y)
 			}
 			p.YLo, p.YHi = math.Min(p.YLo, share), math.Max(p.YHi, share)
@@ -123,7 +123,7 @@ func setBand(pts []Point, runs []*hdrhistogram.Histogram, tail bool) {
 }
 
 // downsample reduces a line to at most n points and preserves its shape. It keeps the first point, the last, and each
-// point that is far enough from the previously kept one.
+// point that is far enough from the previously kept point.
 func downsample(pts []Point, n int, logY bool) []Point {
 	if len(pts) <= n {
 		return pts

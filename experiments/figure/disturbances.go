@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// shadeDisturbances shades the faults of the first run and the attacks of all groups. unit is the unit of the time
-// axis, in seconds.
+// shadeDisturbances shades the time intervals of the first run's faults and of all groups' attacks. The parameter unit
+// is the unit of the time axis, in seconds.
 func (b *builder) shadeDisturbances(panels []Panel, unit float64, groups ...*stats.Group) {
 	if len(groups) == 0 || groups[0].Records[0].Result == nil {
 		return
@@ -32,7 +32,8 @@ func (b *builder) shadeDisturbances(panels []Panel, unit float64, groups ...*sta
 	}
 }
 
-// attackShades returns one shade for each interval with attacks. The caption names the series without an attack.
+// attackShades returns a Shade for each time interval with attacks. It also adds a caption note that lists the series
+// that were not attacked.
 func (b *builder) attackShades(groups []*stats.Group) (shades []Shade) {
 	var spared []string
 	for _, g := range groups {

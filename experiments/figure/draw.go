@@ -34,7 +34,7 @@ type panelPainter struct {
 	panel        *Panel
 	style        Style
 	seriesStyles seriesStyles
-	isTopPanel   bool // this is the top panel of a stack, which labels the shades
+	isTopPanel   bool // only the top panel of a stack labels the shaded intervals
 	texts        []annotation
 	shifts       map[*Point]vg.Length // see overlapShifts
 }
@@ -112,8 +112,8 @@ func (d *panelPainter) drawForeground(c draw.Canvas, plt *plot.Plot) {
 		d.drawLine(&c, &s, at)
 	}
 	d.shifts = d.overlapShifts(at)
-	// Draw the points with a caveat last, so that they stay visible. A composition that runs on its Backup instance often
-	// has the same curve as PBFT.
+	// Draw the points with a caveat last, so that they stay visible. For example, a composed protocol that runs on its
+	// Backup instance often has the same curve as PBFT, whose points would hide the caveat.
 	for _, marked := range []bool{false, true} {
 		for _, s := range d.panel.Series {
 			d.drawPoints(&c, &s, at, marked)
@@ -135,7 +135,7 @@ func (g Guide) path(at func(x, y float64) vg.Point) []vg.Point {
 	return pts
 }
 
-// segments splits the points of a series wherever neighbours are more than Gap apart.
+// segments splits the points of a series wherever neighbouring points are more than s.Gap apart.
 func (s *Series) segments() [][]Point {
 	var out [][]Point
 	from := 0
@@ -300,7 +300,7 @@ func (d *panelPainter) drawHatching(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.
 	}
 	sty := draw.LineStyle{Color: color.White, Width: d.style.Line * 0.6}
 	gap := d.style.Font * 0.45
-	for _, direction := range hatches[kind%len(hatches)] {
+	for _, direction := range hatchDirections[kind%len(hatchDirections)] {
 		switch direction {
 		case '/':
 			drawDiagonals(c, sty, gap, x0, x1, y0, y1, false)
@@ -318,10 +318,11 @@ func (d *panelPainter) drawHatching(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.
 	}
 }
 
-// hatches maps the marker index of a series to the directions of the hatching lines on its bars.
-var hatches = [...]string{"", "/", "-", "\\", "|", "/\\", "-|", "/-", "\\|", "/|", "\\-", "/\\-"}
+// hatchDirections maps the marker index of a series to the directions of the hatching lines on its bars.
+var hatchDirections = [...]string{"", "/", "-", "\\", "|", "/\\", "-|", "/-", "\\|", "/|", "\\-", "/\\-"}
 
-// drawDiagonals fills a rectangle with diagonal lines. The lines rise to the right unless the parameter falling is set.
+// drawDiagonals fills a rectangle with diagonal lines. The lines rise to the right, or fall to the right if the
+// parameter named falling is true.
 func drawDiagonals(c *draw.Canvas, sty draw.LineStyle, gap, x0, x1, y0, y1 vg.Length, falling bool) {
 	height := y1 - y0
 	for x := x0 - height; x < x1; x += gap {

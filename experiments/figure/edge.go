@@ -11,7 +11,7 @@ import (
 )
 
 // seriesName returns the name of a group's series. The name gets the suffix "(edge)" if the group enables the "edge"
-// option and the series stand for protocols or variants.
+// option and the figure has one series per protocol or per variant.
 func (b *builder) seriesName(g *stats.Group, by string) string {
 	marked := g.Scenario.Edge() && (by == "protocol" || by == suite.Variant)
 	if b.spec.Kind == "bars" { // omit the suffix if it would put a bar in a different series from its baseline
@@ -28,8 +28,9 @@ func withoutEdgeSuffix(name string) string {
 	return plain
 }
 
-// edgeMarkerOffset is added to a protocol's marker index to get the marker of its edge variant. With this offset, the
-// five main protocols and their variants all have distinct markers.
+// edgeMarkerOffset is added to a protocol's marker index to get the marker of its edge variant. The edge variant is the
+// protocol with the option "edge" enabled. With this offset, the five main protocols and their variants all have
+// distinct markers.
 const edgeMarkerOffset = 6
 
 // allocateEdgeStyle returns the style for a protocol's edge variant, given the style of the published protocol. The

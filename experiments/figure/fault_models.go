@@ -40,7 +40,8 @@ func (b *builder) faultModelNote() string {
 	return "Fault models differ: " + strings.Join(parts, "; ") + "."
 }
 
-// toleratedFaultsNote lists each protocol's f, for the largest n at which the protocols have different values of f.
+// toleratedFaultsNote lists how many faults f each protocol tolerates. It uses the largest cluster size n at which the
+// protocols have different values of f.
 func (b *builder) toleratedFaultsNote() string {
 	names := map[int]map[int]*orderedSet{} // by n and f
 	for _, g := range b.groups {

@@ -19,7 +19,7 @@ type Scale string
 const (
 	Linear Scale = "linear"
 	Log    Scale = "log"
-	// Log2 is logarithmic with the values of the data as ticks.
+	// Log2 is a logarithmic scale with a tick at each data value.
 	Log2 Scale = "log2"
 )
 
@@ -45,7 +45,7 @@ type Figure struct {
 	Remarks []string `json:"-"`
 
 	colours map[string]color.RGBA // the series colours that the suite file sets
-	// thinLineLabel is the legend's entry for thin lines, if they have one.
+	// thinLineLabel is the legend's entry for thin lines, if the legend explains them.
 	thinLineLabel string
 }
 
@@ -78,8 +78,8 @@ type Panel struct {
 	Marks  []Mark   `json:"marks,omitempty"`
 	// Categories, if set, make the panel a bar chart. A point's X is the index of its category.
 	Categories []string `json:"categories,omitempty"`
-	// Stacked stacks the bars of each category; each bar extends from YLo to Y. Without categories, it stacks solid bands
-	// instead.
+	// Stacked puts the bars of each category on top of each other; each bar extends from YLo to Y. In a panel without
+	// categories, the series are drawn as stacked solid bands instead.
 	Stacked bool `json:"stacked,omitempty"`
 	// Rows, if set, make the panel a chart of horizontal bars, and name the rows from the bottom up. Each point is a
 	// labelled bar from XLo to XHi in row Y.
@@ -92,7 +92,8 @@ type Panel struct {
 type Axis struct {
 	Label string `json:"label"`
 	Scale Scale  `json:"scale"`
-	// FromZero makes a linear axis begin at 0, and Tight makes it end with the data. Whole allows only integer ticks.
+	// FromZero makes a linear axis begin at 0, and Tight makes it end with the data. The field Whole allows only integer
+	// ticks.
 	FromZero bool `json:"from_zero,omitempty"`
 	Tight    bool `json:"tight,omitempty"`
 	Whole    bool `json:"whole,omitempty"`
@@ -106,14 +107,14 @@ func (a *Axis) outOfRange(v float64) bool {
 	return a.Min != nil && v < *a.Min || a.Max != nil && v > *a.Max
 }
 
-// Series is a named set of points, drawn in the style of its name.
+// Series is a named set of points. The name selects its colour, marker and dash pattern.
 type Series struct {
 	Name string `json:"name"`
 	// Protocol is the protocol that all runs of the series share, or "" if they share none.
 	Protocol string  `json:"protocol,omitempty"`
 	Points   []Point `json:"points"`
-	// Line joins the points with straight lines and Steps with steps, and Markers draws a marker at each. Thin marks a
-	// secondary line of the series with the same name.
+	// If Line is set, the points are joined with straight lines. If Steps is set, they are joined with steps. If Markers
+	// is set, each point gets a marker. Thin makes this series a secondary line of another series with the same name.
 	Line    bool `json:"line"`
 	Steps   bool `json:"steps,omitempty"`
 	Markers bool `json:"markers"`
@@ -123,7 +124,7 @@ type Series struct {
 	// Gap, if positive, is the largest horizontal distance between joined points, so that a second without data leaves a
 	// gap in the line.
 	Gap float64 `json:"gap,omitempty"`
-	// Silent leaves the series out of the legend.
+	// Silent, if set, omits the series from the legend.
 	Silent bool `json:"silent,omitempty"`
 
 	originalName string // the name before any renaming by the suite; may be empty if unchanged
@@ -142,7 +143,7 @@ type Point struct {
 	N int
 	// Label adds information such as the offered rate. It appears in the CSV and in the report's tooltip.
 	Label string
-	// MostlyBackup marks a point whose requests were mostly served by the Backup of a composition.
+	// MostlyBackup marks a point whose requests were mostly served by the Backup instance of a composed protocol.
 	MostlyBackup bool `json:",omitempty"`
 	// GeneratorLimited marks a point that shows a limit of the load generator and not of the protocol.
 	GeneratorLimited bool `json:",omitempty"`
@@ -160,7 +161,7 @@ type Point struct {
 type Shares struct {
 	// Rejected is the share that the ledger rejected, nil for a workload without a ledger.
 	Rejected *float64 `json:",omitempty"`
-	// Instances is in the order of the composition.
+	// Instances lists the share of each kind of instance, in the order of the composition.
 	Instances []InstanceShare `json:",omitempty"`
 }
 
@@ -183,7 +184,7 @@ type Guide struct {
 type Shade struct {
 	From, To float64
 	Label    string
-	// Name, if not empty, is the legend entry for such shades.
+	// Name, if not empty, is the text of the legend entry that explains this kind of shaded interval.
 	Name string `json:",omitempty"`
 	// Hatched shades are drawn over the solid ones, and remain distinguishable in greyscale.
 	Hatched bool `json:",omitempty"`
@@ -201,8 +202,7 @@ type Mark struct {
 type Style struct {
 	Name  string
 	Width vg.Length
-	// Font is the size of text, Line the width of lines, Marker the radius of
-	// markers.
+	// Font is the size of text, Line is the width of lines, and Marker is the radius of markers.
 	Font, Line, Marker vg.Length
 	// DPI of the PNG.
 	DPI int
@@ -225,7 +225,7 @@ func StyleNames() []string {
 	return names
 }
 
-// FindStyle returns a style by name; "" is the first.
+// FindStyle returns a style by name. The name "" selects the first style.
 func FindStyle(name string) (Style, error) {
 	if name == "" {
 		return styles[0], nil

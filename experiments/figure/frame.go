@@ -111,7 +111,7 @@ func (l *layout) tickMargins(i int) (west, south vg.Length) {
 	return west, south
 }
 
-// margins returns the space that the texts of panel i need to the left of its data area, to the right, and below.
+// margins returns the space that panel i needs for its texts on three sides of its data area: left, right and below.
 func (l *layout) margins(i int) (west, east, south vg.Length) {
 	x, fr := &l.plots[i].X, &l.frames[i]
 	west, south = l.tickMargins(i)

@@ -28,8 +28,8 @@ func (b *builder) forEachGossipRun(do func(name string, r *result.Gossip, g *sta
 	}
 }
 
-// plotUploads draws the distribution of the members' upload rates. If the figure includes published points, it uses the
-// rates computed with the published message sizes.
+// plotUploads draws the distribution of the members' upload rates. If the figure also shows results from the PAG paper,
+// the rates are computed with the message sizes that the paper's authors assumed.
 func (b *builder) plotUploads() []Panel {
 	p := Panel{X: Axis{Label: "Upload (kbit/s)"}, Y: Axis{Label: "Share of the members", FromZero: true, Tight: true}}
 	b.forEachGossipRun(func(name string, r *result.Gossip, _ *stats.Group) {
@@ -88,7 +88,8 @@ func (b *builder) plotUploadCauses() []Panel {
 	return []Panel{p}
 }
 
-// plotCoverage draws the cumulative share of deliveries against the rounds since an update was created.
+// plotCoverage draws the cumulative share of deliveries against the number of gossip rounds since an update was
+// created.
 func (b *builder) plotCoverage() []Panel {
 	p := Panel{X: Axis{Label: "Rounds since an update was made", FromZero: true, Whole: true}, Y: Axis{Label: "Share of the deliveries", FromZero: true}}
 	b.forEachGossipRun(func(name string, r *result.Gossip, _ *stats.Group) {
@@ -101,7 +102,8 @@ func (b *builder) plotCoverage() []Panel {
 	return []Panel{p}
 }
 
-// plotDeliveries draws the share of the members that got the updates of each round of a run.
+// plotDeliveries draws, for each gossip round of a run, the share of the members that received the updates created in
+// that round.
 func (b *builder) plotDeliveries() []Panel {
 	p := Panel{X: Axis{Label: "Round in which updates were made", FromZero: true, Whole: true, Tight: true}, Y: Axis{Label: "Share of the members reached"}}
 	b.forEachGossipRun(func(name string, r *result.Gossip, _ *stats.Group) {

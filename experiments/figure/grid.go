@@ -16,7 +16,7 @@ import (
 // gridKind is the kind of figure whose panels are other figures of the suite.
 const gridKind = "grid"
 
-// buildGrid composes a figure from other figures, and omits the empty ones.
+// buildGrid composes a figure from other figures, and omits those figures that are empty.
 func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 	if d.Suite == nil || len(d.Suite.PartsOf(&f)) == 0 {
 		return nil, fmt.Errorf("figure %s: the suite has none of the figures %v", f.Name, f.Of)
@@ -26,7 +26,7 @@ func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 	whole.applyFigureSettings(out)
 	var drawn, empty []string
 	for _, spec := range d.Suite.PartsOf(&f) {
-		spec.Names, spec.Order, spec.Colours = f.Names, f.Order, f.Colours // the parts share one legend
+		spec.Names, spec.Order, spec.Colours = f.Names, f.Order, f.Colours // the subfigures share one legend
 		part, b, err := build(d.filter(f.Where), spec)
 		if err != nil {
 			return nil, err
@@ -65,7 +65,8 @@ func (d *Data) filter(m suite.Match) *Data {
 	return &out
 }
 
-// paletteAxis returns the seriesAxis of a figure. A grid uses its first part.
+// paletteAxis returns the seriesAxis of a figure. For a figure of the kind "grid", it returns the seriesAxis of the
+// first subfigure.
 func (d *Data) paletteAxis(f suite.Figure) string { return seriesAxis(d.Suite.PartsOf(&f)[0]) }
 
 // gridNotes returns the caption notes for one subfigure of a grid. They cover cluster sizes, how devices connect, the
@@ -93,7 +94,7 @@ func (b *builder) sizeNote() string {
 	return fmt.Sprintf("f = %d, n = %s.", f, formatRange(slices.Min(sizes), slices.Max(sizes), formatFloat))
 }
 
-// setGridCaption sets a short caption that refers to the captions of the parts.
+// setGridCaption sets a short caption that refers to the captions of the subfigures.
 func (b *builder) setGridCaption(out *Figure, drawn, empty []string) {
 	var parts []string
 	if len(b.groups) > 0 {

@@ -121,8 +121,8 @@ func (l *layout) setRowAxis(plt *plot.Plot, p *Panel) {
 	plt.Y.Tick.Length = 0
 }
 
-// drawRows draws each point as a horizontal bar from XLo to XHi. Its label follows the bar if it fits before the next
-// one, and otherwise goes inside the bar's end.
+// drawRows draws each point as a horizontal bar from XLo to XHi. The point's label is drawn after the bar if there is
+// room before the next bar, and otherwise inside the end of the bar.
 func (d *panelPainter) drawRows(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	half := (at(0, 1).Y - at(0, 0).Y) * 0.32
 	sty := d.style.textStyle(0.85)

@@ -47,7 +47,7 @@ func (d *panelPainter) drawLabels(c *draw.Canvas, at func(x, y float64) vg.Point
 			}
 			w := sty.Width(s.Label)
 			x := min(max((x0+x1-w)/2, c.Min.X), c.Max.X-w)
-			// Labels of neighbouring faults step down instead of overlapping.
+			// If the labels of neighbouring faults would overlap, the later label is drawn lower.
 			y := c.Max.Y - d.style.Font*0.15
 			if x < end {
 				y -= d.style.Font
@@ -69,7 +69,8 @@ func (d *panelPainter) drawLabels(c *draw.Canvas, at func(x, y float64) vg.Point
 	d.labelGuides(c, taken, at)
 }
 
-// labelGuides puts each guide's label beside its line. It avoids guides and other labels, and if possible the data.
+// labelGuides puts each guide's label beside its line. The label must not overlap guides or other labels, and avoids
+// the data if possible.
 func (d *panelPainter) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func(x, y float64) vg.Point) {
 	sty := d.labelStyle()
 	margin := vg.Point{X: 2 * d.style.Marker, Y: 2 * d.style.Marker}
@@ -121,7 +122,7 @@ func overlaps(box vg.Rectangle, others []vg.Rectangle) bool {
 }
 
 // placeMarkLabel returns the box for the label of a mark at x. The box is beside the mark's line, preferably at the
-// bottom, and avoids the data and the labels in taken.
+// bottom, and avoids the data and the boxes of the labels that are already placed.
 func (d *panelPainter) placeMarkLabel(c *draw.Canvas, x, width vg.Length, top bool, taken []vg.Rectangle, at func(x, y float64) vg.Point) vg.Rectangle {
 	font := d.style.Font
 	heights := []vg.Length{c.Min.Y + font*1.2, c.Min.Y + font*2.2, c.Max.Y - font*1.4, c.Max.Y - font*2.4}

@@ -33,7 +33,8 @@ type layout struct {
 // stackRange holds the indexes of the panels of one cell of the grid.
 type stackRange struct{ first, last int }
 
-// frame is the data area of a panel with the texts around it. Texts that a neighbour already shows are empty.
+// frame is the data area of a panel with the texts around it. A text field is empty if a neighbouring panel already
+// shows that text.
 type frame struct {
 	data                  vg.Rectangle
 	title, xLabel, yLabel string
@@ -41,7 +42,8 @@ type frame struct {
 	xTicks, yTicks bool
 }
 
-// stacks groups consecutive panels with the same title. Each such stack is one cell of the grid.
+// stacks returns the figure's stacks. A stack is a sequence of consecutive panels with the same title, and fills one
+// cell of the grid.
 func (f *Figure) stacks() []stackRange {
 	var out []stackRange
 	for i := range f.Panels {
@@ -101,8 +103,8 @@ func newLayout(f *Figure, style Style, looks seriesStyles) *layout {
 // minCellWidth is the minimum width of a grid cell, in multiples of the font size.
 const minCellWidth = 14
 
-// chooseColumns sets the number of columns of the grid. It uses Figure.Columns if that many fit. Otherwise it minimises
-// the number of rows or, for a figure of fixed height, makes the cells' aspect ratio closest to 4:3.
+// chooseColumns sets the number of columns of the grid. It uses Figure.Columns if that many columns fit. Otherwise it
+// minimises the number of rows or, for a figure of fixed height, makes the cells' aspect ratio closest to 4:3.
 func (l *layout) chooseColumns() {
 	n := max(len(l.stacks), 1)
 	maxColumns := min(max(int(l.style.Width/(minCellWidth*l.style.Font)), 1), n)
@@ -149,7 +151,7 @@ func (l *layout) gridHeight() vg.Length {
 	return max(cell*vg.Length(l.numRows()), 3*l.legendHeight())
 }
 
-// newFrame chooses the title and axis labels of panel i. The parameter at is the index of the panel's stack.
+// newFrame chooses the title and axis labels of panel i. The first parameter is the index of the panel's stack.
 func (l *layout) newFrame(at, i int) frame {
 	s, p := l.stacks[at], &l.f.Panels[i]
 	fr := frame{xTicks: i == s.last, yTicks: true, yLabel: l.axisLabel(&p.Y)}
@@ -193,7 +195,7 @@ const (
 	stackGap    = 0.9 // between the panels of a stack
 )
 
-// placeStacks gives all stacks data areas of equal size, aligned in rows and columns.
+// placeStacks positions the stacks so that their data areas have equal size and are aligned in rows and columns.
 func (l *layout) placeStacks() {
 	font := l.style.Font
 	left := make([]vg.Length, l.columns)

@@ -16,7 +16,7 @@ import (
 type legendEntry struct {
 	isSolidArea bool // an area, which has no hatching
 	name        string
-	label       string // the drawn form of name
+	label       string // the name as it is displayed
 	series      Series
 	shade       *Shade  // set if the entry explains a shade instead of a series
 	caveat      *caveat // set if the entry explains a caveat instead of a series
@@ -25,7 +25,7 @@ type legendEntry struct {
 	x           vg.Length
 }
 
-// label returns the name that the suite gave a series, or else its display name.
+// label returns the name that the suite file assigns to a series, or else the series' standard display name.
 func (s *Series) label() string {
 	if s.Name != s.nameBeforeRename() {
 		return s.Name
@@ -141,7 +141,7 @@ func (e *legendEntry) symbolWidth() vg.Length {
 const legendGap = 1.1
 
 // fitLegend chooses the largest text size, down to minSize, at which the legend fits into the given number of rows. The
-// result apart is true if there is also room to start the caveat entries on a new row.
+// first result is true if there is also room to start the caveat entries on a new row.
 func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fits bool) {
 	for size := 1.0; size > minSize-0.01; size -= 0.05 {
 		l.legendSize = size
@@ -160,8 +160,8 @@ func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fi
 	return false, false
 }
 
-// arrangeLegend puts the entries above the axes in rows of similar length. It shrinks the text slightly to fit two
-// rows, or else three, and shrinks it further only if an entry is wider than the figure.
+// arrangeLegend puts the entries above the axes in rows of similar length. It shrinks the text slightly to fit the
+// entries into two rows, or else three, and shrinks the text further only if an entry is wider than the figure.
 func (l *layout) arrangeLegend() {
 	l.collectLegendEntries()
 	room := l.style.Width - l.style.Font
@@ -179,8 +179,8 @@ func (l *layout) arrangeLegend() {
 	l.wrapLegend(room, apart)
 }
 
-// wrapLegend breaks the legend into rows, with the parameter room as the maximum width. If apart is set, the caveats
-// start a new row, unless all entries fit into one row.
+// wrapLegend breaks the legend into rows, with the parameter room as the maximum width. If the parameter named apart is
+// true, the caveat entries start a new row, unless all entries fit into one row.
 func (l *layout) wrapLegend(room vg.Length, apart bool) {
 	gap := legendGap * l.legendFont()
 	all, x := -gap, vg.Length(0)

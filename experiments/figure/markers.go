@@ -98,7 +98,7 @@ var markers = [...]marker{
 	chevron:           {corners(0, 1.2, 1.2, -1.1, 0, -.2, -1.2, -1.1), ""},
 }
 
-// drawMarker draws marker number kind, filled or hollow.
+// drawMarker draws the marker markers[kind], either filled or hollow.
 func drawMarker(c *draw.Canvas, kind int, at vg.Point, r vg.Length, col color.Color, width vg.Length, hollow bool) {
 	var p vg.Path
 	if kind == circle {
@@ -150,8 +150,8 @@ var caveats = []caveat{
 	{"unvalidated", "pale: more radios than validated", func(p *Point) *bool { return &p.Unvalidated }},
 }
 
-// firstShapeCaveat is the index of the first caveat that comes from result.Shape. These are the last CSV columns, and
-// are present only if some point has the caveat.
+// firstShapeCaveat is the index of the first caveat that comes from result.Shape. These caveats are the last CSV
+// columns, and are present only if some point has the caveat.
 const firstShapeCaveat = 4
 
 // hasCaveat reports whether a point has any caveat.
@@ -160,8 +160,8 @@ func (p *Point) hasCaveat() bool {
 }
 
 // drawPoint draws the marker of a point with its caveats, which can be combined: hollow if saturated, half filled if
-// the Backup served it, in a ring if the generator limited it, and with an arrow if it is a lower bound. It is struck
-// through if Undeployable, and pale if Unvalidated.
+// the Backup instance served the requests, in a ring if the load generator was the bottleneck, and with an arrow if the
+// value is a lower bound. The marker is struck through if Undeployable, and pale if Unvalidated.
 func (s Style) drawPoint(c *draw.Canvas, k seriesStyle, at vg.Point, p *Point) {
 	if p.Unvalidated {
 		k.colour = lighten(k.colour, 0.45)

@@ -83,7 +83,8 @@ func isCensoredInSecond(permille int64, row *result.LoadRow) bool {
 }
 
 // summariseMetric summarises a metric over the runs of a group. It returns false if the median or its interval depends
-// on a censored latency. Censored runs rank above all others: dropping them would bias the median downwards.
+// on a censored latency, which is a latency that reflects unanswered requests. Runs with a censored latency are ranked
+// above all others, because dropping them would bias the median downwards.
 func summariseMetric(g *stats.Group, m stats.Metric) (stats.Summary, bool) {
 	const censoredValue = math.MaxFloat64 / 4
 	var values []float64
@@ -116,9 +117,9 @@ func (b *builder) addPoint(s *Series, g *stats.Group, x stats.Summary, m stats.M
 	s.Points = append(s.Points, pt)
 }
 
-// curves returns one line of the metric m per series. If the parameter band names a second metric, each line is
-// followed by a thin line of that metric. The callback at returns the horizontal position and the label of a group's
-// point.
+// curves returns one line of the metric m per series. If the parameter "band" holds the name of a second metric, each
+// line is followed by a thin line of that metric. The callback "at" returns the horizontal position and the label of a
+// group's point.
 func (b *builder) curves(names []string, series map[string][]*stats.Group, m stats.Metric, band string,
 	at func(*stats.Group) (stats.Summary, string),
 ) ([]Series, error) {
@@ -148,7 +149,7 @@ func (b *builder) curves(names []string, series map[string][]*stats.Group, m sta
 	return out, nil
 }
 
-// medianOf returns the median over the runs of a metric that is known to exist.
+// medianOf returns the median of a metric over a group's runs. The metric's name must be valid.
 func medianOf(metric string, g *stats.Group) float64 {
 	m, err := stats.FindMetric(metric)
 	if err != nil {

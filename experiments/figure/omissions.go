@@ -25,7 +25,7 @@ func (b *builder) leaveOut(reason string, groups ...*stats.Group) {
 	}
 }
 
-// leaveOutIf records the groups that satisfy the predicate as left out, and returns the other groups.
+// leaveOutIf calls leaveOut for the groups that satisfy the predicate, and returns the other groups.
 func (b *builder) leaveOutIf(groups []*stats.Group, reason string, has func(*stats.Group) bool) []*stats.Group {
 	var kept []*stats.Group
 	for _, g := range groups {
@@ -56,8 +56,8 @@ func (b *builder) leftOutNotes() []string {
 	return out
 }
 
-// describeConfigurations lists the series of the groups, each with its number of configurations. In a figure against n,
-// it adds the range of cluster sizes.
+// describeConfigurations lists the series of the groups, each with its number of configurations. If the figure's
+// horizontal axis is the cluster size n, it adds the range of cluster sizes.
 func (b *builder) describeConfigurations(groups []*stats.Group) string {
 	names, sizes := newSet(), map[string][]float64{}
 	for _, g := range groups {

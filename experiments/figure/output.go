@@ -178,9 +178,8 @@ func (p *Point) tooltipDetails() (text string) {
 
 func formatShort(v float64) string { return strconv.FormatFloat(v, 'g', 5, 64) }
 
-// Write writes the figure with its companions to dir: name.svg, .png, .pdf and .tex as
-// rendered, name.csv, name.json, name.txt (the caption) and name.py. It returns
-// the names of the drawings.
+// Write writes the figure and its accompanying files to dir: the drawings in the rendered formats (name.svg, .png,
+// .pdf, .tex), name.csv, name.json, name.txt (the caption) and name.py. It returns the names of the drawings.
 func (r *Rendered) Write(dir string, replace func(path string, data []byte) error) ([]string, error) {
 	if replace == nil {
 		replace = func(path string, data []byte) error { return os.WriteFile(path, data, 0o644) }

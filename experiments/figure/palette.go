@@ -42,7 +42,8 @@ const (
 	darkGold
 )
 
-// colours begins with the eight of Okabe and Ito, which people with colour vision deficiency can tell apart.
+// colours begins with the eight colours of the Okabe-Ito palette, which people with colour vision deficiency can tell
+// apart.
 var colours = []color.RGBA{
 	blue: rgb(0x0072B2), vermilion: rgb(0xD55E00), green: rgb(0x009E73), purple: rgb(0xCC79A7),
 	orange: rgb(0xE69F00), sky: rgb(0x56B4E9), black: rgb(0x000000), yellow: rgb(0xF0E442),
@@ -55,7 +56,8 @@ var colours = []color.RGBA{
 
 func rgb(v uint32) color.RGBA { return color.RGBA{uint8(v >> 16), uint8(v >> 8), uint8(v), 0xFF} }
 
-// dashes holds the dash pattern for each marker index. The patterns repeat, because there are more markers.
+// dashes holds the dash pattern for each marker index. The patterns repeat, because there are more markers than
+// patterns.
 var dashes = [][]vg.Length{
 	nil,
 	{4, 1.5},
@@ -124,8 +126,8 @@ func protocolStyle(protocol string) styleIndex {
 	return styleIndex{red + n%3, invertedTrapezoid + n/3}
 }
 
-// Palette assigns a style to each name on one axis of a suite. The style depends on the name's position in the list, so
-// it is the same in all figures of the suite. Protocols have fixed styles.
+// Palette assigns a style to each name on one axis of a suite. The style depends on the name's position among the
+// values of that axis, so the style is the same in all figures of the suite. Protocols have fixed styles.
 type Palette struct {
 	index map[string]int
 	axis  string
@@ -189,7 +191,7 @@ var (
 	spareMarkers = []int{star, cross, plus, triangleLeft, triangleRight, pentagon, thinDiamond}
 )
 
-// spareStyle returns an unused colour and an unused marker. When they run out, it returns ones that are in use.
+// spareStyle returns an unused colour and an unused marker. If all colours or all markers are taken, it reuses one.
 func (a styleAllocator) spareStyle() styleIndex {
 	var s styleIndex
 	if i := slices.IndexFunc(spareColours, func(c int) bool { return !a.colours[colours[c]] }); i >= 0 {
@@ -207,8 +209,8 @@ func (a styleAllocator) spareStyle() styleIndex {
 	return s
 }
 
-// allocate reserves the wanted style and returns it. A colour or marker that is already taken is replaced with a spare
-// one. The parameter given, if not nil, is a colour from the suite file, and is used even if it is taken.
+// allocate reserves the wanted style and returns it. A colour or marker that is already taken is replaced with a spare.
+// The second parameter, if not nil, is a colour from the suite file, and is used even if that colour is taken.
 func (a styleAllocator) allocate(want styleIndex, given *color.RGBA) seriesStyle {
 	if a.markers[want.marker] {
 		want.marker = a.spareStyle().marker
@@ -316,8 +318,8 @@ func (p *Palette) comparesProtocols(series []*Series) bool {
 	return len(protocols.list) > 1 || len(protocols.list) == 1 && (p.axis == "protocol" || alone)
 }
 
-// variantStyles returns the styles of protocol variants, such as quorum-gateway in a suite that also has quorum. They
-// are chosen for the whole suite, so they do not depend on the other series of a figure.
+// variantStyles returns the styles of protocol variants, such as quorum-gateway in a suite that also has quorum. These
+// styles are chosen for the whole suite, so they do not depend on the other series of a figure.
 func (p *Palette) variantStyles() map[namedProtocol]styleIndex {
 	a, out := newAllocator(), map[namedProtocol]styleIndex{}
 	for _, n := range p.axisValues {

@@ -14,9 +14,9 @@ import (
 
 const workloadAxis = "workload.app"
 
-// Two derived axes, which are not keys of a scenario. accessAxis distinguishes whether devices connect directly,
-// through portals or through device gateways. radioUseAxis distinguishes whether each device has its own radio or
-// shares a concentrator.
+// Two derived axes, which are not keys of a scenario. The axis accessAxis distinguishes whether devices connect
+// directly, through portals or through device gateways. radioUseAxis distinguishes whether each device has its own
+// radio or shares the radio of a concentrator with other devices.
 const accessAxis, radioUseAxis = "access", "radio use"
 
 // shapeKeys maps each axis that describes how devices connect to the related scenario keys. If Figure.By or Figure.X is
@@ -25,7 +25,7 @@ var shapeKeys = map[string][]string{
 	accessAxis: {"portals"}, radioUseAxis: {"radios", "client_hosts"}, "portals": {"portals", "gateways.count"},
 }
 
-// facetValue returns the coordinate of a group on an axis that divides a figure.
+// facetValue returns a group's value on a suite axis that divides a figure into facets.
 func facetValue(g *stats.Group, axis string) string {
 	switch {
 	case axis == radioUseAxis:
@@ -38,7 +38,8 @@ func facetValue(g *stats.Group, axis string) string {
 	return g.Entry()
 }
 
-// facet holds the groups of one cell of the grid. A figure that is not divided has one facet without a title.
+// facet holds the result groups that are drawn in one cell of a figure's grid. A figure that is not divided has one
+// facet without a title.
 type facet struct {
 	title  string
 	groups []*stats.Group
@@ -47,11 +48,12 @@ type facet struct {
 
 // facetAxes returns the axes that split a figure into panels, with the fastest-changing axis last:
 //   - the axis in the figure's key "panel_by";
-//   - the workload, topology, radios and portals, each if a series would otherwise mix several of its values;
+//   - each of the axes for workload, topology, radios and portals, if a series would otherwise mix several values of
+//     that axis;
 //   - accessAxis, if devices reach the replicas in more than one way.
 //
-// Figures of the kinds "bars" and "claims" are not split by the axes in shapeKeys, because their values are relative to
-// a baseline.
+// Figures of the kinds "bars" and "claims" are not split by the axes in shapeKeys, because these figures show values
+// relative to a baseline.
 func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	var axes []string
 	switch {
@@ -85,8 +87,8 @@ func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	return axes
 }
 
-// splitIntoFacets distributes the groups over facets, in the order of the suite file. It returns the number of columns
-// that gives each value of the last axis its own column, or 0 if the facets do not form such a table.
+// splitIntoFacets distributes the groups over facets, in the order of the suite file. If the facets form a table with
+// one column per value of the last axis, it returns the number of columns. Otherwise it returns 0.
 func (b *builder) splitIntoFacets() (columns int) {
 	axes := facetAxes(b.spec, b.groups)
 	if len(axes) == 0 || len(b.groups) == 0 {

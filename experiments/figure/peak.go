@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// peakPoint returns the point for the peak rate at cluster size n. The point's caveats and shares come from the load at
-// which the median seed had its peak.
+// peakPoint returns the point for the peak rate at cluster size n. The point's caveats and shares come from one load:
+// the load that produced the peak for the seed with the median peak rate.
 func peakPoint(n int, peak *stats.Peak) Point {
 	pt := newPoint(exactValue(float64(n)), summarise(peak.Values()))
 	pt.setSharesAndCaveats(peak.At)
@@ -31,7 +31,7 @@ func loadName(g *stats.Group) string {
 }
 
 // plotPeaks plots the highest throughput or goodput over all loads against the number of replicas. The figure's key "y"
-// names either the rate to plot, or the latency metric that the key "cap" limits.
+// names either the rate to plot, or the latency metric whose upper limit is in the key "cap".
 func (b *builder) plotPeaks() ([]Panel, error) {
 	rate, latency := b.rateMetric(), b.data.Suite.Auto.Metric
 	if slices.Contains([]string{"throughput", "goodput", "outcome"}, b.spec.Y) {

@@ -26,7 +26,7 @@ func protocolOf(s *scenario.Scenario) string {
 	return s.Protocol
 }
 
-// commonProtocol returns the protocol of all groups, "" if they have several.
+// commonProtocol returns the protocol that all groups share, or "" if their protocols differ.
 func commonProtocol(groups []*stats.Group) string {
 	first := ""
 	for i, g := range groups {
@@ -76,14 +76,14 @@ func (b *builder) applyPanelSettings(panels []Panel, title string) []Panel {
 	return panels
 }
 
-// applyFigureSettings applies the presentation of the suite file to the whole figure: heading, size and series.
+// applyFigureSettings applies the suite file's settings for the figure as a whole: heading, size and series.
 func (b *builder) applyFigureSettings(out *Figure) {
 	out.Heading = b.spec.Heading
 	out.Width, out.Height = toPoints(b.spec.Width), toPoints(b.spec.Height)
 	b.arrangeSeries(out)
 }
 
-// toPoints converts a length to points.
+// toPoints converts a length to typographic points.
 func toPoints(l strict.Length) vg.Length { return vg.Length(l) / 1000 * vg.Millimeter }
 
 func restyle(a *Axis, label, scale string, lower, upper *suite.Limit) {

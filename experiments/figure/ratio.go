@@ -4,8 +4,8 @@ package figure
 
 import "github.com/edgebft/edgebft/experiments/stats"
 
-// plotMasterRatio draws the throughput ratio of the master instance to the best backup instance, as one node measured
-// it in each period. It also draws the threshold below which the node requests a new primary.
+// plotMasterRatio draws the throughput ratio of RBFT's master instance to its best backup instance, as measured by one
+// node in each monitoring period. It also draws the threshold below which the node requests a new primary.
 func (b *builder) plotMasterRatio() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Time (s)", FromZero: true}, Y: Axis{Label: "Master / best backup"}}
 	var limit []Point

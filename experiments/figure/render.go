@@ -105,8 +105,8 @@ func Render(f *Figure, style Style, palette *Palette, formats ...string) (*Rende
 	return r, nil
 }
 
-// Prepare loads the PDF fonts, which all drawings share. It is optional: loading is slow, so a program can call Prepare
-// in the background before its first Render.
+// Prepare loads the PDF fonts, which all drawings share. Calling it is optional. Loading is slow, so a program can call
+// Prepare in the background before its first Render.
 func Prepare(style Style) error {
 	_, err := Render(&Figure{Name: "empty", Panels: []Panel{{X: Axis{Label: "x"}, Y: Axis{Label: "y"}}}}, style, nil, "pdf")
 	return err
@@ -186,6 +186,7 @@ func (l *layout) draw(c draw.Canvas, r *Rendered, record bool) {
 	}
 }
 
+// round rounds a length to two decimal places.
 func round(v vg.Length) float64 { return math.Round(float64(v)*100) / 100 }
 
 func (l *layout) drawNoDataNotice(c draw.Canvas) {

@@ -12,14 +12,14 @@ import (
 
 // tickDensity limits the labelled ticks of an axis to those that fit.
 type tickDensity struct {
-	// steps is the number of intervals of a linear axis, labels the number of labels of a logarithmic one.
+	// steps is the number of intervals on a linear axis. labels is the number of labels on a logarithmic axis.
 	steps, labels int
 	// gap is the minimum distance between labelled data values, as a fraction of the axis.
 	gap float64
 }
 
-// densityFor returns the tick density of an axis. length and label are the sizes of the axis and of one label, in
-// multiples of the font size.
+// densityFor returns the tick density of an axis. The parameters length and label are the sizes of the axis and of one
+// label, in multiples of the font size.
 func densityFor(length, label float64, maxSteps int) tickDensity {
 	length = max(length, label)
 	steps := min(max(int(length/(label+0.9)), 3), maxSteps)
@@ -107,7 +107,7 @@ func (l *layout) sharedValues(own stackRange, of func(stackRange) (*Axis, []floa
 	return mine
 }
 
-// ranges finds the ranges of the axes of panel i of a stack.
+// ranges returns the ranges of both axes of panel i, which belongs to the stack s.
 func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
 	p, font := &l.f.Panels[i], l.style.Font
 	xs := l.sharedValues(s, func(o stackRange) (*Axis, []float64) { return &l.f.Panels[o.first].X, l.xValues(o) })

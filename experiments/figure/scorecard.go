@@ -15,7 +15,7 @@ import (
 const maxScorecardRows = 4
 
 // plotScorecard plots each protocol's throughput, latency, scalability, security, cost and energy as bars, scaled so
-// that 1 is the best. A factor that was not measured has no bar. Each set of conditions has its own panel.
+// that 1 is the best. A criterion that was not measured has no bar. Each set of conditions has its own panel.
 func (b *builder) plotScorecard() ([]Panel, error) {
 	only := suite.Suite{Figures: []suite.Figure{b.spec}}
 	if b.data.Suite != nil {

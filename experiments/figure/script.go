@@ -16,7 +16,8 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// pythonHelpers are the functions that a script draws with. Stub replaces the text between the two "# settings" lines.
+// pythonHelpers holds the Python drawing functions for the generated matplotlib scripts. The method Stub replaces the
+// text between the two "# settings" lines.
 //
 //go:embed script.py
 var pythonHelpers string
@@ -178,13 +179,14 @@ func pyKeywordArg(name string, needed bool, value string) string {
 }
 
 var (
-	pyHatches = [len(hatches)]string{"", "////", "----", `\\\\`, "||||", "xxxx", "++++", "//--", `\\||`, "//||", `\\--`, "xx--"}
+	pyHatches = [len(hatchDirections)]string{"", "////", "----", `\\\\`, "||||", "xxxx", "++++", "//--", `\\||`, "//||", `\\--`, "xx--"}
 
 	pyXAlign = map[text.XAlignment]string{text.XLeft: "left", text.XCenter: "center", text.XRight: "right"}
 	pyYAlign = map[text.YAlignment]string{text.YBottom: "bottom", text.YCenter: "center", text.YTop: "top"}
 )
 
-// pyMarker returns matplotlib's name of a marker, or its corners.
+// pyMarker returns matplotlib's name for a marker. If the marker has no such name, pyMarker returns the marker's corner
+// points.
 func pyMarker(kind int) string {
 	m := markers[kind]
 	if m.matplotlibName != "" {

@@ -13,9 +13,9 @@ import (
 )
 
 // seriesOf splits the groups into series along seriesAxis. If two groups of a series would have the same horizontal
-// position, the coordinates in which they differ are added to the name, so that no point hides another. Groups with
-// different faults or attacks are split too, so that a faulty run never joins a fault-free curve. The names are in the
-// order of the suite file.
+// position, the axis values in which they differ are added to the series' name, so that no point hides another. Groups
+// with different faults or attacks are split too, so that a faulty run never joins a fault-free curve. The names are in
+// the order of the suite file.
 func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (names []string, series map[string][]*stats.Group) {
 	by := seriesAxis(b.spec)
 	skip := map[string]bool{by: true, "seed": true}
@@ -32,7 +32,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 	}
 	axes := append([]string{"run"}, axesOf(all)...)
 	// Pick a reference group for each series, fault-free if possible. A group whose conditions differ from the reference
-	// forms a separate series, with the name of its run appended.
+	// forms a separate series, whose name ends with the name of the group's entry in the suite's "runs" list.
 	conditions, reference := map[*stats.Group]string{}, map[string]*stats.Group{}
 	faultFree := func(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
 	for _, g := range all {

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// hasDevices reports whether the clients of a group are devices: they have radios, or enter through portals or
-// gateways.
+// hasDevices reports whether the clients of a group are devices: they have radios, or reach the replicas through
+// portals or gateways.
 func hasDevices(g *stats.Group) bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
 
 // shapeNote describes how the devices in the figure reach the replicas, as in "1 to 2,048 devices on up to 64 radios,
@@ -60,7 +60,8 @@ func describeShape(groups []*stats.Group) string {
 }
 
 // labelsOf returns the caveat labels of a run. Results of earlier releases lack the labels of result.Shape, so labelsOf
-// derives these from the scenario. It removes the old labels that shapeNote replaces.
+// derives those labels from the scenario. It also removes the labels of earlier releases whose content shapeNote
+// already gives.
 func labelsOf(g *stats.Group, r *result.Result) []string {
 	_, labels := r.ShapeFrom(g.Scenario)
 	return slices.DeleteFunc(slices.Concat(r.Labels, labels), func(label string) bool {

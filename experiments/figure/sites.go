@@ -33,7 +33,7 @@ func (b *builder) siteNote(s *scenario.Scenario) string {
 	return " (" + note + ")"
 }
 
-// uplinkNote gives the rates and the round trip of an uplink.
+// uplinkNote describes the rates and the round-trip time of an uplink.
 func (b *builder) uplinkNote(u *scenario.Uplink) string {
 	var up, down []float64
 	for _, g := range b.groups {

@@ -12,7 +12,8 @@ import (
 // transientKinds are the kinds of figure that do not assume a steady state.
 var transientKinds = []string{"fault-timeline", "instances", "load-classes", "ratio", "switching", "disclosure"}
 
-// leaveOutShortWindows removes the runs whose window was too short, unless the figure shows transients or claims.
+// leaveOutShortWindows removes the runs whose measurement window was too short. It removes nothing if the figure's kind
+// is "claims" or one of transientKinds.
 func (b *builder) leaveOutShortWindows() {
 	if b.spec.Kind != "claims" && !slices.Contains(transientKinds, b.spec.Kind) {
 		kept, affected := stats.WithoutShortWindows(b.groups)
@@ -21,7 +22,8 @@ func (b *builder) leaveOutShortWindows() {
 	}
 }
 
-// unsteadyNote names the configurations with a run that was not steady, although nothing disturbed or saturated it.
+// unsteadyNote names the configurations in which a run did not reach a steady state, although the run had no faults or
+// attacks and was not saturated.
 func (b *builder) unsteadyNote() string {
 	unsteady := func(r *store.Record) bool { return !r.Result.Steady.Steady }
 	groups := slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {

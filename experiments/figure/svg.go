@@ -13,7 +13,7 @@ import (
 )
 
 // svgCanvas gives every text the width that the layout reserved for it. An SVG does not embed its font, and a viewer
-// that substitutes a wider one would let the entries of a legend run into each other.
+// that substitutes a wider font would let the entries of a legend run into each other.
 type svgCanvas struct {
 	*vgsvg.Canvas
 	widths []vg.Length

@@ -11,14 +11,15 @@ import (
 	"gonum.org/v1/plot/vg/vgtex"
 )
 
-// texCanvas draws a pgfpicture to \input into a paper, whose LaTeX then typesets the text in the paper's fonts. It
-// fixes three problems in vgtex's output: numbers with exponents, unescaped special characters, and unclosed paths.
+// texCanvas draws a pgfpicture that a paper can include with \input. LaTeX then typesets the text in the paper's fonts.
+// texCanvas fixes three problems in vgtex's output: numbers with exponents, unescaped special characters, and unclosed
+// paths.
 type texCanvas struct{ *vgtex.Canvas }
 
 func newTeX(w, h vg.Length) texCanvas { return texCanvas{vgtex.New(w, h)} }
 
-// texUnitsPerPoint is the resolution per point. Coordinates are rounded to thousandths, which %g prints without an
-// exponent.
+// texUnitsPerPoint is the number of coordinate steps per typographic point. Coordinates are rounded to thousandths,
+// which %g prints without an exponent.
 const texUnitsPerPoint = 1000
 
 func texLength(l vg.Length) vg.Length {
@@ -40,7 +41,7 @@ func texPath(p vg.Path) vg.Path {
 		switch c.Type {
 		case vg.MoveComp:
 			start = c.Pos
-		case vg.CloseComp: // vgtex only writes a comment for it
+		case vg.CloseComp: // vgtex writes only a comment here, and does not close the path
 			c = vg.PathComp{Type: vg.LineComp, Pos: start}
 		}
 		out[i] = c

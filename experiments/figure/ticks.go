@@ -17,7 +17,7 @@ type axisRange struct {
 	ticks    []plot.Tick
 }
 
-// linearAxis chooses round bounds and about n labelled ticks.
+// linearAxis returns a linear axis that begins and ends at round numbers, with about n labelled ticks.
 func linearAxis(lo, hi float64, fromZero, whole bool, n int) axisRange {
 	if fromZero {
 		lo, hi = math.Min(lo, 0), math.Max(hi, 0)
@@ -57,8 +57,8 @@ func linearAxis(lo, hi float64, fromZero, whole bool, n int) axisRange {
 	return a
 }
 
-// logAxis chooses the bounds and ticks of a logarithmic axis. It labels powers of ten, and their multiples 2 and 5 if
-// the range is short. At most about n ticks are labelled.
+// logAxis chooses the bounds and ticks of a logarithmic axis. It labels the powers of ten. If the range is short, it
+// also labels 2 and 5 times each power. At most about n ticks are labelled.
 func logAxis(lo, hi float64, n int) axisRange {
 	if lo == hi {
 		lo, hi = lo/2, hi*2
@@ -70,7 +70,7 @@ func logAxis(lo, hi float64, n int) axisRange {
 	var labelled []float64
 	switch {
 	case decades <= 0.75:
-		// The range is too short for ticks at 1, 2 and 5, so try round linear ticks, which are denser.
+		// The range is too short for ticks at 1, 2 and 5, so try the ticks of a linear axis, which are denser.
 		for _, n := range []int{min(4, n), 8} {
 			a.ticks = nil
 			for _, t := range linearAxis(lo, hi, false, false, n).ticks {
@@ -137,8 +137,8 @@ func enclosingLogAxis(lo, hi float64, n int) axisRange {
 	return best
 }
 
-// logSteps returns ascending values of the form m × 10^e, with m from multiples. The list is the shortest one that
-// encloses the range from lo to hi.
+// logSteps returns ascending values of the form m × 10^e, where m is one of the given multiples. It returns the
+// shortest such list that encloses the range from lo to hi.
 func logSteps(lo, hi float64, multiples ...float64) (values []float64) {
 	for e := math.Floor(math.Log10(lo)) - 1; ; e++ {
 		for _, m := range multiples {
@@ -153,9 +153,9 @@ func logSteps(lo, hi float64, multiples ...float64) (values []float64) {
 	}
 }
 
-// valueAxis returns a logarithmic axis with a tick at each data value. gap is the minimum distance between labels, as a
-// fraction of the axis. The highest value is always labelled. Then values with more points take priority, and lower
-// values win ties.
+// valueAxis returns a logarithmic axis with a tick at each data value. The parameter gap is the minimum distance
+// between labels, as a fraction of the axis. The highest value is always labelled. Among the other values, those with
+// more data points are labelled first, and lower values win ties.
 func valueAxis(values []float64, gap float64) axisRange {
 	points := map[float64]int{}
 	for _, v := range values {
@@ -189,8 +189,8 @@ func valueAxis(values []float64, gap float64) axisRange {
 	return a
 }
 
-// tickLabel prints a value with the precision that step needs, and with k, M, G
-// for thousands.
+// tickLabel formats a value with enough digits to distinguish ticks that are the given step apart. Large values get the
+// suffix k, M or G.
 func tickLabel(v, step float64) string {
 	if v == 0 {
 		return "0"
@@ -213,7 +213,7 @@ func tickLabel(v, step float64) string {
 		digits++
 	}
 	text := strconv.FormatFloat(v/unit, 'f', digits, 64)
-	if suffix != "" && digits > 0 { // 800, 1k, 1.2k
+	if suffix != "" && digits > 0 { // drop trailing zeros, as in 800, 1k, 1.2k
 		text = strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
 	}
 	return text + suffix

@@ -14,7 +14,7 @@ import (
 const markerOverlapDistance, maxOverlapShift = 1.9, 2.2
 
 // overlapShifts returns the horizontal shifts that put overlapping markers side by side. It shifts markers only on an
-// axis with a tick at each data value, where they cannot be misread.
+// axis with a tick at each data value, because only there is the true value of a shifted marker still obvious.
 func (d *panelPainter) overlapShifts(at func(x, y float64) vg.Point) map[*Point]vg.Length {
 	if d.panel.X.Scale != Log2 {
 		return nil

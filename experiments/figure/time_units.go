@@ -14,7 +14,8 @@ const (
 	secondsThresholdMS = 5000
 )
 
-// axisLabel returns the drawn label of an axis. Panels share labels, so axes with one label have the same unit.
+// axisLabel returns the label that is drawn for an axis, which may change the unit from milliseconds to seconds. Panels
+// can share a drawn label, so all axes with the same label get the same unit.
 func (l *layout) axisLabel(a *Axis) string {
 	long := func(b *Axis, v float64) bool { return b.Label == a.Label && v > secondsThresholdMS && !b.outOfRange(v) }
 	for _, p := range l.f.Panels {

@@ -13,7 +13,8 @@ import (
 )
 
 // plotTimeline draws throughput, tail latency, traffic, queues and views over time. Faults and attacks are shaded, and
-// anarchy is hatched. Each configuration with the same faults gets one line, with a band that spans its runs.
+// intervals beyond XFT's fault bound (anarchy) are hatched. Only configurations with the same faults are drawn. Each
+// gets one line, with a band that spans its runs.
 func (b *builder) plotTimeline() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
@@ -156,7 +157,7 @@ func (b *builder) readTimelineValues(name string, g *stats.Group) ([]valuesBySec
 }
 
 // medianSeries returns a series with the median of the runs in each second. Unless the series is drawn as steps, a band
-// spans the lowest to the highest run.
+// spans from the lowest to the highest value among the runs.
 func (v valuesBySecond) medianSeries(name string, steps bool, runs int) Series {
 	s := Series{Name: name, Line: !steps, Steps: steps, Band: runs > 1 && !steps, Gap: 1.5}
 	for _, sec := range sortedKeys(v) {

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// StartOwn starts this executable as an echo server on each of the given cores. A core may be [Anywhere]. stop stops
-// all servers.
+// StartOwn starts this executable as an echo server on each of the given cores. Pass [Anywhere] instead of a core
+// number for a server that is not pinned. The returned function stops all servers.
 func StartOwn(cores ...int) (list []*Server, stop func() error, err error) {
 	stop = func() (err error) {
 		for _, s := range list {
@@ -35,7 +35,7 @@ func StartOwn(cores ...int) (list []*Server, stop func() error, err error) {
 	return list, stop, nil
 }
 
-// Calibrate measures a profile of this machine under the conditions of real replicas: messages travel between
+// Calibrate measures the cost profile of this machine under the conditions of real replicas: messages travel between
 // processes of this program.
 func Calibrate(o profile.Options) (p *profile.Profile, err error) {
 	// Two servers share the first core. The third runs on a second core, if the machine has one.

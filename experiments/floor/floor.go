@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package floor measures processes that only echo messages: the lower bound for the latency of every
+// Package floor measures processes that only echo messages. The measurements give a lower bound on the latency of every
 // protocol on the same machine, and the cost of a message between two processes.
 //
 // A server is this program under another name (see [ServerName]), started by [Start]: it
@@ -10,8 +10,8 @@
 //     client of a protocol without agreement would.
 //   - [Pipelined] sends one way without waiting.
 //   - [Exchange] runs a ping-pong between two servers, on one or two cores, and returns the latency and CPU time of
-//     round trips. It hands off between goroutines where the real host does. Package netsim/profile derives costs from
-//     the result.
+//     round trips. It passes messages between goroutines at the same points as a replica's process does. Package
+//     netsim/profile derives costs from the result.
 //
 // Package experiments/deploy measures protocols.
 package floor
@@ -53,11 +53,11 @@ const (
 
 // Modes, selected by the header at the start of a connection.
 const (
-	modeEcho    = 1 // echo all received bytes
-	modeHandoff = 2 // echo, with separate goroutines for reading, handling and writing
-	modeSink    = 3 // discard the input, and reply with one byte once all has arrived
-	modeCPU     = 4 // reply to each byte with the process's CPU time in ns
-	modeDrive   = 5 // act as a client of the server named in the next line, and reply with the timings
+	modeEcho          = 1 // echo all received bytes
+	modeHandoff       = 2 // echo, with separate goroutines for reading, handling and writing
+	modeSink          = 3 // discard the input, and reply with one byte once all has arrived
+	modeCPU           = 4 // reply to each byte with the process's CPU time in ns
+	modeDriveExchange = 5 // act as a client of the server named in the next line, and reply with the timings
 
 	headerSize = 13 // mode (1 byte), batch size (4), number of batches (8)
 	readSize   = 64 << 10
@@ -182,21 +182,22 @@ func serve(c net.Conn) error {
 				return err
 			}
 		}
-	case modeDrive:
+	case modeDriveExchange:
 		return driveExchange(c, batch, count)
 	}
 	return fmt.Errorf("unknown mode %d", h[0])
 }
 
-// endpoint is one end of a connection, structured as in a real host: a reader and a writer goroutine, with queues to
-// and from the handler goroutine.
+// endpoint is one end of a connection, structured as in a replica's process: a reader and a writer goroutine, with
+// queues to and from the handler goroutine.
 type endpoint struct {
 	in, out chan struct{} // one item is a batch
 	wg      sync.WaitGroup
 	errs    [2]error
 }
 
-// newEndpoint starts an endpoint that reads count batches, and writes one batch per item in out until out is closed.
+// newEndpoint starts an endpoint that reads the given number of batches. The endpoint also writes one batch for each
+// item on its channel "out", until that channel is closed.
 func newEndpoint(c net.Conn, count, batch int) *endpoint {
 	e := &endpoint{in: make(chan struct{}, 1), out: make(chan struct{}, 1)}
 	e.wg.Go(func() {
@@ -239,9 +240,9 @@ type Server struct {
 // Anywhere lets a process run on all cores.
 const Anywhere = -1
 
-// Start starts program as a server. Its main must call Serve when it is invoked as ServerName. Unless core is Anywhere,
-// the server is pinned to that core where the system allows it, and runs with GOMAXPROCS=1, as replicas do when they
-// outnumber the cores.
+// Start starts the given program as a server. The program's main function must call Serve when the program is invoked
+// as ServerName. Unless core is Anywhere, the server is pinned to that core where the system allows it, and runs with
+// GOMAXPROCS=1, as replicas do when they outnumber the cores.
 func Start(program string, core int) (*Server, error) {
 	cmd := exec.Command(program)
 	cmd.Args[0] = ServerName
@@ -319,8 +320,9 @@ func (s *Server) dial(k Kind, mode byte, batch, count int) (c net.Conn, err erro
 	return c, err
 }
 
-// Echoes sends size bytes to each server and waits for all replies, in each of the given rounds. It returns the
-// durations in ascending order. A warm-up of rounds/10 further rounds is not counted.
+// Echoes runs the given number of rounds. In each round, it sends a message of the given size in bytes to each server,
+// and waits for all replies. It returns the durations of the rounds in ascending order. A warm-up of rounds/10 further
+// rounds is not counted.
 func Echoes(servers []*Server, k Kind, size, rounds int) ([]time.Duration, error) {
 	warm := rounds / 10
 	mode := byte(modeEcho)
@@ -355,8 +357,8 @@ func Echoes(servers []*Server, k Kind, size, rounds int) ([]time.Duration, error
 	return took, nil
 }
 
-// Pipelined sends count messages of size bytes to a server without waiting, 16 of them in each
-// write, and returns how long it took until all had been read.
+// Pipelined sends the given number of messages to a server without waiting for replies, 16 messages per write. The
+// parameter size is the bytes per message. Pipelined returns how long it took until the server had read all messages.
 func Pipelined(s *Server, k Kind, size, count int) (time.Duration, error) {
 	const perWrite = 16
 	c, err := s.dial(k, modeSink, size*perWrite, (count+perWrite-1)/perWrite)
@@ -375,21 +377,22 @@ func Pipelined(s *Server, k Kind, size, count int) (time.Duration, error) {
 	return time.Since(begun), err
 }
 
-// Exchange runs n round trips between two servers. In each round trip, the first server sends batch bytes on every
-// connection and waits for all replies. Exchange returns the elapsed time and the CPU time of both servers.
+// Exchange runs n round trips between two servers. In each round trip, the first server sends one batch on every
+// connection and waits for all replies. The parameter batch is the size of a batch in bytes. Exchange returns the
+// elapsed time and the CPU time of both servers.
 func Exchange(from, to *Server, connections, batch, n int) (wall, cpu time.Duration, err error) {
 	return exchange(from, to, connections, batch, n, 0)
 }
 
-// Rested returns the median time of n round trips of batch bytes. Before each round trip, both servers are idle for the
-// given pause.
+// Rested returns the median time of n round trips. The parameter batch is the number of bytes in each message. Before
+// each round trip, both servers are idle for the given pause.
 func Rested(from, to *Server, batch, n int, pause time.Duration) (time.Duration, error) {
 	wall, _, err := exchange(from, to, 1, batch, n, pause)
 	return wall / time.Duration(n), err
 }
 
 func exchange(from, to *Server, connections, batch, n int, pause time.Duration) (wall, cpu time.Duration, err error) {
-	c, err := from.dial(TCP, modeDrive, batch, n)
+	c, err := from.dial(TCP, modeDriveExchange, batch, n)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -404,7 +407,7 @@ func exchange(from, to *Server, connections, batch, n int, pause time.Duration) 
 	return time.Duration(binary.BigEndian.Uint64(b[:])), time.Duration(binary.BigEndian.Uint64(b[8:])), nil
 }
 
-// driveExchange implements modeDrive, the client side of an exchange between two servers.
+// driveExchange implements modeDriveExchange, the client side of an exchange between two servers.
 func driveExchange(c net.Conn, batch, n int) error {
 	var connections int
 	var pause time.Duration

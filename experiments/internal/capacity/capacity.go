@@ -2,9 +2,10 @@
 
 // Package capacity finds the highest load that a cluster serves within a latency limit.
 //
-// For a [Site], the load is a number of devices behind portals. Each number is simulated in a [Trial] with a crash, and
-// checked against the [Rule] that edgebft capacity, edgebft choose and the published tables share. For any other
-// scenario, a [Search] varies the request rate, like workload.rate: [auto] over adaptive windows.
+// For a [Site], the load is a number of devices behind portals. Each number of devices is simulated in a [Trial] with a
+// crash, and checked against a [Rule]. The commands "edgebft capacity" and "edgebft choose" and the tables in the
+// documentation all use that rule. For any other scenario, a [Search] varies the request rate and measures each rate
+// over an adaptive window, as a suite does for "workload.rate: [auto]".
 package capacity
 
 import (
@@ -43,8 +44,8 @@ type Search struct {
 	rule    suite.Auto
 }
 
-// New prepares the search for an unresolved scenario. If the scenario sets a request rate, the search starts from it.
-// The parameter metric names a latency percentile, such as latency_p99.
+// New prepares the search for an unresolved scenario. If the scenario sets a request rate, the search starts from that
+// rate. The parameter metric names a latency percentile, such as latency_p99.
 func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Duration) (*Search, error) {
 	doc := s.Document()
 	if s.Workload.Trace != "" {
@@ -90,7 +91,7 @@ func shortTimeoutError(s *scenario.Scenario, limit time.Duration) error {
 func firstProbe(s *scenario.Scenario) strict.Rate {
 	rate := s.Workload.Rate
 	a, err := arrival.Parse(s.Workload.Arrivals, arrival.Rate(rate))
-	if a = arrival.WithDefaults(a); err != nil || a.Kind != arrival.MMPP { // resolving reports the error
+	if a = arrival.WithDefaults(a); err != nil || a.Kind != arrival.MMPP { // Resolve reports a parse error later
 		return rate
 	}
 	peakOverMean := (a.Quiet + a.Burst) / (a.Quiet/time.Duration(a.Ratio) + a.Burst)
@@ -153,7 +154,7 @@ type Probe struct {
 	GoodputTPS result.Fixed   `json:"goodput_tps"`
 	LatencyMS  result.Latency `json:"latency_ms"`
 	DurationS  result.Seconds `json:"duration_s"`
-	// ClientHosts is the number of device radios, on a shared channel.
+	// ClientHosts is the number of client hosts. On a shared channel, each host is one device radio.
 	ClientHosts int `json:"client_hosts"`
 	// Failure explains why the rate is too high. It is empty if the probe passed.
 	Failure string `json:"failure,omitempty"`
@@ -171,7 +172,8 @@ type Probe struct {
 type Found struct {
 	// CapacityTPS is 0 if even one request per second exceeds the limit.
 	CapacityTPS int64 `json:"capacity_tps"`
-	// At is the probe at the capacity, and Above is the failed probe with the lowest load. Either may be nil.
+	// The field At is the probe at the capacity, and the field Above is the failed probe with the lowest load. Either may
+	// be nil.
 	At     *Probe   `json:"at"`
 	Above  *Probe   `json:"above"`
 	Probes []*Probe `json:"probes"`

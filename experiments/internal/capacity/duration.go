@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 )
 
-// CPUTime estimates the cost of simulating a site on a slow server core. It uses a formula, because a pilot run of
-// package forecast can spend seconds on the setup of each site.
+// CPUTime estimates the cost of simulating a site on a slow server core. It uses a formula instead of a short pilot run
+// (package forecast), because the setup of each site alone can take seconds.
 func CPUTime(replicas int, rate float64, length time.Duration) time.Duration {
 	const perSecond, perTransaction = 0.035, 0.00035 // seconds, with four replicas
 	return simwatch.Seconds(length.Seconds() * (perSecond + rate*perTransaction) * float64(replicas) / 4)

@@ -36,7 +36,7 @@ func (x Rule) Describe() string {
 		"within %[3]s", x.Percentile, strict.Duration(x.Limit), strict.Duration(x.Recovery))
 }
 
-// Of returns the percentile that the rule limits.
+// Of returns the value in l of the latency percentile that x.Percentile names.
 func (x Rule) Of(l result.Latency) result.Millis {
 	switch x.Percentile {
 	case "p50":
@@ -47,8 +47,9 @@ func (x Rule) Of(l result.Latency) result.Millis {
 	return l.P99
 }
 
-// queueingFactor is the growth of the median latency above which a backlog is attributed to overload rather than to
-// radios that are failing over.
+// queueingFactor distinguishes two causes of a backlog. If the median latency after the crash is more than
+// queueingFactor times the median before the crash, the backlog is attributed to overload. Otherwise it is attributed
+// to radios that are still failing over.
 const queueingFactor = 4
 
 // Failure returns why the result of a trial breaks the rule, or "" if it passes.
@@ -82,7 +83,8 @@ type overloadError string
 
 func (o overloadError) Error() string { return string(o) }
 
-// withEarlyStop returns a context that stops the trial of a number of devices once it can no longer pass.
+// withEarlyStop returns a context for the trial with the given number of devices. The context is cancelled as soon as
+// the trial can no longer pass.
 func (t *Trial) withEarlyStop(ctx context.Context, devices int) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	rate, crash := t.Rate(devices), siteWarmup+t.Period(devices)

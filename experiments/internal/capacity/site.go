@@ -24,7 +24,8 @@ type Site struct {
 	defaults []string
 }
 
-// NewSite prepares the trials of an unresolved scenario, or returns why its devices cannot be simulated.
+// NewSite prepares the trials of an unresolved scenario, or returns an error that explains why the scenario's devices
+// cannot be simulated.
 func NewSite(c *scenario.Catalog, s *scenario.Scenario, rule Rule, interval time.Duration) (*Site, error) {
 	if err := checkSite(s); err != nil {
 		return nil, err

@@ -20,11 +20,11 @@ const (
 	// simulate. It applies only if the scenario asks for a specific number of devices, n. The search then tries at most
 	// max(2n, m) devices, where m devices generate this rate.
 	searchCutoffRate = 1600
-	// maxBracketRatio ends the search for the limit once the failing number of devices is at most this multiple of the
-	// passing number.
+	// maxBracketRatio is the precision of the search for the limit. The search ends once a number of devices that fails
+	// is at most maxBracketRatio times a number that passes.
 	maxBracketRatio = 1.1
-	// capacityFraction is the fraction of the limit that is reported as the capacity. It is below 1 because the load at
-	// which a channel becomes congested depends on the seed.
+	// capacityFraction is the safety factor for the reported capacity. It multiplies the number of devices at which
+	// trials begin to fail. It is below 1 because the load at which a channel becomes congested depends on the seed.
 	capacityFraction = 0.9
 )
 
@@ -127,8 +127,8 @@ func roundDown(devices float64) int {
 	return n / unit * unit
 }
 
-// runTrials runs trials in parallel, each with a seed that is seedStep higher than the previous one. It returns how
-// many pass before the first failure, and cancels the trials after that failure.
+// runTrials runs trials in parallel, each with a seed that is seedStep higher than the previous trial's seed. It
+// returns how many trials pass before the first failure, and cancels the trials after that failure.
 func (s *siteSearch) runTrials(ctx context.Context, seedStep int64, devices ...int) (passed int, err error) {
 	type outcome struct {
 		probe *Probe

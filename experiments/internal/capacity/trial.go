@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/mix"
 )
 
-// DefaultInterval is the mean time between two transactions of a device, unless the user states it.
+// DefaultInterval is the mean time between two transactions of a device, unless the user sets another interval.
 const DefaultInterval = 10 * time.Second
 
 const (
@@ -25,7 +25,8 @@ const (
 	siteWarmup = 2 * time.Second
 )
 
-// MaxRadios returns the number of radios that fit on a channel with the replicas, and that the workloads support.
+// MaxRadios returns the maximum number of device radios. The radios must fit on one channel together with the replicas,
+// and must not exceed the limit of the workloads.
 func MaxRadios(replicas int) int { return max(min(2000, topology.MaxStations-replicas), 1) }
 
 // HasStories reports whether a workload has the option "stories", and therefore supports the option start=steady.
@@ -42,7 +43,7 @@ type Trial struct {
 	// Radios is the maximum number of radios. With fewer devices than that, each device has its own radio.
 	F, Radios, Portals int
 	Interval           time.Duration
-	// OwnBoards is set if the portals do not share the replicas' boards.
+	// OwnBoards is set if the portals run on their own machines (boards) instead of the replicas' machines.
 	OwnBoards bool
 	// SteadyStart is set if the workload starts with its steady-state mix of transactions.
 	SteadyStart bool
@@ -67,7 +68,7 @@ func (t *Trial) Check(devices int) error {
 	return nil
 }
 
-// Period returns the measured time before the crash. The time after the recovery is twice as long.
+// Period returns how long a trial measures before the crash. After the recovery, the trial measures for twice as long.
 func (t *Trial) Period(devices int) time.Duration {
 	const wanted, needed = 500, 15 // transactions
 	rate := t.Rate(devices)
@@ -75,8 +76,8 @@ func (t *Trial) Period(devices int) time.Duration {
 	return max(time.Duration(seconds)*time.Second, ((t.MinWindow-t.Recovery)/3 + time.Second - 1).Truncate(time.Second))
 }
 
-// Crashed returns the boards that crash: the first f, which host the leaders and the active portal. The board of the
-// last portal is skipped, so that one portal survives.
+// Crashed returns the machines (boards) that crash: the first f, which host the leaders and the active portal. The
+// board of the last portal is skipped, so that one portal survives.
 func (t *Trial) Crashed() []int {
 	var boards []int
 	for i := 0; len(boards) < t.F; i++ {

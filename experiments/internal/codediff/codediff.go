@@ -3,10 +3,10 @@
 // Package codediff reports whether the code that a recorded result depends on has changed, so that a change to one
 // protocol does not invalidate the results of the others.
 //
-// Git lists the files that differ between two commits. A file matters if its package is one that runs cells, one that
-// implements the protocol of the result, or imported by these, directly or not. Uncertain cases count as a change:
-// programs that were built with uncommitted changes, commits that the repository in the working directory does not
-// have, and protocols of other modules.
+// Git lists the files that differ between two commits. A file matters if its package runs the cells of a suite,
+// implements the result's protocol, or is imported directly or indirectly by such a package. Uncertain cases count as a
+// change: programs that were built with uncommitted changes, commits that the repository in the working directory does
+// not have, and protocols of other modules.
 package codediff
 
 import (
@@ -38,7 +38,7 @@ const (
 // modePackages maps each mode to the package that runs its cells.
 var modePackages = map[string]string{scenario.Sim: "experiments/run", scenario.Local: "experiments/deploy", scenario.Cluster: "experiments/remote"}
 
-// commonPackages run a cell and check its result, so every result depends on them.
+// commonPackages lists the packages that run a suite's cell and check its result. Every result depends on them.
 var commonPackages = []string{publicRegistry, registry, runner, "experiments/sweep"}
 
 // Checker compares the code that produced a result with the current program. It is safe for concurrent use.
@@ -59,7 +59,7 @@ type changes struct {
 	packages    []string // directories
 }
 
-// New returns a Checker for a program built at revision now. It looks up protocols in the catalog c.
+// New returns a Checker for a program built at the given revision. It looks up protocols in the catalog c.
 func New(now store.Revision, c *scenario.Catalog) *Checker {
 	x := &Checker{catalog: c, changesByCommit: map[string]*changes{}, dependencyCache: map[string]map[string]bool{}}
 	x.git = func(args ...string) (string, error) {
@@ -113,7 +113,7 @@ func (x *Checker) changesSince(commit string) *changes {
 		case f == "", strings.HasSuffix(f, "_test.go"), strings.Contains("/"+f, "/testdata/"):
 			continue // these files are not part of any program
 		case f == "go.mod" || f == "go.sum":
-			c.packages = append(c.packages, registry) // a library change affects every result
+			c.packages = append(c.packages, registry) // a change to a third-party dependency affects every result
 		case strings.HasSuffix(f, ".go"):
 			c.packages = append(c.packages, dir)
 		default: // the nearest enclosing package may embed the file

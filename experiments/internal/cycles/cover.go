@@ -15,12 +15,14 @@ import (
 const (
 	// maxWindowExtension bounds the time that Cover adds to a run.
 	maxWindowExtension = 4 * time.Hour
-	// A window must contain at least minBursts bursts, and last at least minBursts times the mean cycle length.
+	// A window must contain at least minBursts bursts, and its length must be at least minBursts times the mean cycle
+	// length.
 	minBursts = 3
 	// maxSkippedBursts bounds the bursts that Cover adds to the warm-up.
 	maxSkippedBursts = 128
-	// coverTolerancePercent bounds two errors of a window: the part of it that lies in an incomplete cycle, and the
-	// relative error of the share of time that it spends in bursts.
+	// coverTolerancePercent bounds two inaccuracies of a measurement window. The first is the share of the window that
+	// lies in an incomplete cycle. The second is the relative deviation of the window's time in bursts from the long-run
+	// average.
 	coverTolerancePercent = 2
 )
 
@@ -29,8 +31,8 @@ const (
 //   - It can be split into equal parts that each span whole cycles of the load and the network. The parameter parts is
 //     the number of these parts, not a duration.
 //
-// Random bursts have no fixed cycle, so only the whole window covers them, not each part. Any error is a usage error
-// that names a remedy.
+// Random bursts have no fixed cycle, so the window as a whole has the right share of bursts, but its parts may not. Any
+// error is a usage error that names a remedy.
 func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Window, error) {
 	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxWindowExtension
 	if last := v.lastChange; last > start {
@@ -82,8 +84,8 @@ func (v *Variation) cycleTooLongError() error {
 
 // coverBursts returns the first window that has the requested mean rate under bursty arrivals. Such a window begins in
 // a quiet phase, ends with a quiet phase, and spends the long-run share of its time in bursts. An arbitrary window
-// would need hundreds of cycles for that. The seed determines the bursts, however, so a short window can be picked in
-// advance. If no window fits, the returned window ends after limit.
+// would need hundreds of cycles to approach that share. The seed determines the bursts, however, so a short window can
+// be picked in advance. If no window fits, the returned window ends later than the given limit.
 func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start, length time.Duration) {
 	type quietPhase struct {
 		from, to  time.Duration
@@ -102,7 +104,7 @@ func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start
 		}
 		for i := range phases {
 			p := &phases[i]
-			ideal := scale(p.burstTime, v.Load, v.arrivals.Burst)
+			ideal := scaleDuration(p.burstTime, v.Load, v.arrivals.Burst)
 			start = max(min(max(from-ideal, p.from), p.to).Truncate(time.Millisecond), minStart)
 			length = (from - start).Truncate(time.Millisecond)
 			if p.bursts >= minBursts && length >= minLength && (length-ideal).Abs() <= length/100*coverTolerancePercent &&
@@ -116,8 +118,8 @@ func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start
 	return limit, minLength
 }
 
-// scale returns d*num/den, at most arrival.MaxDuration.
-func scale(d, num, den time.Duration) time.Duration {
+// scaleDuration returns d*num/den, at most arrival.MaxDuration.
+func scaleDuration(d, num, den time.Duration) time.Duration {
 	hi, lo := bits.Mul64(uint64(d), uint64(num))
 	if hi >= uint64(den) {
 		return arrival.MaxDuration

@@ -26,7 +26,7 @@ type Variation struct {
 	attackEnds  []time.Duration
 }
 
-// slotsPerDay is the number of trading slots in a timetable.
+// slotsPerDay is the number of energy trading slots in a daily timetable.
 const slotsPerDay = 96
 
 // Of returns the variation of a resolved scenario.
@@ -91,7 +91,8 @@ func (v *Variation) UnlikeHalves(w scenario.Window) bool {
 	return !v.Bursty && v.LastChange(w) == 0 && covers(w.Measure.Std()) && !covers(w.Measure.Std()/2)
 }
 
-// hasWholeCycles reports whether length is a multiple of cycle, to within a percentage of the length.
+// hasWholeCycles reports whether length is close to a multiple of cycle. The parameter percent is the tolerance, as a
+// percentage of length.
 func hasWholeCycles(length, cycle, percent time.Duration) bool {
 	return cycle == 0 || min(length%cycle, cycle-length%cycle) <= length*percent/100
 }

@@ -61,7 +61,8 @@ func Warnings(s *scenario.Scenario) (list []string) {
 	return list
 }
 
-// lastScheduledChange returns the time of the last change of the topology, step of the load or start of a fault.
+// lastScheduledChange returns the time of the last scheduled event, which may be a topology change, a step in the load
+// or the start of a fault.
 func lastScheduledChange(s *scenario.Scenario) time.Duration {
 	_, last, _ := s.NetworkVariation()
 	for _, step := range s.Workload.Process.Steps {
@@ -87,7 +88,8 @@ func (v *Variation) MissesRate(w scenario.Window) bool {
 	return ok && ((high+1)*100 < mean*(100-rateTolerancePercent) || (low-1)*100 > mean*(100+rateTolerancePercent))
 }
 
-// TransientWarning describes an adaptive window whose conditions change for the last time at lastChange.
+// TransientWarning returns the warning for an adaptive window during which the conditions change. The parameter
+// lastChange is the time of the last such change.
 func TransientWarning(lastChange time.Duration) string {
 	return fmt.Sprintf(warningPrefix+"a steady state, but averages over conditions that change until %s; "+
 		"to measure the last state only, raise window.warmup to that time", strict.Duration(lastChange))

@@ -32,11 +32,12 @@ type segment struct {
 	left     int
 }
 
-// axis maps times to horizontal positions. All segments have the same scale, and a cut separates each from the next.
+// axis maps times to horizontal positions. All segments have the same scale, and an axis break (a cut) separates each
+// segment from the next.
 type axis struct {
 	segments       []segment
 	medianDelay    protocols.Time // median delay of the delivered messages; positive
-	pixelsPerDelay int            // pixels per delay
+	pixelsPerDelay int            // width of one median message delay
 }
 
 // newAxis returns an axis that covers all arrows, events and markers, of which there must be at least one.
@@ -120,7 +121,8 @@ func (x *axis) position(at protocols.Time) int {
 func (x *axis) start() protocols.Time { return x.segments[0].from }
 func (x *axis) end() protocols.Time   { return x.segments[len(x.segments)-1].to }
 
-// tickInterval returns the shortest round interval that leaves space for the label of a tick.
+// tickInterval returns the time between two ticks. It is the shortest duration of the form 1, 2 or 5 times a power of
+// ten that leaves space for a tick's label.
 func (x *axis) tickInterval() protocols.Time {
 	for power := protocols.Time(1); ; power *= 10 {
 		for _, factor := range []protocols.Time{1, 2, 5} {

@@ -138,7 +138,7 @@ func TestOversizedSelectionsAreRejected(t *testing.T) {
 		record func(r *fakeRun, i protocols.Time)
 	}{
 		{"401 messages", maxArrows + 1, func(r *fakeRun, i protocols.Time) { r.send(i, 0, 1, "A") }},
-		{"401 events", maxMarks + 1, func(r *fakeRun, i protocols.Time) { r.emit(i, 0, protocols.EventAccepted, "") }},
+		{"401 events", maxEventsAndFaults + 1, func(r *fakeRun, i protocols.Time) { r.emit(i, 0, protocols.EventAccepted, "") }},
 		{"33 nodes", maxNodes, func(r *fakeRun, i protocols.Time) { r.send(i, client+protocols.NodeID(i), 0, "A") }},
 		{"a width", 200, func(r *fakeRun, i protocols.Time) { r.send(i*ms, 0, 1, "A") }},
 		{"more than", maxRecordedEntries + 9, func(r *fakeRun, i protocols.Time) { r.send(i, 0, 1, "A") }},

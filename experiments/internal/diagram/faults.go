@@ -69,8 +69,8 @@ func (l *faultLog) endOutage(node protocols.NodeID, at protocols.Time) {
 	}
 }
 
-// markersInWindow returns a marker for each time in a window at which faults start or end, and the labels of the faults
-// that are already in effect at its start.
+// markersInWindow returns a marker for each time in the given window at which faults start or end. It also returns the
+// labels of the faults that are already in effect when the window starts.
 func (l *faultLog) markersInWindow(from, to protocols.Time) (markers []marker, earlier []string) {
 	for _, c := range l.changes {
 		switch {

@@ -156,7 +156,7 @@ func (f *figure) phaseHeadings(p *panel) []heading {
 // drawHeadings stacks the headings upwards in as many rows as are needed to avoid overlaps.
 func (f *figure) drawHeadings(headings []heading) {
 	const inset = 6  // shortens each underline, so that consecutive phases fit into one row
-	var placed []box // y counts rows
+	var placed []box // in these boxes, y is a row number instead of pixels
 	var centres []int
 	rows := 0
 	for _, h := range headings {
@@ -209,7 +209,8 @@ func (f *figure) drawNode(node protocols.NodeID, y int) {
 	}
 }
 
-// drawArrow draws a message and returns its stroke. A dropped message ends in a cross just before the receiver's line.
+// drawArrow draws a message as an arrow, and returns the arrow's straight line. A dropped message ends in a cross just
+// before the receiver's line.
 func (f *figure) drawArrow(p *panel, a arrow, earlier []stroke) stroke {
 	from, to := point{f.axis.position(a.sent), p.y(a.from)}, point{f.axis.position(f.axis.arrowEnd(a)), p.y(a.to)}
 	colour, attributes := f.colourIndex(a.name), ` stroke-width="1.2"`
@@ -268,7 +269,7 @@ func (f *figure) drawAxis() {
 
 // drawLegend draws the footnotes, and explains the symbols that occur in the figure.
 func (f *figure) drawLegend() {
-	// entry draws a text and returns the position of its symbol.
+	// entry draws the text of one legend entry, and returns the position for the entry's symbol.
 	entry := func(text, colour string) point {
 		symbol := point{lineLeft + badgeRadius, f.bottom + 9}
 		for _, line := range wrap(text, f.width()-symbol.x-3*margin) {

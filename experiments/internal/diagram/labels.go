@@ -58,7 +58,8 @@ func (g eventGroup) text() string {
 	return strings.Join(parts, ", ")
 }
 
-// groupEvents returns the event groups of a panel from left to right. Groups on one line are at least a badge apart.
+// groupEvents returns the event groups of a panel from left to right. Groups on one node's line are at least the width
+// of a footnote badge apart.
 func (f *figure) groupEvents(p *panel) []eventGroup {
 	var groups []eventGroup
 	latest := map[int]int{} // index of the latest group on each line
@@ -104,7 +105,7 @@ func (f *figure) drawEvents(p *panel, strokes []stroke) {
 	}
 }
 
-// placeLabel returns the box next to a point that avoids all obstacles and hides the least of the arrows.
+// placeLabel returns the box next to a point that avoids all obstacles and covers as little of the arrows as possible.
 func (f *figure) placeLabel(at point, width int, obstacles []box, strokes []stroke) (best box, ok bool) {
 	if width > maxLabelWidth {
 		return box{}, false

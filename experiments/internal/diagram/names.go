@@ -49,7 +49,7 @@ func nodeIDs(name string) []protocols.NodeID {
 			return []protocols.NodeID{protocols.FirstAgent + protocols.NodeID(n)}
 		}
 	}
-	if prefix, digits, ok := strings.Cut(name, "."); ok { // one client of a gateway with the option edge
+	if prefix, digits, ok := strings.Cut(name, "."); ok { // one of the clients that a gateway has with the option "edge"
 		index, ok := scenario.Node(prefix).Gateway()
 		ids := (&gateway.Options{Edge: true}).IDs(index)
 		if k, err := strconv.Atoi(digits); ok && err == nil && k >= 0 && k < len(ids) {
@@ -91,8 +91,8 @@ func shortName(id protocols.NodeID) string {
 // "appended" and "returns" are emitted by package abstract.
 var routineEvents = []string{"invoked", "final", "duplicate", "appended", "returns"}
 
-// eventName returns the name by which an event is selected: its kind, or for a protocol-specific event its note up to
-// the first colon.
+// eventName returns the name by which an event is selected. For a protocol-specific event, the name is the event's note
+// up to the first colon. For any other event, the name is the event's kind.
 func eventName(e *protocols.Event) string {
 	if name, _, _ := strings.Cut(e.Note, ":"); e.Kind == protocols.EventProtocol && name != "" {
 		return name

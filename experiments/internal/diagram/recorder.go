@@ -26,10 +26,10 @@ import (
 
 // Limits of a readable diagram.
 const (
-	maxArrows = 400
-	maxMarks  = 400 // events and faults
-	maxNodes  = 32
-	maxWidth  = 6000 // pixels
+	maxArrows          = 400
+	maxEventsAndFaults = 400 // events and faults
+	maxNodes           = 32
+	maxWidth           = 6000 // pixels
 )
 
 const (
@@ -43,15 +43,19 @@ const (
 type Options struct {
 	// Title is the accessible name of the image.
 	Title string
-	// From and To bound the window; To 0 is the end of the run. A message must be sent and received inside the window.
+	// From and To bound the time window. If To is 0, the window extends to the end of the run. A message must be sent and
+	// received inside the window.
 	From, To protocols.Time
-	// Focus, if not empty, labels the time FocusAt, and narrows the window to the messages around that time.
+	// Focus, if not empty, is a label that is drawn at the time FocusAt. The window is then narrowed to the messages
+	// around that time.
 	Focus   string
 	FocusAt protocols.Time
-	// Nodes lists the lines from top to bottom, named as in a scenario. Empty selects all nodes that take part.
+	// Nodes lists the nodes to draw from top to bottom, named as in a scenario. An empty list selects all nodes that take
+	// part.
 	Nodes []string
-	// Messages and Events list the names to draw, and Hide the names of either kind to omit. If Messages is empty, all
-	// messages are drawn; if Events is empty, all events except the routine ones.
+	// Messages and Events list the names of the messages and events to draw. Hide lists the names of messages and events
+	// to omit. If Messages is empty, all messages are drawn. If Events is empty, all events are drawn except those in
+	// routineEvents.
 	Messages, Events, Hide []string
 }
 
@@ -201,8 +205,8 @@ func (r *Recorder) SVG() ([]byte, error) {
 		return nil, r.tooLargeError(fmt.Sprintf("more than %d messages or events", maxRecordedEntries), maxArrows)
 	case len(r.arrows) > maxArrows:
 		return nil, r.tooLargeError(fmt.Sprintf("%d messages", len(r.arrows)), maxArrows)
-	case marks > maxMarks:
-		return nil, r.tooLargeError(fmt.Sprintf("%d events", marks), maxMarks)
+	case marks > maxEventsAndFaults:
+		return nil, r.tooLargeError(fmt.Sprintf("%d events", marks), maxEventsAndFaults)
 	case len(nodes) > maxNodes:
 		return nil, r.tooLargeError(fmt.Sprintf("%d nodes", len(nodes)), maxNodes)
 	case len(r.arrows)+len(r.events) == 0:
@@ -272,7 +276,8 @@ func (r *Recorder) narrowToFocus() {
 	r.events = slices.DeleteFunc(r.events, func(e event) bool { return !r.inWindow(e.at) })
 }
 
-// tooLargeError returns the error for a selection that exceeds a limit, with a smaller window and the message types.
+// tooLargeError returns the error for a selection that exceeds a limit. The error suggests a smaller window, and lists
+// the selected message types.
 func (r *Recorder) tooLargeError(size string, limit int) error {
 	window := "--from and --to"
 	if len(r.arrows) > arrowsPerExcerpt && r.options.Focus == "" {
@@ -289,7 +294,7 @@ func (r *Recorder) tooLargeError(size string, limit int) error {
 }
 
 // drawnNodes returns the nodes from top to bottom. By default these are the nodes with a message or an event, clients
-// first. If any replica is among them, the idle replicas are added as far as they fit.
+// first. If any replica is among them, the idle replicas are added too, up to maxNodes nodes in total.
 func (r *Recorder) drawnNodes() []protocols.NodeID {
 	if len(r.selectedNodes) > 0 {
 		return r.selectedNodes

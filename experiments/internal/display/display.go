@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package display formats identifiers and numbers for figures, summaries and documents. Data files keep the
-// identifiers.
+// Package display formats identifiers and numbers for figures, summaries and documents. Data files use the raw
+// identifiers instead.
 package display
 
 import (
@@ -30,7 +30,7 @@ var topologies = map[string]string{
 	"t1-site": "T1 site", "t2-metro": "T2 metro", "t3-edge-cloud": "T3 edge and cloud",
 }
 
-// GatewaySuffix ends the name of a variant whose devices are behind gateways.
+// GatewaySuffix is the suffix in the name of a protocol variant whose devices are behind gateways.
 const GatewaySuffix = "-gateway"
 
 // Series returns the display name of a series or category. It recognises a protocol or topology as the first word, and

@@ -6,7 +6,7 @@ import "strings"
 
 const edgeMark = " (edge)"
 
-// WithEdge appends " (edge)" to the name of a run with the option edge, unless the name already shows the option. An
+// WithEdge appends " (edge)" to the name of a run with the option "edge", unless the name already shows the option. An
 // unmarked name refers to the protocol as published.
 func WithEdge(name string, on bool) string {
 	if !on || strings.Contains(name, edgeMark) || strings.Contains(name, "edge=true") {
@@ -15,7 +15,7 @@ func WithEdge(name string, on bool) string {
 	return name + edgeMark
 }
 
-// CutEdge returns a name without the mark of WithEdge, and reports whether it had the mark.
+// CutEdge removes the suffix that WithEdge appends, and reports whether the name had that suffix.
 func CutEdge(name string) (plain string, marked bool) {
 	before, after, marked := strings.Cut(name, edgeMark)
 	return before + after, marked

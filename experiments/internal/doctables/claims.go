@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// findChecks looks up the suite's claims (expected ratios between results) that the column names, and returns their
-// checks.
+// findChecks returns the checks of the claims that the column refers to. A claim is an expected ratio between results,
+// and is defined in the suite.
 func (c *column) findChecks(s *suite.Suite) (checks []suite.Check, err error) {
 	if len(c.Claims) == 0 && c.Inverse {
 		return nil, errors.New("inverse needs claims")
@@ -36,8 +36,8 @@ func (c *column) findChecks(s *suite.Suite) (checks []suite.Check, err error) {
 	return checks, nil
 }
 
-// claimCells returns the cells that an entry's claimed ratios are computed from: the numerators in subjects, and the
-// denominators in bases.
+// claimCells returns the suite cells from which an entry's claimed ratios are computed. The result subjects holds the
+// cells of the numerators, and the result bases holds the cells of the denominators.
 func (t *table) claimCells(e *entry) (subjects, bases []*suite.Cell) {
 	for _, cell := range t.selectedCells(e.where) {
 		for _, p := range cell.Positions() {

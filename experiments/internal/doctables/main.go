@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command doctables rewrites the simulated tables of the documents from recorded sweeps. It runs the cells that a table
-// needs and that are not recorded.
+// Command doctables regenerates the documentation's tables of simulation results from recorded sweeps. If a table needs
+// a suite cell that is not recorded, the command runs that cell.
 //
 //	make tables                                            # all pages of docs/results
 //	make tables TABLES='-rerun stale docs/results/edge.md' # one page, after a change to the code
@@ -18,11 +18,12 @@
 //	  - {title: "p50, ms", metric: latency_p50, load: 8, where: {workload.app: savs}}
 //	-->
 //
-// The types marker and column document the keys. Values are medians over the seeds. A dash means that the suite has no
-// such cell or the run no such metric, and "undecided" that no run was usable. "(short window)" follows a value that
-// depends on a run whose window was too short for its latency.
+// The keys are documented in the Go types "marker" and "column". Values are medians over the seeds. A dash means that
+// the suite has no such cell, or that the run has no such metric. The word "undecided" means that no run was usable.
+// "(short window)" follows a value that depends on a run whose window was too short for its latency.
 //
-// A table with the key model keeps the values of that older model version. It is neither regenerated nor tested.
+// A table whose description has the key "model" keeps its values, which come from the older model version in that key.
+// Such a table is neither regenerated nor tested.
 //
 // A comment that begins with "<!-- sites" marks a table of the results of edgebft capacity; see siteMarker.
 package main

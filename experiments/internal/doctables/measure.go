@@ -169,8 +169,8 @@ func groupsBySeed(groups []*stats.Group) map[int64][]*stats.Group {
 	return out
 }
 
-// value returns the numeric value of an entry. mark is "≥" or "~" if the value depends on a peak that the measured
-// loads did not reach.
+// value returns the numeric value of an entry. The result mark is set if the value depends on a peak that the measured
+// loads did not reach: it is "~" if that peak is the denominator of a ratio, and "≥" otherwise.
 func (e *entry) value(s *suite.Suite, groups []*stats.Group) (v float64, mark string, err error) {
 	c := e.column
 	v, lowerBound, err := c.value(s, stats.Select(groups, e.where))

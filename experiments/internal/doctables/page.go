@@ -30,7 +30,7 @@ func readPage(path string) (string, []*table, error) {
 	for _, at := range markedTablePattern.FindAllStringSubmatchIndex(text, -1) {
 		line := strings.Count(text[:at[2]], "\n")
 		t := &table{page: path, line: line, start: at[4], end: at[5], printedRows: parseMarkdown(text[at[4]:at[5]])}
-		// The empty lines make errors cite the line of the page.
+		// Prepend empty lines, so that the line numbers in parse errors refer to the page.
 		doc, err := strict.Parse(path, []byte(strings.Repeat("\n", line)+text[at[2]:at[3]]))
 		if err == nil {
 			err = doc.Decode(&t.marker)

@@ -26,8 +26,8 @@ import (
 // markedSitesPattern matches the YAML of a siteMarker, and the table after it if there is one.
 var markedSitesPattern = regexp.MustCompile(`(?m)^<!-- sites\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
 
-// siteMarker describes a table of sites, which use the defaults of edgebft capacity. A row that sets a number of
-// devices shows the trial with that number. Any other row shows the site's capacity.
+// siteMarker describes a table with one site per row. The sites are simulated with the defaults of "edgebft capacity".
+// A row that sets a number of devices shows the trial with that number. Any other row shows the site's capacity.
 type siteMarker struct {
 	Set  []string `key:"set" doc:"scenario keys of all rows, as for --set"`
 	Rows []struct {

@@ -17,8 +17,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// marker is the YAML comment in a page that describes a generated table. Where selects the table's cells. A row can
-// override keys of that selection, and a column can override both.
+// marker is the YAML comment in a page that describes a generated table. The field Where selects the suite cells that
+// the table uses. A row can override keys of that selection, and a column can override the keys of both the table and
+// the row.
 type marker struct {
 	Suite   string      `key:"suite" doc:"embedded suite, or a suite file in docs/results/suites"`
 	Profile string      `key:"profile" doc:"profile of the suite"`
@@ -54,7 +55,8 @@ type column struct {
 	checks  []suite.Check
 }
 
-// hasLoad reports whether the column uses a scenario's load.
+// hasLoad reports whether the column's key "load" matches the scenario's number of clients or request rate. The values
+// "" and "peak" match every scenario.
 func (c *column) hasLoad(s *scenario.Scenario) bool {
 	return slices.Contains([]string{"", "peak", suite.Field("clients", s), s.Workload.Rate.String()}, c.Load)
 }
@@ -73,7 +75,8 @@ type table struct {
 	rows   [][]*entry
 }
 
-// entry is a field of a table. If it has cells, its text is empty until they are measured.
+// entry is the value in one row and column of a table. If the value is computed from suite cells, the field text is
+// empty until those cells are measured.
 type entry struct {
 	text   string
 	column *column
@@ -94,7 +97,8 @@ func (t *table) selectedCells(m suite.Match) []*suite.Cell {
 	return slices.DeleteFunc(slices.Clone(t.cells), func(c *suite.Cell) bool { return !m.Selects(c) })
 }
 
-// allUseEdge reports whether all selected cells have the option edge. The title of such a row or column is marked.
+// allUseEdge reports whether all selected cells enable the option "edge". The title of such a row or column gets the
+// suffix "(edge)".
 func (t *table) allUseEdge(m suite.Match) bool {
 	cells := t.selectedCells(m)
 	return len(cells) > 0 && !slices.ContainsFunc(cells, func(c *suite.Cell) bool { return !c.Scenario.Edge() })
@@ -132,7 +136,7 @@ func (t *table) split(where suite.Match, keys ...string) []row {
 	return rows
 }
 
-// layOut determines the header, the rows and the cells of each entry, without running any.
+// layOut determines the header, the rows, and the suite cells that each entry needs. It does not run any cell.
 func (t *table) layOut() (err error) {
 	if t.suite, err = suite.Load(t.Suite, t.Profile); err != nil {
 		return err
@@ -163,7 +167,8 @@ func (t *table) layOut() (err error) {
 	if t.NoSizes {
 		sizes = nil
 	}
-	// If the columns are split by n or f, their headers show that value, so its own column is omitted.
+	// If the columns are split by n or f, their headers already show that value, so the separate column for n or f is
+	// omitted.
 	sizes = slices.DeleteFunc(sizes, func(key string) bool { return len(columns) > 0 && columns[0].By == key })
 	t.header = append([]string{cmp.Or(t.Title, "protocol")}, sizes...)
 	for _, c := range columns {
@@ -178,7 +183,8 @@ func (t *table) layOut() (err error) {
 	return nil
 }
 
-// isUnrepeatable reports whether a cell's result depends on the machine, or on a search for its options.
+// isUnrepeatable reports whether a cell's result depends on the machine, or on a tuning search for the protocol's
+// options.
 func (t *table) isUnrepeatable(c *suite.Cell) bool {
 	listed := func(s suite.Setting) bool { return s.Where.Selects(c) }
 	return c.Scenario.Mode != scenario.Sim || t.suite.Tune != nil && !slices.ContainsFunc(t.suite.Tune.Settings, listed)
@@ -249,7 +255,7 @@ func (t *table) addRow(r row, sizes []string, columns []column) error {
 	return nil
 }
 
-// entryCells returns the cells that an entry describes, and the cells that it compares them with.
+// entryCells returns the cells that an entry describes, and the baseline cells that they are compared with.
 func (t *table) entryCells(e *entry) (subjects, bases []*suite.Cell) {
 	c := e.column
 	if len(c.Claims) > 0 {
