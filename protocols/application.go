@@ -106,8 +106,8 @@ const (
 	Done Outcome = iota
 	// Rejected: the operation was ordered, but the application's rules rejected it.
 	Rejected
-	// TimedOut: no result arrived within the timeout. The recorded latency is the timeout, which is only a lower bound (a
-	// censored sample).
+	// TimedOut: no result arrived within the timeout, or before the run ended. The recorded latency is the time until
+	// then, which is only a lower bound (a censored sample).
 	TimedOut
 	// Dropped: the generator had reached its own limit and did not submit the operation.
 	Dropped

@@ -12,7 +12,7 @@ import (
 )
 
 // SlowPrimary returns the published attack on Aardvark. If another protocol embeds Aardvark, pass as prefix the string
-// that this protocol prepends to Aardvark's option names.
+// that the embedding protocol prepends to Aardvark's option names.
 //
 // The attacker computes the required throughput from the proposals that it sees while it is active. If the option
 // "after" delays the attack, the attacker therefore has no data on earlier views.

@@ -7,8 +7,8 @@ import (
 )
 
 // mutate applies one of the message type's mutations to a copy of m, and regenerates this node's authenticators in the
-// copy. The argument pick selects the mutation. The second result is false if the type has no mutations or the result
-// cannot be encoded.
+// copy. The argument pick selects the mutation. The second result is false if the type has no mutations, the selected
+// mutation does not apply to m, or the mutated message cannot be encoded.
 func (l *lane) mutate(e protocols.Env, m protocols.WireMessage, pick uint64) (protocols.WireMessage, bool) {
 	mt := l.table.Lookup(m.Tag())
 	if mt == nil || len(mt.Mutations) == 0 {

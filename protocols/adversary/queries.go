@@ -12,7 +12,7 @@ import (
 // Bounds on the queries that the attack stores.
 const (
 	maxQueryKinds     = 16
-	maxQueriesPerKind = 256 // of each kind
+	maxQueriesPerKind = 256
 )
 
 // queryAttack follows the protocol and also keeps asking the other replicas for data that it already has.

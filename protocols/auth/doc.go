@@ -19,8 +19,8 @@
 // of public keys (see [NewKeys]).
 //
 // A seal is the MAC or signature of a whole message. Hosts create seals with [Seal] and verify them with [CheckSeal]; a
-// protocol gets its protocols.Auth from [New]. Both report every operation to a [Charge], which feeds the simulator's
-// CPU model and operation counts.
+// protocol gets its protocols.Auth from [New]. All of these report every operation to a [Charge], which feeds the
+// simulator's CPU model and operation counts.
 //
 // Aggregate signatures (protocols.Aggregator) are available with modelled keys, with the real keys of a Ring that was
 // given a [SumScheme], and with the keys of a process that was given [Sums]. A share counts as one signature and

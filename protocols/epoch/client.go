@@ -198,7 +198,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 }
 
 // sendLinks sends a member the proofs of all epoch changes since the given epoch. A new member needs these proofs if it
-// receives an operator's DRAFT while it is still in an earlier epoch.
+// receives an operator's DRAFT before it has reached the operator's current epoch.
 func (c *Client) sendLinks(to protocols.NodeID, epoch uint64) {
 	if links := c.trail().Answer(&Ask{Epoch: epoch}); links != nil {
 		if ok, _ := c.askBackoff.Allow(c.env.Now().Sub(0), to, c.record.Epoch+epoch); ok {

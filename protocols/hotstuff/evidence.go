@@ -65,8 +65,8 @@ const (
 )
 
 // exposeToObservers makes the simulator pass messages of this type to observers. The simulator does so only if
-// MessageType.Once is set. This function therefore sets Once to a placeholder that, unlike a real Once, does not limit
-// a replica to one message per round.
+// MessageType.Once or MessageType.Evidence is set. This function therefore sets Once to a placeholder that, unlike a
+// real Once, does not limit a replica to one message per round.
 func exposeToObservers(mt protocols.MessageType) protocols.MessageType {
 	if mt.Once == nil {
 		mt.Once = func(protocols.WireMessage) protocols.Round { return protocols.Round{} }

@@ -56,8 +56,8 @@ func newPaymentHistory(v *View, known []Payment) *paymentHistory {
 				x.addSent(v, key)
 			}
 		}
-		// A peer that was registered under a former chain ID of this ledger counts as frozen. A ledger that is restored
-		// from a backup freezes such peers in its first operation.
+		// A peer that was registered under a former chain ID of this ledger counts as frozen, because a ledger that is
+		// restored from a backup freezes such peers in its first operation.
 		if peer.Frozen || k.Local != f.Chain() {
 			for _, p := range x.unacked[k] {
 				p.State = Frozen

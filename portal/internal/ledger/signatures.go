@@ -49,8 +49,8 @@ func (l *Ledger) verify(c protocols.SigCheck) bool {
 // check. Verify does not lock the state.
 func (l *Ledger) Verify(c protocols.SigCheck) bool { return l.verify(c) }
 
-// VerifyAhead batch-verifies those signatures of the operations that are not in the cache yet, and caches the valid
-// ones.
+// VerifyAhead verifies the operations' signatures in one batch, and caches the valid ones. It skips signatures that are
+// already cached.
 func (l *Ledger) VerifyAhead(ops [][]byte) {
 	scheme, ok := l.scheme.(protocols.BatchScheme)
 	if !ok || len(ops) == 0 || len(ops) == 1 && !bundle.Is(ops[0]) {

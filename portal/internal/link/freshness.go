@@ -127,7 +127,8 @@ func (l *Link) CheckAge() error {
 	return s.CheckAge(gossip.MaxAge())
 }
 
-// Await waits until the state has the minimum height and the maximum age that a read request specifies.
+// Await waits until the state has reached the minimum height that a read request specifies, and is no older than the
+// request's maximum age.
 func (l *Link) Await(ctx context.Context, d followhost.Demand) error {
 	check := func() error { return errors.Join(l.Confirmed(), d.CheckHeight(l.ledger.Applied())) }
 	if d.MaxAge != nil {

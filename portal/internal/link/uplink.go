@@ -43,7 +43,7 @@ type uplink struct {
 	link                              *Link
 	url                               *url.URL
 	client                            http.Client
-	exchangeSemaphore, proofSemaphore chan struct{} // semaphores
+	exchangeSemaphore, proofSemaphore chan struct{}
 	epochLinks                        atomic.Pointer[[]epoch.Link]
 	state                             atomic.Value          // monitor.Uplink
 	lastExchangeErr                   atomic.Pointer[error] // the error of the last exchange

@@ -22,8 +22,8 @@ type epochRow struct {
 	Status  statusBadge
 	Quality string
 	Outcome string
-	// Reason explains why the epoch did not get the verdict Pass. Served is the duration for which the provider was paid,
-	// if that is shorter than the epoch.
+	// Reason explains why the epoch did not get the verdict Pass. Served is the percentage of the epoch for which the
+	// provider was paid. It is empty unless the provider passed and served only a part of the epoch.
 	Reason, Served string
 	// Successor is the provider of the next epoch if the provider changed, and 0 otherwise.
 	Successor uint64

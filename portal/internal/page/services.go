@@ -38,8 +38,8 @@ type serviceCard struct {
 	// Source is the device that is named in the service's record. If the record names none, Source is the device in the
 	// active provider's offer.
 	Source *titledDevice
-	// Owner is set if the service requests a device that does not belong to the client, and is then that device's owner.
-	// Sensor is true if the service requests that device's live readings.
+	// Owner is the owner of the device that is named in the service's record, or 0 if the record names none. Sensor is
+	// true if the service requests that device's live readings.
 	Owner  uint64
 	Sensor bool
 	// Enrolments counts the voters that have not left.

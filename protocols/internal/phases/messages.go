@@ -73,9 +73,9 @@ type Certified struct {
 	Votes       kit.Certificate
 }
 
-// Merge (MERGE) announces that its sender has left all rounds below Merge.Round. Merge.Prepared is the round in which
-// the sender last prepared a value plus 1, or 0 if it has prepared none. Only the copy for the primary carries the
-// Proof of the prepared value.
+// Merge (MERGE) announces that its sender has left all rounds below Merge.Round. Merge.Prepared is 1 plus the round in
+// which the sender last prepared a value, or 0 if it has prepared none. Only the copy for the primary carries the Proof
+// of the prepared value.
 type Merge struct {
 	Slot, Round, Prepared uint64
 	Signature             []byte      `msg:",zerocopy,limit=64"`

@@ -28,7 +28,7 @@ func (x *Engine) step() {
 }
 
 // updateTimer starts or stops the round timer. In round 0 the timer runs while this replica expects a proposal or its
-// decision. In later rounds it starts once a quorum has entered the round.
+// decision. In later rounds it starts once a quorum has entered the round, or the round's proposal has arrived.
 func (x *Engine) updateTimer(r *round) {
 	x.current.peerRounds[x.Self] = x.state.Round + 1
 	switch {
