@@ -18,8 +18,8 @@ const (
 	// minRTO is the shortest retransmission timeout of TCP on Linux.
 	minRTO = 200 * time.Millisecond
 	// frequentLossPPM is the minimum packet loss rate at which the estimated delay between replicas includes a whole
-	// retransmission. Rarer losses need no such allowance, because each replica timeout is a multiple of the estimated
-	// delay.
+	// retransmission. Rarer losses need no such allowance, because the replicas' timeouts allow for several times the
+	// estimated delay.
 	frequentLossPPM = 1000
 	// requestBytes is the size of a marketplace request with its authenticator, batchBytes the size of a small batch.
 	requestBytes, batchBytes = 256, 4096

@@ -17,7 +17,7 @@ import (
 var profileHashes sync.Map
 
 // TopologyModel returns the properties of a topology that Scenario.Resolve needs. The topology is read from the given
-// file. If file is nil, the embedded topology with the given name is used.
+// file. If file is nil, name is either the name of an embedded topology or the path of a file to read.
 func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, error) {
 	t, err := topofile.LoadShared(name, file)
 	if err != nil {

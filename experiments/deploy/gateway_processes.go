@@ -25,7 +25,7 @@ const gatewayPrefix = "gateway-"
 
 // portalProgram returns a daemon binary that includes the portal. edgebftd has no portal, so if the parameter daemon is
 // the path of edgebftd, the result is the edgebft binary in the same directory. If there is no such binary, the result
-// is this program.
+// is this program, provided that it includes the portal.
 func portalProgram(daemon string) string {
 	if filepath.Base(daemon) != node.DaemonName {
 		return daemon

@@ -20,7 +20,7 @@ import (
 func MemberName(i int) string { return "member-" + strconv.Itoa(i) }
 
 // gossipConnectTimeout is added to the startup timeout once per gossip process. All these processes start at once on
-// one machine, and each must connect to all others.
+// one machine, and each must connect to all others. Run also adds this time once per gateway and relay.
 const gossipConnectTimeout = 2 * time.Second
 
 // startMembers starts the gossip processes and waits until all are connected to each other. It then schedules the first

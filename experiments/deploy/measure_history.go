@@ -135,8 +135,10 @@ type requestTracker struct {
 
 	gatewayTotals requestTotals // from the gateways' last reports
 
-	mu                sync.Mutex
-	pendingClockTicks map[uint64]uint64 // outstanding requests of the never-idle client that advances ledger time
+	mu sync.Mutex
+	// pendingClockTicks holds the outstanding requests of the client that advances ledger time. That client always has
+	// outstanding requests.
+	pendingClockTicks map[uint64]uint64
 }
 
 // observe receives the events of the host that runs the clients.

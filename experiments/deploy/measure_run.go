@@ -173,9 +173,9 @@ func genesisTimeout(s *scenario.Scenario) time.Duration {
 	return time.Duration(keys*int64(s.N)) * perKey
 }
 
-// withEnoughVotingEpochs returns the scenario with the workload option "epochs" filled in. That option is the number of
-// voting epochs for which the marketplace's services last, and the services must outlast both the cluster's startup and
-// the load.
+// withEnoughVotingEpochs returns the scenario with the workload option "epochs" filled in, unless the scenario sets it.
+// That option is the number of voting epochs for which the marketplace's services last, and the services must outlast
+// both the cluster's startup and the load.
 func withEnoughVotingEpochs(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenario, error) {
 	app := slices.IndexFunc(catalog.Apps, func(a scenario.App) bool { return a.Name == s.Workload.App })
 	if app < 0 || !slices.ContainsFunc(catalog.Apps[app].Options, func(o protocols.Option) bool { return o.Name == "epochs" }) || s.Workload.Options.Values["epochs"] != 0 {

@@ -29,8 +29,8 @@ type featureOdds struct {
 	// faultPercent is the probability that a schedule has slow links. A leader crash (failover) is drawn with the same
 	// probability.
 	faultPercent int
-	// mutePercent is the probability of muting a replica (dropping its outgoing messages). A schedule with a muted
-	// replica gets no leader crash.
+	// mutePercent is the probability that a leader crash, once drawn, is replaced by muting a replica (dropping its
+	// outgoing messages).
 	mutePercent int
 	// loadDuration is the duration of the load.
 	loadDuration time.Duration

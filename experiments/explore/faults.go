@@ -340,8 +340,8 @@ func (f *faultDraw) drawClientProcess() []scenario.Node {
 	return out
 }
 
-// chooseLinks chooses the senders and the receivers that a fault affects. Each of the two lists holds either all nodes
-// or a subset.
+// chooseLinks chooses the senders and the receivers that a fault affects. Each of the two lists is either empty, which
+// means all nodes, or a subset.
 func (f *faultDraw) chooseLinks(fault *scenario.Fault) {
 	n := f.s.Machines()
 	if f.oneIn(2) {

@@ -30,7 +30,7 @@ const (
 	// node adds extraLagPerByzantineNode to this limit, because a follower may have to try every Byzantine node in turn.
 	baseFollowerLagLimit, extraLagPerByzantineNode = 10 * time.Second, 20 * time.Second
 	// A follower's lag counts as growing if, for lagGrowthTerms consecutive gossip terms, the minimum lag in each term is
-	// lagGrowthPerTerm higher than in the previous term, although blocks arrive.
+	// at least lagGrowthPerTerm higher than in the previous term, although blocks arrive.
 	lagGrowthPerTerm, lagGrowthTerms = 500 * time.Millisecond, 4
 	// toleratedLag is the delay that a Byzantine validator can add before a follower switches to another peer.
 	toleratedLag = 6 * time.Second

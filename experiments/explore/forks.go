@@ -42,7 +42,7 @@ func (sp *Space) drawForks(f *faultDraw) {
 		open = 4
 	}
 	words := make([]string, f.between(8, 24))
-	for i := range words { // view i is led by replica i mod n
+	for i := range words { // words[i] describes view i+1, which replica i mod n leads
 		word := bytes.Repeat([]byte{getsProposal}, n)
 		switch {
 		case ambush && (i+1)%n == attacker && f.oneIn(2):

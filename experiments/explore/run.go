@@ -319,7 +319,8 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 		return out, true
 	}
 	found := x.Sim.Finish()
-	slices.SortStableFunc(found, func(a, b protocols.Violation) int { return cmp.Compare(a.At, b.At) }) // causes first
+	// Put the earliest violation first, because it may have caused the later violations.
+	slices.SortStableFunc(found, func(a, b protocols.Violation) int { return cmp.Compare(a.At, b.At) })
 	anarchyAt := never
 	if x.anarchy != nil {
 		if at, ok := x.anarchy.Void(); ok {

@@ -69,8 +69,8 @@ func (d *panelPainter) drawLabels(c *draw.Canvas, at func(x, y float64) vg.Point
 	d.labelGuides(c, taken, at)
 }
 
-// labelGuides puts each guide's label beside its line. The label must not overlap guides or other labels, and avoids
-// the data if possible.
+// labelGuides puts each guide's label beside its line. It prefers a position that overlaps no guide or other label, and
+// also avoids the data if possible.
 func (d *panelPainter) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func(x, y float64) vg.Point) {
 	sty := d.labelStyle()
 	margin := vg.Point{X: 2 * d.style.Marker, Y: 2 * d.style.Marker}

@@ -87,8 +87,9 @@ func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	return axes
 }
 
-// splitIntoFacets distributes the groups over facets, in the order of the suite file. If the facets form a table with
-// one column per value of the last axis, it returns the number of columns. Otherwise it returns 0.
+// splitIntoFacets distributes the groups over facets, in the order of the suite file. If the facets form a complete
+// table with several rows and one column per value of the last axis, it returns the number of columns. Otherwise it
+// returns 0.
 func (b *builder) splitIntoFacets() (columns int) {
 	axes := facetAxes(b.spec, b.groups)
 	if len(axes) == 0 || len(b.groups) == 0 {

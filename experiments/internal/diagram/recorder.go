@@ -27,7 +27,7 @@ import (
 // Limits of a readable diagram.
 const (
 	maxArrows          = 400
-	maxEventsAndFaults = 400 // events and faults
+	maxEventsAndFaults = 400
 	maxNodes           = 32
 	maxWidth           = 6000 // pixels
 )

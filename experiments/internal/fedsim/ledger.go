@@ -42,7 +42,7 @@ type Ledger struct {
 	uplink      *portalsim.Uplink // nil at the hub
 	siteOpenTxs [][]byte
 	keys        []market.Key // public keys of the added accounts; constant after NewWorkload
-	version     uint64       // the highest state version of any portal's copy of the ledger
+	version     uint64       // the most operations that any portal's copy of the ledger has applied
 	events      events
 }
 

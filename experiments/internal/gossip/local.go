@@ -73,8 +73,8 @@ func (l *Local) Blame(by, member int, at time.Duration, kind string, round uint6
 
 // Count records a member's cumulative counters at the start of the window, or at its end if end is set. wire is the
 // bytes on the wire, and cpu the CPU time in ns. encoded and published are the member's own traffic counts: encoded
-// uses the actual message sizes, and published uses the sizes given in the PAG paper. The index after the last member
-// denotes the source.
+// uses the actual message sizes, and published uses the sizes of the PAG authors' simulator (pag.PublishedSizes). The
+// index after the last member denotes the source.
 func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published *pag.Traffic) {
 	c := &l.from
 	if end {

@@ -192,7 +192,7 @@ func trafficReporterOf(n protocols.Node) trafficReporter {
 // Counters holds the cumulative counters of the measured members.
 type Counters struct {
 	wireBytes                        []int64 // bytes on the link, by member
-	paperSizeBits                    []int64 // bits with the PAG paper's message sizes, by member
+	paperSizeBits                    []int64 // bits with the message sizes of pag.PublishedSizes, by member
 	encodedTraffic, paperSizeTraffic pag.Traffic
 	sourceBytes, cpu                 int64
 	updateCopiesSent                 uint64 // update copies sent, including by the source

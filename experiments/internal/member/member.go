@@ -116,7 +116,7 @@ func New(s *scenario.Scenario, id protocols.NodeID, deliver func(created, in uin
 func (n *Node) BeginAt(t protocols.Time) { n.config.Start = t }
 
 // Sent returns the node's outgoing traffic, counted in two ways: encoded uses the actual message sizes, and published
-// uses the sizes given in the PAG paper. Only PAG nodes count the latter.
+// uses the sizes of the PAG authors' simulator (pag.PublishedSizes). Only PAG nodes count the latter.
 func (n *Node) Sent() (encoded, published Traffic) {
 	if x, ok := n.Node.(interface{ Encoded() Traffic }); ok {
 		encoded = x.Encoded()
