@@ -36,8 +36,8 @@ type NativeLog interface {
 	// Damaged reports that the replica's stored data is corrupt.
 	Damaged()
 	// The replica calls Found during Start to describe the log from which it resumes. The parameter createdIn is the
-	// incarnation that created the log; a log that replaces a lost log has a higher number. The argument "position" is
-	// the log's durable position.
+	// incarnation that created the log; a log that replaces a lost log has a higher number. The parameter position is the
+	// log's durable position.
 	//
 	// If peers have recorded a later position, the host fails and the replica restarts as after a disk loss.
 	Found(createdIn, position uint64)

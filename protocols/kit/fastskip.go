@@ -16,7 +16,7 @@ import (
 // leader schedule is unchanged, so replicas need not agree on which leaders they skip.
 //
 // Skipping preserves liveness because a correct replica sends messages during the turns of other leaders, and is
-// therefore no longer skipped. It is skipped again only after it has missed a full timeout.
+// therefore no longer skipped. It is skipped again only after a full timeout has expired in one of its turns.
 type FastSkip struct {
 	maxSkipped    int
 	silentLeaders protocols.Group // oldest first

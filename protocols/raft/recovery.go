@@ -68,9 +68,9 @@ func (o *Orderer) startAsNewMember(incarnation uint32) {
 // isMember reports whether this replica's current member ID is a voter in Raft's configuration.
 func (o *Orderer) isMember() bool { return o.members.voterID(o.cfg.Self) == o.self }
 
-// isFullyRecovered reports whether this replica has an application state, and whether its member ID from before the
-// disk loss has left the configuration. During joint consensus the old ID still counts toward a majority, so recovery
-// is not complete yet.
+// isFullyRecovered reports whether this replica has an application state, and its member ID from before the disk loss
+// has left the configuration. During joint consensus the old ID still counts toward a majority, so recovery is not
+// complete yet.
 func (o *Orderer) isFullyRecovered() bool {
 	outgoing := o.members.Outgoing
 	return o.isMember() && !o.awaitingState && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))

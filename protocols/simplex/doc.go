@@ -36,8 +36,8 @@
 //  5. A notarization of an earlier view still triggers FINALIZE in Simplex, and NOTARIZE in Minimmit, unless the
 //     replica has sent NULLIFY for that view. Neither vote waits for the block, which f+1 correct replicas have logged.
 //  6. Certificates are forwarded only to the next leader. If Byzantine voters withhold their votes from a replica, that
-//     replica therefore falls behind by more than one message delay: by up to twice the option "resend", plus a round
-//     trip.
+//     replica can therefore fall behind by more than one message delay: by up to twice the option "resend", plus a
+//     round trip.
 //  7. Fast skip (option "leaders"): a replica sends NULLIFY at once if the leader missed an earlier view and has sent
 //     no vote since. Idleness therefore never looks like a crash. Skipped views count as view changes.
 //  8. Minimmit keeps M = 2f+1 and L = n-f in clusters of more than 5f+1 replicas. Checkpoints and recovery from a lost

@@ -23,7 +23,8 @@
 //     replica whose round has failed sends its polka to the next proposer, and a lagging replica receives DECISION.
 //  2. Some timers start on a quorum of votes for any values. For these timers, a replica that is known to be in a later
 //     round counts as a voter, because it may never have voted in the current round.
-//  3. A polka for nil unlocks nothing, and a replica that is locked on another value sends PREVOTE for nil. CometBFT's older rules must not be mixed in.
+//  3. A polka for nil unlocks nothing, and a replica that is locked on another value sends PREVOTE for nil. These
+//     rules must not be mixed with CometBFT's older rules.
 //  4. A height begins when a request is pending, or when f+1 others have begun it. The option "pause" is CometBFT's
 //     wait after a decision; its default is 0, not 1 s.
 //  5. The proposal timeout grows by a sixth of round_timeout with each round, and the vote timeouts start at a third of

@@ -68,7 +68,7 @@ func (l Events) Views() (views []uint64) {
 	return views
 }
 
-// Crash returns a fault that crashes replicas at the given time. The second argument is their downtime; 0 means that
+// Crash returns a fault that crashes replicas at the given time. The argument "down" is their downtime; 0 means that
 // they never restart.
 func Crash(at, down time.Duration, replicas ...protocols.NodeID) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(at), For: down, Nodes: replicas}

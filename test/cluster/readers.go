@@ -33,7 +33,7 @@ func AgentsOf(n int) (ids protocols.Group) {
 	return ids
 }
 
-// Read attaches a reader to each replica. The second argument is the number of requests per block.
+// Read attaches a reader to each replica. The argument "block" is the number of requests per block.
 func (w *World) Read(t testing.TB, block uint64) []*Reader {
 	t.Helper()
 	readers := make([]*Reader, w.N)
@@ -107,7 +107,7 @@ func (r *Late) Timeout(t protocols.Timer) {
 	r.Reader.Timeout(t)
 }
 
-// ReadLate attaches a reader to replica 0. The last argument is the delay before the reader starts.
+// ReadLate attaches a reader to replica 0. The argument "begin" is the delay before the reader starts.
 func (w *World) ReadLate(t testing.TB, block uint64, window int, begin time.Duration) *Late {
 	t.Helper()
 	r := &Late{Begin: begin, App: w.App()}

@@ -13,8 +13,8 @@
 //		Step:      func(s, in, out any) (bool, any) { return kv.Step(s.(uint64), in.(kv.Input), out.(kv.Output)) },
 //	}
 //
-// (This package does not import porcupine: workloads depend only on the interfaces in package protocols.) An operation
-// whose client never saw a result has Output.Unknown set and is given the end of the run as its return time.
+// (This package does not import porcupine, so that workloads do not depend on a checker.) An operation whose client
+// never saw a result has Output.Unknown set and is given the end of the run as its return time.
 //
 // # Encoding
 //

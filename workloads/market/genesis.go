@@ -126,8 +126,9 @@ type GenesisService struct {
 	Device ID
 }
 
-// GenesisPanel predetermines the voting panel for one epoch of a service. The usual limits on a panel's seats do not
-// apply. Its voters need not enrol, and cannot lose their seats.
+// GenesisPanel predetermines the voting panel for one epoch of a service. Unlike a drawn panel, it may have several
+// voters of one organisation, and any number of voters with a low score. It is still limited to 64 voters. Its voters
+// need not enrol, and cannot lose their seats.
 type GenesisPanel struct {
 	Service ID
 	Epoch   uint32

@@ -104,7 +104,8 @@ func (s *State) lock(acc uint64, p Pot, amount uint64) {
 	s.addOpenObject(acc)
 }
 
-// unlock reverses [State.lock]. Of the unlocked amount, the payee gets the argument "part", and acc gets the rest.
+// unlock reverses [State.lock]. The argument "part" is the share of the amount that is paid to the payee; the rest is
+// refunded to acc.
 func (s *State) unlock(acc uint64, p Pot, amount, payee, part uint64) {
 	s.debitPot(p, amount)
 	s.credit(payee, part)

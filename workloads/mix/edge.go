@@ -149,7 +149,7 @@ type uptimeReport struct {
 	uptimeMS uint64
 }
 
-// startUptimeReport reports on the next finished epoch that has no report yet. As for services that are verified by
+// startUptimeReport reports on the next finished epoch that has no report yet. As with services that are verified by
 // vote, the services' epochs end in round-robin order.
 func (g *Generator) startUptimeReport() bool {
 	n, ms, now := len(g.shard.auditedServices), int64(g.w.epochMS()), g.clockMS()

@@ -169,8 +169,8 @@ func (s *vote) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	}
 }
 
-// finish schedules the vote's finalization. If no majority of the panel has revealed, finish sends nothing, and the
-// ledger's expiry queue settles the epoch.
+// finish schedules the vote's finalization. If no majority of the panel has revealed, or if a vote with partOfHiring
+// lacks a reveal, finish sends nothing, and the ledger's expiry queue settles the epoch.
 func (s *vote) finish(g *Generator) {
 	if !s.partOfHiring {
 		g.votePacer.pendingSessions--

@@ -78,7 +78,7 @@ func (c *Chain) firstView() uint64 {
 
 // admit is called when a message of the given view arrives from a peer. It records that the peer takes part in that
 // view, and returns the store in which to keep the message. It returns nil if the view is too far ahead of the current
-// view, or is too far behind and has no store.
+// view, or if the view has no store and none may be created: the view is too far behind, or maxStoredViews is reached.
 func (c *Chain) admit(from protocols.NodeID, view uint64) *viewMessages {
 	c.peerViews[from] = max(c.peerViews[from], view)
 	c.fastSkip.Heard(from)
