@@ -145,7 +145,7 @@ func TestPrioritiesKeepOrderAndLoseNothing(t *testing.T) {
 		count int
 		until time.Duration
 	}{
-		"ends at Until": {200, 100 * ms}, "ends at maxHeld": {3000, 5 * time.Second},
+		"ends at Until": {200, 100 * ms}, "ends at maxHeldMessages": {3000, 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			count := x.count

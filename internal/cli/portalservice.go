@@ -85,7 +85,8 @@ and pay only for epochs that meet --uptime.`,
 	f.Var((*methodFlag)(&s.Mechanism), "method", "verify frames by "+methodChoices)
 	f.Var((*districtFlag)(&s.District), "district", "area of a hired camera: south,west,north,east in degrees")
 	f.Uint8Var(&s.Quorum, "quorum", 0,
-		"minimum number of equal votes for a verdict, within the ledger's bounds (default: a majority of all voters)")
+		"minimum number of equal votes for a verdict, within the ledger's bounds "+
+			"(default: a majority of the voting organisations, counting at most panel_size)")
 	cmd.AddCommand(serviceShowCommand(c), serviceWatchCommand(c), serviceEndCommand(c), serviceLeaveCommand(c))
 	cmd.AddCommand(withServicePartyFlags(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
 		if !(uptime >= 0 && uptime <= 100) {

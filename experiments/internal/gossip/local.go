@@ -37,7 +37,7 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, deviates)
 	counters := func() Counters {
 		return Counters{
-			wireBytes: make([]int64, members), paperSizeBits: make([]int64, members),
+			wireBytes: make([]int64, members), publishedSizeBits: make([]int64, members),
 			followers: followerCounters{relaysByStatus: make(map[string]int64)},
 		}
 	}
@@ -85,10 +85,10 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 	case member == len(c.wireBytes):
 		c.sourceBytes = wire
 	case l.meter.isMeasured[member]:
-		c.wireBytes[member], c.paperSizeBits[member] = wire, int64(published.Published())
+		c.wireBytes[member], c.publishedSizeBits[member] = wire, int64(published.Published())
 		c.cpu += cpu
 		c.encodedTraffic.Add(encoded)
-		c.paperSizeTraffic.Add(published)
+		c.publishedSizeTraffic.Add(published)
 	}
 }
 

@@ -191,20 +191,20 @@ func trafficReporterOf(n protocols.Node) trafficReporter {
 
 // Counters holds the cumulative counters of the measured members.
 type Counters struct {
-	wireBytes                        []int64 // bytes on the link, by member
-	paperSizeBits                    []int64 // bits with the message sizes of pag.PublishedSizes, by member
-	encodedTraffic, paperSizeTraffic pag.Traffic
-	sourceBytes, cpu                 int64
-	updateCopiesSent                 uint64 // update copies sent, including by the source
-	blockPieces                      uint64 // block pieces
-	followers                        followerCounters
+	wireBytes                            []int64 // bytes on the link, by member
+	publishedSizeBits                    []int64 // bits with the message sizes of pag.PublishedSizes, by member
+	encodedTraffic, publishedSizeTraffic pag.Traffic
+	sourceBytes, cpu                     int64
+	updateCopiesSent                     uint64 // update copies sent, including by the source
+	blockPieces                          uint64 // block pieces
+	followers                            followerCounters
 }
 
 func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 	if g == nil {
 		return c
 	}
-	c.wireBytes, c.paperSizeBits = make([]int64, len(g.Members)), make([]int64, len(g.Members))
+	c.wireBytes, c.publishedSizeBits = make([]int64, len(g.Members)), make([]int64, len(g.Members))
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		wire := wireBytes(n)
@@ -235,8 +235,8 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 		c.encodedTraffic.Add(&t)
 		if p, ok := s.(*pag.Node); ok {
 			t := p.Traffic()
-			c.paperSizeBits[i] = int64(t.Published())
-			c.paperSizeTraffic.Add(&t)
+			c.publishedSizeBits[i] = int64(t.Published())
+			c.publishedSizeTraffic.Add(&t)
 		}
 	}
 	for _, n := range g.Sources {
@@ -307,7 +307,7 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		c.Transport = out.Upload.Mean - c.Payload - c.Buffermap - c.Signatures - c.Monitoring - c.Disputes
 	}
 	if g.s.Way == scenario.WayPAG && !g.s.Tiered() {
-		u, c := sent(from.paperSizeBits, to.paperSizeBits, 1), causes(&from.paperSizeTraffic, &to.paperSizeTraffic)
+		u, c := sent(from.publishedSizeBits, to.publishedSizeBits, 1), causes(&from.publishedSizeTraffic, &to.publishedSizeTraffic)
 		c.Disputes = 0 // the bandwidth figures in the PAG paper exclude disputes
 		out.Published, out.PublishedCauses = &u, &c
 	}
