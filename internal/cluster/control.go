@@ -142,7 +142,7 @@ func (x *Control) reload() (int64, error) {
 	defer x.mu.Unlock()
 	c := *x.cluster
 	c.currentRelays, c.relaySlots = *x.relays, enrol.MaxRelays // network.yaml may name any relay slot
-	// Reread JoinedFile, because an idle client may have missed the latest epoch
+	// Reread JoinedFile, because an idle client may have missed the latest epoch.
 	joined, err := c.joinedReplicas()
 	if err != nil {
 		return 0, err

@@ -331,7 +331,7 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 	if t := c.topology; t != nil {
 		here := c.locationIndex(own)
 		s.Up, s.Down = t.Places[here].Link.Up, t.Places[here].Link.Down
-		if i := t.ChannelOf(here); i >= 0 { // real processes cannot share a channel; each gets its full rate
+		if i := t.ChannelOf(here); i >= 0 { // real processes cannot share a channel; each gets the full rate
 			rate := t.Channels[i].Rate
 			s.Up, s.Down = min(cmp.Or(s.Up, rate), rate), min(cmp.Or(s.Down, rate), rate)
 		}

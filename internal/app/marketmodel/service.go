@@ -71,7 +71,7 @@ type verdict struct {
 	firstRevealer  uint64 // the first voter that revealed
 	open           bool
 	settled        bool
-	isInconclusive bool // the verifiers answered, but with neither pass nor fail
+	isInconclusive bool // the verifiers answered, but agreed on neither pass nor fail
 	startedLate    bool // verification started too late to penalise any party
 	quorum         int
 	cause          market.Cause

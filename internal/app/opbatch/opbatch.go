@@ -25,7 +25,7 @@ import (
 const (
 	reservedPrefix = "\x00edgebft/"
 	prefix         = reservedPrefix + "batch"
-	// maxSizeBytes is the maximum length of a size that is encoded as a uvarint.
+	// maxSizeBytes is the maximum number of bytes that the uvarint for the size of an operation or result occupies.
 	maxSizeBytes = 3
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// snapshotMagic is the first bytes of a snapshot, and identifies the format and the format's version. It is followed by
-// the application's version, the length of the machine's data, and that data. Both integers are 64-bit big-endian.
+// snapshotMagic is the prefix of a snapshot, and identifies the format and the format's version. It is followed by the
+// application's version, the length of the machine's data, and that data. Both integers are 64-bit big-endian.
 const snapshotMagic = "edgebft state machine 1\n"
 
 // snapshot is the machine's state at a version. It is immutable.

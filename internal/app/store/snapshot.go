@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	// magic is the first bytes of a snapshot, and identifies the format and the format's version. The application's
-	// version (8 bytes) and the total size of the records (8 bytes) follow, and then one record per key, in ascending
-	// order.
+	// magic is the prefix of a snapshot, and identifies the format and the format's version. The application's version (8
+	// bytes) and the total size of the records (8 bytes) follow, and then one record per key, in ascending order.
 	magic = "edgebft store 1\n"
 	// devicesMagic is written instead of magic once a device is enrolled. In that format, the application's records are
 	// followed by the size and the records of the device table.

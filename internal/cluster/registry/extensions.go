@@ -58,7 +58,8 @@ func (o *Own) Join(all []protocols.Entry) []protocols.Entry {
 	return append(o.withoutReplaced(all), o.Protocols...)
 }
 
-// withoutReplaced returns the built-in protocols, except the protocols that the program replaces.
+// withoutReplaced returns the built-in protocols, except the protocols that the program replaces. It modifies the given
+// slice.
 func (o *Own) withoutReplaced(all []protocols.Entry) []protocols.Entry {
 	return slices.DeleteFunc(all, func(e protocols.Entry) bool {
 		return slices.ContainsFunc(o.Protocols, func(p protocols.Entry) bool { return p.Name == e.Name }) && IsSingleInstance(&e)

@@ -23,8 +23,8 @@ const (
 	DefaultRound = 2 * time.Second
 	// MinRound and MaxRound bound the duration of a gossip round.
 	MinRound, MaxRound = 50 * time.Millisecond, time.Minute
-	// LANRound is the default round length for relays on one LAN. With this length, a block reaches all relays within 3
-	// s.
+	// LANRound is the default round length for relays on one LAN. With this length, a block takes at most three seconds
+	// to reach all relays.
 	LANRound = 500 * time.Millisecond
 	// MaxAdaptiveRound is the maximum length to which a gossip round can grow by default. It allows a one-way delay of
 	// 400 ms.

@@ -107,7 +107,8 @@
 //
 // A correct relay can be made to appear guilty of two offences, so these lead only to suspension:
 //
-//   - A refusal to serve (pag.Refusal) can be caused by a slow link, or by a faulty majority of the monitors.
+//   - The offence pag.Refusal means that a live relay did not answer a majority of its monitors. It can be caused by a
+//     slow link, or by a faulty majority of the monitors.
 //   - The offence pag.BadBox means that a ciphertext holds no valid SERVE, the message that forwards updates. By
 //     sending updates to a correct relay, faulty members can make that relay's own SERVE too large to decode.
 //

@@ -35,7 +35,7 @@ type Relay struct {
 	deliveredUpdates []*pag.Update
 
 	timing                pingHistory
-	clockConfirmed        bool               // most agents have agreed with this relay's clock since startTier
+	clockConfirmed        bool               // a majority of agents agreed with the clock since startTier
 	recentHeads           [TermRounds]uint64 // the highest known ledger position at each of the last ticks
 	ticks                 uint64
 	isBehind              bool
@@ -261,7 +261,7 @@ func (r *Relay) pingMonitors() {
 
 // onMonitorPong handles a monitor's reply to a ping. If most monitors reply too slowly for a dispute to be settled in
 // time, the relay leaves gossip. Otherwise PAG would count late messages, from the relay or to it, as refusals to
-// serve.
+// answer (pag.Refusal).
 func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	g := &r.gossip
 	g.noteStall() // a local stall is not evidence of slow links, and PAG handles it as a pause

@@ -11,8 +11,8 @@ import (
 )
 
 // variables holds the connection variables of a host or group: the values of "host", "user", "port" and "connection".
-// The key "unsupported" holds the name of any other connection variable. Such a variable is an error only if it applies
-// to a selected host.
+// The key "unsupported" holds the name of any other connection variable. An unsupported variable or an invalid value is
+// an error only if it applies to a selected host.
 type variables map[string]line
 
 var (

@@ -53,7 +53,7 @@ type Checker struct {
 
 // testedField is one field of one type of statement.
 type testedField struct {
-	trials    map[fields.Change][]trial // for each kind of tampering, the trials that are fastest to run
+	trials    map[fields.Change][]trial // for each kind of tampering, the trials that add has selected
 	lastValue reflect.Value             // the value in the previous statement
 	// missingFromHash records whether the field's value was ever missing from the bytes hashed for a MAC or signature.
 	// The map's key is whether the receiver authenticated the statement.
