@@ -138,7 +138,7 @@ func (h *Host) serve(raw net.Conn) {
 	defer old.Stop()
 	k := p.links[c.class]
 	k.attach(c)           // closes c if the peer was revoked during the handshake
-	k.detach(c, c.read()) // conn.read logs why the connection closed
+	k.detach(c, c.read()) // conn.close logs why the connection closed
 	c.unblockSuccessor()
 	h.unregisterConn(p, c)
 }

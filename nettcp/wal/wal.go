@@ -35,8 +35,8 @@ type Options struct {
 	// Segment is the size of a segment in bytes, allocated in advance; 8 MiB by default.
 	Segment int
 	// Garbage is an allowance of dead (superseded) bytes; 64 MiB by default. Once the dead bytes exceed Garbage plus four
-	// times the live bytes, live records are rewritten to free the oldest segments. The log's files can hold up to two
-	// segments more than the live bytes and this threshold together.
+	// times the live bytes, live records are rewritten to free the oldest segments. The log's size is therefore at most
+	// Garbage plus five times the live bytes plus two segments.
 	Garbage int64
 	// Pending limits the bytes waiting to be written; 64 MiB by default. Above the limit, [Log.Full] returns true.
 	Pending int

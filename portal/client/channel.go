@@ -73,8 +73,8 @@ type ChannelRecord struct {
 	// Until is the ledger time at which a settling channel closes. Paid is the payee's share of a closed channel.
 	Until, Paid uint64 `json:",string"`
 	// Price is the price of a reading when the channel was opened. Owner is the device's owner, who receives the payment.
-	// Claimed is the amount that the device has claimed but that is not paid out yet. All three exist since rules version
-	// 6.
+	// Claimed is the largest amount claimed so far, which is paid when the settlement period ends. All three exist since
+	// rules version 6.
 	Price, Owner, Claimed uint64 `json:",string"`
 	// PayerKey is the public key, in hex, that opened the channel. It is empty or zero if that key was the original key
 	// of the payer's account.

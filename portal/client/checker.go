@@ -15,9 +15,9 @@ import (
 )
 
 // Checker is a light client: it accepts only records certified by f+1 validators. A portal can still serve stale state;
-// to detect this, compare the number of applied transactions, which each read returns, between two portals or over
-// time. The Checker follows reconfigurations from its initial validators to the current ones, and then rejects
-// certificates from earlier epochs.
+// to detect this, compare the ledger height, which each read returns as "applied", between two portals or over time.
+// The Checker follows reconfigurations from its initial validators to the current ones, and then rejects certificates
+// from earlier epochs.
 type Checker struct {
 	// Cluster is the cluster ID, and Validators holds the validators' signature verification keys. Both are in
 	// cluster.yaml, where each key is in a field named "verify".
@@ -45,7 +45,8 @@ type proof struct {
 	}
 }
 
-// Account reads an account. applied is the number of transactions that the result reflects.
+// Account reads an account. The result "applied" is the ledger height: the number of operations that the record
+// reflects. A bundle of transactions counts as one operation.
 func (k *Checker) Account(ctx context.Context, c *Client, number uint64) (a market.Account, applied uint64, err error) {
 	applied, err = k.read(ctx, c, fmt.Sprintf("/v1/accounts/%d?proof=1", number), market.NewQuery(market.QueryAccount|market.QueryProof, number), &a)
 	return a, applied, err

@@ -85,8 +85,8 @@ type Verified struct {
 	epochs *relay.Source
 }
 
-// The method Had reports whether i is a current or former identity of this ledger. The chain id must match, and so must
-// the validators of epoch i.Epoch.
+// Had reports whether i is a current or former identity of this ledger. The chain id must match, and so must the
+// validators of epoch i.Epoch.
 func (v *Verified) Had(i federation.Identity) bool {
 	return i.Epoch <= v.Current.Epoch && v.epochs.Validators(i.Epoch).Identity(v.Current.Chain) == i
 }

@@ -2,8 +2,8 @@
 
 // Package httpgateway implements "edgebft gateway". Call [Serve] to offer a cluster's application over HTTP.
 //
-// All operations pass through one pipeline, in which package batcher combines them into batches if the application can
-// execute batches.
+// All operations pass through one pipeline, in which package batcher combines them into batches. Only an application
+// that is built on an edgebft.Store can execute batches.
 //
 // # Signed requests
 //

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package remotesh runs POSIX shell scripts on a remote machine, whichever login shell that machine uses. It separates
-// their output from the output of login scripts.
+// Package remotesh builds command lines that run POSIX shell scripts on a remote machine, whichever login shell that
+// machine uses. It also separates a script's output from the output of login scripts.
 package remotesh
 
 import (

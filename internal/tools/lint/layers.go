@@ -40,8 +40,8 @@ const msgp = "github.com/tinylib/msgp"
 
 // layers is the table of import rules. A package belongs to the layer with the longest root that contains it. The root
 // "x/..." contains the subpackages of x, but not x itself. The protocols, the simulator's kernel and the workload
-// models are the core of this project, so their external dependencies are limited to the standard library and the
-// library of the generated codecs.
+// models are the core of this project, so besides the standard library they may use only the few third-party modules
+// listed here, mainly the runtime library of the generated codecs.
 var layers = []layer{
 	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
 	{"protocols/...", baseImports, []string{msgp}}, // a protocol without an entry of its own

@@ -199,7 +199,7 @@ func isFloat(t types.Type) bool {
 }
 
 // holdsFloat reports whether a value of type t contains floats. It follows pointers and looks inside containers and
-// structs, but not inside named types from packages other than pkg.
+// structs, but not into named struct or pointer types from packages other than pkg.
 func holdsFloat(t types.Type, pkg *types.Package, inside []types.Type) bool {
 	if isFloat(t) {
 		return true

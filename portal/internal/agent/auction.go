@@ -255,7 +255,7 @@ func (b *bidder) openAuctions(ctx context.Context, window uint64, plans []bidPla
 }
 
 // batchError returns the reason why a batch request failed to open an auction for its i-th device, or nil if that
-// auction was opened.
+// device now has a running auction, whether new or not.
 func batchError(r *client.Receipt, i int) error {
 	var result map[string]any
 	if codes, _ := r.Result["devices"].([]any); i < len(codes) {

@@ -215,9 +215,9 @@ func (w *auditor) setListening(now bool) {
 // deadConnectionMS is how long a connection may be dead before the MQTT client's pings detect it.
 const deadConnectionMS = 60_000
 
-// discardRecentSilence is called when the connection is lost. It marks the preceding period without readings as
-// unobserved. The connection may have failed well before the failure was detected, and the provider must not be
-// penalised for that period.
+// discardRecentSilence is called when the connection is lost or the device has moved. It marks the preceding period
+// without readings as unobserved. The connection may have failed well before the failure was detected, and the provider
+// must not be penalised for that period.
 func (w *auditor) discardRecentSilence() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

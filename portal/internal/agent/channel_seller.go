@@ -171,8 +171,8 @@ func (s *seller) start(ctx context.Context, group *errgroup.Group, e endpoint) {
 	}
 }
 
-// run claims the payments from the ledger, and serves the requests that the portal relays. seller.connect must have
-// succeeded first.
+// run periodically claims the channel payments that are due, and serves the requests that the portal relays.
+// seller.connect must have succeeded first.
 func (s *seller) run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()

@@ -31,8 +31,8 @@ type Service struct {
 	Uptime uint16
 	Epoch  time.Duration
 	Epochs uint32
-	// Auditor (since rules version 5) is the only account that may report the provider's uptime; 0 selects the oldest
-	// eligible auditor.
+	// Auditor (since rules version 5) is the only account that may submit reports on the service's epochs; 0 selects the
+	// oldest eligible auditor.
 	Auditor uint64
 	// Interval (since rules version 5) is the agreed time between two readings; 0 leaves it to Auditor.Slot.
 	Interval time.Duration

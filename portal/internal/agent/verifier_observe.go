@@ -25,7 +25,7 @@ const (
 type assignment struct {
 	stream *frameStream // nil until a camera is known
 	// provider is the active provider, and selectedAt is when this verifier saw it become active. selectionEpoch is the
-	// epoch in which it became active. A change of selectionEpoch shows that the same provider was selected again.
+	// epoch in which it became active. If only selectionEpoch changes, the same provider was selected again.
 	provider, selectedAt uint64
 	selectionEpoch       uint32
 	// lastValidProbeAt is the time of the last probe that was not discarded.

@@ -19,8 +19,8 @@ type Findings struct {
 	Late          uint64 `json:"late"`
 	// DelayMS is the longest delay of a good frame.
 	DelayMS uint16 `json:"delayMs"`
-	// Invalid is the subset of the count Missing for which the frame was not an image. Doubtful is the subset of the
-	// counts Missing and Late that coincided with a stall of a broker that the provider chose.
+	// Invalid is how many of the Missing probes received a frame that was not an image. Doubtful is how many of the
+	// Missing and Late probes coincided with a stall of a broker that the provider chose.
 	Invalid  uint64 `json:"invalid,omitempty"`
 	Doubtful uint64 `json:"doubtful,omitempty"`
 }

@@ -22,7 +22,7 @@ const (
 	maxDoubtfulEpochs = 2
 )
 
-// These are the reasons for giving no verdict that the provider itself can bring about.
+// A verifier gives no verdict for these reasons, which the provider itself can bring about.
 const (
 	reasonNoUsableBroker = "this verifier's portal lacks the camera's description, or that names a local or private broker"
 	reasonStalled        = "the broker that the provider chose has stalled"

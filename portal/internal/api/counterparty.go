@@ -9,8 +9,8 @@ import (
 
 // counterparty returns the account that may co-sign a transaction whose payload does not name a counterparty (see
 // market.Partner). For a transaction that stops a charging session, that account is the driver. For a transaction that
-// unlocks a paid device feature, it is the device's owner or maker, whichever is not the sender. It returns 0 if no
-// such account exists or the ledger lacks the record.
+// unlocks a paid device feature, it is the device's owner or maker, whichever is not the sender. counterparty returns 0
+// if no such account exists or the ledger lacks the record.
 func (s *server) counterparty(x *market.Tx, p market.Payload) (account uint64) {
 	if may, _ := market.Partner(p); !may {
 		return 0

@@ -245,7 +245,8 @@ func (s *server) answerIsStale(x *enrolment) bool {
 }
 
 // awaitEnrolments returns the pending requests as soon as there are any, or an empty list after Options.Wait. It omits
-// the requests whose invitation was not issued by the given registrar, because that registrar would reject them.
+// the requests whose invitation names another registrar, because the given registrar would reject them. If no registrar
+// is given, it omits nothing.
 func (s *server) awaitEnrolments(ctx context.Context, registrar number) (w waiting) {
 	fromOtherRegistrar := func(invitation string) bool {
 		v, _, err := invite.Read(invitation)

@@ -14,7 +14,7 @@ type (
 		FirmwareRecord
 		recordMeta
 	}
-	// installed is the firmware that is installed on a device.
+	// installed is the firmware that a device last reported as installed.
 	installed struct {
 		Device market.ID
 		FirmwareRecord

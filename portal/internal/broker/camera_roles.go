@@ -63,7 +63,7 @@ func cameraRole(v *ledger.View, s Session, id market.ID) serviceRole {
 		offers = offers && inUse
 	}
 	verifies := x.Has(market.Auditor) && (service.Auditor == s.Account || service.Auditor == 0)
-	if service.Mechanism == market.Voting { // before rules version 6, any voter may be drawn to judge the service
+	if service.Mechanism == market.Voting { // before rules version 6, any voter may be drawn for the panel
 		seated := func(e market.Enrolment) bool { return e.Voter == s.Account }
 		verifies = slices.ContainsFunc(service.Voters(), seated) || service.Quorum == 0 && x.Has(market.Voter)
 	}
