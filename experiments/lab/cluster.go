@@ -167,8 +167,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// warnNoFaultTolerance warns if a new cluster has f = 0. That is easy to miss, because a small n silently results in f
-// = 0. It also warns if the cluster version is too old for fast failover.
+// warnNoFaultTolerance warns if a new cluster has f = 0, which is easy to miss because too small an n is not an error.
+// It also warns if the cluster version is too old for fast failover.
 func (w IO) warnNoFaultTolerance(s *scenario.Scenario, version int) {
 	const fastFailoverVersion = 5
 	if s.F == 0 {

@@ -49,8 +49,8 @@ var _ deploy.Machines = (*Bench)(nil)
 // on all machines.
 const defaultBenchPort = 7100
 
-// These keepalive settings make SSH report a dead machine within 12 s. The interval benchKeepaliveSeconds is long
-// enough for queueing on a saturated link, and for the silence during withTrafficPaused.
+// These keepalive settings make SSH report a dead machine within 12 s. They still leave enough time for queueing on a
+// saturated link, and for the silence during withTrafficPaused.
 const benchKeepaliveSeconds, benchKeepaliveCount = 4, 2
 
 // OpenBench connects to the machines of a cluster, or to o.Machines if c is nil, and copies the daemon to them. The

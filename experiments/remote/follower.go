@@ -184,7 +184,8 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 	if m.Started = strings.Contains(out, "started"); m.Started {
 		o.Say("%s: waiting until it is %s", m.label(), node.CanServe)
 	} else if len(m.Changed) > 0 {
-		_, _ = m.run(ctx, "systemctl reload "+followerUnit, nil) // if this fails, it reloads certificates within a minute
+		// Ignore errors, because the daemon also reloads its certificates by itself within a minute.
+		_, _ = m.run(ctx, "systemctl reload "+followerUnit, nil)
 	}
 	args := relayArgs
 	if f.Relay == nil {

@@ -25,8 +25,8 @@ type buildTarget struct {
 	goarch  string
 }
 
-// targetsByProcessor maps the output of uname -m to targets. A 64-bit kernel runs a static 64-bit program even if its user
-// space has 32 bits, as is common with Raspberry Pi OS.
+// targetsByProcessor maps the output of "uname -m" to build targets. A 64-bit kernel runs a static 64-bit program even
+// if its user space has 32 bits, as is common with Raspberry Pi OS.
 var targetsByProcessor = map[string]buildTarget{
 	"x86_64": {elf.EM_X86_64, "amd64"}, "aarch64": {elf.EM_AARCH64, "arm64"}, "arm64": {elf.EM_AARCH64, "arm64"},
 	"armv6l": {elf.EM_ARM, "arm"}, "armv7l": {elf.EM_ARM, "arm"}, "armv8l": {elf.EM_ARM, "arm"},

@@ -160,7 +160,8 @@ func (m *machine) pollHealth(ctx context.Context, healthCheck string, timeout ti
 func (m *machine) start(ctx context.Context, o *Options) error {
 	if m.Found.Active && !m.Found.Due {
 		if slices.ContainsFunc(m.Changed, func(file string) bool { return filepath.Ext(file) == ".crt" }) {
-			_, _ = m.run(ctx, "systemctl reload edgebft", nil) // if this fails, it reloads certificates within a minute
+			// Ignore errors, because the daemon also reloads its certificates by itself within a minute.
+			_, _ = m.run(ctx, "systemctl reload edgebft", nil)
 		}
 		return nil
 	}

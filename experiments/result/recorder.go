@@ -311,8 +311,8 @@ type Load struct {
 	// Outages of the window, at most maxOutages.
 	Outages       []Outage
 	longestOutage Millis
-	// Stalled counts the requests of the window that could not be submitted because all clients were blocked, waiting for
-	// an answer.
+	// Stalled counts the requests of the window that could not be submitted because all clients were waiting for an
+	// unresponsive system; see protocols.Sample.Stalled.
 	Stalled int64
 	// LagP99 is the 99th percentile of the delay from the intended to the actual send time. Requests that were delayed by
 	// such a stall count as sent on time. LagP99 is None if no request was sent.

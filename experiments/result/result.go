@@ -97,8 +97,8 @@ type Result struct {
 
 	Federation *Federation `json:"federation,omitempty" doc:"sites, uplinks and remote payments of a federation"`
 
-	// Derived holds the options that were derived from the topology. It is empty if every default timeout was long enough
-	// for that topology.
+	// Derived holds the values that were derived from the topology, such as timeouts and the number of clients. It is
+	// empty if all defaults already suited the topology.
 	Derived map[string]string `json:"derived,omitempty" doc:"options that the scenario left out and that were derived from the topology, by key"`
 	// Warnings do not make a run invalid.
 	Warnings []string `json:"warnings,omitempty" doc:"signs that a setting distorts the result, such as a short timeout or too few client hosts, with the remedy"`

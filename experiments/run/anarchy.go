@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// reportAnarchy records the intervals in which a cross-fault (XFT) protocol was in anarchy, that is, faced more faults
-// than it tolerates and gave no guarantees. It marks the resulting violations as excused.
+// reportAnarchy records the intervals in which a cross-fault (XFT) protocol was in anarchy: some replica was Byzantine,
+// and more than f replicas in total were Byzantine, crashed or partitioned. The protocol then gives no guarantees, so
+// the resulting violations are marked as excused.
 func (x *run) reportAnarchy(r *result.Result, found []protocols.Violation) {
 	if x.anarchy == nil {
 		if x.Entry.FaultModel == protocols.CrossFault {

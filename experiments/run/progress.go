@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
-// progressTracker tracks the executions, views and leaders of the correct replicas. It also tracks the unanswered requests of
-// the ledger-time collector and of the agents that inject blocks into the gossip.
+// progressTracker tracks the executions, views and leaders of the correct replicas. It also tracks the unanswered
+// operations of the ledger-time collector and of the agents that inject blocks into the gossip.
 type progressTracker struct {
 	executedCounts []int64  // requests executed for the first time
 	maxIndex       []uint64 // highest index executed or adopted so far

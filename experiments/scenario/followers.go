@@ -24,7 +24,8 @@ const (
 	// rosterWarmupRounds is the number of gossip rounds in three terms. A term is the lifetime of one signed roster (the
 	// list of gossip members). Relays join PAG within that time.
 	rosterWarmupRounds = 3 * 8
-	// The default and the maximum length of a gossip round in a real cluster whose network is wider than a LAN.
+	// Defaults of a real cluster: the length of a gossip round if the network is wider than a LAN, and the length to
+	// which a round may grow on slow links.
 	wanRound, maxAdaptiveRound = strict.Duration(enrol.DefaultRound), strict.Duration(enrol.MaxAdaptiveRound)
 )
 

@@ -25,8 +25,8 @@ const (
 	// Fails means that the value, including its whole confidence interval if it has one, is outside the bounds, or that a
 	// known failure no longer occurs.
 	Fails Verdict = "fails"
-	// FailsAsKnown means that the claim fails only in cases that the suite lists as known failures, and by no more than
-	// the listed amount.
+	// FailsAsKnown means that the claim fails only in cases that the suite lists as known failures, and that each value
+	// is no worse than the listed value, within knownFailureTolerance.
 	FailsAsKnown Verdict = "fails as known"
 	// Open means that the confidence interval straddles a bound, or that data are missing.
 	Open Verdict = "undecided"

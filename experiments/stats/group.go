@@ -31,8 +31,8 @@ type Group struct {
 }
 
 // Groups groups the repetitions of each configuration, in the order of store.Order. It omits records that no figure may
-// use: invalid records, records with no result, and records whose adaptive window never became steady and precise
-// enough. A run that violated safety is always kept, so that the violation is reported; see Usable.
+// use: invalid records, records with no result, and records whose adaptive window ended undecided, for example because
+// it never became steady. A run that violated safety is always kept, so that the violation is reported; see Usable.
 func Groups(records []*store.Record) ([]*Group, error) {
 	sorted := withoutRepeatedProbes(records)
 	store.Order(sorted)
@@ -115,8 +115,8 @@ func withoutRepeatedProbes(records []*store.Record) []*store.Record {
 	})
 }
 
-// isClientSearch reports whether the axis values belong to a run of a search over the number of clients ("clients:
-// [auto]").
+// isClientSearch reports whether the axis values belong to a probe of a search over the number of clients, which a
+// suite requests with "clients: [auto]".
 func isClientSearch(axes []scenario.Axis) bool {
 	return slices.ContainsFunc(axes, func(a scenario.Axis) bool {
 		return a.Path == "clients" && isProbe(a)

@@ -190,9 +190,9 @@ func (b *Batcher) Flush(now protocols.Time) {
 	}
 }
 
-// nextBundleSize returns the number of operations for the next request. All requests in flight together carry about as
-// many operations as fit into one bundle. Larger requests would delay a clock tick, which skips the queue but cannot
-// overtake a request in flight.
+// nextBundleSize returns the number of operations for the next request. If requests may overlap, the capacity of one
+// bundle is divided among the senders, so that the requests in flight together carry at most one full bundle. Larger
+// requests would delay a clock tick, which skips the queue but cannot overtake a request in flight.
 func (b *Batcher) nextBundleSize(now protocols.Time, senders int) int {
 	maxBatch := bundle.MaxTransactions
 	if b.window.allowsOverlap(now) {

@@ -58,7 +58,8 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 	}
 	d := &Description{
 		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(trialAccounts),
-		// New voters may fill only a third of a panel. A majority needs three voters, so the panel has nine seats.
+		// Before version 6 of the rules, new voters may fill only a third of a panel, so nine seats admit the three voters
+		// that a majority vote needs. Under later rules, nine seats raise the default quorum to at most five.
 		Params: founding.Params{"panel_size": 9},
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
