@@ -116,7 +116,7 @@ func invalidRequest(format string, args ...any) error {
 func notFound(name string, f recordMeta) error {
 	return &problem{
 		Status: http.StatusNotFound, Applied: f.Applied, Proof: f.Proof,
-		Detail: fmt.Sprintf("there is no such %s after %d transactions; if it is new, its transaction may still be pending", name, f.Applied),
+		Detail: fmt.Sprintf("there is no such %s at height %d; if it is new, its transaction may still be pending", name, f.Applied),
 	}
 }
 

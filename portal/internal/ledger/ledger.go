@@ -88,7 +88,8 @@ type Diverged struct {
 }
 
 func (e *Diverged) Error() string {
-	return fmt.Sprintf("after %d transactions this copy has the root %x, the validators certified %x: it was made from another genesis, or by another release than theirs", e.Applied, e.Own[:8], e.Root[:8])
+	return fmt.Sprintf("at height %d, this copy has the root %x, but the validators certified %x: the copy was made from "+
+		"another genesis, or by another release than theirs", e.Applied, e.Own[:8], e.Root[:8])
 }
 
 // Position is the number of executed transactions and reads.
