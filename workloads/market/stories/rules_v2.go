@@ -51,8 +51,8 @@ func buildKeysStory(b *builder) {
 	}))
 
 	b.do("a channel to the owner", buyer, &market.ChannelOpen{Payee: own.Account, Deposit: 500, SettleMS: 1000}, market.OK)
-	channel := market.ChannelID(chain, buyer.Account, own.Account, buyer.Nonce)
-	promise := market.SignPromise(b.scheme, buyer.Seed, chain, channel, 300)
+	channel := market.ChannelID(chainID, buyer.Account, own.Account, buyer.Nonce)
+	promise := market.SignPromise(b.scheme, buyer.Seed, chainID, channel, 300)
 
 	// The buyer's key is lost. Meanwhile, a thief requests a new key for the owner's account.
 	rekey := func(comment string, w *market.Wallet, name string) *market.Signer {
@@ -98,7 +98,7 @@ func buildOwnerStory(b *builder) {
 	try("for a month at the price of a day", market.ErrReserve, func(p *market.AuctionOpen) { p.Term = 30 * dayMS })
 	try("that ends in a year", market.ErrLateEnd, func(p *market.AuctionOpen) { p.Term, p.RevealUntil = dayMS, 365*dayMS })
 	try("for a day", market.OK, func(p *market.AuctionOpen) { p.Term = dayMS })
-	first := market.AuctionID(chain, dev, stranger.Account, stranger.Nonce)
+	first := market.AuctionID(chainID, dev, stranger.Account, stranger.Nonce)
 	b.do("the owner reclaims the device before any bid", own, &market.DeviceCheckOut{Device: dev}, market.OK)
 	b.checkNow(phaseChecker(first, market.PhaseCancelled))
 	b.expectBalances(own, 0, stranger, 10_000)
@@ -116,7 +116,7 @@ func buildPriceChangeStory(b *builder) {
 	b.do("an answer takes 200 ms at most", client, &market.ServicePost{
 		PriceMax: 1000, EpochMS: 1000, Epochs: 4, Mechanism: market.Sampling, SampleK: 10, DelayMS: 200, Budget: 4000,
 	}, market.OK)
-	service := market.ServiceID(chain, client.Account, client.Nonce)
+	service := market.ServiceID(chainID, client.Account, client.Nonce)
 	offer := func(price, stake uint64, result market.Code) {
 		b.do(fmt.Sprintf("for %d, with %d at stake", price, stake), p1, &market.ProviderOffer{Service: service, Price: price, Stake: stake, Q: 9000, TTLEpochs: 9}, result)
 	}

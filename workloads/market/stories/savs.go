@@ -238,7 +238,7 @@ func buildProvidersStory(b *builder) {
 	b.do("service", client, &market.ServicePost{
 		PriceMax: 1000, EpochMS: 1000, Epochs: 4, Mechanism: market.Sampling, SampleK: 10, HystBps: 1000, Budget: 4000,
 	}, market.OK)
-	service := market.ServiceID(chain, client.Account, client.Nonce)
+	service := market.ServiceID(chainID, client.Account, client.Nonce)
 	offer := func(i int, price uint64) {
 		b.do(fmt.Sprintf("p%d offers it for %d", i+1, price), p[i], &market.ProviderOffer{Service: service, Price: price, Stake: 1000, Q: 9000, TTLEpochs: 9}, market.OK)
 	}

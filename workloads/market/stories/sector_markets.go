@@ -37,7 +37,7 @@ func (s *station) setTariff(p market.TariffPut) {
 
 func (s *station) reserve(driver *market.Wallet, maxCost uint64, result market.Code) market.ID {
 	s.do(fmt.Sprintf("a driver reserves for %d at most", maxCost), driver, &market.SessionReserve{Station: s.id, Connector: 1, Revision: s.revision, MaxCost: maxCost, Expires: s.now + 15*minuteMS}, result)
-	return market.SessionID(chain, driver.Account, driver.Nonce)
+	return market.SessionID(chainID, driver.Account, driver.Nonce)
 }
 
 // charge adds a complete charging session of zero duration. The driver co-signs the SessionStop transaction.
@@ -181,7 +181,7 @@ func buildInsuranceStory(b *builder) {
 		}
 		b.now = 0
 		b.do("a payout of 5,000 at a threshold of 100", insurer, &market.CoverOpen{Insured: insured.Account, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2}, market.OK)
-		id := market.CoverID(chain, insurer.Account, insurer.Nonce)
+		id := market.CoverID(chainID, insurer.Account, insurer.Nonce)
 		reading("over the limit before anything is paid", 1, 100)
 		b.do("30 minutes", insured, &market.CoverPay{Cover: id, Minutes: 30}, market.OK)
 		b.now = 11*minuteMS + 1

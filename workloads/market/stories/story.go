@@ -144,7 +144,7 @@ type timedStep struct {
 }
 
 const (
-	chain    = 7
+	chainID  = 7
 	replicas = 4
 	faults   = 1
 )
@@ -163,7 +163,7 @@ func hashOf(name string) market.Hash { return sha256.Sum256([]byte(name)) }
 
 func compose(scheme protocols.AppScheme, name string, write func(*builder)) (Story, error) {
 	b := &builder{scheme: scheme, nextAccount: 1001}
-	b.genesis = market.Genesis{Chain: chain, F: faults, AdminQuorum: 1, FirstAccount: 100_000}
+	b.genesis = market.Genesis{Chain: chainID, F: faults, AdminQuorum: 1, FirstAccount: 100_000}
 	for r := range uint64(replicas) {
 		b.genesis.Replicas = append(b.genesis.Replicas, r+1)
 		b.genesis.Accounts = append(b.genesis.Accounts, market.GenesisAccount{ID: r + 1, Key: scheme.Public(replicaSeed(r))})
@@ -209,9 +209,9 @@ func (b *builder) build(name string) (Story, error) {
 			tick++
 			reports := make([]market.ClockReport, 0, 2*faults+1)
 			for r := range uint64(2*faults + 1) {
-				reports = append(reports, market.SignClock(b.scheme, replicaSeed(r), chain, uint16(r), tick, now))
+				reports = append(reports, market.SignClock(b.scheme, replicaSeed(r), chainID, uint16(r), tick, now))
 			}
-			op, err := market.NewClockTick(chain, tick, reports)
+			op, err := market.NewClockTick(chainID, tick, reports)
 			if err != nil {
 				return Story{}, err
 			}
@@ -240,7 +240,7 @@ func (b *builder) setParam(p market.Param, v uint64) {
 
 // addAccount adds a genesis account with the next handle.
 func (b *builder) addAccount(name string, balance uint64, edit ...func(*market.GenesisAccount)) *market.Wallet {
-	w := &market.Wallet{Scheme: b.scheme, Chain: chain, Account: b.nextAccount, Seed: seed(name)}
+	w := &market.Wallet{Scheme: b.scheme, Chain: chainID, Account: b.nextAccount, Seed: seed(name)}
 	b.nextAccount++
 	a := market.GenesisAccount{ID: w.Account, Key: b.scheme.Public(w.Seed), Balance: balance}
 	for _, e := range edit {

@@ -90,14 +90,14 @@ const monthMS = 2_592_000_000
 func (b *builder) openAuction(owner *market.Wallet, p *market.AuctionOpen) market.ID {
 	p.Term = monthMS
 	b.do("auction opens", owner, p, market.OK)
-	return market.AuctionID(chain, p.Device, owner.Account, owner.Nonce)
+	return market.AuctionID(chainID, p.Device, owner.Account, owner.Nonce)
 }
 
 func salt(w *market.Wallet) market.Hash { return hashOf(fmt.Sprintf("salt-%d", w.Account)) }
 
 func (b *builder) commit(a market.ID, w *market.Wallet, amount, lock uint64, want market.Code) {
 	b.do(fmt.Sprintf("%d commits", w.Account), w,
-		&market.BidCommit{Auction: a, Commitment: market.BidCommitment(chain, a, w.Account, amount, salt(w)), Lock: lock}, want)
+		&market.BidCommit{Auction: a, Commitment: market.BidCommitment(chainID, a, w.Account, amount, salt(w)), Lock: lock}, want)
 }
 
 func (b *builder) reveal(a market.ID, w *market.Wallet, amount uint64, want market.Code) {
@@ -213,7 +213,7 @@ func buildTokensPerHourStory(b *builder) {
 	public, live := hashOf("minute average"), hashOf("live")
 	b.do("public topic", jane, &market.TopicPut{Device: dev, Topic: public, Kind: market.Public}, market.OK)
 	b.do("live topic", jane, &market.TopicPut{Device: dev, Topic: live, Kind: market.Live, UnitPrice: 500, UnitMS: hourMS, MinUnits: 1}, market.OK)
-	topic := market.TopicID(chain, dev, live)
+	topic := market.TopicID(chainID, dev, live)
 	buy := func(want market.Code) {
 		b.do("john buys an hour", john, &market.AccessBuy{Topic: topic, Units: 1, MaxTotal: 500, Cred: make([]byte, 80)}, want)
 	}
@@ -233,7 +233,7 @@ func buildTokensPerHourStory(b *builder) {
 	b.expectBalances(jane, 1000, john, 200)
 	b.checkAtEnd(func(s *market.State) error {
 		return errors.Join(
-			checkEqual("anonymous access to the public topic", s.AccessCheck(market.TopicID(chain, dev, public), 0, 0), true),
+			checkEqual("anonymous access to the public topic", s.AccessCheck(market.TopicID(chainID, dev, public), 0, 0), true),
 			checkEqual("anonymous access to the live topic", s.AccessCheck(topic, 0, 3_000_000), false),
 			checkEqual("access before the end", s.AccessCheck(topic, john.Account, 8_199_999), true),
 			checkEqual("access at the end", s.AccessCheck(topic, john.Account, 8_200_000), false))
@@ -248,7 +248,7 @@ func Owed(i int) uint64 { return uint64(500 * i / Payments) }
 
 // channelParties returns the payer's seed and the channel ID of AC6 for the given account handles.
 func channelParties(payer, payee uint64) ([32]byte, market.ID) {
-	return seed("john"), market.ChannelID(chain, payer, payee, 1)
+	return seed("john"), market.ChannelID(chainID, payer, payee, 1)
 }
 
 // addChannelStory adds story AC6: a payment channel settles 7,200 payments with two ledger transactions. The payments
@@ -259,7 +259,7 @@ func (b *builder) addChannelStory() {
 	b.now = 10
 	b.do("john opens", john, &market.ChannelOpen{Payee: jane.Account, Deposit: 600, SettleMS: 172_800_000}, market.OK)
 	b.now = 3600
-	last := market.SignPromise(b.scheme, secret, chain, id, Owed(Payments))
+	last := market.SignPromise(b.scheme, secret, chainID, id, Owed(Payments))
 	claim := b.do("jane claims 500", jane, last.Claim(), market.OK)
 	b.do("the same claim under a new nonce", jane, last.Claim(), market.ErrChannelState)
 	b.addRawTx("the old envelope again", claim, market.ErrNonceReplay)
@@ -274,9 +274,9 @@ func (b *builder) addChannelStory() {
 // each. It returns the last promise.
 func Stream(scheme protocols.AppScheme) (market.Promise, error) {
 	secret, id := channelParties(1001, 1002)
-	r := market.Receiver{Chain: chain, Channel: id, PayerKey: scheme.Public(secret), Deposit: 600, Settle: 172_800_000, MinSettle: 3_600_000}
+	r := market.Receiver{Chain: chainID, Channel: id, PayerKey: scheme.Public(secret), Deposit: 600, Settle: 172_800_000, MinSettle: 3_600_000}
 	for i := 1; i <= Payments; i++ {
-		if err := r.Accept(market.SignPromise(scheme, secret, chain, id, Owed(i)), Owed(i), scheme); err != nil {
+		if err := r.Accept(market.SignPromise(scheme, secret, chainID, id, Owed(i)), Owed(i), scheme); err != nil {
 			return r.Best, fmt.Errorf("promise %d: %w", i, err)
 		}
 	}
@@ -335,7 +335,7 @@ func buildBatchStory(b *builder) {
 	}, market.OK)
 	var auctions [3]market.ID
 	for i := range auctions {
-		auctions[i] = market.AuctionID(chain, wanted[i], c1.Account, c1.Nonce)
+		auctions[i] = market.AuctionID(chainID, wanted[i], c1.Account, c1.Nonce)
 	}
 	b.checkNow(func(s *market.State) error {
 		return errors.Join(phaseChecker(auctions[0], market.PhaseCommit)(s), phaseChecker(auctions[1], market.PhaseCommit)(s), phaseChecker(auctions[2], 0)(s))
