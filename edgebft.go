@@ -16,8 +16,8 @@ import (
 // edgebft exit codes.
 func Main(entries ...protocols.Entry) { Program{Protocols: entries}.Main() }
 
-// Program extends edgebft with protocols, instances, applications and topologies, which all commands accept by name.
-// Duplicate names are rejected at startup.
+// Program extends edgebft with protocols, Abstract instances, applications and topologies, which all commands accept by
+// name. Duplicate names are rejected at startup.
 type Program struct {
 	// Protocols run in the simulator and, if their entry supports it, on real processes.
 	Protocols []protocols.Entry

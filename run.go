@@ -23,9 +23,9 @@ type Outcome = result.Outcome
 // check results. "edgebft schema result" describes every field.
 type Result = result.Result
 
-// Run simulates a scenario given as YAML or JSON ("edgebft schema scenario" lists the keys). Each element of the
-// parameter set overrides one key, as path=value. An error means that the scenario did not run; invariant violations
-// are reported in the Result.
+// Run simulates a scenario given as YAML or JSON ("edgebft schema scenario" lists the keys). Each string in the
+// variadic argument "set" overrides one key, as path=value. An error means that the scenario did not run; invariant
+// violations are reported in the Result.
 func Run(ctx context.Context, text string, set ...string) (*Outcome, error) {
 	return Program{}.Run(ctx, text, set...)
 }

@@ -55,14 +55,14 @@ func (s *Store) Caller() string { return s.tx.Caller() }
 func NewStoreApplication(
 	name string, apply, query func(s *Store, op []byte) []byte, generate func(r *rand.Rand) []byte,
 ) workloads.App {
-	app := store.App(name, storeFunc(apply), storeFunc(query), generate)
+	app := store.App(name, adaptStoreFunc(apply), adaptStoreFunc(query), generate)
 	if apply == nil {
 		app.NewApplication = nil // Program rejects it at startup
 	}
 	return app
 }
 
-func storeFunc(f func(*Store, []byte) []byte) store.Func {
+func adaptStoreFunc(f func(*Store, []byte) []byte) store.Func {
 	if f == nil {
 		return nil
 	}

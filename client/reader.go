@@ -28,8 +28,8 @@ import (
 // maxResponseBytes bounds a follower's response. The largest response is the chain of epochs (membership changes).
 const maxResponseBytes = 16 << 20
 
-// followerClient does not let an untrusted follower redirect requests to other servers.
-var followerClient = http.Client{
+// noRedirectClient does not let an untrusted follower redirect requests to other servers.
+var noRedirectClient = http.Client{
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
@@ -157,7 +157,7 @@ func (r *Reader) fetch(ctx context.Context, method, path, body string) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	response, err := followerClient.Do(request)
+	response, err := noRedirectClient.Do(request)
 	if err != nil {
 		return nil, err
 	}

@@ -103,9 +103,9 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 		SingleRelease: true,
 	}
 	a.Kernel = a.kernelConfig()
-	a.observeProofs()
+	a.addProofObserver()
 	if s.Membership != nil || s.Gossip.Tiered() && cluster.Changing(a.Entry) {
-		if err = a.withEpochs(); err != nil {
+		if err = a.enableEpochs(); err != nil {
 			return nil, err
 		}
 	}
@@ -149,7 +149,7 @@ func diskLossesAreSequential(s *scenario.Scenario) bool {
 func (a *Assembly) kernelConfig() netsim.Config {
 	s := a.Scenario
 	k := netsim.Config{
-		Seed: uint64(s.Seed), Cluster: a.opt.Cluster, Table: a.parts.table, Topology: a.Topology,
+		Seed: uint64(s.Seed), Cluster: a.opt.Cluster, Table: a.parts.messageTable, Topology: a.Topology,
 		Wire: s.Wire, RealCrypto: s.Crypto == "real", Points: s.Points, Federated: a.opt.Federated,
 	}
 	if s.Duplicate > 0 || s.Reorder > 0 {
@@ -369,11 +369,11 @@ func (a *Assembly) addHost(spec netsim.HostSpec) (netsim.HostID, error) {
 }
 
 func (a *Assembly) addReplicaHost(i int, name string) (netsim.HostID, error) {
-	return a.addMachine(a.Place(i), name)
+	return a.addHostWithReplicaHardware(a.Place(i), name)
 }
 
-// addMachine adds a host with the hardware that replicas have at the given place.
-func (a *Assembly) addMachine(place int, name string) (netsim.HostID, error) {
+// addHostWithReplicaHardware adds a host with the hardware that replicas have at the given place.
+func (a *Assembly) addHostWithReplicaHardware(place int, name string) (netsim.HostID, error) {
 	s, p := a.Scenario, a.Costs.Replica(place)
 	h, err := a.addHost(netsim.HostSpec{Name: name, Place: place, Cores: s.Cores, Profile: p})
 	if err != nil {
@@ -551,7 +551,7 @@ func (a *Assembly) addGateways(c *Crew) error {
 		ids, host := a.Scenario.GatewayIDs(i), a.Hosts[i%a.Scenario.N]
 		if !g.Beside() && a.Scenario.Placement != "shared" {
 			var err error
-			if host, err = a.addMachine(a.GatewayPlace(i), fmt.Sprintf("gateway-%d", i)); err != nil {
+			if host, err = a.addHostWithReplicaHardware(a.GatewayPlace(i), fmt.Sprintf("gateway-%d", i)); err != nil {
 				return err
 			}
 			a.Gateways = append(a.Gateways, host)

@@ -92,8 +92,8 @@ func countStations(t *topology.Topology, channel int, places []int, hosts int) (
 const (
 	// channelAccessTime is the mean cost of a transmission apart from preamble and data: idle time, backoff and acknowledgement.
 	channelAccessTime = 160 * time.Microsecond
-	// packetOverhead is the size of the TLS, TCP, IP and Wi-Fi headers of a small message.
-	packetOverhead = 116
+	// packetOverheadBytes is the size of the TLS, TCP, IP and Wi-Fi headers of a small message.
+	packetOverheadBytes = 116
 	// signedTransactionBytes is the size of a small signed transaction.
 	signedTransactionBytes = 160
 )
@@ -123,7 +123,7 @@ func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (repl
 		requestHops, batchHops := radios*n+hosts*replicas, 2*replicas*(n-1)
 		requests := requestHops * active / hosts
 		transmissions, batches := min(requests, requestHops)+batchHops, batchHops*max(size, batchBytes)
-		backlog := min(requests, math.MaxInt64>>16/(size+packetOverhead)) * (size + packetOverhead)
+		backlog := min(requests, math.MaxInt64>>16/(size+packetOverheadBytes)) * (size + packetOverheadBytes)
 		client = max(client, airtime(c, transmissions, backlog+batches))
 		// A replica's message waits only behind the requests that fit into the access point's queue. Those requests cross
 		// the channel twice.
@@ -147,10 +147,10 @@ func radioDelay(t *topology.Topology, places []int, profileAt func(place int) *p
 	return delay
 }
 
-// channelEstimate estimates the effect of shared channels. The result latency is the time that the channels add to a
-// request while each wireless client host has one request outstanding. The result interval is a lower bound on the
-// airtime of one transaction, given that every replica must receive the transaction.
-func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, interval time.Duration) {
+// estimateChannelDelays estimates the effect of shared channels. The first result, latency, is the time that the
+// channels add to a request while each wireless client host has one request outstanding. The second result, interval,
+// is a lower bound on the airtime of one transaction, given that every replica must receive the transaction.
+func estimateChannelDelays(s *scenario.Scenario, t *topology.Topology) (latency, interval time.Duration) {
 	if s.Mode == scenario.Local { // local processes have private links
 		return 0, 0
 	}
@@ -159,7 +159,7 @@ func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, inter
 		radios := int64(countStations(t, i, clientPlaces(s, t), s.ClientHosts))
 		// Count the channel crossings for one all-to-all round of votes and for the replies to the clients.
 		hops := int64(s.N) * (2*replicas + radios)
-		latency = max(latency, airtime(&t.Channels[i], hops, hops*packetOverhead))
+		latency = max(latency, airtime(&t.Channels[i], hops, hops*packetOverheadBytes))
 		interval = max(interval, airtime(&t.Channels[i], 0, 2*replicas*signedTransactionBytes+radios*signedTransactionBytes/int64(s.ClientHosts)))
 	}
 	return latency, interval

@@ -62,7 +62,7 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	}
 	replicaWait, clientWait := channelDelays(s, t, size)
 	radio := radioDelays{radioDelay(t, replicas, costs.Replica), radioDelay(t, clients, costs.Client)}
-	uplink := uplinkDelay(s, t, s.ActiveClients(), size+packetOverhead, max(size, batchBytes), tailPPM)
+	uplink := uplinkDelay(s, t, s.ActiveClients(), size+packetOverheadBytes, max(size, batchBytes), tailPPM)
 	replicaWait += uplink + 2*radio.replica
 	clientWait += uplink + radio.client + radio.replica
 	d := scenario.Delays{Replica: fsync + replicaWait + maxTransferDelay(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}

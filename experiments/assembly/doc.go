@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package assembly builds a simulation from a resolved scenario: hosts, replicas, agents, clients,
-// adversaries, faults and the settings of the kernel. Only this package turns the keys of a scenario into
-// machines, so that edgebft sim and edgebft check run the same system.
+// Package assembly builds a simulation from a resolved scenario: hosts, replicas, agents, clients, adversaries, faults
+// and the settings of the simulator kernel. Only this package turns the keys of a scenario into machines, so that
+// edgebft sim and edgebft check run the same system.
 //
 // The caller adds the load and the observers, and decides how long to run. A simulation is made in three steps, because
 // each step needs the result of the previous step:

@@ -14,8 +14,9 @@ import (
 )
 
 // estimatePerformance returns the performance that a workload should expect, based on the link delays and on the cost
-// of verifying one signature per transaction. The parameter replicas lists the replicas' places. The parameter host is
-// the first replica's CPU profile, or nil without CPU costs. The parameter fsync is the sync time of the slowest disk.
+// of verifying one signature per transaction. The parameter "replicas" lists the replicas' places. The parameter "host"
+// is the first replica's CPU profile, or nil without CPU costs. The parameter fsync is the sync time of the slowest
+// disk.
 func estimatePerformance(
 	s *scenario.Scenario, t *topology.Topology, replicas []int, host *profile.Profile, fsync time.Duration,
 	radio radioDelays,
@@ -39,8 +40,8 @@ func estimatePerformance(
 	nearest, _ := delayRange(t, clients, replicas, medianPPM)
 	_, farthest := delayRange(t, clients, replicas, slowPPM)
 	e := workloads.Estimate{MinLatency: 2*nearest + fsync}
-	e.Latency, e.Interval = channelEstimate(s, t)
-	e.Latency += uplinkDelay(s, t, int64(s.ClientHosts), packetOverhead, packetOverhead, slowPPM)
+	e.Latency, e.Interval = estimateChannelDelays(s, t)
+	e.Latency += uplinkDelay(s, t, int64(s.ClientHosts), packetOverheadBytes, packetOverheadBytes, slowPPM)
 	e.Latency += 2*farthest + time.Duration(phases)*(between+fsync)
 	e.Latency += 2*(radio.client+radio.replica) + time.Duration(phases)*2*radio.replica
 	if host != nil {

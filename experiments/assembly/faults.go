@@ -34,17 +34,17 @@ func NodeIDs(list []scenario.Node) []protocols.NodeID {
 
 // Faults translates the faults of a scenario for the simulator.
 type Faults struct {
-	s *scenario.Scenario
+	scenario *scenario.Scenario
 	// colocatedAgents holds the agents on the host of each replica, which fail together with it.
 	colocatedAgents map[protocols.NodeID][]protocols.NodeID
 	// firstClientOfProcess maps each client to the first client of its process.
 	firstClientOfProcess map[protocols.NodeID]protocols.NodeID
 }
 
-// NewFaults returns the fault translator for a resolved scenario. The parameter beside maps each replica to the agents
-// on its host, and may be nil.
+// NewFaults returns the fault translator for a resolved scenario. The parameter "beside" maps each replica to the
+// agents on its host, and may be nil.
 func NewFaults(s *scenario.Scenario, beside map[protocols.NodeID][]protocols.NodeID) *Faults {
-	t := &Faults{s: s, colocatedAgents: beside, firstClientOfProcess: make(map[protocols.NodeID]protocols.NodeID,
+	t := &Faults{scenario: s, colocatedAgents: beside, firstClientOfProcess: make(map[protocols.NodeID]protocols.NodeID,
 		s.Clients)}
 	for _, p := range s.ClientProcesses() {
 		first := protocols.FirstClient + protocols.NodeID(p.First)
@@ -82,8 +82,8 @@ func (t *Faults) groupByMachine(list []scenario.Node) [][]protocols.NodeID {
 // All translates all faults.
 func (t *Faults) All() ([]netsim.Fault, error) {
 	var out []netsim.Fault
-	for i := range t.s.Faults {
-		fs, err := t.Translate(&t.s.Faults[i])
+	for i := range t.scenario.Faults {
+		fs, err := t.Translate(&t.scenario.Faults[i])
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +99,7 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	if f.On != nil {
 		base.On = &netsim.Trigger{Node: protocols.Nobody, Nth: uint64(f.On.Count), Note: f.On.Note}
 		if i, ok := f.On.Node.Gateway(); ok {
-			base.On.Node = t.s.GatewayIDs(i)[0]
+			base.On.Node = t.scenario.GatewayIDs(i)[0]
 		} else if f.On.Node != "" {
 			base.On.Node = NodeID(f.On.Node)
 		}
@@ -224,7 +224,7 @@ func (t *Faults) partitionGroups(f *scenario.Fault) [][]protocols.NodeID {
 		groups = append(groups, ids)
 	}
 	var rest []protocols.NodeID
-	for r := range protocols.NodeID(t.s.Machines()) {
+	for r := range protocols.NodeID(t.scenario.Machines()) {
 		if !named[r] {
 			rest = append(rest, t.Machine(r)...)
 		}

@@ -47,8 +47,8 @@ func newGossip(s *scenario.Scenario) (*Gossip, error) {
 	return &Gossip{Config: c, Members: make([]protocols.Node, g.Nodes+g.Leaves), Sources: make([]protocols.Node, 1), spec: g}, nil
 }
 
-// withGossip returns table t extended by the gossip message types.
-func withGossip(t *protocols.MessageTable, g *scenario.Gossip) *protocols.MessageTable {
+// withGossipMessages returns table t extended by the gossip message types.
+func withGossipMessages(t *protocols.MessageTable, g *scenario.Gossip) *protocols.MessageTable {
 	var types []protocols.MessageType
 	for _, mt := range t.Types() {
 		types = append(types, *mt)
@@ -137,9 +137,9 @@ func (a *Assembly) addSourceAgents() error {
 	return nil
 }
 
-// addValidators adds an agent to each replica's host. The agent injects blocks into the gossip. These agents are used
-// if the scenario sets "roster: ledger".
-func (a *Assembly) addValidators(watch func(inner protocols.Client, id protocols.NodeID) protocols.Client) error {
+// addValidatorAgents adds an agent to each replica's host. The agent injects blocks into the gossip. These agents are
+// used if the scenario sets "roster: ledger".
+func (a *Assembly) addValidatorAgents(watch func(inner protocols.Client, id protocols.NodeID) protocols.Client) error {
 	for i, host := range a.Hosts {
 		id := scenario.FirstValidator + protocols.NodeID(i)
 		if err := a.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: a.adversaryOf[id], New: func(protocols.NodeID) protocols.Client {
@@ -163,7 +163,7 @@ func (a *Assembly) addGossipMembers(c *Crew) error {
 		return nil
 	}
 	add := func(id protocols.NodeID, name string, place int, node func() protocols.Node) error {
-		host, err := a.addMachine(place, name)
+		host, err := a.addHostWithReplicaHardware(place, name)
 		if err != nil {
 			return err
 		}
@@ -186,7 +186,7 @@ func (a *Assembly) addGossipMembers(c *Crew) error {
 		return a.addSourceAgents()
 	}
 	if g.spec.Blocks() {
-		return a.addValidators(c.Agent)
+		return a.addValidatorAgents(c.Agent)
 	}
 	if err := add(scenario.SourceID, "source", a.Place(0), func() protocols.Node {
 		g.Sources[0] = g.newNode()

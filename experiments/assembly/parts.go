@@ -31,9 +31,9 @@ type protocolKey struct {
 }
 
 type protocolParts struct {
-	entry   *protocols.Entry
-	table   *protocols.MessageTable
-	attacks *byzantine.Attacks
+	entry        *protocols.Entry
+	messageTable *protocols.MessageTable
+	attacks      *byzantine.Attacks
 }
 
 // NewParts returns an empty cache for scenarios that were resolved against the catalog.
@@ -86,11 +86,11 @@ func (p *Parts) cachedProtocolParts(s *scenario.Scenario) (*protocolParts, error
 	if err != nil {
 		return nil, err
 	}
-	t := &protocolParts{entry: e, table: a.Table(e, key.hasGateways)}
+	t := &protocolParts{entry: e, messageTable: a.Table(e, key.hasGateways)}
 	if s.Gossip != nil {
-		t.table = withGossip(t.table, s.Gossip)
+		t.messageTable = withGossipMessages(t.messageTable, s.Gossip)
 	}
-	t.attacks = byzantine.For(s, e, t.table, portalsim.HostileAttack())
+	t.attacks = byzantine.For(s, e, t.messageTable, portalsim.HostileAttack())
 	p.protocols[key] = t
 	return t, nil
 }

@@ -47,7 +47,7 @@ func LinkPrice(s *scenario.Scenario, l *topology.Link) cost.Milli {
 	return l.GB
 }
 
-// Kept returns the bytes that a replica stores for a number of transactions. The parameter bytes is the total size of
+// Kept returns the bytes that a replica stores for a number of transactions. The parameter "bytes" is the total size of
 // the requests that carried these transactions.
 func Kept(s *scenario.Scenario, transactions int64, bytes uint64) int64 {
 	if x := int64(s.Prices.Record); x > 0 {

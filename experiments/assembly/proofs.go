@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// observeProofs adds an observer that checks the proofs in messages (MessageType.Evidence). The observer is registered
-// among the protocol's own observers, so that each epoch gets a separate instance.
-func (a *Assembly) observeProofs() {
+// addProofObserver adds an observer that checks the proofs in messages (MessageType.Evidence). The observer is
+// registered among the protocol's own observers, so that each epoch gets a separate instance.
+func (a *Assembly) addProofObserver() {
 	table, entry, own := a.Kernel.Table, *a.Entry, a.Entry.Observers
 	if !slices.ContainsFunc(table.Types(), func(mt *protocols.MessageType) bool { return mt.Evidence != nil }) {
 		return

@@ -19,7 +19,7 @@ type reconfigDriver struct {
 	administratorSeed [32]byte
 	changes           []scenario.Turnover
 	env               protocols.LoadEnv
-	nextChange        int
+	nextChangeIndex   int
 	changeInFlight    bool
 	rejectionReasons  []string
 	members           []epoch.Member // all initial and future members, by id
@@ -30,9 +30,9 @@ type reconfigDriver struct {
 
 var _ protocols.Restarter = (*reconfigDriver)(nil)
 
-// withEpochs runs the protocol under package epoch, as the daemon does. The message types then depend on this run's
+// enableEpochs runs the protocol under package epoch, as the daemon does. The message types then depend on this run's
 // members, so they cannot be shared with other runs.
-func (a *Assembly) withEpochs() error {
+func (a *Assembly) enableEpochs() error {
 	s := a.Scenario
 	t := &reconfigDriver{scheme: netsim.AppSchemeOf(&a.Kernel), administratorSeed: [32]byte{1}}
 	if s.Membership != nil {
@@ -78,7 +78,7 @@ func (a *Assembly) withEpochs() error {
 	}
 	a.Entry, a.Kernel.Table, a.reconfig = entry, app.Table(entry, s.Gateways != nil), t
 	if t.foundingRecord = founding; s.Gossip != nil {
-		a.Kernel.Table = withGossip(a.Kernel.Table, s.Gossip)
+		a.Kernel.Table = withGossipMessages(a.Kernel.Table, s.Gossip)
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func (a *Assembly) Changed() int {
 	if a.reconfig == nil {
 		return 0
 	}
-	return a.reconfig.nextChange - len(a.reconfig.rejectionReasons)
+	return a.reconfig.nextChangeIndex - len(a.reconfig.rejectionReasons)
 }
 
 // Refused returns the reason for each rejected reconfiguration.
@@ -189,16 +189,16 @@ func (t *reconfigDriver) Restarted() error {
 }
 
 func (t *reconfigDriver) scheduleNext() {
-	if t.nextChange < len(t.changes) {
-		t.env.WakeAt(max(protocols.Time(t.changes[t.nextChange].At), t.env.Now()))
+	if t.nextChangeIndex < len(t.changes) {
+		t.env.WakeAt(max(protocols.Time(t.changes[t.nextChangeIndex].At), t.env.Now()))
 	}
 }
 
 // Wake implements protocols.Load.
 func (t *reconfigDriver) Wake(protocols.Time) {
-	if !t.changeInFlight && t.nextChange < len(t.changes) {
+	if !t.changeInFlight && t.nextChangeIndex < len(t.changes) {
 		t.changeInFlight = true
-		t.env.Invoke(0, uint64(t.nextChange), nil)
+		t.env.Invoke(0, uint64(t.nextChangeIndex), nil)
 	}
 }
 
@@ -208,6 +208,6 @@ func (t *reconfigDriver) Completed(_ int, c protocols.Completion) {
 		t.rejectionReasons = append(t.rejectionReasons, fmt.Sprintf("change %d: %v", c.ID, err))
 	}
 	t.changeInFlight = false
-	t.nextChange++
+	t.nextChangeIndex++
 	t.scheduleNext()
 }

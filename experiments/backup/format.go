@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	magic   = "edgebft-backup\n"
-	version = 1
-	trailer = "\nbackup\n"
+	magic         = "edgebft-backup\n"
+	formatVersion = 1
+	trailer       = "\nbackup\n"
 )
 
-// Names of parts. The name of a part that holds a file is the prefix filePart followed by the file name.
+// Names of parts. The name of a part that holds a file is filePartPrefix followed by the file name.
 const (
 	aboutPart       = "about"
-	filePart        = "file/"
+	filePartPrefix  = "file/"
 	certificatePart = "certificate"
 	linkPart        = "link"
 	statePart       = "state"
@@ -72,7 +72,7 @@ type File struct {
 func Write(w io.Writer, h *Head, state io.Reader, size int64) error {
 	sum := sha256.New()
 	out := io.MultiWriter(w, sum)
-	if _, err := out.Write(append([]byte(magic), version)); err != nil {
+	if _, err := out.Write(append([]byte(magic), formatVersion)); err != nil {
 		return err
 	}
 	// Compress on one thread, because replicas may be running on this machine.
@@ -97,7 +97,7 @@ func writeParts(w io.Writer, h *Head, state io.Reader, size int64) error {
 	}
 	list := []File{{aboutPart, about}}
 	for _, f := range h.Files {
-		list = append(list, File{filePart + f.Name, f.Data})
+		list = append(list, File{filePartPrefix + f.Name, f.Data})
 	}
 	list = append(list, File{certificatePart, h.Certificate})
 	for _, link := range h.Links {
@@ -172,8 +172,8 @@ func verifyFile(f io.ReadSeeker) error {
 	if _, err := io.ReadFull(f, head); err != nil || string(head[:len(magic)]) != magic {
 		return errors.New("not a cluster backup: the file header is missing")
 	}
-	if v := head[len(magic)]; v != version {
-		return fmt.Errorf("the backup has format %d, but this release supports format %d; use a later release", v, version)
+	if v := head[len(magic)]; v != formatVersion {
+		return fmt.Errorf("the backup has format %d, but this release supports format %d; use a later release", v, formatVersion)
 	}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -227,7 +227,7 @@ func partRank(name string) int {
 	switch {
 	case name == aboutPart:
 		return 0
-	case strings.HasPrefix(name, filePart):
+	case strings.HasPrefix(name, filePartPrefix):
 		return 1
 	case name == certificatePart:
 		return 2
@@ -309,7 +309,7 @@ func (r *Reader) storePart(at int, name string, data []byte) error {
 		return json.Unmarshal(data, &r.About)
 	case 1:
 		// The name is later used as a file name, so it must not contain a path.
-		name = strings.TrimPrefix(name, filePart)
+		name = strings.TrimPrefix(name, filePartPrefix)
 		if !filepath.IsLocal(name) || name != filepath.Base(name) {
 			return fmt.Errorf("invalid file name %q", name)
 		}

@@ -103,7 +103,7 @@ func TestParts(t *testing.T) {
 			require.NoError(t, writePart(b, name, bytes.NewReader([]byte(content)), int64(len(content))))
 		}
 	}
-	about, file, cert, state := part(aboutPart, "{}"), part(filePart+"a", "x"), part(certificatePart, "c"), part(statePart, "s")
+	about, file, cert, state := part(aboutPart, "{}"), part(filePartPrefix+"a", "x"), part(certificatePart, "c"), part(statePart, "s")
 	for _, tc := range []struct {
 		name, wantErr string
 		parts         []func(*bytes.Buffer)
@@ -114,8 +114,8 @@ func TestParts(t *testing.T) {
 		{"no certificate", "out of order", []func(*bytes.Buffer){about, file, state}},
 		{"two certificates", "out of order", []func(*bytes.Buffer){about, file, cert, cert, state}},
 		{"unknown", "unknown to this release", []func(*bytes.Buffer){about, part("votes", "")}},
-		{"path traversal", "invalid file name", []func(*bytes.Buffer){about, part(filePart+"../seed", "")}},
-		{"an absolute file", "invalid file name", []func(*bytes.Buffer){about, part(filePart+"/etc/passwd", "")}},
+		{"path traversal", "invalid file name", []func(*bytes.Buffer){about, part(filePartPrefix+"../seed", "")}},
+		{"an absolute file", "invalid file name", []func(*bytes.Buffer){about, part(filePartPrefix+"/etc/passwd", "")}},
 		{"trailing data", "data after the state", []func(*bytes.Buffer){about, file, cert, state, state}},
 		{"a size without content", "too large", []func(*bytes.Buffer){about, func(b *bytes.Buffer) { b.WriteString("\x06file/a\xff\xff\xff\xff\xff\xff\xff\xff") }}},
 	} {

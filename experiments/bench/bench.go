@@ -152,7 +152,7 @@ func (b *Bench) profileSides(ctx context.Context, c *Contest, sides []*Side) ([]
 	for i, side := range sides {
 		v, err := b.measure(ctx, c, side, b.Pairs, new(measurements))
 		if err == nil {
-			if data := v.profile(); data != nil {
+			if data := v.cpuProfile(); data != nil {
 				out[i], err = hottestFunctions(data)
 			}
 		}

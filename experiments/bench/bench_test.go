@@ -60,7 +60,7 @@ func TestBenchmarksHaveDistinctValidScenarios(t *testing.T) {
 	machine, err := profile.Load(scenario.HostProfile)
 	require.NoError(t, err)
 	catalog := run.Catalog()
-	catalog.Files = map[string]*scenario.File{profileFile: scenario.NewFile(profileFile, profileFile, machine.Encode())}
+	catalog.Files = map[string]*scenario.File{machineProfileFile: scenario.NewFile(machineProfileFile, machineProfileFile, machine.Encode())}
 	cells := map[string]string{}
 	for _, c := range Contests() {
 		require.NotEmpty(t, c.Doc, c.Name)
@@ -72,7 +72,7 @@ func TestBenchmarksHaveDistinctValidScenarios(t *testing.T) {
 				if side.Set == "" {
 					continue
 				}
-				s, err := resolve(catalog, &side, time.Second, seed(c.Name, pair))
+				s, err := resolveScenario(catalog, &side, time.Second, seedForPair(c.Name, pair))
 				require.NoError(t, err, "%s, %s", c.Name, side.Name)
 				require.Empty(t, cells[s.ID()], "%s, %s", c.Name, side.Name)
 				cells[s.ID()] = c.Name
@@ -127,7 +127,7 @@ func TestRunWithViolationIsRecorded(t *testing.T) {
 	forked := func(_ context.Context, _ *Bench, s *scenario.Scenario) (*Value, error) {
 		r := result.New(s)
 		r.Committed, r.Safety.Agreement = 1, result.Fail
-		return valueOf(&result.Outcome{Result: r}, "committed")
+		return metricValue(&result.Outcome{Result: r}, "committed")
 	}
 	b := testBench(t, 1)
 	r, err := b.Run(context.Background(), []Contest{{Name: "forks", A: Side{"PBFT", smallRequestSettings + "protocol=pbft", forked}}})

@@ -26,7 +26,7 @@ type Contest struct {
 	// Window is the minimum duration of a measurement, so that it includes rare events.
 	Window time.Duration
 
-	reportPauses, needsBaseline bool
+	reportsPauses, needsBaseline bool
 }
 
 // Side is one of the two configurations that a benchmark compares.
@@ -50,8 +50,8 @@ type Value struct {
 	Outcome *result.Outcome
 }
 
-// profile returns the CPU profile of the run, nil if it has none.
-func (v *Value) profile() []byte {
+// cpuProfile returns the CPU profile of the run, nil if it has none.
+func (v *Value) cpuProfile() []byte {
 	if v.Outcome != nil {
 		for _, a := range v.Outcome.Attachments {
 			if a.Name == deploy.ProfileFile {

@@ -27,7 +27,7 @@ const (
 	closedLoopSettings    = simVersusRealSettings + "clients=64 "
 	lightLoadSettings     = simVersusRealSettings + "clients=256 workload.kind=open workload.rate=1000/s "
 	realSettings          = "mode=local fsync=off"
-	simSettings           = "placement=shared topology=lan costs=" + profileFile
+	simSettings           = "placement=shared topology=lan costs=" + machineProfileFile
 )
 
 // Contests lists all benchmarks, starting with the marketplace benchmarks.
@@ -143,7 +143,7 @@ func microBenchmarks() []Contest {
 		{
 			Name: "simulator-1000", Doc: "CPU time of the simulator for one decision of PBFT with 1,000 replicas", Unit: "s",
 			// The single client sends one request, so that the run has exactly one decision.
-			A:   Side{"simulator", smallRequestSettings + "protocol=pbft n=1000 clients=1 workload.think=1h window.warmup=0s window.measure=1s", simulatorCPU},
+			A:   Side{"simulator", smallRequestSettings + "protocol=pbft n=1000 clients=1 workload.think=1h window.warmup=0s window.measure=1s", measureSimulatorCPU},
 			Aim: Aim{Most: 0.6},
 		},
 	}

@@ -19,10 +19,11 @@ const (
 	requestsUntilFirstSnapshot = 16_384
 )
 
-// syncedProtocols lists the protocols that the large-state and release benchmarks measure, with logs synced to disk.
-var syncedProtocols = []string{"chain", "rbft", "xpaxos"}
+// syncedLogProtocols lists the protocols that the large-state and release benchmarks measure, with logs synced to disk.
+var syncedLogProtocols = []string{"chain", "rbft", "xpaxos"}
 
-// largeStateBenchmarks compare an initial state of a million keys or devices with one of 10,000.
+// largeStateBenchmarks returns benchmarks that compare two sizes of the initial state: a million keys or devices, and
+// 10,000.
 func largeStateBenchmarks() (list []Contest) {
 	// The warm-up must end before the first snapshot, so that the measurement includes that snapshot.
 	const common = syncedLogSettings + "mode=local clients=512 checks.linearizability=false window.warmup=300ms protocol="
@@ -33,7 +34,7 @@ func largeStateBenchmarks() (list []Contest) {
 		{"keys", unitOpsPerSecond, " workload.app=store-puts workload.keys=", 0},
 		{"devices", "tx/s", " workload.app=registrations workload.keys=1000 workload.options.idle_devices=", 1000},
 	} {
-		for _, protocol := range syncedProtocols {
+		for _, protocol := range syncedLogProtocols {
 			side := func(name string, size int) Side {
 				return Side{name, common + protocol + w.set + strconv.Itoa(size-w.baseSize), measureReal("goodput")}
 			}
@@ -41,7 +42,7 @@ func largeStateBenchmarks() (list []Contest) {
 				Name: w.name + "-" + protocol, Unit: w.unit,
 				Doc: fmt.Sprintf("goodput and pauses of %s with a million %s versus 10,000; runs only if named", protocol, w.name),
 				A:   side("large", 1_000_000), B: side("small", 10_000),
-				Aim: Aim{Least: 0.7}, Window: 20 * time.Second, reportPauses: true,
+				Aim: Aim{Least: 0.7}, Window: 20 * time.Second, reportsPauses: true,
 			})
 		}
 	}

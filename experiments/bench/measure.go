@@ -23,8 +23,8 @@ import (
 
 // measurements holds the values of one side, and any problems with its runs.
 type measurements struct {
-	values, cpu []float64
-	results     []*result.Result
+	values, cpuMSPerOp []float64
+	results            []*result.Result
 	// otherCPUPermille is the largest share of the machine that unrelated processes used, in thousandths.
 	otherCPUPermille int
 	// invalidReason is the reason why the most recent invalid run was invalid.
@@ -87,30 +87,30 @@ func (m *measurements) add(v *Value) error {
 	if math.IsNaN(v.Value) {
 		return errors.New("the run lacks this metric; the operating system may not report it")
 	}
-	m.values, m.cpu = append(m.values, v.Value), append(m.cpu, v.CPU)
+	m.values, m.cpuMSPerOp = append(m.values, v.Value), append(m.cpuMSPerOp, v.CPU)
 	return nil
 }
 
-// profileFile is the name under which simulated scenarios refer to this machine's cost profile.
-const profileFile = "./this-machine.yaml"
+// machineProfileFile is the name under which simulated scenarios refer to this machine's cost profile.
+const machineProfileFile = "./this-machine.yaml"
 
 // resolveSide resolves the scenario of a side. Each pair has a seed of its own.
 func (b *Bench) resolveSide(ctx context.Context, c *Contest, side *Side, pair int) (*scenario.Scenario, error) {
-	if strings.Contains(side.Set, profileFile) {
-		if err := b.profileMachine(ctx); err != nil {
+	if strings.Contains(side.Set, machineProfileFile) {
+		if err := b.updateMachineProfile(ctx); err != nil {
 			return nil, err
 		}
 	}
 	window := max(b.Duration, c.Window)
 	if b.profiling {
-		window = max(window, profileWindow)
+		window = max(window, minProfileWindow)
 	}
-	return resolve(b.Catalog, side, window, seed(c.Name, pair))
+	return resolveScenario(b.Catalog, side, window, seedForPair(c.Name, pair))
 }
 
-// profileMachine provides this machine's cost profile for simulated scenarios. The first call runs a full calibration,
-// and every call rescales the profile to the machine's current speed.
-func (b *Bench) profileMachine(ctx context.Context) (err error) {
+// updateMachineProfile provides this machine's cost profile for simulated scenarios. The first call runs a full
+// calibration, and every call rescales the profile to the machine's current speed.
+func (b *Bench) updateMachineProfile(ctx context.Context) (err error) {
 	runs := deploy.RunOptions{Dir: b.Dir, Daemon: b.Daemon, Logger: b.Logger}
 	if b.machineProfile == nil {
 		b.Say("measuring this machine")
@@ -123,13 +123,13 @@ func (b *Bench) profileMachine(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.Catalog.Files = map[string]*scenario.File{profileFile: scenario.NewFile(profileFile, profileFile, now.Encode())}
+	b.Catalog.Files = map[string]*scenario.File{machineProfileFile: scenario.NewFile(machineProfileFile, machineProfileFile, now.Encode())}
 	return nil
 }
 
-// seed returns a seed that differs between benchmarks, so that otherwise equal scenarios are stored in separate cells.
-// The seeds of benchmarks that have been part of a release must not change.
-func seed(contest string, pair int) int64 {
+// seedForPair returns a seed that differs between benchmarks, so that otherwise equal scenarios are stored in separate
+// cells. The seeds of benchmarks that have been part of a release must not change.
+func seedForPair(contest string, pair int) int64 {
 	all := slices.Concat(microBenchmarks(), marketBenchmarks(), largeStateBenchmarks())
 	i := slices.IndexFunc(all, func(c Contest) bool { return c.Name == contest })
 	return int64(i+1)*1000 + int64(pair) + 1
@@ -138,7 +138,7 @@ func seed(contest string, pair int) int64 {
 // maxWarmup is the maximum warm-up time before a measurement window.
 const maxWarmup = time.Second
 
-func resolve(catalog *scenario.Catalog, side *Side, window time.Duration, seed int64) (*scenario.Scenario, error) {
+func resolveScenario(catalog *scenario.Catalog, side *Side, window time.Duration, seed int64) (*scenario.Scenario, error) {
 	set := append([]string{
 		fmt.Sprintf("seed=%d", seed), "window.warmup=" + min(window, maxWarmup).String(),
 		"window.measure=" + window.String(),

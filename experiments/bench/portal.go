@@ -26,12 +26,12 @@ import (
 )
 
 const (
-	portalAccounts = 256
-	// A site has siteDevices devices, each with one account. A concentrator is a client host that submits the
+	portalAccountCount = 256
+	// A site has devicesPerSite devices, each with one account. A concentrator is a client host that submits the
 	// transactions of devicesPerConcentrator devices.
-	siteDevices, devicesPerConcentrator = 1024, 16
-	firstSenderAccount                  = 10_000 // higher than the account numbers that "portal genesis new" creates
-	senderBalance                       = 1_000_000_000
+	devicesPerSite, devicesPerConcentrator = 1024, 16
+	firstSenderAccount                     = 10_000 // higher than the account numbers that "portal genesis new" creates
+	senderBalance                          = 1_000_000_000
 )
 
 var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
@@ -56,21 +56,22 @@ func portalBenchmarks() (list []Contest) {
 				B: Side{baseline, common + set, measureReal("goodput")},
 			})
 		}
-		add("portal-market-", siteDevices, 2, "unbundled", "gateways.mode=portal-unbundled gateways.batch=1")
+		add("portal-market-", devicesPerSite, 2, "unbundled", "gateways.mode=portal-unbundled gateways.batch=1")
 		add("portal-direct-", 512, 1, "direct", "")
 	}
 	return list
 }
 
-// portalGoodput measures transfers through a portal, with synced logs. The portal answers when a transaction is
-// certified and visible. Each HTTP request carries the transfers of perRequest accounts, if the portal accepts batches.
-func portalGoodput(protocol string, accounts, perRequest int) programMeasure {
+// measurePortalGoodput returns a function that measures the rate of transfers through a portal, with synced logs. The
+// portal answers when a transaction is certified and visible. Each HTTP request carries the transfers of perRequest
+// accounts, if the portal accepts batches.
+func measurePortalGoodput(protocol string, accounts, perRequest int) programMeasureFunc {
 	return portalLoad{protocol, accounts, perRequest}.measure
 }
 
 type portalLoad struct {
-	protocol                      string
-	accounts, transfersPerRequest int
+	protocol                          string
+	accountCount, transfersPerRequest int
 }
 
 func (l portalLoad) measure(ctx context.Context, p program, window time.Duration) (_ *Value, err error) {
@@ -85,7 +86,7 @@ func (l portalLoad) measure(ctx context.Context, p program, window time.Duration
 	if _, err := p.run(ctx, genesis); err != nil {
 		return nil, err
 	}
-	wallets, err := addSenders(filepath.Join(p.dir, "shop", "genesis.yaml"), l.accounts)
+	wallets, err := addSenders(filepath.Join(p.dir, "shop", "genesis.yaml"), l.accountCount)
 	if err != nil {
 		return nil, err
 	}

@@ -23,11 +23,11 @@ type Hot struct {
 	Total float64 `json:"total_percent"`
 }
 
-// maxHotFunctions is the number of functions printed per profile. profileWindow is the minimum duration of a profile,
-// because the profiler takes at most 100 samples per second.
+// maxHotFunctions is the number of functions printed per profile. minProfileWindow is the minimum duration of a
+// profile, because the profiler takes at most 100 samples per second.
 const (
-	maxHotFunctions = 12
-	profileWindow   = 5 * time.Second
+	maxHotFunctions  = 12
+	minProfileWindow = 5 * time.Second
 )
 
 // hottestFunctions returns the functions with the highest self time in a CPU profile.

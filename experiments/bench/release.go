@@ -28,28 +28,28 @@ const (
 // releaseBenchmarks returns benchmarks that compare this program with Bench.Baseline. The targets of the benchmarks
 // named release-* assume that the baseline is release 0.3. The other targets assume release 0.4.
 func releaseBenchmarks() (list []Contest) {
-	for _, protocol := range syncedProtocols {
+	for _, protocol := range syncedLogProtocols {
 		list = append(list, newBaselineBenchmark("release-"+protocol,
-			"marketplace goodput of "+protocol+" with 512 clients", 1.3, marketGoodput(protocol)))
+			"marketplace goodput of "+protocol+" with 512 clients", 1.3, measureMarketGoodput(protocol)))
 	}
 	list = append(list, newBaselineBenchmark("release-portal",
-		fmt.Sprintf("transfers of %d accounts through the portal on chain", portalAccounts), 1.7,
-		portalGoodput("chain", portalAccounts, 1)))
+		fmt.Sprintf("transfers of %d accounts through the portal on chain", portalAccountCount), 1.7,
+		measurePortalGoodput("chain", portalAccountCount, 1)))
 	for _, protocol := range portalProtocols {
-		doc := fmt.Sprintf("transfers of %d accounts through the portal on %s", siteDevices, protocol)
+		doc := fmt.Sprintf("transfers of %d accounts through the portal on %s", devicesPerSite, protocol)
 		list = append(list,
-			newBaselineBenchmark("portal-"+protocol, doc, 2, portalGoodput(protocol, siteDevices, 1)),
+			newBaselineBenchmark("portal-"+protocol, doc, 2, measurePortalGoodput(protocol, devicesPerSite, 1)),
 			newBaselineBenchmark("portal-batches-"+protocol,
 				fmt.Sprintf("%s, %d per request", doc, devicesPerConcentrator), 2,
-				portalGoodput(protocol, siteDevices, devicesPerConcentrator)))
+				measurePortalGoodput(protocol, devicesPerSite, devicesPerConcentrator)))
 	}
 	return list
 }
 
-// programMeasure measures an edgebft binary through its command line.
-type programMeasure func(ctx context.Context, p program, window time.Duration) (*Value, error)
+// programMeasureFunc measures an edgebft binary through its command line.
+type programMeasureFunc func(ctx context.Context, p program, window time.Duration) (*Value, error)
 
-func newBaselineBenchmark(name, doc string, target float64, measure programMeasure) Contest {
+func newBaselineBenchmark(name, doc string, target float64, measure programMeasureFunc) Contest {
 	side := func(name string, find func(*Bench) (string, error)) Side {
 		return Side{Name: name, Measure: func(ctx context.Context, b *Bench, _ *scenario.Scenario) (*Value, error) {
 			path, err := find(b)
@@ -120,8 +120,8 @@ func (p program) run(ctx context.Context, args string) ([]byte, error) {
 	return out, err
 }
 
-// marketGoodput returns a function that measures the goodput of the "market" workload, with logs synced to disk.
-func marketGoodput(protocol string) programMeasure {
+// measureMarketGoodput returns a function that measures the goodput of the "market" workload, with logs synced to disk.
+func measureMarketGoodput(protocol string) programMeasureFunc {
 	return func(ctx context.Context, p program, window time.Duration) (*Value, error) {
 		out, failure := p.run(ctx, fmt.Sprintf("sim --json --quiet --mode local --workload market --clients 512 "+
 			"--set fsync=always --set checks.linearizability=false --protocol %s --set window.warmup=%v "+
@@ -133,6 +133,6 @@ func marketGoodput(protocol string) programMeasure {
 		} else if err != nil {
 			return nil, fmt.Errorf("reading the result of %s: %w", p.path, err)
 		}
-		return valueOf(&result.Outcome{Result: r}, "goodput")
+		return metricValue(&result.Outcome{Result: r}, "goodput")
 	}
 }

@@ -38,12 +38,12 @@ func TestProgramIsMeasuredThroughItsCommandLine(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	p := program{testenv.Program(t, "edgebft"), t.TempDir()}
-	for _, measure := range []programMeasure{marketGoodput("chain"), portalGoodput("chain", 33, 16)} {
+	for _, measure := range []programMeasureFunc{measureMarketGoodput("chain"), measurePortalGoodput("chain", 33, 16)} {
 		v, err := measure(t.Context(), p, 2*time.Second)
 		require.NoError(t, err)
 		require.Positive(t, v.Value)
 	}
-	_, err := marketGoodput("chian")(t.Context(), p, time.Second)
+	_, err := measureMarketGoodput("chian")(t.Context(), p, time.Second)
 	require.ErrorContains(t, err, "unknown protocol")
 	left, err := os.ReadDir(p.dir)
 	require.NoError(t, err)
@@ -55,7 +55,7 @@ func TestProgramIsMeasuredThroughItsCommandLine(t *testing.T) {
 func BenchmarkPortal(b *testing.B) {
 	for _, protocol := range portalProtocols {
 		b.Run(protocol, func(b *testing.B) {
-			v, err := portalGoodput(protocol, 512, 1)(b.Context(), program{testenv.Program(b, "edgebft"), b.TempDir()}, time.Minute)
+			v, err := measurePortalGoodput(protocol, 512, 1)(b.Context(), program{testenv.Program(b, "edgebft"), b.TempDir()}, time.Minute)
 			require.NoError(b, err)
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(v.Value, "transfers/s")

@@ -109,14 +109,14 @@ func newRow(c *Contest, m []measurements) *Row {
 	for i, side := range []*Side{&c.A, &c.B}[:len(m)] {
 		h := &Half{Name: side.Name}
 		h.Middle, _ = medianWithInterval(m[i].values)
-		if cpu := stats.Summarise(m[i].cpu); cpu.N > 0 {
+		if cpu := stats.Summarise(m[i].cpuMSPerOp); cpu.N > 0 {
 			h.CPU = &cpu.Median
 		}
 		row.Others = max(row.Others, m[i].otherCPUPermille)
 		if m[i].invalidReason != "" {
 			row.Invalid = side.Name + ": " + m[i].invalidReason
 		}
-		if c.reportPauses {
+		if c.reportsPauses {
 			row.addPauseStats(h, m[i].results)
 		}
 		if i == 0 {

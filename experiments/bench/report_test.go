@@ -46,8 +46,8 @@ func TestVerdictComparesIntervalWithTarget(t *testing.T) {
 func TestRatioIsComputedPerPair(t *testing.T) {
 	c := &Contest{Name: "c", Unit: unitOpsPerSecond, A: Side{Name: "a"}, B: Side{Name: "b"}, Aim: Aim{Least: 1}}
 	r := newRow(c, []measurements{
-		{values: []float64{200, 220, 200, 100, 110, 120}, cpu: []float64{1, 3, 2, math.NaN(), 2, 2}, otherCPUPermille: 20},
-		{values: []float64{100, 110, 100, 50, 55, 60}, cpu: []float64{math.NaN()}, otherCPUPermille: 30, invalidReason: "late"},
+		{values: []float64{200, 220, 200, 100, 110, 120}, cpuMSPerOp: []float64{1, 3, 2, math.NaN(), 2, 2}, otherCPUPermille: 20},
+		{values: []float64{100, 110, 100, 50, 55, 60}, cpuMSPerOp: []float64{math.NaN()}, otherCPUPermille: 30, invalidReason: "late"},
 	})
 	require.Equal(t, 2.0, r.Ratio.Median)
 	require.Equal(t, 2.0, *r.Ratio.Lo)
@@ -64,7 +64,7 @@ func TestRatioIsComputedPerPair(t *testing.T) {
 func TestTable(t *testing.T) {
 	row := func(c Contest, m ...measurements) Row { return *newRow(&c, m) }
 	six := func(v float64) measurements {
-		return measurements{values: []float64{v, v * 1.02, v * 0.98, v, v * 1.01, v * 0.99}, cpu: []float64{0.02}}
+		return measurements{values: []float64{v, v * 1.02, v * 0.98, v, v * 1.01, v * 0.99}, cpuMSPerOp: []float64{0.02}}
 	}
 	r := &Report{
 		Date: "2026-01-02", Revision: store.Revision{Commit: "0123456789abcdef"}, Build: store.Build{Go: "go1.26"}, Host: store.Host{CPU: "A CPU", Cores: 4}, Pairs: 6, WindowS: 0.5,

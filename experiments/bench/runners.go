@@ -33,7 +33,7 @@ func measureReal(metric string) Measure {
 		if err != nil {
 			return nil, err
 		}
-		return valueOf(out, metric)
+		return metricValue(out, metric)
 	}
 }
 
@@ -44,12 +44,12 @@ func measureSim(metric string) Measure {
 		if err != nil {
 			return nil, err
 		}
-		return valueOf(out, metric)
+		return metricValue(out, metric)
 	}
 }
 
-// valueOf reads a metric of a run.
-func valueOf(out *result.Outcome, metric string) (*Value, error) {
+// metricValue reads a metric of a run.
+func metricValue(out *result.Outcome, metric string) (*Value, error) {
 	m, err := stats.FindMetric(metric)
 	if err != nil {
 		return nil, err
@@ -64,9 +64,9 @@ func valueOf(out *result.Outcome, metric string) (*Value, error) {
 	return v, nil
 }
 
-// simulatorCPU measures this process's CPU time per simulated request, in seconds. It excludes the creation of the
-// nodes.
-func simulatorCPU(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error) {
+// measureSimulatorCPU measures this process's CPU time per simulated request, in seconds. It excludes the creation of
+// the nodes.
+func measureSimulatorCPU(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error) {
 	runtime.GC() // do not charge this run for the garbage of earlier benchmarks
 	var from, to int64
 	out, err := b.simulate(ctx, s, run.Options{
@@ -76,7 +76,7 @@ func simulatorCPU(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, 
 	if err != nil {
 		return nil, err
 	}
-	v, err := valueOf(out, "committed")
+	v, err := metricValue(out, "committed")
 	if err != nil {
 		return nil, err
 	}
@@ -102,9 +102,9 @@ func (b *Bench) simulate(ctx context.Context, s *scenario.Scenario, o run.Option
 	return out, err
 }
 
-// measureSignatures measures the operations per second that all cores achieve with crypto/ed25519. The parameter signs
-// is the number of signatures created per operation. The parameter checks is the mean number of verifications per
-// operation.
+// measureSignatures measures the operations per second that all cores achieve with crypto/ed25519. The parameter
+// "signs" is the number of signatures created per operation. The parameter "checks" is the mean number of verifications
+// per operation.
 func measureSignatures(signs int, checks float64) Measure {
 	return func(ctx context.Context, b *Bench, _ *scenario.Scenario) (*Value, error) {
 		key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), make([]byte, 64)

@@ -142,7 +142,7 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 		a.pickBest()
 	}
 	if n.Devices > 0 {
-		a.Site = siteAdvice(n, a.All[0], groups)
+		a.Site = newSiteAdvice(n, a.All[0], groups)
 	}
 	return a, nil
 }
@@ -278,8 +278,8 @@ func (m *Measured) checkRateRequirements(n *Need, groups []*stats.Group) error {
 	return nil
 }
 
-// groupsOf returns a candidate's result groups in one part of the suite. The parameter run names the part, and variant
-// names the candidate.
+// groupsOf returns a candidate's result groups in one part of the suite. "run" is the name of the part, and "variant"
+// is the name of the candidate.
 func groupsOf(groups []*stats.Group, run, variant string) []*stats.Group {
 	return stats.Select(groups, suite.Match{"run": run, "variant": variant})
 }

@@ -25,7 +25,7 @@ func CoveringSuite(c *scenario.Catalog, n *Need, candidates []Candidate) (text [
 	type m = map[string]any
 	file := suiteFile(n, candidates)
 	base := file["base"].(m)
-	s, err := resolveBase(c, n.Name, base)
+	s, err := resolveBaseScenario(c, n.Name, base)
 	if err != nil {
 		return nil, "", err
 	}
@@ -33,7 +33,7 @@ func CoveringSuite(c *scenario.Catalog, n *Need, candidates []Candidate) (text [
 		note = fmt.Sprintf("%s is measured with Poisson arrivals, without the peaks of its own arrivals (%s); "+
 			"give the peak rate as the expected load", n.Workload, s.Workload.Arrivals)
 		base["workload"].(m)["arrivals"] = arrival.Poisson
-		if s, err = resolveBase(c, n.Name, base); err != nil {
+		if s, err = resolveBaseScenario(c, n.Name, base); err != nil {
 			return nil, "", err
 		}
 	}
@@ -56,7 +56,7 @@ func CoveringSuite(c *scenario.Catalog, n *Need, candidates []Candidate) (text [
 	return text, note, err
 }
 
-func resolveBase(c *scenario.Catalog, name string, base map[string]any) (*scenario.Scenario, error) {
+func resolveBaseScenario(c *scenario.Catalog, name string, base map[string]any) (*scenario.Scenario, error) {
 	text, err := yaml.Marshal(base)
 	if err != nil {
 		return nil, err

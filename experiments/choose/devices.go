@@ -100,7 +100,7 @@ func siteSuite(n *Need, candidates []Candidate) map[string]any {
 	if workload["timeout"] = strict.Duration(t.Recovery).String(); t.SteadyStart {
 		workload["options"].(m)["start"] = "steady"
 	}
-	matrix := m{"variant": variantsOf(candidates)}
+	matrix := m{"variant": variantKeysOf(candidates)}
 	trial := func(name string, devices int) m {
 		set := m{}
 		for _, assignment := range t.Keys(devices) {
@@ -153,7 +153,7 @@ type SiteAdvice struct {
 	Trial []string `json:"-"`
 }
 
-func siteAdvice(n *Need, best *Measured, groups []*stats.Group) *SiteAdvice {
+func newSiteAdvice(n *Need, best *Measured, groups []*stats.Group) *SiteAdvice {
 	t := n.capacityTrial()
 	a := &SiteAdvice{
 		Shape: &result.Shape{Devices: n.Devices, Radios: min(n.Radios, n.Devices), Entry: "portal", Portals: n.Portals},

@@ -72,7 +72,7 @@ func Examples() []string {
 var conflictingLoadKeys = map[string][]string{"devices": {"rate", "clients"}, "rate": {"devices", "radios", "portals", "interval"}}
 
 // Load reads the description of a cluster and its requirements. The parameter file is the name of an example, a path,
-// or "" for the defaults. The parameter named set holds overrides of the form key=value.
+// or "" for the defaults. The parameter "set" holds overrides of the form key=value.
 func Load(file string, set ...string) (*Need, error) {
 	doc, err := strict.Parse("command line", []byte("{}"))
 	switch {

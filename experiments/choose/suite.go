@@ -136,7 +136,7 @@ const maxPeakLoadFactor = 4
 const requestTimeoutFactor = 4
 
 // clientsNeeded returns the number of clients needed to sustain the given rate, clamped to between 64 and 8192. The
-// parameter late is the assumed latency of each request. With too few clients, the clients would be the bottleneck.
+// parameter "late" is the assumed latency of each request. With too few clients, the clients would be the bottleneck.
 func (c *Candidate) clientsNeeded(rate strict.Rate, late time.Duration) int {
 	waiting := float64(rate) / 1e6 * late.Seconds() / float64(max(c.Entry.Outstanding, 1))
 	return int(min(max(waiting, 64), 8192))
@@ -163,8 +163,8 @@ func suiteFile(n *Need, candidates []Candidate) map[string]any {
 	return file
 }
 
-// variantsOf returns the scenario keys of each candidate.
-func variantsOf(candidates []Candidate) map[string]any {
+// variantKeysOf returns the scenario keys of each candidate.
+func variantKeysOf(candidates []Candidate) map[string]any {
 	triesEdge := slices.ContainsFunc(candidates, func(c Candidate) bool { return c.Options[edge.Name] != "" })
 	all := map[string]any{}
 	for _, c := range candidates {
@@ -195,7 +195,7 @@ func rateSuite(n *Need, candidates []Candidate) map[string]any {
 	latency, top := n.Latency.Std(), min(maxPeakLoadFactor*n.Rate, 1_000_000_000_000)
 	// variants returns the candidates' variants, with enough clients for the given rate and reply delay.
 	variants := func(rate strict.Rate, late time.Duration) m {
-		all := variantsOf(candidates)
+		all := variantKeysOf(candidates)
 		for _, c := range candidates {
 			all[c.Name].(m)["clients"] = cmp.Or(n.Clients, c.clientsNeeded(rate, late))
 		}

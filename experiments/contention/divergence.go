@@ -18,16 +18,16 @@ const (
 // Divergence computes the probability that replicas receive two requests in different orders, for independent links
 // with the same delay distribution.
 type Divergence struct {
-	n           int
-	delays      []float64 // ascending, in ns
-	delaySpread float64   // longest minus shortest delay; requests further apart keep their order
-	table       []float64 // probability by time between the requests; NaN until computed
+	replicaCount int
+	delays       []float64 // ascending, in ns
+	delaySpread  float64   // longest minus shortest delay; requests further apart keep their order
+	table        []float64 // probability by time between the requests; NaN until computed
 }
 
-// NewDivergence returns a Divergence for n replicas. The function delay maps a uniform random value to a link's one-way
-// delay in nanoseconds, and must be non-decreasing.
+// NewDivergence returns a Divergence for n replicas. The callback "delay" maps a uniform random value to a link's
+// one-way delay in nanoseconds, and must be non-decreasing.
 func NewDivergence(n int, delay func(uniform uint64) int64) *Divergence {
-	d := &Divergence{n: n, delays: make([]float64, delaySamples), table: make([]float64, tableSteps+2)}
+	d := &Divergence{replicaCount: n, delays: make([]float64, delaySamples), table: make([]float64, tableSteps+2)}
 	for i := range d.delays {
 		d.delays[i] = float64(delay(uint64(2*i+1) * (math.MaxUint64/(2*delaySamples) + 1)))
 	}
@@ -69,7 +69,7 @@ func (d *Divergence) exactProbability(gap float64) float64 {
 		}
 		pairs += float64(below) + float64(equal-below)/2
 	}
-	return Differ(d.n, pairs/(delaySamples*delaySamples))
+	return Differ(d.replicaCount, pairs/(delaySamples*delaySamples))
 }
 
 // Differ returns the probability that n replicas disagree on the order of two requests, if each receives them in

@@ -14,18 +14,18 @@ type Meter struct {
 	keysTouchedBy commute.Func
 	from, to      protocols.Time
 
-	openOps         map[operation][]commute.Touch
-	openOpsByClient map[protocols.NodeID]int // the number of open operations per client
-	keys            map[uint64]*keyUse
-	conflictingKeys int // keys on which two open operations conflict
+	openOps             map[operationKey][]commute.Touch
+	openOpsByClient     map[protocols.NodeID]int // the number of open operations per client
+	useByKey            map[uint64]*keyUse
+	conflictingKeyCount int // keys on which two open operations conflict
 
 	lastEventTime          protocols.Time
-	busyTime               int64 // the number of clients with an open operation, integrated over time, in ns
+	busyClientNanos        int64 // the number of clients with an open operation, integrated over time, in ns
 	invocations, conflicts int64
 	reusableTouchSlices    [][]commute.Touch
 }
 
-type operation struct {
+type operationKey struct {
 	client protocols.NodeID
 	id     uint64
 }
@@ -44,27 +44,27 @@ func (u *keyUse) hasConflict() bool {
 	return u.byMode[commute.Read] > 0 && u.byMode[commute.Add] > 0
 }
 
-// NewMeter returns a Meter for the interval [from, to). The function touches returns the keys that an operation
+// NewMeter returns a Meter for the interval [from, to). The callback "touches" returns the keys that an operation
 // accesses. If that function is nil, semantic conflicts are not measured.
 func NewMeter(touches commute.Func, from, to protocols.Time) *Meter {
 	return &Meter{
 		keysTouchedBy: touches, from: from, to: to, lastEventTime: from,
-		openOps: make(map[operation][]commute.Touch), openOpsByClient: make(map[protocols.NodeID]int),
-		keys: make(map[uint64]*keyUse),
+		openOps: make(map[operationKey][]commute.Touch), openOpsByClient: make(map[protocols.NodeID]int),
+		useByKey: make(map[uint64]*keyUse),
 	}
 }
 
-// advance accumulates busyTime up to the given time.
-func (m *Meter) advance(at protocols.Time) {
+// accumulateBusyTime accumulates busyClientNanos up to the given time.
+func (m *Meter) accumulateBusyTime(at protocols.Time) {
 	if at = min(at, m.to); at > m.lastEventTime {
-		m.busyTime += int64(len(m.openOpsByClient)) * int64(at-m.lastEventTime)
+		m.busyClientNanos += int64(len(m.openOpsByClient)) * int64(at-m.lastEventTime)
 		m.lastEventTime = at
 	}
 }
 
 // Invoked records that a client has started an operation with the given id.
 func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
-	m.advance(at)
+	m.accumulateBusyTime(at)
 	m.openOpsByClient[client]++
 	var list []commute.Touch
 	if n := len(m.reusableTouchSlices); n > 0 {
@@ -73,47 +73,47 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 	if m.keysTouchedBy != nil {
 		list = m.keysTouchedBy(list, op)
 	}
-	m.openOps[operation{client, id}] = list
+	m.openOps[operationKey{client, id}] = list
 	for _, t := range list {
 		m.updateKeyUse(t, 1)
 	}
 	if at >= m.from && at < m.to {
 		m.invocations++
-		if m.conflictingKeys > 0 {
+		if m.conflictingKeyCount > 0 {
 			m.conflicts++
 		}
 	}
 }
 
 func (m *Meter) updateKeyUse(t commute.Touch, by int) {
-	u := m.keys[t.Key]
+	u := m.useByKey[t.Key]
 	if u == nil {
 		u = new(keyUse)
-		m.keys[t.Key] = u
+		m.useByKey[t.Key] = u
 	}
 	u.total += by
 	u.byMode[t.Mode] += by
 	if now := u.hasConflict(); now != u.conflicting {
 		u.conflicting = now
 		if now {
-			m.conflictingKeys++
+			m.conflictingKeyCount++
 		} else {
-			m.conflictingKeys--
+			m.conflictingKeyCount--
 		}
 	}
 	if u.total == 0 {
-		delete(m.keys, t.Key)
+		delete(m.useByKey, t.Key)
 	}
 }
 
 // Completed records that an operation has returned or was abandoned.
 func (m *Meter) Completed(at protocols.Time, client protocols.NodeID, id uint64) {
-	key := operation{client, id}
+	key := operationKey{client, id}
 	list, ok := m.openOps[key]
 	if !ok {
 		return
 	}
-	m.advance(at)
+	m.accumulateBusyTime(at)
 	delete(m.openOps, key)
 	if m.openOpsByClient[client]--; m.openOpsByClient[client] == 0 {
 		delete(m.openOpsByClient, client)
@@ -138,8 +138,8 @@ func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
 
 // Report sets the fields Overlap and Conflict of r.
 func (m *Meter) Report(r *result.Contention) {
-	m.advance(m.to)
-	r.Overlap = result.FixedRatio(m.busyTime, max(int64(m.to-m.from), 1))
+	m.accumulateBusyTime(m.to)
+	r.Overlap = result.FixedRatio(m.busyClientNanos, max(int64(m.to-m.from), 1))
 	if m.keysTouchedBy != nil && m.invocations > 0 {
 		share := result.FixedRatio(m.conflicts, m.invocations)
 		r.Conflict = &share

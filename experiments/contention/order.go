@@ -21,7 +21,7 @@ type Order struct {
 	expectedDivergence *Divergence // nil unless all links have the same delay distribution
 
 	arrivalCounts        []uint32 // the number of requests that each replica has received
-	inFlight             map[message]*request
+	inFlight             map[requestKey]*request
 	sent                 []*request // in the order of sending
 	nextToCompare        int        // the index in sent of the next request to compare
 	lastByClient         map[protocols.NodeID]*request
@@ -40,18 +40,18 @@ const (
 	maxInFlight     = 4096
 )
 
-// settleTime is the maximum time to wait for a protocol instance to execute a request, before the request's arrival
-// order is checked.
-const settleTime = time.Second
+// maxExecutionWait is the maximum time to wait for a protocol instance to execute a request, before the request's
+// arrival order is checked.
+const maxExecutionWait = time.Second
 
-type message struct {
+type requestKey struct {
 	client protocols.NodeID
 	number uint64
 }
 
 type request struct {
-	message
-	at                protocols.Time
+	requestKey
+	sentAt            protocols.Time
 	tag               protocols.Tag
 	round             protocols.Round // View is the addressed instance, or 0
 	executed          bool            // the addressed instance has executed the request
@@ -60,11 +60,11 @@ type request struct {
 }
 
 // NewOrder returns an Order for n replicas, which counts the requests that are sent between the two given times. The
-// parameter expected predicts the divergence, and may be nil.
+// argument "expected" predicts the divergence, and may be nil.
 func NewOrder(n int, from, to protocols.Time, expected *Divergence) *Order {
 	return &Order{
 		from: from, to: to, expectedDivergence: expected, arrivalCounts: make([]uint32, n),
-		inFlight: make(map[message]*request), lastByClient: make(map[protocols.NodeID]*request),
+		inFlight: make(map[requestKey]*request), lastByClient: make(map[protocols.NodeID]*request),
 		instanceByReplica: make([]uint64, n),
 	}
 }
@@ -89,7 +89,7 @@ func (o *Order) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.E
 
 // Request implements protocols.RequestObserver.
 func (o *Order) Request(ev *protocols.RequestEvent) {
-	key := message{ev.Client, ev.Message}
+	key := requestKey{ev.Client, ev.Message}
 	if ev.Replica == protocols.Nobody {
 		o.recordSend(key, ev)
 	} else if r := o.inFlight[key]; r != nil && int(ev.Replica) < len(r.arrivalRank) && r.arrivalRank[ev.Replica] == 0 {
@@ -101,11 +101,11 @@ func (o *Order) Request(ev *protocols.RequestEvent) {
 	}
 	for o.nextToCompare < len(o.sent) {
 		r := o.sent[o.nextToCompare]
-		early := r.undeliveredCopies > 0 || r.round.View > 0 && !r.executed && ev.Now.Sub(r.at) < settleTime
-		if r.at >= ev.Now || early && len(o.sent)-o.nextToCompare <= maxInFlight {
+		early := r.undeliveredCopies > 0 || r.round.View > 0 && !r.executed && ev.Now.Sub(r.sentAt) < maxExecutionWait
+		if r.sentAt >= ev.Now || early && len(o.sent)-o.nextToCompare <= maxInFlight {
 			break
 		}
-		o.compare(o.nextToCompare)
+		o.compareWithPredecessors(o.nextToCompare)
 		o.nextToCompare++
 	}
 	if o.nextToCompare > 1024 { // drop compared requests, except a few that future requests are compared with
@@ -115,11 +115,11 @@ func (o *Order) Request(ev *protocols.RequestEvent) {
 }
 
 // recordSend records a request, unless it is a retransmission or goes to a single replica.
-func (o *Order) recordSend(key message, ev *protocols.RequestEvent) {
+func (o *Order) recordSend(key requestKey, ev *protocols.RequestEvent) {
 	if old := o.lastByClient[ev.Client]; old != nil && old.round == ev.Round {
 		return
 	}
-	r := &request{message: key, at: ev.At, tag: ev.Type.Tag, round: ev.Round, undeliveredCopies: ev.Copies}
+	r := &request{requestKey: key, sentAt: ev.At, tag: ev.Type.Tag, round: ev.Round, undeliveredCopies: ev.Copies}
 	o.lastByClient[ev.Client] = r
 	if ev.Copies < 2 {
 		return
@@ -127,17 +127,18 @@ func (o *Order) recordSend(key message, ev *protocols.RequestEvent) {
 	r.arrivalRank = make([]uint32, len(o.arrivalCounts))
 	o.inFlight[key] = r
 	i := len(o.sent)
-	for i > o.nextToCompare && o.sent[i-1].at > r.at { // send events of different hosts may be reported out of time order
+	for i > o.nextToCompare && o.sent[i-1].sentAt > r.sentAt { // send events of different hosts may be reported out of time order
 		i--
 	}
 	o.sent = slices.Insert(o.sent, i, r)
 }
 
-// compare checks request i for divergence from earlier requests of other clients, and updates the counts.
-func (o *Order) compare(i int) {
+// compareWithPredecessors checks request i for divergence from earlier requests of other clients, and updates the
+// counts.
+func (o *Order) compareWithPredecessors(i int) {
 	r := o.sent[i]
 	if r.undeliveredCopies > 0 {
-		delete(o.inFlight, r.message)
+		delete(o.inFlight, r.requestKey)
 	}
 	if r.round.View > 0 && (!r.executed || r.round.View <= o.lastDivergedInstance) {
 		return
@@ -151,13 +152,13 @@ func (o *Order) compare(i int) {
 		before++
 		differ = differ || ordersDiffer(a, r)
 		if o.expectedDivergence != nil {
-			same *= 1 - o.expectedDivergence.At(r.at.Sub(a.at))
+			same *= 1 - o.expectedDivergence.At(r.sentAt.Sub(a.sentAt))
 		}
 	}
 	if differ {
 		o.lastDivergedInstance = r.round.View
 	}
-	if r.at < o.from || r.at >= o.to {
+	if r.sentAt < o.from || r.sentAt >= o.to {
 		return
 	}
 	o.numRequests++
@@ -186,7 +187,7 @@ func ordersDiffer(a, b *request) bool {
 // Finish implements protocols.Observer.
 func (o *Order) Finish(protocols.Time) []protocols.Violation {
 	for ; o.nextToCompare < len(o.sent); o.nextToCompare++ {
-		o.compare(o.nextToCompare)
+		o.compareWithPredecessors(o.nextToCompare)
 	}
 	return nil
 }

@@ -27,8 +27,9 @@ func (c *Cluster) Waiting() (*Proposal, error) {
 	return p, nil
 }
 
-// propose returns the proposal for a reconfiguration plan, with the signatures from ProposalFile and AdministratorFile.
-func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
+// buildProposal returns the proposal for a reconfiguration plan, with the signatures from ProposalFile and
+// AdministratorFile.
+func (c *Cluster) buildProposal(plan *epoch.Plan) (*Proposal, error) {
 	next, err := plan.Draft(c.Record(), sha256Hasher{}, c.Resolved().Entry().Replicas)
 	if err != nil {
 		return nil, c.rejectionError(err)
@@ -51,14 +52,14 @@ func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
 
 // Approved reports whether a plan has all approvals that it needs.
 func (c *Cluster) Approved(plan *epoch.Plan) bool {
-	p, err := c.propose(plan)
+	p, err := c.buildProposal(plan)
 	return err == nil && p.Lacks() == ""
 }
 
-// approve returns the approvals of a plan. If there are too few, it writes ProposalFile for the administrators to sign,
-// and returns an error.
-func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
-	p, err := c.propose(plan)
+// collectApprovals returns the approvals of a plan. If there are too few, it writes ProposalFile for the administrators
+// to sign, and returns an error.
+func (c *Cluster) collectApprovals(plan *epoch.Plan) ([]epoch.Approval, error) {
+	p, err := c.buildProposal(plan)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +69,7 @@ func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
 // ApproveBoth checks the approvals for two consecutive plans. It returns nil if the first plan has enough approvals.
 // Otherwise it writes a single proposal that covers both plans, and returns the same error as Change.
 func (c *Cluster) ApproveBoth(first, then *epoch.Plan) error {
-	p, err := c.propose(first)
+	p, err := c.buildProposal(first)
 	if err != nil {
 		return err
 	}

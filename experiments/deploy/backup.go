@@ -96,7 +96,7 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 	}
 	copyState := c.copyState
 	if o.Offline != "" {
-		copyState = c.replayState
+		copyState = c.readOfflineState
 	}
 	x, err := copyState(ctx, v, filepath.Dir(path), o)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// replayState is like copyState, but reads the state from the log of the stopped replica in BackupOptions.Offline.
-func (c *Cluster) replayState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copiedState, err error) {
+// readOfflineState is like copyState, but reads the state from the log of the stopped replica in BackupOptions.Offline.
+func (c *Cluster) readOfflineState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copiedState, err error) {
 	scratch, err := os.MkdirTemp(dir, ".replay-")
 	if err != nil {
 		return nil, storageError(dir, err)

@@ -237,7 +237,7 @@ func TestBackupRefusesAReleaseWithoutCertificates(t *testing.T) {
 	defer server.Close()
 	n := node.DefaultNode()
 	n.Node, n.Metrics = 0, server.Listener.Addr().String()
-	require.NoError(t, writeNode(filepath.Join(c.Path(ReplicaName(0)), node.NodeFile), n))
+	require.NoError(t, writeNodeFile(filepath.Join(c.Path(ReplicaName(0)), node.NodeFile), n))
 	_, err := c.Backup(t.Context(), filepath.Join(t.TempDir(), "backup"), BackupOptions{})
 	require.ErrorContains(t, err, "first run edgebft cluster upgrade")
 }

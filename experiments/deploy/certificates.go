@@ -73,7 +73,7 @@ func newAuthority(origin, now time.Time, lifetimes Lifetimes) (*nettcp.Authority
 		now.Add(lifetimes.authorityLifetime()))
 }
 
-func certify(a *nettcp.Authority, first protocols.NodeID, key [32]byte, origin, now time.Time, lifetimes Lifetimes) (*nettcp.Identity, error) {
+func issueCertificate(a *nettcp.Authority, first protocols.NodeID, key [32]byte, origin, now time.Time, lifetimes Lifetimes) (*nettcp.Identity, error) {
 	if err := checkClock(origin, now); err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ type Certificates struct {
 	Authorities []Certificate `json:"authorities"`
 	Nodes       []Certificate `json:"nodes"`
 
-	c         *Cluster
+	cluster   *Cluster
 	now       time.Time
 	lifetimes Lifetimes
 	issuer    *nettcp.Authority
@@ -140,7 +140,7 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, lifetimes Lif
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	s := &Certificates{c: c, now: now, lifetimes: lifetimes}
+	s := &Certificates{cluster: c, now: now, lifetimes: lifetimes}
 	if key, err := os.ReadFile(c.Path(node.CAKeyFile)); err != nil {
 		s.issuerErr = err
 	} else if s.issuer, err = nettcp.LoadAuthority(key, list); err != nil {
@@ -197,7 +197,7 @@ func (s *Certificates) addNode(name string, first protocols.NodeID, key [32]byte
 
 // readCertificate reads a node's certificate. It leaves x.node nil if the node's directory is missing.
 func (s *Certificates) readCertificate(x *Certificate, authorities []*x509.Certificate) error {
-	n, err := node.LoadNode(filepath.Join(s.c.Path(x.Name), node.NodeFile))
+	n, err := node.LoadNode(filepath.Join(s.cluster.Path(x.Name), node.NodeFile))
 	switch {
 	case err == nil:
 		x.node, x.File = n, n.CertificateFile()
@@ -206,10 +206,10 @@ func (s *Certificates) readCertificate(x *Certificate, authorities []*x509.Certi
 	case !x.firstNodeID.IsClient() || strings.HasPrefix(x.Name, followerdir.RelayPrefix):
 		return nil
 	default:
-		x.Moved, x.File = true, s.c.Path(x.Name+".crt")
+		x.Moved, x.File = true, s.cluster.Path(x.Name+".crt")
 	}
-	if i := int(x.firstNodeID); strings.HasPrefix(x.Name, "replica-") && s.c.hasRemoteAddress(i) {
-		x.Machine, _, _ = net.SplitHostPort(s.c.Replicas[i].Address)
+	if i := int(x.firstNodeID); strings.HasPrefix(x.Name, "replica-") && s.cluster.hasRemoteAddress(i) {
+		x.Machine, _, _ = net.SplitHostPort(s.cluster.Replicas[i].Address)
 	}
 	list, err := node.ReadCertificates(x.File)
 	switch {
@@ -280,7 +280,7 @@ func (s *Certificates) Tell(ctx context.Context) error {
 		if x.report == nil {
 			continue
 		}
-		p, err := s.c.processByName(x.Name)
+		p, err := s.cluster.processByName(x.Name)
 		if err != nil {
 			return err
 		}
@@ -293,7 +293,7 @@ func (s *Certificates) Tell(ctx context.Context) error {
 		for x.poll(ctx); x.report != nil && (x.Waits != "" || s.Behind(x)); x.poll(ctx) {
 			select {
 			case <-ctx.Done():
-				return exit.Errorf(exit.Infrastructure, "%s did not load its new certificate files; see its log: %s", x.Name, s.c.Path(filepath.Join(x.Name, logFile)))
+				return exit.Errorf(exit.Infrastructure, "%s did not load its new certificate files; see its log: %s", x.Name, s.cluster.Path(filepath.Join(x.Name, logFile)))
 			case <-time.After(20 * time.Millisecond):
 			}
 		}
@@ -353,7 +353,7 @@ func (s *Certificates) Renew(all bool) error {
 		case x.runsOldRelease && !s.issuer.Certificate.Equal(s.Authorities[0].cert):
 			return exit.Errorf(exit.Infrastructure, "%s runs a release that trusts only one CA; install this release there first", x.Name)
 		case x.report != nil && !slices.Contains(x.report.Trusts, name):
-			return exit.Errorf(exit.Infrastructure, notReloadedFormat, x.Name, "does not trust the newest CA yet", s.c.AuthorityFile())
+			return exit.Errorf(exit.Infrastructure, notReloadedFormat, x.Name, "does not trust the newest CA yet", s.cluster.AuthorityFile())
 		}
 	}
 	for i := range s.Nodes {
@@ -361,7 +361,7 @@ func (s *Certificates) Renew(all bool) error {
 		if !all && x.Due == "" || x.unrenewable {
 			continue
 		}
-		id, err := certify(s.issuer, x.firstNodeID, x.publicKey, time.Unix(0, s.c.Origin), s.now, s.lifetimes)
+		id, err := issueCertificate(s.issuer, x.firstNodeID, x.publicKey, time.Unix(0, s.cluster.Origin), s.now, s.lifetimes)
 		if err != nil {
 			return err
 		}
@@ -373,7 +373,7 @@ func (s *Certificates) Renew(all bool) error {
 		}
 		x.Ends, x.Due, x.Renewed = node.Ends(x.cert, s.issuer.Certificate), "", true
 	}
-	return s.c.refreshLeaves()
+	return s.cluster.refreshLeaves()
 }
 
 // AddAuthority creates a CA that is trusted alongside the current CA and issues all future certificates. It does
@@ -387,7 +387,7 @@ func (s *Certificates) AddAuthority() (bool, error) {
 	if at > 0 {
 		return false, nil
 	}
-	a, err := newAuthority(time.Unix(0, s.c.Origin), s.now, s.lifetimes)
+	a, err := newAuthority(time.Unix(0, s.cluster.Origin), s.now, s.lifetimes)
 	if err != nil {
 		return false, err
 	}
@@ -399,13 +399,13 @@ func (s *Certificates) AddAuthority() (bool, error) {
 	if err := s.writeAuthorities(list); err != nil {
 		return false, err
 	}
-	if err := wal.ReplaceFile(s.c.Path(node.CAKeyFile), string(a.KeyPEM())); err != nil {
+	if err := wal.ReplaceFile(s.cluster.Path(node.CAKeyFile), string(a.KeyPEM())); err != nil {
 		return false, err
 	}
 	s.issuer = a
-	s.Authorities = append(s.Authorities[:at+1], Certificate{Name: AuthorityName, File: s.c.AuthorityFile(), Ends: a.Certificate.NotAfter, Renewed: true, cert: a.Certificate})
+	s.Authorities = append(s.Authorities[:at+1], Certificate{Name: AuthorityName, File: s.cluster.AuthorityFile(), Ends: a.Certificate.NotAfter, Renewed: true, cert: a.Certificate})
 	s.Authorities[at].Due = ""
-	return true, s.c.refreshLeaves()
+	return true, s.cluster.refreshLeaves()
 }
 
 func (s *Certificates) authorities() []*x509.Certificate {
@@ -421,7 +421,7 @@ func (s *Certificates) writeAuthorities(list []*x509.Certificate) error {
 	for _, x := range list {
 		text = append(text, nettcp.CertificatePEM(x)...)
 	}
-	return disk.ReplacePublic(s.c.AuthorityFile(), text)
+	return disk.ReplacePublic(s.cluster.AuthorityFile(), text)
 }
 
 // Retire removes all CAs but the newest, and returns how many it removed. It fails if a certificate still depends on an
@@ -432,7 +432,7 @@ func (s *Certificates) Retire() (int, error) {
 	}
 	for _, x := range s.Nodes {
 		if x.cert == nil || node.Issuer(x.cert, []*x509.Certificate{s.issuer.Certificate}) == nil {
-			return 0, exit.Errorf(exit.Usage, "the certificate of %s depends on an old CA; renew it first: edgebft cluster cert renew %s", x.Name, s.c.Dir)
+			return 0, exit.Errorf(exit.Usage, "the certificate of %s depends on an old CA; renew it first: edgebft cluster cert renew %s", x.Name, s.cluster.Dir)
 		}
 		if x.report != nil && x.report.Authority != node.Name(s.issuer.Certificate) {
 			return 0, exit.Errorf(exit.Infrastructure, notReloadedFormat, x.Name, "still uses a certificate from an old CA", x.File)

@@ -55,7 +55,7 @@
 //     otherwise run forever.
 //   - If a process is killed, whatever it counted since its last poll is lost. A label reports this.
 //   - Every process, including the client process, applies network faults (partition, isolate, slow-link, clog) to its
-//     outgoing messages. Only one partition is active at a time. The capacity fault is not supported, because it makes
+//     outgoing messages. Only one partition is active at a time. The fault "capacity" is unsupported, because it makes
 //     all paths of a sender share one rate.
 //   - Gossip members are measured as in a simulation, from their final reports. Killed members are excluded, and links
 //     between members are not shaped. Their wire bytes exclude TLS and packet overhead.

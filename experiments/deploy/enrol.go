@@ -24,8 +24,8 @@ func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
 	return c.EnrolReplacing(hosts, nil, now)
 }
 
-// EnrolReplacing is like [Cluster.Enrol], but the new replicas may reuse the addresses of the members that the
-// parameter named lost lists. Those members are about to be removed.
+// EnrolReplacing is like [Cluster.Enrol], but the new replicas may reuse the addresses of the members listed in "lost".
+// Those members are about to be removed.
 func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids []int, err error) {
 	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
 		return nil, err
@@ -57,17 +57,17 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 		for _, i := range c.activeReplicas() {
-			if c.Replicas[i].Address == at.node && !slices.Contains(lost, i) {
+			if c.Replicas[i].Address == at.nodeAddress && !slices.Contains(lost, i) {
 				return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; only the replacement of a member that "+
-					"is down can take its address. Name another host with --hosts, or another port: host:port", at.node, i)
+					"is down can take its address. Name another host with --hosts, or another port: host:port", at.nodeAddress, i)
 			}
 		}
 		who, err := newProcessIdentity(int64(id), 1)
 		if err != nil {
 			return nil, err
 		}
-		who.Address = at.node
-		n, err := c.writeReplica(who, at, now)
+		who.Address = at.nodeAddress
+		n, err := c.createReplicaDir(who, at, now)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 				return nil, err
 			}
 		}
-		joined = append(joined, node.Replica{Address: at.node, TLS: who.TLS, Verify: who.Public.Verify, Agree: who.Public.Agree})
+		joined = append(joined, node.Replica{Address: at.nodeAddress, TLS: who.TLS, Verify: who.Public.Verify, Agree: who.Public.Agree})
 		if err := c.SaveJoined(joined); err != nil {
 			return nil, err
 		}
@@ -86,8 +86,8 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 	return ids, nil
 }
 
-// writeReplica creates the directory of a new replica, with the settings of an existing member.
-func (c *Cluster) writeReplica(who processIdentity, at endpoint, now time.Time) (*node.Node, error) {
+// createReplicaDir creates the directory of a new replica, with the settings of an existing member.
+func (c *Cluster) createReplicaDir(who processIdentity, at endpoint, now time.Time) (*node.Node, error) {
 	authority, err := c.loadAuthority()
 	if err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func (c *Cluster) writeReplica(who processIdentity, at endpoint, now time.Time) 
 		return nil, err
 	}
 	n := &node.Node{
-		Node: int64(who.First), Fsync: template.Fsync, Log: template.Log, Metrics: at.metrics,
+		Node: int64(who.First), Fsync: template.Fsync, Log: template.Log, Metrics: at.metricsAddress,
 		BackgroundSnapshots: template.BackgroundSnapshots,
 	}
 	_, err = createNodeDir(authority, dir, n, who, InitOptions{Now: now, createdAt: time.Unix(0, c.Origin)})

@@ -23,10 +23,10 @@ func GatewayName(i int) string { return gatewayPrefix + strconv.Itoa(i) }
 
 const gatewayPrefix = "gateway-"
 
-// portalProgram returns a daemon binary that includes the portal. edgebftd has no portal, so if the parameter daemon is
-// the path of edgebftd, the result is the edgebft binary in the same directory. If there is no such binary, the result
-// is this program, provided that it includes the portal.
-func portalProgram(daemon string) string {
+// daemonWithPortal returns a daemon binary that includes the portal. edgebftd has no portal, so if "daemon" is the path
+// of edgebftd, the result is the edgebft binary in the same directory. If there is no such binary, the result is this
+// program, provided that it includes the portal.
+func daemonWithPortal(daemon string) string {
 	if filepath.Base(daemon) != node.DaemonName {
 		return daemon
 	}
@@ -52,7 +52,7 @@ func (c *Cluster) startGateways(ctx context.Context, daemon string) error {
 		}
 		// In a persistent cluster, do not wait for the gateway's connections, because the cluster may start during a
 		// partition.
-		if c.launch == nil {
+		if c.launchOpts == nil {
 			continue
 		}
 		if err := c.awaitGateway(ctx, GatewayName(i)); err != nil {

@@ -19,17 +19,18 @@ import (
 // registrar.
 func MemberName(i int) string { return "member-" + strconv.Itoa(i) }
 
-// gossipConnectTimeout is added to the startup timeout once per gossip process. All these processes start at once on
-// one machine, and each must connect to all others. Run also adds this time once per gateway and relay.
-const gossipConnectTimeout = 2 * time.Second
+// connectTimeoutPerProcess is added to the startup timeout once per gossip process. All these processes start at once
+// on one machine, and each must connect to all others. The function [Run] also adds this time once per gateway and
+// relay.
+const connectTimeoutPerProcess = 2 * time.Second
 
-// startMembers starts the gossip processes and waits until all are connected to each other. It then schedules the first
-// round.
-func (c *Cluster) startMembers(ctx context.Context, daemon string) error {
+// startGossipMembers starts the gossip processes and waits until all are connected to each other. It then schedules the
+// first round.
+func (c *Cluster) startGossipMembers(ctx context.Context, daemon string) error {
 	if len(c.Members) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout+gossipConnectTimeout*time.Duration(len(c.Members)))
+	ctx, cancel := context.WithTimeout(ctx, startTimeout+connectTimeoutPerProcess*time.Duration(len(c.Members)))
 	defer cancel()
 	for i := range c.Members {
 		if _, err := c.start(MemberName(i), daemon); err != nil {
@@ -41,7 +42,7 @@ func (c *Cluster) startMembers(ctx context.Context, daemon string) error {
 			return err
 		}
 		for {
-			g, ok := c.pollMember(ctx, i, true)
+			g, ok := c.pollGossipMember(ctx, i, true)
 			if ok && g.Connected == len(c.Members)-1 {
 				break
 			}
@@ -64,8 +65,9 @@ func (c *Cluster) startMembers(ctx context.Context, daemon string) error {
 // maxGossipReportBytes bounds the report of a gossip process.
 const maxGossipReportBytes = 256 << 20
 
-// pollMember fetches the report of a gossip process. A short report omits deliveries, suspicions, epochs and verdicts.
-func (c *Cluster) pollMember(ctx context.Context, i int, short bool) (g node.Gossip, ok bool) {
+// pollGossipMember fetches the report of a gossip process. A short report omits deliveries, suspicions, epochs and
+// verdicts.
+func (c *Cluster) pollGossipMember(ctx context.Context, i int, short bool) (g node.Gossip, ok bool) {
 	n, err := node.LoadNode(filepath.Join(c.Path(MemberName(i)), node.NodeFile))
 	if err != nil || n.Metrics == "" {
 		return g, false

@@ -95,7 +95,7 @@ func countOnTCP(t *testing.T, set []string) (sent messageCounts, lifetime time.D
 	logger := slog.New(slog.NewJSONHandler(load, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	o := RunOptions{Dir: t.TempDir(), Daemon: buildDaemon(t), Logger: logger}
 	sent, start := make(messageCounts), time.Now()
-	o.inspect = func(c *Cluster) {
+	o.onLoadDone = func(c *Cluster) {
 		require.NoError(t, c.Down(t.Context(), false)) // a host logs its counts when it stops
 		lifetime = time.Since(start)
 		logs, err := filepath.Glob(filepath.Join(c.Dir, "*", logFile))

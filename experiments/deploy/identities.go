@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 )
 
-// IdentityToChange returns the named identity. If the parameter revoke is set, the identity must exist. Otherwise the
-// identity is about to be added, and must be new or revoked.
+// IdentityToChange returns the named identity. If "revoke" is true, the identity must exist. Otherwise the identity is
+// about to be added, and must be new or revoked.
 func (c *Cluster) IdentityToChange(name string, revoke bool) (node.ClientIdentity, error) {
 	var names []string
 	known := c.Identities()

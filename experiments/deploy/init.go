@@ -111,7 +111,7 @@ func Init(dir string, o InitOptions) error {
 	if err != nil {
 		return err
 	}
-	relays, err := o.relayEndpoints()
+	relays, err := o.takeRelayEndpoints()
 	if err != nil {
 		return err
 	}
@@ -154,10 +154,10 @@ func Init(dir string, o InitOptions) error {
 	}
 	c.ID, c.Origin = int64(binary.BigEndian.Uint64(id[:])>>2|1), o.Now.UnixNano()
 	for i, at := range places[:o.Scenario.N] {
-		address := at.node
+		address := at.nodeAddress
 		n := &node.Node{Node: int64(i), Fsync: o.Fsync, Log: o.Log, BackgroundSnapshots: true}
 		if o.Metrics {
-			n.Metrics = at.metrics
+			n.Metrics = at.metricsAddress
 		}
 		if o.Pprof {
 			n.Pprof = net.JoinHostPort("127.0.0.1", strconv.Itoa(profilers[i]))
@@ -184,9 +184,9 @@ func Init(dir string, o InitOptions) error {
 	}
 	gateways := len(places) - o.gatewayCount()
 	for i, at := range places[o.Scenario.N:gateways] {
-		address := at.node
+		address := at.nodeAddress
 		// Metrics are always enabled, because they are needed to count the process's connections.
-		n := &node.Node{Node: int64(i), Gossip: true, Fsync: "off", Log: o.Log, Metrics: at.metrics}
+		n := &node.Node{Node: int64(i), Gossip: true, Fsync: "off", Log: o.Log, Metrics: at.metricsAddress}
 		who, err := newProcessIdentity(n.Node, 1)
 		if err != nil {
 			return err
@@ -307,9 +307,9 @@ func shapingTopology(s *scenario.Scenario, apart bool) ([]byte, error) {
 	if err := node.CheckTopology(t); err != nil {
 		return nil, err
 	}
-	// With portals, accept a topology that has clients at several locations, so that the scenario can keep its number of
-	// wireless client hosts. If the client hosts do not have separate identities, they are all placed at the first
-	// location.
+	// With portals, skip the check below. Its remedy, "client_hosts: 1", would change the scenario's number of wireless
+	// client hosts. The drawback is that client hosts without separate identities are all placed at the topology's first
+	// client location, instead of being spread.
 	if s.Gateways.Options().Portals {
 		return data, nil
 	}
@@ -337,7 +337,7 @@ func deployedSettings(s *scenario.Scenario, more ...string) strict.Ordered {
 }
 
 // endpoint holds the addresses at which a process listens.
-type endpoint struct{ node, metrics string }
+type endpoint struct{ nodeAddress, metricsAddress string }
 
 // defaultReplicaPort is the default port of a replica that has its own machine.
 const defaultReplicaPort = 7000
@@ -374,10 +374,10 @@ func allocateEndpoints(o InitOptions) ([]endpoint, error) {
 			return nil, fmt.Errorf("invalid host %q: %w", h, err)
 		}
 		out[i] = endpoint{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
-		used := []string{out[i].node, out[i].metrics}
+		used := []string{out[i].nodeAddress, out[i].metricsAddress}
 		if i < o.gatewayCount() {
 			out[n+i] = endpoint{net.JoinHostPort(host, strconv.Itoa(port+2)), net.JoinHostPort(host, strconv.Itoa(port+3))}
-			used = append(used, out[n+i].node, out[n+i].metrics)
+			used = append(used, out[n+i].nodeAddress, out[n+i].metricsAddress)
 		}
 		for _, a := range used {
 			if taken[a] {

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// relayEndpoints returns the endpoints of the cluster's initial relays, and removes their hosts from o.Hosts.
-func (o *InitOptions) relayEndpoints() ([]endpoint, error) {
+// takeRelayEndpoints returns the endpoints of the cluster's initial relays, and removes their hosts from o.Hosts.
+func (o *InitOptions) takeRelayEndpoints() ([]endpoint, error) {
 	s, count := o.Scenario, o.Relays
 	if s.Gossip.Tiered() {
 		count = s.Gossip.Nodes
@@ -58,10 +58,10 @@ func (o *InitOptions) remoteRelayEndpoints() (places []endpoint, err error) {
 	}
 	taken := make(addressOwners)
 	for i, at := range replicas {
-		taken[at.node], taken[at.metrics] = ReplicaName(i), ReplicaName(i)
+		taken[at.nodeAddress], taken[at.metricsAddress] = ReplicaName(i), ReplicaName(i)
 	}
 	for slot, host := range hosts {
-		at, err := relayEndpoint(host)
+		at, err := parseRelayEndpoint(host)
 		if err == nil {
 			err = taken.claim(relayName(slot), at)
 		}
@@ -77,7 +77,7 @@ func (o *InitOptions) remoteRelayEndpoints() (places []endpoint, err error) {
 func initRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []endpoint, o InitOptions) error {
 	var relays []enrol.Relay
 	for slot, at := range places {
-		n := &node.Node{Node: int64(enrol.RelayID(slot)), Fsync: "always", Log: o.Log, Metrics: at.metrics}
+		n := &node.Node{Node: int64(enrol.RelayID(slot)), Fsync: "always", Log: o.Log, Metrics: at.metricsAddress}
 		if o.temporary {
 			n.Log = measurementLogLevel
 		}
@@ -89,8 +89,8 @@ func initRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []endpo
 		if err != nil {
 			return err
 		}
-		r := node.Replica{Address: at.node, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree}
-		c.Relays, relays = append(c.Relays, r), append(relays, enrol.Relay{Address: at.node})
+		r := node.Replica{Address: at.nodeAddress, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree}
+		c.Relays, relays = append(c.Relays, r), append(relays, enrol.Relay{Address: at.nodeAddress})
 	}
 	if g := o.Scenario.Gossip; g.Tiered() {
 		c.RelayRound = g.Round

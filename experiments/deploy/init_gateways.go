@@ -33,7 +33,7 @@ func createClientHostIdentities(a *nettcp.Authority, dir string, c *node.Cluster
 func createGatewayIdentities(a *nettcp.Authority, dir string, c *node.Cluster, places []endpoint, o InitOptions) error {
 	for i, at := range places {
 		ids := o.Scenario.GatewayIDs(i)
-		n := &node.Node{Node: int64(ids[0]), Fsync: "off", Log: o.Log, Metrics: at.metrics}
+		n := &node.Node{Node: int64(ids[0]), Fsync: "off", Log: o.Log, Metrics: at.metricsAddress}
 		who, err := newProcessIdentity(n.Node, len(ids))
 		if err != nil {
 			return err
@@ -42,7 +42,7 @@ func createGatewayIdentities(a *nettcp.Authority, dir string, c *node.Cluster, p
 		if err != nil {
 			return err
 		}
-		c.Gateways = append(c.Gateways, node.Replica{Address: at.node, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
+		c.Gateways = append(c.Gateways, node.Replica{Address: at.nodeAddress, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (c *Cluster) readUnfinishedCommands() (*unfinishedCommands, error) {
 	return x, doc.Decode(x)
 }
 
-// updateUnfinishedCommands applies the function change to the content of unfinishedCommandsFile, and removes the file
+// updateUnfinishedCommands applies the callback "change" to the content of unfinishedCommandsFile, and removes the file
 // if no command is unfinished.
 func (c *Cluster) updateUnfinishedCommands(change func(x *unfinishedCommands)) error {
 	x, err := c.readUnfinishedCommands()

@@ -109,7 +109,7 @@ func (c *Cluster) CertifyNext(replica int, k node.Keys, now time.Time) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	x, err := certify(authority, protocols.NodeID(replica), k.TLS, time.Unix(0, c.Origin), now, Lifetimes{})
+	x, err := issueCertificate(authority, protocols.NodeID(replica), k.TLS, time.Unix(0, c.Origin), now, Lifetimes{})
 	if err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func (c *Cluster) issueLeaf(authority *nettcp.Authority, leaf *enrol.LeafFile, n
 	if err != nil {
 		return err
 	}
-	identity, err := certify(authority, leaf.ID, m.TLS, time.Unix(0, c.Origin), now, Lifetimes{})
+	identity, err := issueCertificate(authority, leaf.ID, m.TLS, time.Unix(0, c.Origin), now, Lifetimes{})
 	if err != nil {
 		return err
 	}
@@ -168,20 +168,20 @@ func (c *Cluster) refreshLeaves() error {
 
 // addLeaves appends the certificates of the leaves that are not revoked.
 func (s *Certificates) addLeaves() error {
-	leaves, err := followerdir.Leaves(s.c.Cluster)
+	leaves, err := followerdir.Leaves(s.cluster.Cluster)
 	for _, f := range leaves {
 		key, ok := f.Certificate.PublicKey.(ed25519.PublicKey)
 		if !ok || !f.Valid() {
 			continue
 		}
 		x := Certificate{
-			Name: f.Name, File: s.c.leafCertificatePath(f.Name), firstNodeID: f.ID,
+			Name: f.Name, File: s.cluster.leafCertificatePath(f.Name), firstNodeID: f.ID,
 			publicKey: [32]byte(key), cert: f.Certificate,
 		}
 		s.setExpiryAndRenewalReason(&x, s.authorities())
-		if _, err := os.Stat(s.c.leafPath(f.Name)); err != nil {
+		if _, err := os.Stat(s.cluster.leafPath(f.Name)); err != nil {
 			if x.unrenewable = true; x.Due != "" {
-				x.Due += "; restore " + s.c.leafPath(f.Name) + " first, or remove the leaf"
+				x.Due += "; restore " + s.cluster.leafPath(f.Name) + " first, or remove the leaf"
 			}
 		}
 		s.Nodes = append(s.Nodes, x)

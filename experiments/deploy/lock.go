@@ -8,10 +8,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// openLock opens the cluster file, which the commands of all releases use as their lock. It prefers write access,
+// openLockFile opens the cluster file, which the commands of all releases use as their lock. It prefers write access,
 // because NFS grants an exclusive lock only on a file that is open for writing. On a local file system, read access
 // suffices.
-func (c *Cluster) openLock() (*os.File, error) {
+func (c *Cluster) openLockFile() (*os.File, error) {
 	if f, err := os.OpenFile(c.Path(node.ClusterFile), os.O_RDWR, 0); err == nil {
 		return f, nil
 	}

@@ -15,7 +15,7 @@ import (
 func TestLockIsWritableAndExcludesEarlierReleases(t *testing.T) {
 	c := &Cluster{Cluster: &node.Cluster{Dir: t.TempDir()}}
 	require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), nil, 0o644))
-	f, err := c.openLock()
+	f, err := c.openLockFile()
 	require.NoError(t, err)
 	defer f.Close()
 	require.NoError(t, f.Truncate(0), "NFS needs a writable descriptor")

@@ -18,8 +18,8 @@ import (
 // procStatTick is the time unit of /proc/stat on all Linux architectures.
 const procStatTick = 10 * time.Millisecond
 
-// busyCPUTime returns the total busy time of all cores since boot, in ns, or false if the system does not report it.
-func busyCPUTime() (int64, bool) {
+// busyCPUNanos returns the total busy time of all cores since boot, in ns, or false if the system does not report it.
+func busyCPUNanos() (int64, bool) {
 	data, err := os.ReadFile("/proc/stat")
 	if err != nil {
 		return 0, false
@@ -59,7 +59,7 @@ func (w *monitor) takeCPUSnapshot(c []node.Counters) cpuSnapshot {
 	group := cgroup.Own()
 	m := cpuSnapshot{takenAt: time.Now(), ownProcessNanos: node.CPUTime(), throttling: group.Throttling()}
 	m.limitMillicores, _ = group.Limit()
-	m.machineNanos, m.hasMachineNanos = busyCPUTime()
+	m.machineNanos, m.hasMachineNanos = busyCPUNanos()
 	m.runProcessNanos = m.ownProcessNanos
 	for i := range c {
 		if !w.replicas[i].remote {

@@ -43,7 +43,7 @@ func (d *loadRun) diskBytesPerRequest(p *observations, requests int64) *result.F
 	sum := int64(0)
 	for i, f := range d.monitor.replicas {
 		from, to := p.atWindowStart.diskBytesWritten[i], p.atWindowEnd.diskBytesWritten[i]
-		if from < 0 || to < 0 || f.restarts > 0 {
+		if from < 0 || to < 0 || f.restartCount > 0 {
 			return nil
 		}
 		sum += to - from

@@ -40,7 +40,7 @@ type reportedRoot struct {
 // finding is a contradiction in the reports of replicas.
 type finding struct {
 	invariant string
-	node      int
+	replicaID int
 	detail    string
 }
 
@@ -53,12 +53,12 @@ func (l *orderChecker) addFinding(invariant string, replica int, format string, 
 	}
 }
 
-// add compares a replica's reported execution order with the other replicas' reports. The parameter base is the
+// add compares a replica's reported execution order with the other replicas' reports. The parameter "base" is the
 // replica's incomplete block at the start of the load. The executions that were later added to that block are also
 // compared as a separate block, because a restarted replica's blocks may start at a different position. A block here is
 // a range of positions in the order, with one hash.
 func (l *orderChecker) add(replica int, o *node.Order, base node.Block) {
-	if o.Breaches > 0 && !slices.ContainsFunc(l.findings, func(f finding) bool { return f.node == replica && f.invariant == "integrity" }) {
+	if o.Breaches > 0 && !slices.ContainsFunc(l.findings, func(f finding) bool { return f.replicaID == replica && f.invariant == "integrity" }) {
 		l.addFinding("integrity", replica, "%s, and %d times more", o.Breach, o.Breaches-1)
 	}
 	for _, b := range append(slices.Clip(o.Blocks), o.Open) {
@@ -85,7 +85,7 @@ func (l *orderChecker) add(replica int, o *node.Order, base node.Block) {
 	}
 }
 
-// trimBlockPrefix returns the part of b that follows its prefix base.
+// trimBlockPrefix returns the rest of block b after "base", which is a prefix of b.
 func trimBlockPrefix(b, base node.Block) node.Block {
 	rest := b
 	rest.From, rest.Hash, rest.Late = base.To, b.Hash-base.Hash, b.Late-base.Late

@@ -86,27 +86,27 @@ func checkLeafFaults(s *scenario.Scenario) error {
 // followerRun evaluates the logs of a run with relays and leaves.
 type followerRun struct {
 	*loadRun
-	local             *dissemination.Local
-	memberIndexByName map[string]int    // by follower name
-	roots             map[uint64]string // certified roots, by height
-	certifiedPieces   int64             // total for the blocks certified in the window
-	convictedRelays   map[string]bool   // by relay name
-	rootMismatch      *result.Violation
+	deliveryMeter       *dissemination.Local
+	memberIndexByName   map[string]int    // by follower name
+	roots               map[uint64]string // certified roots, by height
+	certifiedPieceCount int64             // total for the blocks certified in the window
+	convictedRelays     map[string]bool   // by relay name
+	rootMismatch        *result.Violation
 }
 
 // measureFollowers fills in the gossip section of the result, and returns the proofs of relay misbehaviour. Only a
 // cluster that Run started has the necessary logs.
 func (d *loadRun) measureFollowers(ctx context.Context, r *result.Result, p *observations) ([]result.Attachment, error) {
-	g, w := d.s.Gossip, d.s.Window
-	if !g.Tiered() || !d.c.temporary {
+	g, w := d.scenario.Gossip, d.scenario.Window
+	if !g.Tiered() || !d.testbed.temporary {
 		return nil, nil
 	}
-	local, err := dissemination.NewLocal(d.s)
+	local, err := dissemination.NewLocal(d.scenario)
 	if err != nil {
 		return nil, err
 	}
 	m := &followerRun{
-		loadRun: d, local: local,
+		loadRun: d, deliveryMeter: local,
 		memberIndexByName: make(map[string]int), roots: make(map[uint64]string), convictedRelays: make(map[string]bool),
 	}
 	var processes []string
@@ -131,15 +131,15 @@ func (d *loadRun) measureFollowers(ctx context.Context, r *result.Result, p *obs
 	}
 	local.Report(r, window, len(m.convictedRelays))
 	r.Labels = append(r.Labels, "uploads exclude TLS and TCP, and source_kbps includes consensus")
-	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.certifiedPieces, m.rootMismatch == nil; m.rootMismatch != nil {
+	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.certifiedPieceCount, m.rootMismatch == nil; m.rootMismatch != nil {
 		r.Safety.Root, r.Safety.Violations = result.Fail, append(r.Safety.Violations, *m.rootMismatch)
 	}
 	return m.fetchEvidence(ctx), nil
 }
 
 func (m *followerRun) correctReplicas() []int {
-	byzantine := func(id int) bool { return m.c.adversaries.Lies(protocols.NodeID(id)) }
-	return slices.DeleteFunc(slices.Clone(m.c.Present()), byzantine)
+	byzantine := func(id int) bool { return m.testbed.adversaries.Lies(protocols.NodeID(id)) }
+	return slices.DeleteFunc(slices.Clone(m.testbed.Present()), byzantine)
 }
 
 // readValidatorLogs reads the validators' logs. It records when each block first reached a validator's source agent,
@@ -147,7 +147,7 @@ func (m *followerRun) correctReplicas() []int {
 func (m *followerRun) readValidatorLogs() error {
 	var lines []*logLine
 	for _, id := range m.correctReplicas() {
-		if err := m.c.readLog(ReplicaName(id), func(l *logLine) { lines = append(lines, l) }); err != nil {
+		if err := m.testbed.readLog(ReplicaName(id), func(l *logLine) { lines = append(lines, l) }); err != nil {
 			return err
 		}
 	}
@@ -156,12 +156,12 @@ func (m *followerRun) readValidatorLogs() error {
 		switch at := max(0, l.Time.Sub(m.loadStart)); {
 		case l.Msg == "certified" && m.roots[l.Height] == "":
 			m.roots[l.Height] = l.Root
-			if m.local.Certified(at, l.Height); at >= m.s.Window.Start() && at < m.s.Window.End() {
-				m.certifiedPieces += l.Pieces
+			if m.deliveryMeter.Certified(at, l.Height); at >= m.scenario.Window.Start() && at < m.scenario.Window.End() {
+				m.certifiedPieceCount += l.Pieces
 			}
 		case l.Msg == "a relay was convicted":
 			m.convictedRelays[l.Relay] = true
-			m.local.Convicted(m.memberIndexByName[l.Relay], l.Kind)
+			m.deliveryMeter.Convicted(m.memberIndexByName[l.Relay], l.Kind)
 		}
 	}
 	return nil
@@ -170,12 +170,12 @@ func (m *followerRun) readValidatorLogs() error {
 // readFollowerLogs records the blocks and the traffic of the followers in one process.
 func (m *followerRun) readFollowerLogs(process string, window time.Duration) error {
 	first, last := make(map[int]*logLine), make(map[int]*logLine) // counters at both ends of the window
-	err := m.c.readLog(process, func(l *logLine) {
+	err := m.testbed.readLog(process, func(l *logLine) {
 		member, known := m.memberIndexByName[l.Follower]
 		switch at := max(0, l.Time.Sub(m.loadStart)); {
 		case !known:
 		case l.Msg == "applied":
-			m.local.Applied(member, at, l.Height)
+			m.deliveryMeter.Applied(member, at, l.Height)
 			if root := m.roots[l.Height]; root != "" && root != l.Root {
 				m.recordRootMismatch(member, at, fmt.Sprintf("%s has root %s at %d; a validator has %s", l.Follower, l.Root,
 					l.Height, root))
@@ -183,7 +183,7 @@ func (m *followerRun) readFollowerLogs(process string, window time.Duration) err
 		case l.Msg == "diverged":
 			m.recordRootMismatch(member, at, l.Follower+" computed a root that differs from the certified root")
 		case l.Msg != "counters":
-		case first[member] == nil || at <= m.s.Window.Start():
+		case first[member] == nil || at <= m.scenario.Window.Start():
 			first[member], last[member] = l, l
 		case l.Time.Sub(first[member].Time) < window+time.Second/2:
 			last[member] = l
@@ -191,8 +191,8 @@ func (m *followerRun) readFollowerLogs(process string, window time.Duration) err
 	})
 	for member, from := range first { //lint:allow determinism the counters are sums
 		to := last[member]
-		m.local.CountFollower(false, member, from.Sent, from.Status, from.Traffic)
-		m.local.CountFollower(true, member, to.Sent, to.Status, to.Traffic)
+		m.deliveryMeter.CountFollower(false, member, from.Sent, from.Status, from.Traffic)
+		m.deliveryMeter.CountFollower(true, member, to.Sent, to.Status, to.Traffic)
 	}
 	return err
 }
@@ -213,7 +213,7 @@ func (m *followerRun) fetchEvidence(ctx context.Context) (list []result.Attachme
 		}
 		var files []evidence.File
 		wait, cancel := context.WithTimeout(ctx, statusTimeout)
-		_ = m.c.fetchJSON(wait, ReplicaName(id), "/evidence", maxEvidenceBytes, &files) // the replica may be down
+		_ = m.testbed.fetchJSON(wait, ReplicaName(id), "/evidence", maxEvidenceBytes, &files) // the replica may be down
 		cancel()
 		for _, f := range files {
 			list = append(list, result.Attachment{Name: "gossip/" + f.Name, Data: f.Data})

@@ -81,8 +81,8 @@ func (all gatewayPollers) resetCounts(ctx context.Context) {
 	}
 }
 
-// sumServedCounts sums the correct gateways' latest counts of requests served by each protocol instance. The parameter
-// named positions is the number of instances in the composition's cycle.
+// sumServedCounts sums the correct gateways' latest counts of requests served by each protocol instance. "positions" is
+// the number of instances in the composition's cycle.
 func (all gatewayPollers) sumServedCounts(positions int) *shares.Gateway {
 	sum := shares.NewGateway(positions)
 	for _, r := range all {
@@ -102,7 +102,7 @@ func (all gatewayPollers) hasLostRequests() bool {
 	return slices.ContainsFunc(all, func(r *gatewayPoller) bool { return !r.byzantine && r.wasKilled.Load() })
 }
 
-// sumRequests sums the requests of the correct gateways. The result whole is false if a gateway's report is missing or
+// sumRequests sums the requests of the correct gateways. The second result is false if a gateway's report is missing or
 // incomplete.
 func (all gatewayPollers) sumRequests() (t requestTotals, whole bool) {
 	for _, r := range all {

@@ -27,18 +27,18 @@ type gossipMeter struct {
 
 // newGossipMeter returns a meter for a load that began at the given time, or nil for a cluster without gossip.
 func (d *loadRun) newGossipMeter(begun time.Time) (*gossipMeter, error) {
-	if len(d.c.Members) == 0 {
+	if len(d.testbed.Members) == 0 {
 		return nil, nil
 	}
-	at, err := d.c.ReadGossipStart()
+	at, err := d.testbed.ReadGossipStart()
 	if err != nil {
 		return nil, err
 	}
-	l, err := dissemination.NewLocal(d.s)
+	l, err := dissemination.NewLocal(d.scenario)
 	if err != nil {
 		return nil, err
 	}
-	g := &gossipMeter{c: d.c.Cluster, meter: l, roundDuration: d.s.Gossip.Round.Std(), roundZeroUnixNanos: int64(at)}
+	g := &gossipMeter{c: d.testbed.Cluster, meter: l, roundDuration: d.scenario.Gossip.Round.Std(), roundZeroUnixNanos: int64(at)}
 	if late := begun.Add(g.roundDuration).UnixNano() - int64(at); late > 0 {
 		g.skippedRounds = uint64((late + int64(g.roundDuration) - 1) / int64(g.roundDuration))
 		g.roundZeroUnixNanos += int64(g.skippedRounds) * int64(g.roundDuration)
@@ -53,7 +53,7 @@ func (g *gossipMeter) poll(ctx context.Context, short bool) []*node.Gossip {
 	all.SetLimit(16)
 	for i := range out {
 		all.Go(func() error {
-			if x, ok := g.c.pollMember(ctx, i, short); ok {
+			if x, ok := g.c.pollGossipMember(ctx, i, short); ok {
 				out[i] = &x
 			}
 			return nil
@@ -63,8 +63,8 @@ func (g *gossipMeter) poll(ctx context.Context, short bool) []*node.Gossip {
 	return out
 }
 
-// recordTraffic polls and records the members' cumulative traffic. The parameter end selects whether the reading
-// belongs to the end or to the start of the measurement window.
+// recordTraffic polls and records the members' cumulative traffic. If "end" is true, the reading is for the end of the
+// measurement window; otherwise it is for the start.
 func (g *gossipMeter) recordTraffic(ctx context.Context, end bool) {
 	if g == nil {
 		return

@@ -31,7 +31,7 @@ type clientHistory struct {
 type historyEvent struct {
 	at           protocols.Time
 	client       protocols.NodeID
-	id           uint64
+	operationID  uint64
 	data         []byte
 	isCompletion bool
 }
@@ -44,12 +44,12 @@ func (r *clientHistory) recordInvocation(at protocols.Time, client protocols.Nod
 		r.truncated, r.truncatedAt = true, at
 		return
 	}
-	r.events = append(r.events, historyEvent{at: at, client: client, id: id, data: op})
+	r.events = append(r.events, historyEvent{at: at, client: client, operationID: id, data: op})
 }
 
 func (r *clientHistory) recordCompletion(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 	if !r.truncated {
-		r.events = append(r.events, historyEvent{at: at, client: client, id: c.ID, data: c.Result, isCompletion: true})
+		r.events = append(r.events, historyEvent{at: at, client: client, operationID: c.ID, data: c.Result, isCompletion: true})
 	}
 }
 
@@ -109,9 +109,9 @@ func checkHistories(records []*clientHistory, timeout time.Duration) observe.Rep
 		m := &all[i]
 		end = m.at
 		if m.isCompletion {
-			h.Completed(m.at, m.client, m.id, m.data)
+			h.Completed(m.at, m.client, m.operationID, m.data)
 		} else {
-			h.Invoked(m.at, m.client, m.id, m.data)
+			h.Invoked(m.at, m.client, m.operationID, m.data)
 			calls++
 		}
 	}
@@ -128,7 +128,7 @@ type requestTotals struct{ invoked, accepted, acceptedHashSum uint64 }
 // requestTracker counts and hashes the requests whose results the clients accepted, so that they can be compared with
 // the requests that the replicas executed.
 type requestTracker struct {
-	collector         protocols.NodeID
+	timeCollectorID   protocols.NodeID
 	invoked, accepted atomic.Uint64 // excluding the collector's requests
 	acceptedHashSum   atomic.Uint64 // hash sum of all accepted requests
 	incarnation       atomic.Uint32 // shared by this load's clients
@@ -148,7 +148,7 @@ func (r *requestTracker) observe(_ protocols.Time, id protocols.NodeID, ev *prot
 	}
 	r.incarnation.Store(node.LifeOf(ev.Timestamp))
 	h := node.RequestHash(id, ev.Timestamp, ev.Digest)
-	if id == r.collector {
+	if id == r.timeCollectorID {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if ev.Kind == protocols.EventInvoked {
@@ -163,7 +163,7 @@ func (r *requestTracker) observe(_ protocols.Time, id protocols.NodeID, ev *prot
 		r.invoked.Add(1)
 		return
 	}
-	if id != r.collector {
+	if id != r.timeCollectorID {
 		r.accepted.Add(1)
 	}
 	r.acceptedHashSum.Add(h)

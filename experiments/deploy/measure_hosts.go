@@ -43,13 +43,13 @@ func (d *loadRun) openHosts(ctx context.Context) error {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
-	for i, g := range d.c.Clients {
+	for i, g := range d.testbed.Clients {
 		h := &clientHost{firstClient: protocols.NodeID(g.First), clientCount: g.Count}
-		if i > 0 && (!d.c.separateHosts || h.firstClient == d.requests.collector && !d.hasTimeCollector()) {
+		if i > 0 && (!d.testbed.hasSeparateClientHosts || h.firstClient == d.requests.timeCollectorID && !d.hasTimeCollector()) {
 			break
 		}
-		dir := d.c.Path(ClientsName(i))
-		err := d.c.CheckIdentity(g.First)
+		dir := d.testbed.Path(ClientsName(i))
+		err := d.testbed.CheckIdentity(g.First)
 		if err != nil {
 			return err
 		}
@@ -65,10 +65,10 @@ func (d *loadRun) openHosts(ctx context.Context) error {
 		if !d.adversaries.Lies(h.firstClient) {
 			cfg.Observer = d.requests.observe
 		}
-		if h.Host, err = cluster.NewClientHost(d.c.clusterConfig(), d.system, h.node, cfg); err != nil {
+		if h.Host, err = cluster.NewClientHost(d.testbed.clusterConfig(), d.system, h.node, cfg); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		if h.control, err = node.OpenControl(d.c.clusterConfig(), h.Host, h.firstClient, dir, logger); errors.Is(err,
+		if h.control, err = node.OpenControl(d.testbed.clusterConfig(), h.Host, h.firstClient, dir, logger); errors.Is(err,
 			node.ErrRunning) {
 			return fmt.Errorf("another load is already running against this cluster, or a client or gateway uses its "+
 				"identity (edgebft cluster identity add creates more): %w", err)
@@ -77,7 +77,7 @@ func (d *loadRun) openHosts(ctx context.Context) error {
 		}
 		h.runningCtx, h.cancel = context.WithCancel(ctx)
 		d.hosts = append(d.hosts, h)
-		go node.KeepCertificates(ctx, d.c.clusterConfig(), h.node, h.Host, logger, nil)
+		go node.KeepCertificates(ctx, d.testbed.clusterConfig(), h.node, h.Host, logger, nil)
 	}
 	return nil
 }

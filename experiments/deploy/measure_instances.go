@@ -21,7 +21,7 @@ type instanceCounts struct {
 func (d *loadRun) countAnswer(at protocols.Time, c *protocols.Completion) {
 	d.instances.committed.Add(c.View, 1)
 	d.monitor.switches.recordAnswer(d.loadStart.Add(time.Duration(at)), c.View)
-	if w := d.s.Window; at >= protocols.Time(w.Start()) && at < protocols.Time(w.End()) {
+	if w := d.scenario.Window; at >= protocols.Time(w.Start()) && at < protocols.Time(w.End()) {
 		d.instances.answered.Add(c.View, 1)
 	}
 }

@@ -17,14 +17,14 @@ import (
 // ledgerInquiry queries the ledger through the clients of one process before their load starts. Only the clients' event
 // loop accesses its fields, except for the done channel and the atomics.
 type ledgerInquiry struct {
-	env          protocols.LoadEnv
-	logger       *slog.Logger
-	questions    []market.Question
-	nextQuestion int
-	err          error
-	answered     atomic.Int64
-	lagNanos     atomic.Int64  // lag of ledger time in ns, according to the latest answer
-	done         chan struct{} // closed when all queries are answered
+	env               protocols.LoadEnv
+	logger            *slog.Logger
+	questions         []market.Question
+	nextQuestionIndex int
+	err               error
+	answerCount       atomic.Int64
+	lagNanos          atomic.Int64  // lag of ledger time in ns, according to the latest answer
+	done              chan struct{} // closed when all queries are answered
 }
 
 // begin sends as many queries as the clients may have outstanding.
@@ -36,9 +36,9 @@ func (a *ledgerInquiry) begin(env protocols.LoadEnv, clients, outstanding int) {
 }
 
 func (a *ledgerInquiry) sendNext(client int) {
-	if a.nextQuestion < len(a.questions) {
-		a.nextQuestion++
-		a.env.Invoke(client, uint64(a.nextQuestion-1), a.questions[a.nextQuestion-1].Op)
+	if a.nextQuestionIndex < len(a.questions) {
+		a.nextQuestionIndex++
+		a.env.Invoke(client, uint64(a.nextQuestionIndex-1), a.questions[a.nextQuestionIndex-1].Op)
 	}
 }
 
@@ -53,7 +53,7 @@ func (a *ledgerInquiry) handleAnswer(client int, c protocols.Completion) {
 		return
 	}
 	a.err = errors.Join(a.err, err)
-	if a.answered.Add(1) == int64(len(a.questions)) {
+	if a.answerCount.Add(1) == int64(len(a.questions)) {
 		close(a.done)
 		return
 	}
@@ -64,8 +64,8 @@ func (a *ledgerInquiry) handleAnswer(client int, c protocols.Completion) {
 // not started yet.
 const lagWarningThreshold = time.Minute
 
-// progressTimeout is the timeout for the next reply or advance of ledger time. It allows for a view change.
-const progressTimeout = 30 * time.Second
+// ledgerProgressTimeout is the timeout for the next reply or advance of ledger time. It allows for a view change.
+const ledgerProgressTimeout = 30 * time.Second
 
 // wait blocks until all queries are answered. It returns an error if a query cannot be answered.
 func (a *ledgerInquiry) wait(ctx context.Context) error {
@@ -78,11 +78,11 @@ func (a *ledgerInquiry) wait(ctx context.Context) error {
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(progressTimeout):
+		case <-time.After(ledgerProgressTimeout):
 		}
-		h, b := a.answered.Load(), a.lagNanos.Load()
+		h, b := a.answerCount.Load(), a.lagNanos.Load()
 		if h == answered && (b == 0 || behind > 0 && b >= behind) {
-			return fmt.Errorf("for %v the replicas have neither responded nor advanced ledger time, which is %v behind; %d of %d queries were answered; edgebft cluster status shows which replicas are up", progressTimeout, time.Duration(b).Round(time.Second), h, len(a.questions))
+			return fmt.Errorf("for %v the replicas have neither responded nor advanced ledger time, which is %v behind; %d of %d queries were answered; edgebft cluster status shows which replicas are up", ledgerProgressTimeout, time.Duration(b).Round(time.Second), h, len(a.questions))
 		}
 		answered, behind = h, b
 	}
@@ -96,7 +96,7 @@ func (d *loadRun) queryLedger(ctx context.Context, process int, questions []mark
 	if d.usesPortals() {
 		return d.queryPortalLedger(ctx, questions)
 	}
-	l, clients := d.loads[process], d.s.Spread()[process]
+	l, clients := d.loads[process], d.scenario.Spread()[process]
 	a := &ledgerInquiry{questions: questions, logger: d.options.Logger, done: make(chan struct{})}
 	if a.logger == nil {
 		a.logger = slog.New(slog.DiscardHandler)
@@ -113,7 +113,7 @@ func (d *loadRun) queryLedger(ctx context.Context, process int, questions []mark
 }
 
 // resumeFromLedger advances ledger time to the wall clock, and lets the loads continue from the state left by earlier
-// loads. The parameter fresh is true if there was no earlier load.
+// loads. "fresh" is true if there was no earlier load.
 func (d *loadRun) resumeFromLedger(ctx context.Context, fresh bool) error {
 	if due := d.system.Load.Due; due != nil {
 		clock := func() protocols.Time { return protocols.Time(time.Now().UnixNano()) }

@@ -38,7 +38,7 @@ type LoadOptions struct {
 	// Progress, if set, is called periodically with the number of answered requests.
 	Progress func(elapsed, total time.Duration, answered int64)
 
-	profile bool // as in RunOptions
+	wantsProfile bool // as in RunOptions
 }
 
 // checkFixedSettings returns an error if a load changes a setting that is fixed when the cluster is created.
@@ -122,7 +122,7 @@ func (c *testbed) load(
 		return nil, nil, err
 	}
 	out, err := c.runLoad(ctx, s, o)
-	if err == nil && other != "" { // a model mismatch is only noted, because loads may run during a rolling upgrade
+	if err == nil && other != "" { // a replica's link emulation may differ during a rolling upgrade, so only add a note
 		out.Result.Labels = append(out.Result.Labels, other)
 	}
 	return s, out, err
@@ -155,7 +155,7 @@ func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptio
 	if err := c.checkInitialState(x); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	d := &loadRun{c: c, s: s, system: x, options: o, requests: requestTracker{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
+	d := &loadRun{testbed: c, scenario: s, system: x, options: o, requests: requestTracker{timeCollectorID: protocols.FirstClient + protocols.NodeID(s.Clients)}}
 	if d.monitor, err = newMonitor(c); err != nil {
 		return nil, err
 	}
@@ -165,14 +165,14 @@ func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptio
 	}); err != nil {
 		return nil, err
 	}
-	d.meter = contention.NewMeter(x.Load.App.Touches, protocols.Time(s.Window.Start()), protocols.Time(s.Window.End()))
+	d.contentionMeter = contention.NewMeter(x.Load.App.Touches, protocols.Time(s.Window.Start()), protocols.Time(s.Window.End()))
 	if d.adversaries, err = x.Liars(s); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if d.gateways, err = c.newGatewayPollers(); err != nil {
 		return nil, err
 	}
-	if c.separateHosts {
+	if c.hasSeparateClientHosts {
 		d.requests.incarnation.Store(commonIncarnation) // set here, because no device event carries the incarnation
 	}
 	keep, end := context.WithCancel(ctx)
@@ -186,8 +186,8 @@ func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptio
 
 // loadRun holds the state of a running load.
 type loadRun struct {
-	c           *testbed
-	s           *scenario.Scenario
+	testbed     *testbed
+	scenario    *scenario.Scenario
 	system      *node.System
 	options     LoadOptions
 	hosts       clientHosts
@@ -205,13 +205,13 @@ type loadRun struct {
 
 	mu               sync.Mutex
 	recorder         *result.Recorder
-	meter            *contention.Meter // measures request contention; times are relative to the start of the load
+	contentionMeter  *contention.Meter // measures request contention; times are relative to the start of the load
 	loadStart        time.Time         // taken just before the load starts
 	answeredCount    atomic.Int64
 	outstandingCount atomic.Int64
 	requests         requestTracker
 	loads            []*processLoad   // one per client process
-	gossip           *gossipMeter     // nil without members
+	gossipMeter      *gossipMeter     // nil without members
 	histories        []*clientHistory // one per client process; nil if linearizability is not checked
 }
 
@@ -238,12 +238,12 @@ func (d *loadRun) newProcessLoad(inner protocols.Load, first protocols.NodeID, r
 	h := d.hosts.hostOf(first)
 	l := &processLoad{
 		Load: inner, host: h, firstClient: first, byzantine: d.adversaries.Lies(first),
-		duration: d.s.Window.Total(),
+		duration: d.scenario.Window.Total(),
 	}
 	if l.byzantine {
 		return l
 	}
-	tap := loadcheck.NewTap(d.s)
+	tap := loadcheck.NewTap(d.scenario)
 	d.validityEvidence.Taps = append(d.validityEvidence.Taps, tap)
 	l.Load = clienttap.Load(inner, first, clienttap.Listener{
 		Started: func(at protocols.Time, clients int) { tap.Started(at-h.loadStart, clients) },
@@ -252,7 +252,7 @@ func (d *loadRun) newProcessLoad(inner protocols.Load, first protocols.NodeID, r
 			l.outstandingCount++
 			d.outstandingCount.Add(1)
 			d.mu.Lock()
-			d.meter.Invoked(at-h.loadStart, client, id, op)
+			d.contentionMeter.Invoked(at-h.loadStart, client, id, op)
 			d.mu.Unlock()
 			if r != nil {
 				r.recordInvocation(at-h.loadStart, client, id, op)
@@ -263,7 +263,7 @@ func (d *loadRun) newProcessLoad(inner protocols.Load, first protocols.NodeID, r
 			l.outstandingCount--
 			d.outstandingCount.Add(-1)
 			d.mu.Lock()
-			d.meter.Completed(at-h.loadStart, client, c.ID)
+			d.contentionMeter.Completed(at-h.loadStart, client, c.ID)
 			d.countAnswer(at-h.loadStart, &c)
 			d.mu.Unlock()
 			if r != nil {
@@ -292,7 +292,7 @@ func (l *processLoad) Completed(client int, c protocols.Completion) {
 	l.Load.Completed(client, c)
 }
 
-// isFinished reports whether the load has ended and no operation is outstanding. The parameter now must come from the
+// isFinished reports whether the load has ended and no operation is outstanding. The time "now" must come from the
 // event loop's clock, because the load starts on the event loop slightly later than the time at which it was told to
 // start.
 func (l *processLoad) isFinished(now protocols.Time) bool {
@@ -317,7 +317,7 @@ func (d *loadRun) recordSample(l *processLoad, x protocols.Sample) {
 // left.
 func (d *loadRun) checkForeignReplicas(quorum int) error {
 	if left := d.monitor.countOwnReplicas(); left < quorum {
-		return fmt.Errorf("replicas of another cluster answer at the addresses of %d of %d replicas, and %d are needed; stop that cluster, or create this one with other ports", d.s.N-left, d.s.N, quorum)
+		return fmt.Errorf("replicas of another cluster answer at the addresses of %d of %d replicas, and %d are needed; stop that cluster, or create this one with other ports", d.scenario.N-left, d.scenario.N, quorum)
 	}
 	return nil
 }
@@ -342,14 +342,14 @@ func (d *loadRun) connect(ctx context.Context, quorum int) error {
 			if err := d.checkForeignReplicas(quorum); err != nil {
 				return err
 			}
-			return fmt.Errorf("%d of %d replicas responded within %v, but %d are needed; edgebft cluster status shows which are up", replicas, d.s.N, connectTimeout, quorum)
+			return fmt.Errorf("%d of %d replicas responded within %v, but %d are needed; edgebft cluster status shows which are up", replicas, d.scenario.N, connectTimeout, quorum)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }
 
 func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
-	s, x := d.s, d.system
+	s, x := d.scenario, d.system
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
 	checkHistories := s.Checks.Linearizability && s.Workload.App == "kv"
 	first := protocols.FirstClient
@@ -390,7 +390,7 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	d.instances = instanceCounts{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
 	// Determine whether the ledger is unused. An execution position of 0 is not enough to prove that, because restarted
 	// Raft replicas report position 0 until they have a leader.
-	fresh := since == 0 && (d.c.separateHosts || !nettcp.Lived(d.c.Path(ClientsName(0))))
+	fresh := since == 0 && (d.testbed.hasSeparateClientHosts || !nettcp.Lived(d.testbed.Path(ClientsName(0))))
 	quorum := d.quorum()
 	if err := d.checkForeignReplicas(quorum); err != nil {
 		return nil, err
@@ -404,7 +404,7 @@ func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	if d.usesPortals() {
 		// Portals advance ledger time before the load, so the replicas' position does not show whether the ledger is
 		// unused.
-		dialled, fresh = nil, d.c.temporary
+		dialled, fresh = nil, d.testbed.temporary
 	}
 	if err := d.hosts.start(dialled); err != nil {
 		return nil, err

@@ -38,8 +38,8 @@ func TestLoadFinishesByItsOwnClock(t *testing.T) {
 	total := protocols.Time(s.Window.Total())
 	env, asks := &fakeClockEnv{now: 100}, &manualLoad{}
 	l := (&loadRun{
-		s: s, hosts: clientHosts{{}}, monitor: new(monitor),
-		meter: contention.NewMeter(nil, 0, total),
+		scenario: s, hosts: clientHosts{{}}, monitor: new(monitor),
+		contentionMeter: contention.NewMeter(nil, 0, total),
 	}).newProcessLoad(asks, protocols.FirstClient, nil)
 	l.Start(env, 1)
 	require.False(t, l.isFinished(total), "clients may still invoke operations")

@@ -31,7 +31,7 @@ func (x *netFaults) apply(ctx context.Context, s faultEvent) error {
 	if s.isEnd {
 		x.active = slices.DeleteFunc(x.active, func(f netFault) bool { return f.fault == s.fault })
 	} else {
-		f, err := x.begin(s.fault)
+		f, err := x.resolveFault(s.fault)
 		if err != nil {
 			return err
 		}
@@ -50,8 +50,8 @@ func (x *netFaults) apply(ctx context.Context, s faultEvent) error {
 	return err
 }
 
-// begin computes the partition or the path changes of a fault that starts now.
-func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
+// resolveFault computes the partition or the path changes of a fault that starts now.
+func (x *netFaults) resolveFault(f *scenario.Fault) (netFault, error) {
 	out := netFault{fault: f}
 	// The helper "list" below maps nodes to their processes, and returns one node per process. It resolves the name
 	// "primary" to the current leader.

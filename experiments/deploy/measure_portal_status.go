@@ -14,7 +14,7 @@ type PortalStatus struct {
 	URL string
 	// State is up, paused or down. A remote portal is down if it does not respond.
 	State string
-	// Began changes whenever the portal restarts. It is set only if the portal responds.
+	// The field Began changes whenever the portal restarts. It is set only if the portal responds.
 	Began int64
 }
 

@@ -19,13 +19,13 @@ import (
 )
 
 // usesPortals reports whether the clients are devices that post their transactions to portals.
-func (d *loadRun) usesPortals() bool { return d.s.Gateways.Options().Portals }
+func (d *loadRun) usesPortals() bool { return d.scenario.Gateways.Options().Portals }
 
 // portalDeviceFactory returns the constructor of a load's devices. The devices' connections last until the client host
 // stops.
 func (d *loadRun) portalDeviceFactory(l *processLoad) func(protocols.NodeID) protocols.Client {
 	for i, id := range l.deviceConfig.Gateways() {
-		g := &d.c.Gateways[i]
+		g := &d.testbed.Gateways[i]
 		l.portals = append(l.portals, portalload.NewClient(l.host.runningCtx, portalload.Config{
 			Address: g.Address, Key: (*[32]byte)(&g.TLS), Host: l.host.firstClient, Portal: id, Shape: l.host.ShapeConn,
 		}))
@@ -55,8 +55,8 @@ func (d *loadRun) connectPortal() (err error) {
 	for portal := range d.gateways {
 		handshakes, failed := errgroup.WithContext(context.Background())
 		handshakes.SetLimit(maxParallelHandshakes)
-		for i, count := range d.s.Spread() {
-			if d.s.Gateways.Batch > 1 {
+		for i, count := range d.scenario.Spread() {
+			if d.scenario.Gateways.Batch > 1 {
 				count = 1
 			}
 			for ; count > 0 && failed.Err() == nil; count-- {
@@ -70,11 +70,11 @@ func (d *loadRun) connectPortal() (err error) {
 	return fmt.Errorf("no portal is reachable; edgebft cluster status shows the portals and network faults: %w", err)
 }
 
-// newestPortal returns the portal with the most recent state, or the first portal if none responds.
-func (d *loadRun) newestPortal(ctx context.Context) *gatewayPoller {
+// mostUpToDatePortal returns the portal with the most recent state, or the first portal if none responds.
+func (d *loadRun) mostUpToDatePortal(ctx context.Context) *gatewayPoller {
 	newest, applied := d.gateways[0], uint64(0)
 	for _, portal := range d.gateways {
-		answer, _ := portal.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // on error, decoding fails later
+		answer, _ := portal.queryPortal(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // on error, decoding fails later
 		if a, err := market.DecodeAnswer(answer); err == nil && a.Applied >= applied {
 			newest, applied = portal, a.Applied
 		}
@@ -82,8 +82,8 @@ func (d *loadRun) newestPortal(ctx context.Context) *gatewayPoller {
 	return newest
 }
 
-// read queries the state of a portal.
-func (r *gatewayPoller) read(ctx context.Context, op []byte) ([]byte, error) {
+// queryPortal queries the state of a portal.
+func (r *gatewayPoller) queryPortal(ctx context.Context, op []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	return fetch(ctx, r.node, "/read/"+hex.EncodeToString(op), 1<<20)
@@ -92,13 +92,13 @@ func (r *gatewayPoller) read(ctx context.Context, op []byte) ([]byte, error) {
 // queryPortalLedger is like queryLedger, but reads a portal's local state. Reads through consensus would contend with
 // the requests by which the portal advances ledger time, and this contention would abort the Quorum protocol.
 func (d *loadRun) queryPortalLedger(ctx context.Context, questions []market.Question) error {
-	portal := d.newestPortal(ctx)
+	portal := d.mostUpToDatePortal(ctx)
 	answers := make([][]byte, len(questions))
 	reads, reading := errgroup.WithContext(ctx)
 	reads.SetLimit(maxParallelPortalReads)
 	for i := range questions {
 		reads.Go(func() (err error) {
-			answers[i], err = portal.read(reading, questions[i].Op)
+			answers[i], err = portal.queryPortal(reading, questions[i].Op)
 			return err
 		})
 	}
@@ -117,14 +117,14 @@ func (r *gatewayPoller) deliverAnswer(ctx context.Context, q market.Question, an
 	for lag, advanced := time.Duration(0), time.Now(); ; {
 		var behind *market.Behind
 		err := q.Answer(answer)
-		if !errors.As(err, &behind) || time.Since(advanced) > progressTimeout {
+		if !errors.As(err, &behind) || time.Since(advanced) > ledgerProgressTimeout {
 			return err
 		}
 		if lag == 0 || behind.By < lag {
 			lag, advanced = behind.By, time.Now()
 		}
 		time.Sleep(20 * time.Millisecond)
-		if answer, err = r.read(ctx, q.Op); err != nil {
+		if answer, err = r.queryPortal(ctx, q.Op); err != nil {
 			return err
 		}
 	}

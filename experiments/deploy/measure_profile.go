@@ -17,14 +17,14 @@ func (d *loadRun) profileLeader(ctx context.Context, begun time.Time) ([]byte, e
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-time.After(time.Until(begun.Add(d.s.Window.Start()))):
+	case <-time.After(time.Until(begun.Add(d.scenario.Window.Start()))):
 	}
 	leader := d.monitor.primary()
 	if leader < 0 || leader >= len(d.monitor.replicas) { // no known leader
 		leader = 0
 	}
 	n := d.monitor.pollerOf(leader).node
-	seconds := (d.s.Window.Measure.Std() + time.Second - 1) / time.Second
+	seconds := (d.scenario.Window.Measure.Std() + time.Second - 1) / time.Second
 	data, err := fetchAt(ctx, n, n.Pprof, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds), 64<<20)
 	if err != nil && ctx.Err() == nil {
 		err = fmt.Errorf("cannot get the CPU profile of replica %d: %w", leader, err)

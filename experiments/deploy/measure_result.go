@@ -28,7 +28,7 @@ import (
 
 // buildOutcome compares the replicas and gathers the result.
 func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Outcome, error) {
-	s := d.s
+	s := d.scenario
 	converged := d.awaitConvergence(ctx, p)
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Ou
 		r.Topology = "real"
 		where = "replicas on several machines; the load of the machine is that of the clients"
 	}
-	if t := d.c.Topology(); t != nil {
+	if t := d.testbed.Topology(); t != nil {
 		r.Topology, r.Placement = t.Name, assembly.Placement(s, t)
 	}
 	l := d.recorder.Finish()
@@ -49,7 +49,7 @@ func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Ou
 	d.reportInstances(r, p)
 	r.Contention = new(result.Contention)
 	d.mu.Lock()
-	d.meter.Report(r.Contention)
+	d.contentionMeter.Report(r.Contention)
 	d.mu.Unlock()
 	for v, entered := range d.monitor.checker.views { //lint:allow determinism counting only
 		if v.View > 0 && entered {
@@ -80,16 +80,16 @@ func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Ou
 		if g.Mode != "portal" {
 			r.Labels = append(r.Labels, "gateway mode "+g.Mode)
 		}
-		if !d.c.separateHosts && len(d.loads) > 1 && d.c.Topology() != nil {
+		if !d.testbed.hasSeparateClientHosts && len(d.loads) > 1 && d.testbed.Topology() != nil {
 			r.Labels = append(r.Labels, "all client hosts share the link of the first")
 		}
-		if g.Beside() && d.c.Topology() != nil {
+		if g.Beside() && d.testbed.Topology() != nil {
 			r.Labels = append(r.Labels, "a gateway and its replica each have the whole rate of their link")
 		}
 	}
 	loadcheck.Apply(r, l, d.system.Load, p.atWindowStart.generators, p.atWindowEnd.generators)
 	loadcheck.SelfCheck(r, l, s, d.validityEvidence)
-	files, err := d.gossip.finish(ctx, r, s.Window.Measure.Std())
+	files, err := d.gossipMeter.finish(ctx, r, s.Window.Measure.Std())
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (d *loadRun) buildOutcome(ctx context.Context, p *observations) (*result.Ou
 // if the scenario does not list it.
 func (d *loadRun) sawOutage(p *observations) bool {
 	return len(p.atWindowStart.unresponsiveMembers)+len(p.atWindowEnd.unresponsiveMembers) > 0 ||
-		slices.ContainsFunc(d.monitor.replicas, func(f *nodePoller) bool { return !f.isUp || f.restarts > 0 })
+		slices.ContainsFunc(d.monitor.replicas, func(f *nodePoller) bool { return !f.isUp || f.restartCount > 0 })
 }
 
 // sumCounters adds up counters.
@@ -139,7 +139,7 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 		OperationBytes: p.atWindowEnd.submittedBytes - p.atWindowStart.submittedBytes,
 	}
 	var dropped uint64
-	if d.c.separateHosts { // a shared host would also count the requests that advance ledger time
+	if d.testbed.hasSeparateClientHosts { // a shared host would also count the requests that advance ledger time
 		access := uint64(0)
 		for i := range d.loads {
 			access += bytesTransferred(&p.atWindowStart.clients[i], &p.atWindowEnd.clients[i])
@@ -156,8 +156,8 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 		*w.CPU += b.CPU - a.CPU
 		dropped += b.Dropped - a.Dropped
 	}
-	d.addHosts(&w, p)
-	w.Report(r, d.s)
+	d.addPricedHosts(&w, p)
+	w.Report(r, d.scenario)
 	r.Cost.WrittenBytesPerReq = d.diskBytesPerRequest(p, r.Committed)
 	if dropped > 0 {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of replicas were lost on the way", dropped))
@@ -165,7 +165,7 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 	// A killed process loses the counts since its last poll.
 	restarts := 0
 	for _, f := range d.monitor.replicas {
-		restarts += f.restarts
+		restarts += f.restartCount
 	}
 	if restarts > 0 || len(p.atWindowStart.unresponsiveMembers)+len(p.atWindowEnd.unresponsiveMembers) > 0 {
 		r.Labels = append(r.Labels, "counters of replicas that were killed or paused lack up to a second before that")
@@ -175,10 +175,11 @@ func (d *loadRun) reportCost(r *result.Result, p *observations) {
 	}
 }
 
-// addHosts lists the machines and links to be priced. Every replica, and every gateway that does not share a replica's
-// machine, counts as one host with the simulator's server profile. Link prices come from the scenario or the topology.
-func (d *loadRun) addHosts(use *usage.Window, p *observations) {
-	s := d.s
+// addPricedHosts lists the machines and links to be priced. Every replica, and every gateway that does not share a
+// replica's machine, counts as one host with the simulator's server profile. Link prices come from the scenario or the
+// topology.
+func (d *loadRun) addPricedHosts(use *usage.Window, p *observations) {
+	s := d.scenario
 	host, err := profile.Load(scenario.HostProfile)
 	if err != nil {
 		return // cannot happen: the profile is embedded
@@ -186,7 +187,7 @@ func (d *loadRun) addHosts(use *usage.Window, p *observations) {
 	link := func(first protocols.NodeID, a, b *node.Counters) {
 		use.Traffic = append(use.Traffic, cost.Traffic{
 			Bytes: int64(bytesTransferred(a, b)),
-			GB:    assembly.LinkPrice(s, d.c.Link(first)),
+			GB:    assembly.LinkPrice(s, d.testbed.Link(first)),
 		})
 	}
 	machine := func(first protocols.NodeID, a, b *node.Counters) {
@@ -217,7 +218,7 @@ func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
 		HostPermille: -1, OthersPermille: -1,
 	}
 	for i, f := range d.monitor.replicas {
-		x.Restarts += f.restarts
+		x.Restarts += f.restartCount
 		switch {
 		case i == 0:
 			if x.Fsync = f.fsyncPolicy; !f.remote {
@@ -230,13 +231,13 @@ func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
 	for i := range p.atWindowEnd.replicas {
 		x.Threads = max(x.Threads, p.atWindowEnd.replicas[i].Threads)
 	}
-	if d.c.machines != nil {
-		what, logs := d.c.machines.About()
+	if d.testbed.machines != nil {
+		what, logs := d.testbed.machines.About()
 		x.LogFS = disk.FileSystemName(logs)
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}
-	reportCPUUsage(r, x, &p.atWindowStart.machine, &p.atWindowEnd.machine)
-	if d.c.machines != nil { // this machine's CPU load is unrelated to the remote replicas
+	reportCPUUsage(r, x, &p.atWindowStart.machineCPU, &p.atWindowEnd.machineCPU)
+	if d.testbed.machines != nil { // this machine's CPU load is unrelated to the remote replicas
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "", -1
 	}
 	if x.OthersPermille > 100 {
@@ -251,7 +252,7 @@ func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
 // reportLinks describes how the links between the processes were shaped.
 func (d *loadRun) reportLinks(r *result.Result, p *observations) {
 	r.Real.Links = "none"
-	if t := d.c.Topology(); t != nil {
+	if t := d.testbed.Topology(); t != nil {
 		r.Real.Links = fmt.Sprintf("userspace: topology %s, content %s", t.Name, t.Hash)
 		note := "links shaped in user space like topology " + t.Name
 		if slices.ContainsFunc(t.Paths, func(row []topology.Path) bool {
@@ -266,7 +267,7 @@ func (d *loadRun) reportLinks(r *result.Result, p *observations) {
 		r.Labels = append(r.Labels, note)
 	}
 	switch now := d.hosts[0].control.Going(); {
-	case slices.ContainsFunc(d.s.Faults, func(f scenario.Fault) bool { return setup.OfNetwork(f.Kind) }):
+	case slices.ContainsFunc(d.scenario.Faults, func(f scenario.Fault) bool { return setup.OfNetwork(f.Kind) }):
 		if r.Real.Links == "none" {
 			r.Real.Links = "userspace"
 		}

@@ -41,8 +41,8 @@ type RunOptions struct {
 	// Profile attaches a CPU profile of the leader over the measured window to the outcome, as ProfileFile.
 	Profile bool
 
-	// inspect, if set, is called after the load, while the cluster still exists.
-	inspect func(*Cluster)
+	// onLoadDone, if set, is called after the load, while the cluster still exists.
+	onLoadDone func(*Cluster)
 }
 
 // runDirPrefix begins the name of a temporary cluster's directory. It is followed by the id of the process that created
@@ -121,7 +121,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err != nil {
 		return nil, err
 	}
-	c.launch.parentPipe = parentRead
+	c.launchOpts.parentPipe = parentRead
 	if remote {
 		c.machines = o.Machines
 	}
@@ -131,7 +131,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 			out = nil
 		}
 	}()
-	wait, cancel := context.WithTimeout(ctx, startTimeout+genesisTimeout(s)+gossipConnectTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
+	wait, cancel := context.WithTimeout(ctx, startTimeout+genesisTimeout(s)+connectTimeoutPerProcess*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
 	defer cancel()
 	if remote {
 		err = c.startRemotely(ctx)
@@ -152,11 +152,11 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if other != "" {
 		return nil, exit.Errorf(exit.Usage, "%s; build %s from the revision of this program", other, o.Daemon)
 	}
-	if out, err = c.runLoad(ctx, effective, LoadOptions{Logger: o.Logger, Progress: o.Progress, Daemon: o.Daemon, profile: o.Profile}); err != nil {
+	if out, err = c.runLoad(ctx, effective, LoadOptions{Logger: o.Logger, Progress: o.Progress, Daemon: o.Daemon, wantsProfile: o.Profile}); err != nil {
 		return nil, fmt.Errorf("%w%s", err, c.logTails())
 	}
-	if o.inspect != nil {
-		o.inspect(c.Cluster)
+	if o.onLoadDone != nil {
+		o.onLoadDone(c.Cluster)
 	}
 	// Identify the result by the requested scenario, without the settings that Run filled in.
 	out.Result.Cell, out.Result.ConfigHash = s.ID(), s.Hash()

@@ -176,7 +176,7 @@ func TestReplicasEndWithTheirParent(t *testing.T) {
 	c := newCluster(t, "never")
 	parentRead, parentWrite, err := os.Pipe()
 	require.NoError(t, err)
-	c.launch = &launchOptions{parentPipe: parentRead}
+	c.launchOpts = &launchOptions{parentPipe: parentRead}
 	c.requireUp(t, program)
 	require.NoError(t, parentRead.Close())
 	require.NoError(t, parentWrite.Close()) // as the system does when a process is killed
@@ -222,7 +222,7 @@ func TestWipe(t *testing.T) {
 	c := newCluster(t, "never")
 	data := filepath.Join(c.Path(ReplicaName(1)), "data")
 	require.NoError(t, os.WriteFile(filepath.Join(data, "lives"), []byte("3\n"), 0o600))
-	err := (&testbed{Cluster: c}).applyToReplica(faultEvent{
+	err := (&testbed{Cluster: c}).applyFaultToReplica(faultEvent{
 		fault: &scenario.Fault{Kind: "crash", Disk: "wipe"},
 		isEnd: true,
 	}, 1, filepath.Join(t.TempDir(), "nothing"), new(nodePoller))

@@ -64,7 +64,7 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 	broken := make(map[string]bool)
 	for _, f := range w.checker.findings {
 		broken[f.invariant] = true
-		violate(f.invariant, f.node, f.detail)
+		violate(f.invariant, f.replicaID, f.detail)
 	}
 	decide := func(v *result.Verdict, invariant string, looked, sure bool) {
 		switch {
@@ -77,7 +77,7 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 		}
 	}
 
-	if !d.s.Checks.Liveness {
+	if !d.scenario.Checks.Liveness {
 		decide(&s.Liveness, "liveness", false, false)
 	} else if s.Liveness = result.Of(p.unansweredCount == 0); p.unansweredCount > 0 {
 		violate("liveness", -1, fmt.Sprintf("%d operations were never answered", p.unansweredCount))
@@ -110,7 +110,7 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 	case d.requests.matchesExecutedHashSum(x.requestHashSum):
 		sure = true
 	case x.unreportedPositions > 0 || w.hasIncomparableBlocks(x.height) || w.countCorrectAndUp() < d.quorum() ||
-		len(d.c.Clients) > 1 && !d.c.separateHosts:
+		len(d.testbed.Clients) > 1 && !d.testbed.hasSeparateClientHosts:
 		looked = false
 		note("integrity and validity were not checked: not all executions for these clients are known")
 	case converged || len(w.describeLaggingReplicas()) == 0:
@@ -121,8 +121,8 @@ func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool)
 	decide(&s.Validity, "validity", looked, sure)
 	// Requests of unknown clients normally disable the linearizability check. With separate client hosts, such requests
 	// come only from adversaries and restarted gateways, so the check still runs.
-	d.checkLinearizability(r, x.hasForeignRequests && !d.c.separateHosts)
-	if d.system.Entry.FaultModel == protocols.CrossFault && len(d.s.Byzantine()) > 0 {
+	d.checkLinearizability(r, x.hasForeignRequests && !d.testbed.hasSeparateClientHosts)
+	if d.system.Entry.FaultModel == protocols.CrossFault && len(d.scenario.Byzantine()) > 0 {
 		note("anarchy is not detected on real processes, and excuses nothing")
 	}
 }
@@ -140,7 +140,7 @@ func (d *loadRun) checkLinearizability(r *result.Result, foreign bool) {
 		}
 		return
 	}
-	rep := checkHistories(d.histories, d.s.Checks.Timeout.Std())
+	rep := checkHistories(d.histories, d.scenario.Checks.Timeout.Std())
 	s.Linearizable = result.Verdict(rep.Linearizable)
 	for _, v := range rep.Violations {
 		s.Violations = append(s.Violations, result.Violation{Invariant: v.Invariant, AtS: result.Seconds(v.At), Node: int(v.Node), Detail: v.Detail})
@@ -153,6 +153,6 @@ func (d *loadRun) checkLinearizability(r *result.Result, foreign bool) {
 
 // quorum returns the number of current members needed for progress.
 func (d *loadRun) quorum() int {
-	n, f := d.c.Size()
+	n, f := d.testbed.Size()
 	return node.Quorum(d.system.Entry, n, f)
 }

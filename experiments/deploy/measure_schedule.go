@@ -79,18 +79,18 @@ func (c *testbed) injectFaults(ctx context.Context, w *monitor, gateways gateway
 			}
 			continue
 		}
-		if err := c.applyToMembers(x, daemon); err != nil {
+		if err := c.applyFaultToGossipMembers(x, daemon); err != nil {
 			return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
 		}
 		if !x.isEnd {
 			affected[x.fault] = targetReplicas(x.fault, w.primary)
 		}
 		for _, r := range affected[x.fault] {
-			if err := c.applyToReplica(x, r, daemon, w.pollerOf(r)); err != nil {
+			if err := c.applyFaultToReplica(x, r, daemon, w.pollerOf(r)); err != nil {
 				return fmt.Errorf("fault %s of replica %d at %v: %w", x.fault.Kind, r, x.at, err)
 			}
 		}
-		if err := c.applyToGateways(x, affected[x.fault], gateways, daemon); err != nil {
+		if err := c.applyFaultToGateways(x, affected[x.fault], gateways, daemon); err != nil {
 			return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
 		}
 	}
@@ -114,7 +114,7 @@ func targetReplicas(f *scenario.Fault, primary func() int) []int {
 	return out
 }
 
-func (c *testbed) applyToReplica(x faultEvent, r int, daemon string, f *nodePoller) error {
+func (c *testbed) applyFaultToReplica(x faultEvent, r int, daemon string, f *nodePoller) error {
 	switch {
 	case x.fault.Kind == "pause" && !x.isEnd:
 		f.paused.Store(true)
@@ -133,8 +133,8 @@ func (c *testbed) applyToReplica(x faultEvent, r int, daemon string, f *nodePoll
 	return c.faultReplica(Start, r, daemon)
 }
 
-// applyToMembers begins or ends a fault for the gossip members that it names.
-func (c *testbed) applyToMembers(x faultEvent, daemon string) error {
+// applyFaultToGossipMembers begins or ends a fault for the gossip members that it names.
+func (c *testbed) applyFaultToGossipMembers(x faultEvent, daemon string) error {
 	for _, n := range x.fault.Nodes {
 		first, end, ok := n.Members()
 		for i := first; ok && i < end; i++ {
@@ -146,9 +146,9 @@ func (c *testbed) applyToMembers(x faultEvent, daemon string) error {
 	return nil
 }
 
-// applyToGateways begins or ends a fault for the gateways that it names, and for the gateways that share a machine with
-// the affected replicas.
-func (c *testbed) applyToGateways(x faultEvent, replicas []int, all gatewayPollers, daemon string) error {
+// applyFaultToGateways begins or ends a fault for the gateways that it names, and for the gateways that share a machine
+// with the affected replicas.
+func (c *testbed) applyFaultToGateways(x faultEvent, replicas []int, all gatewayPollers, daemon string) error {
 	for i, r := range all {
 		g := c.Resolved().Gateways
 		if !slices.Contains(x.fault.Nodes, scenario.Node("g"+strconv.Itoa(i))) && !(g.Beside() && slices.Contains(replicas, i%c.Resolved().N)) {

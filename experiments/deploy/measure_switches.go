@@ -61,7 +61,7 @@ func (l *instanceSwitchLog) recordAnswer(at time.Time, instance uint64) {
 	}
 }
 
-// switchesSince returns the switches between protocol instances that happened after the given time. The parameter kinds
+// switchesSince returns the switches between protocol instances that happened after the given time. The slice "kinds"
 // lists the kinds of instance in the composed protocol.
 func (l *instanceSwitchLog) switchesSince(origin time.Time, kinds []string) (list []result.Switch) {
 	l.mu.Lock()

@@ -29,10 +29,10 @@ import (
 // separate client hosts.
 type testbed struct {
 	*Cluster
-	temporary     bool        // created by Run
-	machines      Machines    // runs the replicas remotely; nil if they are not managed that way
-	adversaries   *node.Liars // the scenario's Byzantine nodes
-	separateHosts bool        // each client host has its own identity and connections (setup.Apart)
+	temporary              bool        // created by Run
+	machines               Machines    // runs the replicas remotely; nil if they are not managed that way
+	adversaries            *node.Liars // the scenario's Byzantine nodes
+	hasSeparateClientHosts bool        // each client host has its own identity and connections (setup.Apart)
 }
 
 // clusterConfig returns the cluster's configuration.
@@ -82,14 +82,14 @@ const commonIncarnation = math.MaxUint32 - 1<<20
 
 // prepare sets up a temporary cluster for the load of a scenario. Call it before any process starts.
 func (c *testbed) prepare(s *scenario.Scenario) (err error) {
-	c.temporary, c.launch = true, &launchOptions{args: make(map[string][]string)}
+	c.temporary, c.launchOpts = true, &launchOptions{args: make(map[string][]string)}
 	for i := 0; s.Gossip.Tiered() && i < s.Gossip.Leaves; i += leavesPerProcess {
-		c.launch.args[leafProcessName(i)] = []string{"--log", measurementLogLevel}
+		c.launchOpts.args[leafProcessName(i)] = []string{"--log", measurementLogLevel}
 	}
 	if c.adversaries, err = c.LiarsOf(s); err != nil {
 		return err
 	}
-	if c.separateHosts = setup.Apart(s); c.separateHosts {
+	if c.hasSeparateClientHosts = setup.Apart(s); c.hasSeparateClientHosts {
 		for name, id := range c.firstNodeIDsByDir() { //lint:allow determinism the iterations are independent
 			if id.IsClient() && !c.adversaries.Lies(id) {
 				if err := nettcp.LiveAfter(c.Path(name), commonIncarnation-1); err != nil {
@@ -111,7 +111,7 @@ func (c *testbed) prepare(s *scenario.Scenario) (err error) {
 	}
 	for name, id := range c.firstNodeIDsByDir() { //lint:allow determinism the iterations are independent
 		if c.adversaries.Lies(id) {
-			c.launch.args[name] = []string{node.Adversaries, path}
+			c.launchOpts.args[name] = []string{node.Adversaries, path}
 		}
 	}
 	return os.WriteFile(path, text, 0o644)
@@ -140,10 +140,10 @@ func (c *testbed) firstNodeIDsByDir() map[string]protocols.NodeID {
 
 // signalLoadStart signals to the adversaries that the load has begun.
 func (d *loadRun) signalLoadStart() error {
-	if len(d.s.Adversaries) == 0 {
+	if len(d.scenario.Adversaries) == 0 {
 		return nil
 	}
-	return wal.ReplaceFile(d.c.Path(node.LoadFile), strconv.FormatInt(time.Now().UnixNano(), 10)+"\n")
+	return wal.ReplaceFile(d.testbed.Path(node.LoadFile), strconv.FormatInt(time.Now().UnixNano(), 10)+"\n")
 }
 
 // hasByzantineClient reports whether a client or gateway is Byzantine. Correct clients may then read values that were

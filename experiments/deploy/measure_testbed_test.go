@@ -167,7 +167,7 @@ func TestDaemonRejectsAdversariesOutsideExperiments(t *testing.T) {
 	text, err := os.ReadFile(c.Path(node.ScenarioFile))
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "adversaries")
-	require.Equal(t, map[string][]string{ReplicaName(0): {node.Adversaries, file}}, c.launch.args)
+	require.Equal(t, map[string][]string{ReplicaName(0): {node.Adversaries, file}}, c.launchOpts.args)
 	refuses(program, c, "for processes managed by an experiment", node.Adversaries, file)
 	refuses(program, temporaryCluster(t, "0.0.0.0", silent), "not a loopback address", node.Adversaries, file, node.WithParent)
 

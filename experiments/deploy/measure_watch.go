@@ -45,7 +45,7 @@ type nodePoller struct {
 	currentCounters             node.Counters // latest counters of the current incarnation
 	nextBlockSerial             uint64        // serial number of the next block to fetch
 	blockSerialIncarnationStart int64         // start time of the incarnation that nextBlockSerial refers to
-	restarts                    int
+	restartCount                int
 	paused                      atomic.Bool  // a paused process is not polled
 	isUp                        bool         // the replica answered the last poll
 	wrongNodeAnswered           bool         // a different node answered at its address
@@ -67,7 +67,7 @@ func (f *nodePoller) updateCounters(now *node.Counters) bool {
 	restarted := f.incarnationStart != 0 && f.incarnationStart != now.Began
 	if restarted {
 		f.earlierCounters.Add(&f.currentCounters)
-		f.restarts++
+		f.restartCount++
 	}
 	f.incarnationStart, f.currentCounters = now.Began, *now
 	return restarted
@@ -219,8 +219,8 @@ func (w *monitor) pollOrders(ctx context.Context) {
 	}
 }
 
-// awaitConvergence polls until all responding replicas are at the same position and the optional callback done returns
-// true. It returns false if ctx ends first.
+// awaitConvergence polls until all responding replicas are at the same position and the optional callback "done"
+// returns true. It returns false if ctx ends first.
 func (w *monitor) awaitConvergence(ctx context.Context, since uint64, done func() bool) bool {
 	for {
 		w.pollCounters(ctx)
@@ -275,8 +275,8 @@ func (w *monitor) hasIncomparableBlocks(height uint64) bool {
 }
 
 // adoptMajorityTail looks for a sequence of executions that a majority of the responding replicas share. The sequence
-// must start after position top and reach at least the given height. If there is such a sequence, adoptMajorityTail
-// passes its blocks to the checker and returns its last position.
+// must start after the position "top", and reach at least the given height. If there is such a sequence,
+// adoptMajorityTail passes its blocks to the checker and returns its last position.
 func (w *monitor) adoptMajorityTail(top, height uint64) (uint64, bool) {
 	// Replicas may agree on the order although they consider different prefixes of it final.
 	type end struct{ to, length, hash uint64 }

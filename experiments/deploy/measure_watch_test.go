@@ -65,7 +65,7 @@ func TestReplicasAreCompared(t *testing.T) {
 			}
 			require.NotEmpty(t, l.findings)
 			require.Equal(t, tc.want, l.findings[0].invariant)
-			require.Equal(t, 1, l.findings[0].node)
+			require.Equal(t, 1, l.findings[0].replicaID)
 		})
 	}
 }
@@ -117,13 +117,13 @@ func TestUnreportedAndForeignExecutions(t *testing.T) {
 // The executed requests must equal the accepted requests, except for the collector's outstanding requests, whose
 // outcome is unknown.
 func TestExecutionsMatchAcceptedRequests(t *testing.T) {
-	r := &requestTracker{collector: 99}
+	r := &requestTracker{timeCollectorID: 99}
 	event := func(kind protocols.EventKind, client protocols.NodeID, ts uint64) uint64 {
 		r.observe(0, client, &protocols.Event{Kind: kind, Timestamp: ts, Digest: protocols.Digest{byte(ts)}})
 		return node.RequestHash(client, ts, protocols.Digest{byte(ts)})
 	}
 	c := protocols.FirstClient
-	r.collector = c + 9
+	r.timeCollectorID = c + 9
 	a := event(protocols.EventInvoked, c, 1)
 	require.True(t, r.matchesExecutedHashSum(0))
 	require.False(t, r.matchesExecutedHashSum(a), "not accepted")
@@ -253,7 +253,7 @@ func TestOutagesOutsideTheScenarioAreDetected(t *testing.T) {
 	}{
 		"healthy":   {&nodePoller{isUp: true}, nil, false},
 		"down":      {&nodePoller{}, nil, true},
-		"restarted": {&nodePoller{isUp: true, restarts: 1}, nil, true},
+		"restarted": {&nodePoller{isUp: true, restartCount: 1}, nil, true},
 		"paused":    {&nodePoller{isUp: true}, []int{0}, true},
 	} {
 		d, p := &loadRun{monitor: &monitor{replicas: []*nodePoller{c.replica}}}, new(observations)

@@ -54,7 +54,7 @@ type counterSnapshot struct {
 	replicas            []node.Counters
 	clients             []node.Counters // by host
 	gateways            []node.Counters
-	machine             cpuSnapshot
+	machineCPU          cpuSnapshot
 	generators          loadcheck.Counts
 	submittedBytes      uint64 // bytes of submitted operations
 	unresponsiveMembers []int  // members that did not respond
@@ -77,7 +77,7 @@ func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 	m.servedByInstance = d.gateways.sumServedCounts(len(d.system.Entry.Instances)).Transactions
 	m.clients = d.hosts.readCounters()
 	d.addHTTPTraffic(&m)
-	m.machine = d.monitor.takeCPUSnapshot(m.replicas)
+	m.machineCPU = d.monitor.takeCPUSnapshot(m.replicas)
 	for i, g := range d.gateways {
 		if served := g.report.Served; served != nil && !g.byzantine {
 			for _, c := range served.FirstCommits {
@@ -85,7 +85,7 @@ func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 			}
 		}
 		if !g.remote {
-			m.machine.runProcessNanos += m.gateways[i].CPU
+			m.machineCPU.runProcessNanos += m.gateways[i].CPU
 		}
 	}
 	for i, l := range d.loads {
@@ -105,7 +105,7 @@ func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 		if !f.isUp && !f.hasLeft {
 			m.unresponsiveMembers = append(m.unresponsiveMembers, f.id)
 		}
-		m.diskBytesWritten = append(m.diskBytesWritten, d.c.diskBytesWritten(f.id))
+		m.diskBytesWritten = append(m.diskBytesWritten, d.testbed.diskBytesWritten(f.id))
 	}
 	return m
 }
@@ -113,7 +113,7 @@ func (d *loadRun) takeCounterSnapshot(ctx context.Context) counterSnapshot {
 // runMeasurementWindow runs the load until all its operations have completed or timed out. Meanwhile it injects the
 // scenario's faults and polls the replicas.
 func (d *loadRun) runMeasurementWindow(ctx context.Context) (*observations, error) {
-	s := d.s
+	s := d.scenario
 	p := &observations{network: d.hosts[0].control.Going()}
 	total := s.Window.Total()
 	if err := d.signalLoadStart(); err != nil {
@@ -128,15 +128,15 @@ func (d *loadRun) runMeasurementWindow(ctx context.Context) (*observations, erro
 	}
 	begun := time.Now()
 	var err error
-	if d.gossip, err = d.newGossipMeter(begun); err != nil {
+	if d.gossipMeter, err = d.newGossipMeter(begun); err != nil {
 		return nil, err
 	}
 	g, during := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return d.c.injectFaults(during, d.monitor, d.gateways, s, begun, d.options.Daemon)
+		return d.testbed.injectFaults(during, d.monitor, d.gateways, s, begun, d.options.Daemon)
 	})
 	g.Go(func() error { return d.pollDuringLoad(during, p, begun) })
-	if d.options.profile {
+	if d.options.wantsProfile {
 		g.Go(func() (err error) {
 			p.profile, err = d.profileLeader(during, begun)
 			return err
@@ -193,7 +193,7 @@ func lastFaultTime(s *scenario.Scenario) time.Duration {
 
 // pollDuringLoad polls the replicas once a second, and at both ends of the window, until the load ends.
 func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun time.Time) error {
-	w := d.s.Window
+	w := d.scenario.Window
 	before := make([]node.Counters, len(d.monitor.replicas))
 	reached := make([]uint64, len(d.monitor.replicas))
 	for i, f := range d.monitor.replicas {
@@ -216,10 +216,10 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 			return ctx.Err()
 		case <-time.After(time.Until(begun.Add(at))):
 		}
-		if changed, err := d.c.Refresh(); err != nil {
+		if changed, err := d.testbed.Refresh(); err != nil {
 			return err
 		} else if changed {
-			if err := d.monitor.updateMembers(d.c); err != nil {
+			if err := d.monitor.updateMembers(d.testbed); err != nil {
 				return err
 			}
 			for len(before) < len(d.monitor.replicas) {
@@ -229,11 +229,11 @@ func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun tim
 		m := d.takeCounterSnapshot(ctx)
 		if at == w.Start() {
 			p.atWindowStart = m
-			d.gossip.recordTraffic(ctx, false)
+			d.gossipMeter.recordTraffic(ctx, false)
 		}
 		if at == w.End() {
 			p.atWindowEnd = m
-			d.gossip.recordTraffic(ctx, true)
+			d.gossipMeter.recordTraffic(ctx, true)
 		}
 		if at != time.Duration(second+1)*time.Second && at != w.Total() {
 			continue

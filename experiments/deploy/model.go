@@ -71,7 +71,7 @@ func (c *Cluster) Simulation(catalog *scenario.Catalog, overrides ...string) (*s
 	}
 	n, f := c.Size()
 	set := []string{"mode=" + scenario.Sim, "placement=controller", fmt.Sprint("n=", n), fmt.Sprint("f=", f)}
-	s, err := scenario.FromDocument(doc, slices.Concat(set, c.upgradedOptions(c.Record()), overrides)...)
+	s, err := scenario.FromDocument(doc, slices.Concat(set, c.reconfiguredOptions(c.Record()), overrides)...)
 	if err == nil {
 		err = s.Resolve(catalog)
 	}

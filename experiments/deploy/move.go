@@ -48,7 +48,7 @@ func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
 		if err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
-		newHost, newPort, _ := net.SplitHostPort(at.node)
+		newHost, newPort, _ := net.SplitHostPort(at.nodeAddress)
 		for _, listen := range []string{n.Listen, n.MetricsListen} {
 			if host, _, _ := net.SplitHostPort(listen); host == oldHost && newHost != oldHost {
 				return nil, exit.Errorf(exit.Usage, "replica %d is set to listen at %s; change that in its %s first", id, listen, node.NodeFile)
@@ -57,9 +57,9 @@ func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
 		if host, port, _ := net.SplitHostPort(n.Metrics); host == oldHost && newPort == oldPort {
 			n.Metrics = net.JoinHostPort(newHost, port)
 		} else if host == oldHost {
-			n.Metrics = at.metrics
+			n.Metrics = at.metricsAddress
 		}
-		moved.Replicas[id].Address, m.nodes = at.node, append(m.nodes, n)
+		moved.Replicas[id].Address, m.nodes = at.nodeAddress, append(m.nodes, n)
 	}
 	for _, id := range ids {
 		for _, other := range c.activeReplicas() {

@@ -37,13 +37,13 @@ const (
 // NetworkFaults lists the kinds of network fault.
 func NetworkFaults() []string { return []string{Partition, Heal, Shape, Stall, Clear} }
 
-// reloadTimeout is how long a process may take to apply a change to the network settings.
-const reloadTimeout = 5 * time.Second
+// networkReloadTimeout is how long a process may take to apply a change to the network settings.
+const networkReloadTimeout = 5 * time.Second
 
 // ChangeNetwork applies f to the cluster's network settings, saves them, and waits until every running process has
 // applied them. A paused process applies them when it resumes.
 func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) error) (n *node.Network, err error) {
-	lock, err := c.openLock()
+	lock, err := c.openLockFile()
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func (c *Cluster) reloadNetwork(ctx context.Context, name string, revision int64
 	if err != nil {
 		return err
 	}
-	for end := time.Now().Add(reloadTimeout); ; {
-		wait, cancel := context.WithTimeout(ctx, reloadTimeout/20)
+	for end := time.Now().Add(networkReloadTimeout); ; {
+		wait, cancel := context.WithTimeout(ctx, networkReloadTimeout/20)
 		got, err := node.Tell(wait, dir)
 		cancel()
 		switch {
@@ -118,27 +118,27 @@ func (c *Cluster) reloadNetwork(ctx context.Context, name string, revision int64
 			}
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("it did not answer within %v: %w", reloadTimeout, err)
+			return fmt.Errorf("it did not answer within %v: %w", networkReloadTimeout, err)
 		}
 	}
 }
 
 // NetworkFault applies a fault to the network: its kind and arguments, as on the command line.
 func (c *Cluster) NetworkFault(ctx context.Context, kind string, args []string) (*node.Network, error) {
-	change, err := c.parseFault(kind, args)
+	change, err := c.parseNetworkFault(kind, args)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	return c.ChangeNetwork(ctx, change)
 }
 
-func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) error, error) {
+func (c *Cluster) parseNetworkFault(kind string, args []string) (func(n *node.Network) error, error) {
 	switch kind {
 	case Partition:
 		if len(args) != 1 {
 			return nil, fmt.Errorf("partition takes its sides as one argument, for example '0,1|2,3' or 0,1/2,3")
 		}
-		groups, err := parseGroups(args[0])
+		groups, err := parsePartitionGroups(args[0])
 		return func(n *node.Network) error {
 			n.Groups = groups
 			return nil
@@ -165,7 +165,7 @@ func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) 
 		if len(args) < 2 {
 			return nil, fmt.Errorf("shape takes a path ('0->2', '0<->2') or a process (1, c0), and settings: delay=50ms jitter=5ms rate=10Mbit/s")
 		}
-		set, err := parseSettings(args[1:])
+		set, err := parseLinkSettings(args[1:])
 		return c.changeOnPaths(args[:1], func(l *node.Link) { l.Delay, l.Jitter, l.Rate = set.Delay, set.Jitter, set.Rate }, err)
 	}
 	return nil, fmt.Errorf("unknown fault %q%s", kind, strict.Suggest(kind, NetworkFaults()))
@@ -195,8 +195,8 @@ func (c *Cluster) changeOnPaths(word []string, f func(l *node.Link), err error) 
 	}, err
 }
 
-// parseGroups reads the sides of a partition.
-func parseGroups(text string) ([][]scenario.Node, error) {
+// parsePartitionGroups reads the sides of a partition.
+func parsePartitionGroups(text string) ([][]scenario.Node, error) {
 	var out [][]scenario.Node
 	for _, side := range strings.FieldsFunc(strings.ReplaceAll(text, "/", "|"), func(r rune) bool { return r == '|' }) {
 		var g []scenario.Node
@@ -286,8 +286,8 @@ func (c *Cluster) parsePaths(text string) ([]node.Link, error) {
 	return out, nil
 }
 
-// parseSettings parses the link settings of a fault of the kind "shape".
-func parseSettings(words []string) (node.Link, error) {
+// parseLinkSettings parses the link settings of a fault of the kind "shape".
+func parseLinkSettings(words []string) (node.Link, error) {
 	var l node.Link
 	settings := []struct {
 		key string

@@ -66,8 +66,8 @@ func (o *InitOptions) replicaIdentity(i int) (processIdentity, error) {
 	return p, nil
 }
 
-// grantClientRanges creates the directories of client processes, and assigns them consecutive ranges of client ids. The
-// parameter count is the size of each range.
+// grantClientRanges creates the directories of client processes, and assigns them consecutive ranges of client ids.
+// Each range has "count" ids.
 func grantClientRanges(
 	a *nettcp.Authority, dirs []string, first protocols.NodeID, count int, o InitOptions,
 ) (list []node.Grant, err error) {
@@ -95,7 +95,7 @@ func createNodeDir(
 	if origin.IsZero() {
 		origin = o.Now
 	}
-	id, err := certify(a, m.First, m.TLS, origin, o.Now, o.Good)
+	id, err := issueCertificate(a, m.First, m.TLS, origin, o.Now, o.Good)
 	if err != nil {
 		return m, err
 	}
@@ -114,11 +114,11 @@ func createNodeDir(
 	if err := os.WriteFile(filepath.Join(dir, node.TLSFile), id.CertificatePEM(), 0o644); err != nil {
 		return m, err
 	}
-	return m, writeNode(filepath.Join(dir, node.NodeFile), full)
+	return m, writeNodeFile(filepath.Join(dir, node.NodeFile), full)
 }
 
-// writeNode writes node.yaml, including the key "node" even if its value is 0.
-func writeNode(path string, n *node.Node) error {
+// writeNodeFile writes node.yaml, including the key "node" even if its value is 0.
+func writeNodeFile(path string, n *node.Node) error {
 	if err := node.Write(path, *n); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ const (
 // Cluster administers a cluster through its directory, and manages the processes that run on this machine.
 type Cluster struct {
 	*node.Cluster
-	launch *launchOptions // may be nil
+	launchOpts *launchOptions // may be nil
 }
 
 // launchOptions modifies how a Cluster starts processes.
@@ -187,7 +187,7 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 		return 0, err
 	}
 	if strings.HasPrefix(name, gatewayPrefix) && c.Resolved().Gateways.Options().Portals {
-		daemon = portalProgram(daemon)
+		daemon = daemonWithPortal(daemon)
 	}
 	// The caller is waiting, so the process must exit on a startup error instead of retrying.
 	cmd := exec.Command(daemon, append(args, node.EndEarly)...)
@@ -197,7 +197,7 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 		// Divide the cores among the processes. If many processes each used all cores, they would slow each other down.
 		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", maxProcsEnv, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)+len(c.Relays)), 1)))
 	}
-	if o := c.launch; o != nil {
+	if o := c.launchOpts; o != nil {
 		cmd.Args = append(cmd.Args, o.args[name]...)
 		if o.parentPipe != nil {
 			cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), o.parentPipe
@@ -260,7 +260,7 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 	if err := c.startFollowers(ctx, daemon); err != nil {
 		return err
 	}
-	return c.startMembers(ctx, daemon)
+	return c.startGossipMembers(ctx, daemon)
 }
 
 // awaitReady waits until the given number of replicas are ready. Replicas without a metrics address count as ready.
@@ -465,8 +465,8 @@ func (c *Cluster) checkReplicaID(replica int) error {
 	return nil
 }
 
-// Begun waits until a started replica is up, and returns an error if it exits instead. It returns nil once ctx is done,
-// because the replica may still be replaying its log.
+// Begun waits until a started replica is up, and returns an error if the replica exits instead. Begun returns nil once
+// ctx is done, because the replica may still be replaying its log.
 func (c *Cluster) Begun(ctx context.Context, replica int) error {
 	if err := c.awaitAlive(ctx, ReplicaName(replica)); ctx.Err() == nil {
 		return err

@@ -27,7 +27,7 @@ import (
 // Reserve locks the cluster against changes by other commands. The lock is held until the returned function is called
 // or this process ends.
 func (c *Cluster) Reserve() (release func(), err error) {
-	f, err := c.openLock()
+	f, err := c.openLockFile()
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	if err := c.MayChange(); err != nil {
 		return err
 	}
-	approvals, err := c.approve(plan)
+	approvals, err := c.collectApprovals(plan)
 	if err != nil {
 		return err
 	}
@@ -291,7 +291,7 @@ func (c *Cluster) NewKey(id int, now time.Time) (epoch.Member, error) {
 	if err != nil {
 		return m, err
 	}
-	x, err := certify(authority, m.ID, who.TLS, time.Unix(0, c.Origin), now, Lifetimes{})
+	x, err := issueCertificate(authority, m.ID, who.TLS, time.Unix(0, c.Origin), now, Lifetimes{})
 	if err != nil {
 		return m, err
 	}

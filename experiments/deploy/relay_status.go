@@ -122,8 +122,8 @@ func (c *Cluster) nodeFileOrDefault(name string) (*node.Node, error) {
 	}
 	for _, f := range followerdir.Relays(c.Cluster) {
 		if f.Name == name && f.Host != "" {
-			at, err := relayEndpoint(f.Relay.Address)
-			return &node.Node{Metrics: at.metrics}, err
+			at, err := parseRelayEndpoint(f.Relay.Address)
+			return &node.Node{Metrics: at.metricsAddress}, err
 		}
 	}
 	return nil, err

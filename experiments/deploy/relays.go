@@ -24,9 +24,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// relayPort is the default port of a relay. It differs from defaultReplicaPort, so that a relay can share a machine
-// with a replica.
-const relayPort = 7100
+// defaultRelayPort is the default port of a relay. It differs from defaultReplicaPort, so that a relay can share a
+// machine with a replica.
+const defaultRelayPort = 7100
 
 func relayName(slot int) string { return enrol.Name(enrol.RelayID(slot)) }
 
@@ -41,9 +41,9 @@ type RelayOptions struct {
 	AdaptiveRound bool
 	// Readmit enrols existing relays again with their current keys, which clears their convictions for misbehaviour.
 	Readmit bool
-	// Block is the number of operations per certified block; 0 means 1. It takes effect if the cluster does not certify
-	// blocks yet. From cluster version 6, it also takes effect if the cluster still uses its protocol's default block
-	// length.
+	// Block is the number of operations per certified block; 0 means 1. The setting takes effect if the cluster does not
+	// certify blocks yet. From cluster version 6, it also takes effect if the cluster still uses its protocol's default
+	// block length.
 	Block int
 }
 
@@ -59,7 +59,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	}
 	record := c.Record()
 	current := c.Followers(record)
-	relays, metrics, err := c.placeRelays(names, &o, current)
+	relays, metrics, err := c.assignRelayAddresses(names, &o, current)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
@@ -78,7 +78,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 		case dryRun:
 			_, err = c.loadAuthority()
 		default:
-			err = c.writeRelay(&relays[i], metrics[i], now)
+			err = c.createRelayDir(&relays[i], metrics[i], now)
 		}
 		if err != nil {
 			return nil, err
@@ -122,8 +122,9 @@ func checkCertifiesBlocks(s *scenario.Scenario) error {
 	return nil
 }
 
-// placeRelays returns the relays that need an enrolment, and their HTTP addresses. New relays have no keys yet.
-func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set) ([]enrol.Relay, []string, error) {
+// assignRelayAddresses returns the relays that need an enrolment, and their HTTP addresses. New relays have no keys
+// yet.
+func (c *Cluster) assignRelayAddresses(names []string, o *RelayOptions, current enrol.Set) ([]enrol.Relay, []string, error) {
 	var relays []enrol.Relay
 	var metrics []string
 	taken := c.addressesInUse()
@@ -134,11 +135,11 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 		}
 		old, at := current.Relay(slot), endpoint{}
 		if len(o.Addresses) > 0 {
-			at, err = relayEndpoint(o.Addresses[i])
+			at, err = parseRelayEndpoint(o.Addresses[i])
 		} else if old == nil {
 			at, err = c.localRelayEndpoint(slot)
 		}
-		if old != nil && at.node != "" && at.node != old.Address && !o.Readmit && followerdir.Pending(c.Cluster, name) {
+		if old != nil && at.nodeAddress != "" && at.nodeAddress != old.Address && !o.Readmit && followerdir.Pending(c.Cluster, name) {
 			// The operator has corrected the address of a relay that is still pending. Treat the relay as new, with a new
 			// key.
 			old = nil
@@ -148,13 +149,13 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 		case err != nil:
 		case old == nil && o.Readmit:
 			err = fmt.Errorf("%s is not enrolled; omit --readmit to add it", name)
-		case old == nil && isRemoteAddress(at.node) != slices.ContainsFunc(c.Present(), c.hasRemoteAddress):
+		case old == nil && isRemoteAddress(at.nodeAddress) != slices.ContainsFunc(c.Present(), c.hasRemoteAddress):
 			err = fmt.Errorf("%s would be at %s and a replica is at %s; either all or none must have loopback addresses, "+
-				"so check --address", name, at.node, c.Replicas[c.Present()[0]].Address)
+				"so check --address", name, at.nodeAddress, c.Replicas[c.Present()[0]].Address)
 		case old == nil:
 			err = taken.claim(name, at)
-			relays, metrics = append(relays, enrol.Relay{Slot: slot, Address: at.node}), append(metrics, at.metrics)
-		case at.node != "" && at.node != old.Address:
+			relays, metrics = append(relays, enrol.Relay{Slot: slot, Address: at.nodeAddress}), append(metrics, at.metricsAddress)
+		case at.nodeAddress != "" && at.nodeAddress != old.Address:
 			err = fmt.Errorf("%s is already enrolled at %s; choose another name, or remove it first", name, old.Address)
 		case o.Readmit:
 			relays, metrics = append(relays, *old), append(metrics, "")
@@ -166,9 +167,9 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 	return relays, metrics, nil
 }
 
-// relayEndpoint parses host or host:port. The relay serves HTTP on the next port.
-func relayEndpoint(address string) (endpoint, error) {
-	host, port, err := netaddr.ParseHost(address, relayPort)
+// parseRelayEndpoint parses host or host:port. The relay serves HTTP on the next port.
+func parseRelayEndpoint(address string) (endpoint, error) {
+	host, port, err := netaddr.ParseHost(address, defaultRelayPort)
 	if net.ParseIP(host).IsUnspecified() {
 		err = fmt.Errorf("other machines cannot dial %s; give the relay's own name or address", host)
 	}
@@ -188,7 +189,7 @@ func (c *Cluster) localRelayEndpoint(slot int) (endpoint, error) {
 	waiting, err := c.Waiting()
 	if waiting != nil {
 		if r := c.Followers(waiting.Next).Relay(slot); r != nil {
-			at.node = r.Address
+			at.nodeAddress = r.Address
 		}
 	}
 	return at, err
@@ -198,7 +199,7 @@ func (c *Cluster) localRelayEndpoint(slot int) (endpoint, error) {
 type addressOwners map[string]string
 
 func (taken addressOwners) claim(name string, at endpoint) error {
-	for _, address := range []string{at.node, at.metrics} {
+	for _, address := range []string{at.nodeAddress, at.metricsAddress} {
 		if owner := taken[address]; owner != "" {
 			return fmt.Errorf("%s and %s would both listen at %s; choose ports that differ by at least 2", owner, name, address)
 		}
@@ -228,8 +229,8 @@ func (c *Cluster) loadNodeFile(name string) (*node.Node, error) {
 	return node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 }
 
-// writeRelay creates the directory of a new relay and sets its keys.
-func (c *Cluster) writeRelay(r *enrol.Relay, metrics string, now time.Time) error {
+// createRelayDir creates the directory of a new relay and sets its keys.
+func (c *Cluster) createRelayDir(r *enrol.Relay, metrics string, now time.Time) error {
 	x := node.ClientIdentity{Name: relayName(r.Slot)}
 	x.First, x.Count = int64(enrol.RelayID(r.Slot)), enrol.RelayIDs
 	err := c.proposeKey(&x, &node.Node{Node: x.First, Fsync: "always", Log: "info", Metrics: metrics}, now)

@@ -56,7 +56,7 @@ func TestRelayProposalKeepsItsApprovals(t *testing.T) {
 	plan(true)
 	require.NoDirExists(t, c.Path("relay-1"))
 	first := plan(false)
-	_, err := c.approve(first)
+	_, err := c.collectApprovals(first)
 	require.ErrorContains(t, err, "0 of 1 required")
 	require.Equal(t, first, plan(false))
 	waiting, err := c.Waiting()

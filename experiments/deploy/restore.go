@@ -166,9 +166,9 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	return b, nil
 }
 
-// upgradedOptions returns, as scenario overrides, the protocol options that were changed by reconfigurations in the
+// reconfiguredOptions returns, as scenario overrides, the protocol options that were changed by reconfigurations in the
 // given epoch or earlier.
-func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
+func (c *Cluster) reconfiguredOptions(last *epoch.Record) (set []string) {
 	for _, o := range c.Resolved().Entry().Options {
 		if value, ok := last.Setting(o.Name); ok {
 			set = append(set, "options."+o.Name+"="+o.Format(value))
@@ -180,7 +180,7 @@ func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
 // initSuccessor creates the cluster that continues from c, given c's state x and its last epoch record.
 func (c *Cluster) initSuccessor(dir string, catalog *scenario.Catalog, last *epoch.Record, x *smr.Executor, o RestoreOptions) error {
 	s, _, err := c.shapedScenario(catalog)
-	if set := c.upgradedOptions(last); err == nil && len(set) > 0 {
+	if set := c.reconfiguredOptions(last); err == nil && len(set) > 0 {
 		if s, err = s.Clone(set...); err == nil {
 			err = s.Resolve(catalog)
 		}

@@ -27,7 +27,7 @@ const maxEpochChainBytes = 16 << 20
 
 // Sync asks the running replicas for later epochs, verifies them and updates the directory. It returns an error if the
 // directory is stale and cannot be updated. It changes nothing if no replica answers, or while another command has
-// reserved the directory. The parameter now is the issue time of any certificates for the members' new keys.
+// reserved the directory. Any certificates for the members' new keys get "now" as their time of issue.
 func (c *Cluster) Sync(ctx context.Context, now time.Time) error {
 	for { // new members may know of still later epochs
 		links, err := c.fetchLaterEpochs(ctx)
@@ -93,7 +93,7 @@ func (c *Cluster) fetchLaterEpochs(ctx context.Context) ([]epoch.Link, error) {
 // chain is written last, so that after an interruption the next Sync repeats the whole update.
 func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	record := &links[len(links)-1].Record
-	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.knowsKeyOf)
+	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.hasKeyOf)
 	for _, m := range unknown {
 		if !isRemoteAddress(m.Address) {
 			return fmt.Errorf("replica %d runs on this machine from another copy of the directory: use that copy", m.ID)
@@ -114,9 +114,9 @@ func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	return c.SaveEpochs(links)
 }
 
-// knowsKeyOf reports whether the directory has a member's key: either as a recorded public key, or as the replica's
+// hasKeyOf reports whether the directory has a member's key: either as a recorded public key, or as the replica's
 // current or next private key.
-func (c *Cluster) knowsKeyOf(m epoch.Member) bool {
+func (c *Cluster) hasKeyOf(m epoch.Member) bool {
 	if m.Address == "" || int(m.ID) < len(c.Replicas) && c.Replicas[m.ID].TLS == node.Key(m.TLS) {
 		return true
 	}
@@ -145,7 +145,7 @@ func (c *Cluster) writeFilesOf(m epoch.Member, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		if _, err := c.writeReplica(processIdentity{Member: nettcp.Member{First: m.ID, TLS: m.TLS}}, at, now); err != nil {
+		if _, err := c.createReplicaDir(processIdentity{Member: nettcp.Member{First: m.ID, TLS: m.TLS}}, at, now); err != nil {
 			return err
 		}
 		path := filepath.Join(c.Path(ReplicaName(id)), node.NodeFile)

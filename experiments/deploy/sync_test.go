@@ -36,7 +36,7 @@ func TestSyncIgnoresChainsWithoutValidSignatures(t *testing.T) {
 		defer server.Close()
 		n := node.DefaultNode()
 		n.Node, n.Metrics = int64(id), server.Listener.Addr().String()
-		require.NoError(t, writeNode(filepath.Join(c.Path(ReplicaName(id)), node.NodeFile), n))
+		require.NoError(t, writeNodeFile(filepath.Join(c.Path(ReplicaName(id)), node.NodeFile), n))
 	}
 	testenv.Eventually(t, "all replicas answer in time", func() bool {
 		asked.Store(0)
@@ -52,8 +52,8 @@ func TestSyncKeepsAPrivateKeyThatIsInUse(t *testing.T) {
 	next, err := c.NewKey(0, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, os.Remove(filepath.Join(c.Path(ReplicaName(0)), node.NodeFile)))
-	require.True(t, c.knowsKeyOf(c.Member(0)))
-	require.True(t, c.knowsKeyOf(next))
+	require.True(t, c.hasKeyOf(c.Member(0)))
+	require.True(t, c.hasKeyOf(next))
 	next.TLS[0]++
-	require.False(t, c.knowsKeyOf(next))
+	require.False(t, c.hasKeyOf(next))
 }

@@ -70,8 +70,9 @@ func (c *Cluster) Rules() int {
 	return int(max(raised, c.Genesis().Rules, c.Restored.Rules))
 }
 
-// MayRaise returns an error if the ledger cannot be upgraded to the given version of its rules. A marketplace also
-// accepts a version below its current one, so that scripts written for earlier releases still work on newer ledgers.
+// MayRaise returns an error if the ledger cannot be upgraded to the given version of its rules. For a marketplace, a
+// version below the current one is not an error, so that scripts written for earlier releases still work on newer
+// ledgers.
 func (c *Cluster) MayRaise(rules int) error {
 	switch custom := cluster.MaxApplicationRules(c.Cluster); {
 	case custom > 0 && rules > custom:

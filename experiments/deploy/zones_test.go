@@ -10,11 +10,11 @@ import (
 )
 
 func TestAddressesMayHaveZones(t *testing.T) {
-	at, err := relayEndpoint("fe80::1%lo")
+	at, err := parseRelayEndpoint("fe80::1%lo")
 	require.NoError(t, err)
 	require.Equal(t, endpoint{"[fe80::1%lo]:7100", "[fe80::1%lo]:7101"}, at)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = fetchAt(ctx, nil, at.metrics, "/status", 1)
+	_, err = fetchAt(ctx, nil, at.metricsAddress, "/status", 1)
 	require.ErrorIs(t, err, context.Canceled, "the URL must be valid")
 }

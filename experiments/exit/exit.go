@@ -12,8 +12,9 @@ import (
 	"fmt"
 )
 
-// Exit codes. A scheduler may always retry after 1, 6 and 130. It may retry a few times after 5, and with a larger
-// budget for the checker after 7. Failures with codes 2 and 3 are deterministic, so a retry cannot help.
+// Exit codes. A scheduler may always retry after codes 1, 6 and 130. After code 5 it may retry a few times. After code
+// 7 it may retry if it gives the checker a larger budget. Failures with codes 2 and 3 are deterministic, so a retry
+// cannot help.
 const (
 	// OK: all checks passed.
 	OK = 0

@@ -16,7 +16,7 @@ import (
 func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int, horizon time.Duration, d draw) []int {
 	count := 0
 	if sp.entry.FaultModel != protocols.Crash && len(sp.attacks) > 0 {
-		switch st.byzantine {
+		switch st.byzantineLevel {
 		case 1:
 			count = int(d.between(0, int64(maxCount)))
 		case 2:
@@ -24,7 +24,7 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 		}
 	}
 	if count == 0 {
-		if st.byzantine > 0 && sp.entry.FaultModel != protocols.Crash && d.oneIn(4) {
+		if st.byzantineLevel > 0 && sp.entry.FaultModel != protocols.Crash && d.oneIn(4) {
 			sp.addByzantineClient(s, horizon, d)
 		}
 		return nil
@@ -64,7 +64,7 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 			members, i = byzantine[i:], len(byzantine)
 		}
 		for _, r := range members {
-			adv.Nodes = append(adv.Nodes, node(r))
+			adv.Nodes = append(adv.Nodes, replicaNode(r))
 		}
 		s.Adversaries = append(s.Adversaries, adv)
 	}
@@ -74,7 +74,7 @@ func (sp *Space) drawAdversaries(s *scenario.Scenario, st Strategy, maxCount int
 // drawAttackOptions draws the parameters of an attack. Most attacks last for the whole run; some get a start or an end
 // time before GST.
 func drawAttackOptions(a *protocols.Attack, horizon time.Duration, d draw) map[string]string {
-	set := drawOptions(a.Options, d.timeScale(), d)
+	set := drawOptions(a.Options, d.timeScaleExponent(), d)
 	for _, o := range a.Options {
 		if o.Kind != protocols.OptionDuration {
 			continue

@@ -146,7 +146,7 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 
 // withoutBug returns the same schedule for the correct protocol.
 func withoutBug(m *zoo.Mistake, s *scenario.Scenario) *scenario.Scenario {
-	c := clone(s)
+	c := cloneScenario(s)
 	if c.Federation != nil {
 		c.Federation.Bug = ""
 	} else {

@@ -36,8 +36,8 @@ type Campaign struct {
 	// Progress, if set, is called after each finished schedule, from one goroutine at a time.
 	Progress func(Summary)
 
-	// failOnBudget reports a run that exhausts its event budget as a finding. Hunt sets this field, and then verifies
-	// that the protocol without the injected bug stays within the budget.
+	// failOnBudget reports a run that exhausts its event budget as a finding. The search for injected bugs ([Hunt]) sets
+	// this field, and then verifies that the protocol without the injected bug stays within the budget.
 	failOnBudget bool
 }
 
@@ -208,7 +208,7 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	for _, name := range c.Space.failpoints {
 		r.summary.Points = append(r.summary.Points, PointCounts{PointStats: netsim.PointStats{Name: name}})
 	}
-	if c.Space.federation != "" {
+	if c.Space.federationName != "" {
 		r.summary.Coverage.Paths = federationCases()
 	}
 	var workers sync.WaitGroup
@@ -370,10 +370,10 @@ func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err erro
 // default think time. The checkers often read the whole state of a ledger, and so could not keep up with a saturating
 // load.
 func (sp *Space) resolve(s *scenario.Scenario) (*scenario.Scenario, error) {
-	c := clone(s)
+	c := cloneScenario(s)
 	err := c.Resolve(sp.catalog)
 	if err == nil && c.Federation != nil && c.Workload.Kind == "closed" && c.Workload.Think == 0 {
-		c = clone(s)
+		c = cloneScenario(s)
 		c.Workload.Think = strict.Duration(2 * time.Second)
 		err = c.Resolve(sp.catalog)
 	}

@@ -21,9 +21,10 @@ import (
 // Some invariants apply only when certain features occur together, which would be rare with uniform probabilities.
 // There are therefore several strategies that differ only in their featureOdds.
 type featureOdds struct {
-	readers, twoFaults, diskLoss, reconfiguration, edge, gateways, sharedChannel, timedClient int
+	readersPercent, twoFaultsPercent, diskLossPercent, reconfigPercent     int
+	edgePercent, gatewaysPercent, sharedChannelPercent, timedClientPercent int
 	// byzantinePercent is the probability that a schedule has Byzantine replicas. They all run the same attack, which is
-	// drawn from the field attacks.
+	// drawn from the list featureOdds.attacks.
 	byzantinePercent int
 	attacks          []string
 	// faultPercent is the probability that a schedule has slow links. A leader crash (failover) is drawn with the same
@@ -38,37 +39,43 @@ type featureOdds struct {
 
 var (
 	combinedOdds = featureOdds{
-		readers: 40, twoFaults: 50, diskLoss: 40, reconfiguration: 30, edge: 50, gateways: 30, sharedChannel: 30,
-		timedClient: 30, byzantinePercent: 70, faultPercent: 40, mutePercent: 50, loadDuration: 8 * time.Second,
+		readersPercent: 40, twoFaultsPercent: 50, diskLossPercent: 40, reconfigPercent: 30, edgePercent: 50,
+		gatewaysPercent: 30, sharedChannelPercent: 30, timedClientPercent: 30, byzantinePercent: 70,
+		faultPercent: 40, mutePercent: 50, loadDuration: 8 * time.Second,
 		attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
 	portalsOdds = featureOdds{
-		readers: 15, twoFaults: 25, diskLoss: 30, reconfiguration: 25, edge: 50, sharedChannel: 20, byzantinePercent: 50,
-		faultPercent: 50, mutePercent: 50, loadDuration: 8 * time.Second, attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
+		readersPercent: 15, twoFaultsPercent: 25, diskLossPercent: 30, reconfigPercent: 25, edgePercent: 50,
+		sharedChannelPercent: 20, byzantinePercent: 50, faultPercent: 50, mutePercent: 50,
+		loadDuration: 8 * time.Second, attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
 	readersOdds = featureOdds{
-		readers: 100, twoFaults: 80, diskLoss: 70, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 10,
-		timedClient: 5, byzantinePercent: 50, faultPercent: 80, loadDuration: 7 * time.Second, attacks: []string{stealth.Omit},
+		readersPercent: 100, twoFaultsPercent: 80, diskLossPercent: 70, reconfigPercent: 10, edgePercent: 50,
+		gatewaysPercent: 10, sharedChannelPercent: 10, timedClientPercent: 5, byzantinePercent: 50, faultPercent: 80,
+		loadDuration: 7 * time.Second, attacks: []string{stealth.Omit},
 	}
 	// The load outlasts the liveness bound, because a censored client is often served once the others stop sending.
 	censorshipOdds = featureOdds{
-		readers: 5, twoFaults: 30, diskLoss: 10, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 20,
-		timedClient: 5, byzantinePercent: 100, faultPercent: 10, loadDuration: maxTimelyWait + 10*time.Second, attacks: []string{stealth.Censor},
+		readersPercent: 5, twoFaultsPercent: 30, diskLossPercent: 10, reconfigPercent: 10, edgePercent: 50,
+		gatewaysPercent: 10, sharedChannelPercent: 20, timedClientPercent: 5, byzantinePercent: 100,
+		faultPercent: 10, loadDuration: maxTimelyWait + 10*time.Second, attacks: []string{stealth.Censor},
 	}
 	stableLeaderOdds = featureOdds{
-		readers: 5, twoFaults: 15, edge: 80, gateways: 10, sharedChannel: 15, timedClient: 95, loadDuration: 24 * time.Second,
+		readersPercent: 5, twoFaultsPercent: 15, edgePercent: 80, gatewaysPercent: 10, sharedChannelPercent: 15,
+		timedClientPercent: 95, loadDuration: 24 * time.Second,
 	}
 	slowLeaderOdds = featureOdds{
-		readers: 5, twoFaults: 10, edge: 100, gateways: 5, sharedChannel: 10, timedClient: 90, byzantinePercent: 100,
-		loadDuration: 16 * time.Second, attacks: []string{stealth.SlowDown},
+		readersPercent: 5, twoFaultsPercent: 10, edgePercent: 100, gatewaysPercent: 5, sharedChannelPercent: 10,
+		timedClientPercent: 90, byzantinePercent: 100, loadDuration: 16 * time.Second,
+		attacks: []string{stealth.SlowDown},
 	}
 )
 
 // drawCombinedSchedule returns a schedule that combines features according to st.odds. The schedule has default
 // timeouts, a light open-loop load and a network that is timely after GST.
 func (sp *Space) drawCombinedSchedule(seed int64, st Strategy) Schedule {
-	o, d, s := st.odds, sp.stream(seed, "features"), sp.newScenario(seed, st)
-	if d.percent(o.twoFaults) {
+	o, d, s := st.odds, sp.randomStream(seed, "features"), sp.newScenario(seed, st)
+	if d.percentChance(o.twoFaultsPercent) {
 		s.F = 2
 	}
 	s.N, s.Options.Set = sp.entry.Replicas(s.F), make(map[string]string)
@@ -85,53 +92,53 @@ func (sp *Space) drawCombinedSchedule(seed int64, st Strategy) Schedule {
 	w.App, w.Kind, w.Keys = oneOf(d, sp.apps...), workloads.Open, 4
 	w.Rate, w.Timeout = strict.Rate(d.logUniform(2, 8)*1e6), strict.Duration(time.Hour)
 
-	s.Options.Set[edge.Name] = strconv.FormatBool(d.percent(o.edge))
-	if d.percent(o.sharedChannel) {
-		s.Topology, s.Transport = oneOf(d, sharedChannels...), "tcp"
+	s.Options.Set[edge.Name] = strconv.FormatBool(d.percentChance(o.edgePercent))
+	if d.percentChance(o.sharedChannelPercent) {
+		s.Topology, s.Transport = oneOf(d, sharedChannelTopologies...), "tcp"
 	}
-	if d.percent(o.gateways) && sp.customApp == "" {
+	if d.percentChance(o.gatewaysPercent) && sp.customApp == "" {
 		s.Gateways = new(scenario.Gateways)
 		s.Gateways.SetDefaults()
 		s.Gateways.Count = int(d.between(1, 3))
 	}
 	if st.Name == portalsStrategy {
-		sp.drawPortals(s, horizon, sp.stream(seed, "portals"))
+		sp.drawPortals(s, horizon, sp.randomStream(seed, "portals"))
 	}
-	if d.percent(o.readers) {
-		s.Gossip = followersOf(1, d.IntN(2))
-		s.Options.Set[scenario.BlockOption], s.Options.Set[certificatesOption] = "1", deployedCertificates
+	if d.percentChance(o.readersPercent) {
+		s.Gossip = newFollowerGossipSpec(1, d.IntN(2))
+		s.Options.Set[scenario.BlockOption], s.Options.Set[certificatesOption] = "1", deployedCertificateCount
 	}
-	if d.percent(o.reconfiguration) {
-		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
+	if d.percentChance(o.reconfigPercent) {
+		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.randomStream(seed, "members"))
 	}
 	sp.applyFixedOptions(&s.Options)
-	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
-	if d.percent(o.byzantinePercent) && !sp.benign {
-		f.byzantine = sp.addColluders(s, oneOf(d, o.attacks...), sp.stream(seed, "adversaries"))
+	f := faultDraw{draw: sp.randomStream(seed, "faults"), s: s, horizon: horizon}
+	if d.percentChance(o.byzantinePercent) && !sp.benign {
+		f.byzantine = sp.addColluders(s, oneOf(d, o.attacks...), sp.randomStream(seed, "adversaries"))
 	}
-	if d.percent(o.timedClient) {
-		addTimedClient(s, f.byzantine, sp.stream(seed, "timed client"))
+	if d.percentChance(o.timedClientPercent) {
+		addTimedClient(s, f.byzantine, sp.randomStream(seed, "timed client"))
 	}
 	// Count how many more replicas may be faulty. Exceeding f would void the guarantees of an XFT protocol (anarchy).
 	spare := s.F - len(f.byzantine)
-	if d.percent(o.diskLoss) && !sp.benign && (spare > 0 || d.oneIn(4)) {
+	if d.percentChance(o.diskLossPercent) && !sp.benign && (spare > 0 || d.oneIn(4)) {
 		f.loseDisk(spare)
 		spare--
 	}
-	if d.percent(o.faultPercent) {
+	if d.percentChance(o.faultPercent) {
 		f.addSlowLinks()
 	}
-	if d.percent(o.faultPercent) && !s.Volatile() && (spare > 0 || sp.entry.FaultModel != protocols.CrossFault) {
-		if d.percent(o.mutePercent) {
+	if d.percentChance(o.faultPercent) && !s.Volatile() && (spare > 0 || sp.entry.FaultModel != protocols.CrossFault) {
+		if d.percentChance(o.mutePercent) {
 			f.muteReplica()
 		} else {
 			f.addLateFailover()
 		}
 	}
 	if st.Name == portalsStrategy && !sp.benign {
-		sp.maybeMakePortalByzantine(s, horizon, sp.stream(seed, "hostile portal"))
+		sp.maybeMakePortalByzantine(s, horizon, sp.randomStream(seed, "hostile portal"))
 	}
-	f.sort()
+	f.sortFaults()
 	return sp.newSchedule(seed, st, s)
 }
 
@@ -140,7 +147,7 @@ func (d draw) durationBetween(lo, hi time.Duration) strict.Duration {
 	return strict.Duration(time.Duration(d.between(lo.Milliseconds(), hi.Milliseconds())) * time.Millisecond)
 }
 
-// loseDisk wipes a replica's disk early in the run. The parameter spare is the number of further replicas that may be
+// loseDisk wipes a replica's disk early in the run. The parameter "spare" is the number of further replicas that may be
 // faulty. If spare is 0, the victim is a replica that is already Byzantine. If spare exceeds 1, the messages from one
 // peer to the victim are usually held back, so the victim has to recover with incomplete information.
 func (f *faultDraw) loseDisk(spare int) {
@@ -149,13 +156,13 @@ func (f *faultDraw) loseDisk(spare int) {
 		pair[0] = oneOf(f.draw, f.byzantine...)
 	}
 	wipe := scenario.Fault{
-		Kind: "crash", Disk: "wipe", Nodes: nodes(pair[:1]), At: f.durationBetween(0, f.horizon/4),
+		Kind: "crash", Disk: "wipe", Nodes: replicaNodes(pair[:1]), At: f.durationBetween(0, f.horizon/4),
 		For: f.durationBetween(time.Millisecond, f.horizon/16),
 	}
 	f.s.Faults = append(f.s.Faults, wipe)
 	if spare > 1 && !f.oneIn(4) {
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
-			Kind: "clog", From: nodes(pair[1:2]), To: wipe.Nodes, At: wipe.At, For: wipe.For + f.durationBetween(f.horizon/16, f.horizon/2),
+			Kind: "clog", From: replicaNodes(pair[1:2]), To: wipe.Nodes, At: wipe.At, For: wipe.For + f.durationBetween(f.horizon/16, f.horizon/2),
 		})
 	}
 }
@@ -165,7 +172,7 @@ func (f *faultDraw) addSlowLinks() {
 	for _, from := range f.subset(f.s.N, 2) {
 		to := slices.DeleteFunc(f.Perm(f.s.N), func(r int) bool { return r == from })
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
-			Kind: "slow-link", From: nodes([]int{from}), To: nodes(to[:f.between(1, int64(len(to)))]),
+			Kind: "slow-link", From: replicaNodes([]int{from}), To: replicaNodes(to[:f.between(1, int64(len(to)))]),
 			For: strict.Duration(f.horizon), Delay: f.durationBetween(time.Millisecond, 200*time.Millisecond),
 		})
 	}
@@ -176,7 +183,7 @@ func (f *faultDraw) addSlowLinks() {
 func (f *faultDraw) muteReplica() {
 	at := f.durationBetween(0, f.horizon/2)
 	f.s.Faults = append(f.s.Faults, scenario.Fault{
-		Kind: "isolate", OneWay: true, Nodes: nodes([]int{f.IntN(f.s.F + 1)}), At: at, For: strict.Duration(f.horizon) - at,
+		Kind: "isolate", OneWay: true, Nodes: replicaNodes([]int{f.IntN(f.s.F + 1)}), At: at, For: strict.Duration(f.horizon) - at,
 	})
 }
 

@@ -48,14 +48,14 @@ func (sp *Space) addColluders(s *scenario.Scenario, attack string, d draw) []int
 		set["ramp"] = d.durationBetween(0, s.Window.Total()/3).String()
 	}
 	s.Adversaries = append(s.Adversaries,
-		scenario.Adversary{Nodes: nodes(replicas), Attack: attack, Options: scenario.Options{Set: set}})
+		scenario.Adversary{Nodes: replicaNodes(replicas), Attack: attack, Options: scenario.Options{Set: set}})
 	return replicas
 }
 
 // addTimedClient adds a Byzantine client that sends steadily or in bursts, and stays far below the network's capacity.
 func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 	maxBytes := 64 << 10
-	if slices.Contains(sharedChannels, s.Topology) || s.Gossip != nil {
+	if slices.Contains(sharedChannelTopologies, s.Topology) || s.Gossip != nil {
 		maxBytes = 2 << 10
 	}
 	gap := d.durationBetween(80*time.Millisecond, 200*time.Millisecond)
@@ -81,8 +81,8 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 	s.Clients++
 }
 
-// victimMask draws up to f correct replicas, and returns their bit mask as a decimal string. If the parameter named
-// leaders is true, victimMask picks the replicas with the lowest ids, which are the first to lead.
+// victimMask draws up to f correct replicas, and returns their bit mask as a decimal string. If "leaders" is true,
+// victimMask picks the replicas with the lowest ids, which are the first to lead.
 func (d draw) victimMask(s *scenario.Scenario, byzantine []int, leaders bool) string {
 	correct := slices.DeleteFunc(d.Perm(s.N), func(r int) bool { return slices.Contains(byzantine, r) })
 	if leaders {

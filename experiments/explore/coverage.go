@@ -44,10 +44,10 @@ const (
 	pathBlockAfterRecovery
 	pathBlockInLaterEpoch
 	pathFalseProbeAnswer
-	pathCount
+	rarePathCount
 )
 
-var pathNames = [pathCount]string{
+var rarePathNames = [rarePathCount]string{
 	"view change", "aborted instance", "rollback", "state transfer", "disk recovery", "disk recovery in a later epoch",
 	"view change after a disk recovery", "view change in a later epoch", "second reconfiguration",
 	"block after a view change", "block after a disk recovery", "block in a later epoch", "false answer to a probe",
@@ -57,7 +57,7 @@ var pathNames = [pathCount]string{
 type pathRecorder struct {
 	isByzantine func(protocols.NodeID) bool
 	epoch       uint64
-	reached     [pathCount]bool
+	reached     [rarePathCount]bool
 }
 
 // Observe implements protocols.Observer.
@@ -98,10 +98,10 @@ func (*pathRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 // coverageTally collects the coverage of a running campaign.
 type coverageTally struct {
 	combinations map[features]int
-	paths        [pathCount]int
+	paths        [rarePathCount]int
 }
 
-func (t *coverageTally) add(has features, reached [pathCount]bool) {
+func (t *coverageTally) add(has features, reached [rarePathCount]bool) {
 	if t.combinations == nil {
 		t.combinations = make(map[features]int)
 	}
@@ -139,18 +139,18 @@ func (t *coverageTally) coverage(e *protocols.Entry) Coverage {
 		}
 		c.Combinations[strings.Join(names, "+")] = n
 	}
-	for path := range pathCount {
+	for path := range rarePathCount {
 		absent := path == pathInstanceSwitch && len(e.Instances) == 0 || path == pathRollback && e.Finality == protocols.Immediate
 		if !absent {
-			c.Paths[pathNames[path]] = t.paths[path]
+			c.Paths[rarePathNames[path]] = t.paths[path]
 		}
 	}
 	return c
 }
 
-// listCases formats c.Paths in two columns. For a federation, these entries are the situations (coverage cases) that
+// formatCases formats c.Paths in two columns. For a federation, these entries are the situations (coverage cases) that
 // its schedules should reach.
-func (c Coverage) listCases() string {
+func (c Coverage) formatCases() string {
 	if len(c.Paths) == 0 {
 		return ""
 	}
@@ -172,7 +172,7 @@ func (c Coverage) listCases() string {
 // String returns a triangular table of the counts for pairs of features, and a list of the counts for rare code paths.
 func (c Coverage) String() string {
 	if len(c.Pairs) == 0 {
-		return c.listCases()
+		return c.formatCases()
 	}
 	var out strings.Builder
 	fmt.Fprintf(&out, "schedules per pair of features (%d distinct combinations):\n%19s", len(c.Combinations), "")
@@ -186,7 +186,7 @@ func (c Coverage) String() string {
 		}
 	}
 	out.WriteString("\nschedules per rare path:\n")
-	for _, name := range pathNames {
+	for _, name := range rarePathNames {
 		if n, ok := c.Paths[name]; ok {
 			fmt.Fprintf(&out, " %-34s %6d\n", name, n)
 		}

@@ -17,7 +17,7 @@ func TestDefaultMixDrawsEveryPairOfFeatures(t *testing.T) {
 		var counts coverageTally
 		for seed := range int64(3000) {
 			s := sp.Draw(seed).Scenario
-			if counts.add(featuresOf(s), [pathCount]bool{}); s.Checks.Timely {
+			if counts.add(featuresOf(s), [rarePathCount]bool{}); s.Checks.Timely {
 				require.Equal(t, s, sp.Draw(seed).Scenario, "the seed fixes the schedule")
 				require.NoError(t, s.Resolve(sp.catalog), "%s, seed %d", protocol, seed)
 				require.Empty(t, sp.excuseForStall(s), "%s, seed %d", protocol, seed)
@@ -33,9 +33,9 @@ func TestDefaultMixDrawsEveryPairOfFeatures(t *testing.T) {
 
 func TestCoverageCountsPairsCombinationsAndPaths(t *testing.T) {
 	var counts coverageTally
-	counts.add(features{}, [pathCount]bool{})
-	counts.add(features{featureEdge: true}, [pathCount]bool{pathStateTransfer: true})
-	counts.add(features{featureReaders: true, featureEdge: true, featureGateways: true}, [pathCount]bool{pathStateTransfer: true})
+	counts.add(features{}, [rarePathCount]bool{})
+	counts.add(features{featureEdge: true}, [rarePathCount]bool{pathStateTransfer: true})
+	counts.add(features{featureReaders: true, featureEdge: true, featureGateways: true}, [rarePathCount]bool{pathStateTransfer: true})
 	c := counts.coverage(new(pbft.Protocol()))
 	require.Equal(t, map[string]int{"none": 1, "edge": 1, "readers+edge+gateways": 1}, c.Combinations)
 	require.Subset(t, c.Pairs, map[string]int{"edge": 2, "readers+gateways": 1, "readers+f=2": 0})

@@ -25,7 +25,7 @@ const (
 // are unaware of any earlier change of view, instance or membership when they send. Options have their defaults and no
 // replica is Byzantine, which permits a tight bound on the latency of each request.
 func (sp *Space) drawDevicesSchedule(seed int64, st Strategy) Schedule {
-	d := sp.stream(seed, devicesStrategy)
+	d := sp.randomStream(seed, devicesStrategy)
 	s := sp.newScenario(seed, st)
 	if d.oneIn(3) {
 		s.F = 2
@@ -46,15 +46,15 @@ func (sp *Space) drawDevicesSchedule(seed int64, st Strategy) Schedule {
 	w.Rate, w.Timeout = strict.Rate(d.logUniform(2, 10)*1e6), strict.Duration(time.Hour)
 
 	if d.oneIn(4) && sp.whyUnusable(Strategy{reconfigures: true}) == "" {
-		s.Membership = drawReconfigurations(s, sp.entry, 2, devicesHorizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 2, devicesHorizon, sp.randomStream(seed, "members"))
 	}
-	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: devicesHorizon}
+	f := faultDraw{draw: sp.randomStream(seed, "faults"), s: s, horizon: devicesHorizon}
 	f.addFailovers(s.Volatile())
 	return sp.newSchedule(seed, st, s)
 }
 
-// addFailovers crashes up to f replicas, often including the first leader. If the parameter permanent is set, crashed
-// replicas never restart. Otherwise each restarts with a probability of 1/4.
+// addFailovers crashes up to f replicas, often including the first leader. If "permanent" is true, crashed replicas
+// never restart. Otherwise each restarts with a probability of 1/4.
 func (f *faultDraw) addFailovers(permanent bool) {
 	replicas := f.subset(f.s.N, f.s.F)
 	if f.oneIn(2) {
@@ -62,13 +62,13 @@ func (f *faultDraw) addFailovers(permanent bool) {
 	}
 	for _, r := range replicas {
 		at := time.Duration(f.between(0, f.horizon.Milliseconds()*3/4)) * time.Millisecond
-		crash := scenario.Fault{Kind: "crash", At: strict.Duration(at), Nodes: []scenario.Node{node(r)}}
+		crash := scenario.Fault{Kind: "crash", At: strict.Duration(at), Nodes: []scenario.Node{replicaNode(r)}}
 		if f.oneIn(4) && !permanent {
 			crash.For = strict.Duration(f.horizon - at)
 		}
 		f.s.Faults = append(f.s.Faults, crash)
 	}
-	f.sort()
+	f.sortFaults()
 }
 
 // hasOnlyFailovers reports whether a scenario has at most f crashes and no other fault.

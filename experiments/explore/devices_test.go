@@ -30,7 +30,7 @@ func TestDefaultCampaignDrawsDevicesAndEpochs(t *testing.T) {
 		require.Greater(t, s.Window.Total(), CalmAt(s)+Bound(sp.entry, s), "the load outlasts the bound")
 		twoFaults += s.F - 1
 		for _, f := range s.Faults {
-			if f.For == 0 && f.Nodes[0] == node(0) {
+			if f.For == 0 && f.Nodes[0] == replicaNode(0) {
 				deadHeads++
 			}
 		}

@@ -24,13 +24,13 @@ func TestTracingChangesNoSchedule(t *testing.T) {
 	}
 	c := simCatalog()
 	for _, st := range strategies {
-		if st.linkFailures {
+		if st.failsLinks {
 			continue
 		}
 		protocol := "chain"
 		if st.Name == scenario.Forks {
 			protocol = "simplex"
-		} else if st.Name == slowLeader {
+		} else if st.Name == invariantSlowLeader {
 			protocol = "rbft"
 		}
 		sp, err := NewSpace(c, protocol, st.Name)

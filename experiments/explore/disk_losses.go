@@ -22,10 +22,10 @@ func (sp *Space) loseDisks(f *faultDraw) {
 	}
 	fault := scenario.Fault{Kind: "crash", Disk: "wipe", At: strict.Duration(f.duration(f.horizon/16, f.horizon/4))}
 	for _, r := range f.Perm(s.N) {
-		fault.Nodes, fault.For = nodes([]int{r}), strict.Duration(f.duration(0, f.horizon/50))
+		fault.Nodes, fault.For = replicaNodes([]int{r}), strict.Duration(f.duration(0, f.horizon/50))
 		s.Faults = append(s.Faults, fault)
 		fault.At = strict.Duration(f.duration(0, f.horizon/50))
-		fault.On = &scenario.Trigger{Event: protocols.EventProtocol.String(), Note: protocols.NoteRecovered, Node: node(r), Count: 1}
+		fault.On = &scenario.Trigger{Event: protocols.EventProtocol.String(), Note: protocols.NoteRecovered, Node: replicaNode(r), Count: 1}
 	}
 	bulk := slices.DeleteFunc(s.MessageTypes(sp.entry), func(mt *protocols.MessageType) bool { return mt.Class != protocols.ClassBulk })
 	if len(bulk) > 0 && f.oneIn(2) {

@@ -26,8 +26,8 @@
 //
 // The faults of a schedule stay within the protocol's fault model. Over the whole run, at most f replicas in total are
 // Byzantine or lose their disk. Schedules of crash-fault protocols have neither of these faults. Any number of replicas
-// may crash and keep their disk. Only the strategy "disks" has successive faults: each replica loses its disk after the
-// previous replica has recovered.
+// may crash and keep their disk. The strategy "disks" is the only exception to the total of f: every replica loses its
+// disk, but only after the previous replica has recovered.
 //
 // Cross fault tolerant (XFT) protocols guarantee consistency only outside anarchy. In anarchy, at least one replica is
 // Byzantine, and no majority is correct and synchronous. Anarchy is measured ([observe.Anarchy]) rather than inferred
@@ -54,7 +54,7 @@
 // other than the first leader. It runs once without the disturbance and once with it. The second run must reach the
 // declared share of the first run's rate. Otherwise the verdict is no-progress, with the invariant [Throughput].
 //
-// Two more strategies each take every 80th seed:
+// Two more strategies each get a separate 1/80 of the seeds:
 //
 //   - In "devices", hundreds of mostly idle clients form an open loop. Up to f replicas may stay crashed, and replicas
 //     are not required to catch up.
@@ -85,11 +85,11 @@
 // A campaign only samples the possible schedules, except with [Space.EnumerateTwins]. It reports how many schedules ran
 // per strategy, and the parts of the protocol that it could not attack or check ([Gaps]).
 //
-// In the strategy "pctcp", random priorities decide the delivery order before GST ([netsim.Priorities]). Suppose that
-// there are k messages, of which w are unordered, and that a bug depends on the order of d messages. Each schedule then
-// finds the bug with a probability of at least 1/(w(w+1)/2 * k^(d-1)). The strategy draws d from 1 to 3, and k from the
-// powers of two from 16 to 512. The priorities do not affect faults, attacks or timers; timers fire when they are due.
-// Losses and partitions apply when messages are sent.
+// In the strategy "pctcp", random priorities decide the delivery order before GST ([netsim.Priorities]). Suppose that a
+// run has k messages, that at most w of them are mutually concurrent (w is the width of their causal order), and that a
+// bug depends on the order of d messages. Each schedule then finds the bug with a probability of at least 1/(w(w+1)/2 *
+// k^(d-1)). The strategy draws d from 1 to 3, and k from the powers of two from 16 to 512. The priorities do not affect
+// faults, attacks or timers; timers fire when they are due. Losses and partitions apply when messages are sent.
 //
 // Topologies whose links are slower than 10 Mbit/s are not drawn: with a cluster's usual timeouts, the queues of such
 // links grow without bound in any schedule. Narrowband radio is studied separately, with suitable timeouts.

@@ -80,7 +80,7 @@ func TestDrawStaysWithinTheFaultModel(t *testing.T) {
 			mixtures, wipes, byzantine, clients := map[string]int{}, 0, 0, 0
 			for seed := range int64(3000) {
 				sched := sp.Draw(seed)
-				s := clone(sched.Scenario)
+				s := cloneScenario(sched.Scenario)
 				require.NoError(t, s.Resolve(sp.catalog), "seed %d", seed)
 				strategies[sched.Strategy]++
 				sizes[s.N]++
@@ -145,7 +145,7 @@ func TestDrawStaysWithinTheFaultModel(t *testing.T) {
 				}
 			}
 			require.Len(t, strategies, len(sp.chosenStrategies)+len(sp.periodicStrategies()), "every strategy is drawn")
-			for _, kind := range allFaults {
+			for _, kind := range allFaultKinds {
 				require.Positive(t, kinds[kind], "%s", kind)
 			}
 			require.Positive(t, disks["torn"])
@@ -335,9 +335,9 @@ func TestExcuseIsProvenFromTheScenario(t *testing.T) {
 	require.Equal(t, NoProgress, out.Verdict)
 
 	s.Faults = []scenario.Fault{
-		{Kind: "crash", Nodes: nodes([]int{0})},
-		{Kind: "crash", Nodes: nodes([]int{1}), For: 1000, Disk: "wipe"},
-		{Kind: "crash", Nodes: nodes([]int{2}), For: 1000, Disk: "keep"},
+		{Kind: "crash", Nodes: replicaNodes([]int{0})},
+		{Kind: "crash", Nodes: replicaNodes([]int{1}), For: 1000, Disk: "wipe"},
+		{Kind: "crash", Nodes: replicaNodes([]int{2}), For: 1000, Disk: "keep"},
 	}
 	out, err = sp.Run(stuck, s)
 	require.NoError(t, err)
@@ -346,8 +346,8 @@ func TestExcuseIsProvenFromTheScenario(t *testing.T) {
 
 	for kind, excused := range map[string]bool{"disk-corrupt": true, "disk-misdirect": true, "disk-error": false, "disk-full": false} {
 		s.Faults = []scenario.Fault{
-			{Kind: "crash", Nodes: nodes([]int{0}), For: 1000, Disk: "forget"},
-			{Kind: kind, Nodes: nodes([]int{1}), For: 1000, Corrupt: 1},
+			{Kind: "crash", Nodes: replicaNodes([]int{0}), For: 1000, Disk: "forget"},
+			{Kind: kind, Nodes: replicaNodes([]int{1}), For: 1000, Corrupt: 1},
 		}
 		switch f := &s.Faults[1]; kind {
 		case "disk-corrupt":
@@ -401,7 +401,7 @@ func TestShrinkKeepsOnlyTheCauses(t *testing.T) {
 		require.Equal(t, "agreement", got.Outcome.Invariant)
 		s := got.Scenario
 		require.Len(t, s.Faults, 1)
-		require.Equal(t, nodes([]int{1}), s.Faults[0].Nodes)
+		require.Equal(t, replicaNodes([]int{1}), s.Faults[0].Nodes)
 		require.Empty(t, s.Faults[0].Disk)
 		require.Len(t, s.Adversaries, 1)
 		require.Len(t, s.Options.Set, 1)
@@ -470,7 +470,7 @@ func BenchmarkDraw(b *testing.B) {
 	sp := newSpace(b, "bft")
 	for i := 0; b.Loop(); i++ {
 		s := sp.Draw(int64(i)).Scenario
-		if err := clone(s).Resolve(sp.catalog); err != nil {
+		if err := cloneScenario(s).Resolve(sp.catalog); err != nil {
 			b.Fatal(err)
 		}
 	}

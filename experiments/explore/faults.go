@@ -28,12 +28,12 @@ type faultDraw struct {
 	volatile bool
 }
 
-func node(replica int) scenario.Node { return scenario.Node(fmt.Sprint(replica)) }
+func replicaNode(replica int) scenario.Node { return scenario.Node(fmt.Sprint(replica)) }
 
-func nodes(replicas []int) []scenario.Node {
+func replicaNodes(replicas []int) []scenario.Node {
 	out := make([]scenario.Node, len(replicas))
 	for i, r := range replicas {
-		out[i] = node(r)
+		out[i] = replicaNode(r)
 	}
 	return out
 }
@@ -67,7 +67,7 @@ func (f *faultDraw) drawFaults(kinds []string, st Strategy) {
 			f.s.Faults = append(f.s.Faults, f.drawLeaderFault())
 		}
 	}
-	if st.linkFailures {
+	if st.failsLinks {
 		f.failLinks()
 	}
 	if st.hasTriggeredFaults && f.oneIn(2) {
@@ -75,10 +75,10 @@ func (f *faultDraw) drawFaults(kinds []string, st Strategy) {
 			f.s.Faults = append(f.s.Faults, f.drawTriggeredFault())
 		}
 	}
-	f.sort()
+	f.sortFaults()
 }
 
-func (f *faultDraw) sort() {
+func (f *faultDraw) sortFaults() {
 	sort.SliceStable(f.s.Faults, func(i, j int) bool { return f.s.Faults[i].At < f.s.Faults[j].At })
 }
 
@@ -108,11 +108,11 @@ func (f *faultDraw) drawTriggeredFault() scenario.Fault {
 		protocols.EventExecuted, protocols.EventCheckpoint, protocols.EventTransfer,
 	}
 	fault := scenario.Fault{
-		Kind: "isolate", For: strict.Duration(f.duration(f.horizon/50, f.horizon/3)), Nodes: nodes(f.subset(f.s.Machines(), 2)),
+		Kind: "isolate", For: strict.Duration(f.duration(f.horizon/50, f.horizon/3)), Nodes: replicaNodes(f.subset(f.s.Machines(), 2)),
 		On: &scenario.Trigger{Event: events[f.IntN(len(events))].String(), Count: int(f.logUniform(1, 8))},
 	}
 	if f.oneIn(2) {
-		fault.On.Node = node(f.IntN(f.s.Machines()))
+		fault.On.Node = replicaNode(f.IntN(f.s.Machines()))
 	}
 	if !f.oneIn(3) {
 		fault.At = strict.Duration(f.duration(time.Microsecond, 3*time.Millisecond))
@@ -141,7 +141,7 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 	case "crash":
 		return fault, f.chooseCrashVictims(&fault)
 	case "pause":
-		fault.Nodes = nodes(f.subset(n, n))
+		fault.Nodes = replicaNodes(f.subset(n, n))
 		if f.oneIn(4) {
 			fault.Nodes = f.drawClientProcess()
 		}
@@ -153,7 +153,7 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		if f.volatile {
 			return fault, false
 		}
-		fault.Nodes = nodes(f.subset(n, n))
+		fault.Nodes = replicaNodes(f.subset(n, n))
 		if f.oneIn(4) {
 			fault.Nodes = []scenario.Node{scenario.Primary}
 		}
@@ -170,7 +170,7 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		f.chooseLinks(&fault)
 		fault.Rate = strict.BitRate(f.logUniform(100_000, 100_000_000))
 	case "isolate":
-		fault.Nodes = nodes(f.subset(n, 1))
+		fault.Nodes = replicaNodes(f.subset(n, 1))
 		if f.oneIn(4) {
 			fault.Nodes = []scenario.Node{scenario.Primary}
 		}
@@ -180,7 +180,7 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 			sides := make([][]scenario.Node, f.between(2, 3))
 			for r := range n {
 				i := f.IntN(len(sides))
-				sides[i] = append(sides[i], node(r))
+				sides[i] = append(sides[i], replicaNode(r))
 			}
 			for _, side := range sides {
 				if len(side) > 0 && len(side) < n {
@@ -219,13 +219,13 @@ func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 		if f.s.Costs == "none" {
 			return fault, false
 		}
-		fault.Nodes = nodes(f.subset(n, n))
+		fault.Nodes = replicaNodes(f.subset(n, n))
 		fault.Slowdown = int(f.logUniform(2, 1000))
 	case "slow-disk":
-		fault.Nodes = nodes(f.subset(n, n))
+		fault.Nodes = replicaNodes(f.subset(n, n))
 		fault.Fsync = strict.Duration(f.duration(100*time.Microsecond, 20*time.Millisecond))
 	case "clock":
-		fault.Nodes = nodes(f.subset(n, n))
+		fault.Nodes = replicaNodes(f.subset(n, n))
 		if f.oneIn(4) {
 			fault.Shape = []string{"periodic", "step", "noisy"}[f.IntN(3)]
 			fault.Amplitude = strict.Duration(f.duration(time.Millisecond, 10*time.Second))
@@ -260,7 +260,7 @@ func (f *faultDraw) chooseCrashVictims(fault *scenario.Fault) bool {
 	}
 	if targetKind > 1 || f.volatile {
 		victim := f.IntN(n)
-		fault.Nodes = []scenario.Node{node(victim)}
+		fault.Nodes = []scenario.Node{replicaNode(victim)}
 		if !wipe && !f.volatile {
 			return true
 		}
@@ -276,7 +276,7 @@ func (f *faultDraw) chooseCrashVictims(fault *scenario.Fault) bool {
 		return true
 	}
 	if targetKind == 0 {
-		fault.Nodes = nodes(f.subset(n, n))
+		fault.Nodes = replicaNodes(f.subset(n, n))
 	} else {
 		fault.Nodes = []scenario.Node{scenario.Primary}
 	}
@@ -302,7 +302,7 @@ func (f *faultDraw) corruptDisk(fault *scenario.Fault) bool {
 		return false
 	}
 	later := *fault
-	later.Kind, later.Nodes = "crash", []scenario.Node{node(victim)}
+	later.Kind, later.Nodes = "crash", []scenario.Node{replicaNode(victim)}
 	later.At += strict.Duration(f.duration(time.Microsecond, later.For.Std()/2))
 	later.For -= later.At - fault.At
 	f.s.Faults = append(f.s.Faults, later)
@@ -319,7 +319,7 @@ func (f *faultDraw) misdirectWrites(fault *scenario.Fault) bool {
 	if f.volatile || !f.reserveDiskLoss(victim) {
 		return false
 	}
-	fault.Nodes = []scenario.Node{node(victim)}
+	fault.Nodes = []scenario.Node{replicaNode(victim)}
 	fault.Misdirect = strict.PPM(f.logUniform(10_000, 1_000_000))
 	later := scenario.Fault{Kind: "crash", At: fault.At, For: fault.For, Nodes: fault.Nodes}
 	later.At += strict.Duration(f.duration(time.Microsecond, fault.For.Std()/2))
@@ -345,10 +345,10 @@ func (f *faultDraw) drawClientProcess() []scenario.Node {
 func (f *faultDraw) chooseLinks(fault *scenario.Fault) {
 	n := f.s.Machines()
 	if f.oneIn(2) {
-		fault.From = nodes(f.subset(n, n))
+		fault.From = replicaNodes(f.subset(n, n))
 	}
 	if f.oneIn(2) {
-		fault.To = nodes(f.subset(n, n))
+		fault.To = replicaNodes(f.subset(n, n))
 	}
 	if len(fault.From) == 1 && len(fault.To) == 1 && fault.From[0] == fault.To[0] {
 		fault.To = nil // all nodes, because a node has no link to itself

@@ -33,14 +33,14 @@ var featureNames = [featureCount]string{
 
 type features [featureCount]bool
 
-var sharedChannels = []string{"site-2.4ghz", "site-5ghz"}
+var sharedChannelTopologies = []string{"site-2.4ghz", "site-5ghz"}
 
 // featuresOf returns the features of a drawn scenario of any strategy.
 func featuresOf(s *scenario.Scenario) features {
 	has := features{
 		featureReaders: s.Gossip.Tiered(), featureTwoFaults: s.F == 2, featureDiskLoss: len(s.Forgetful()) > 0,
 		featureReconfiguration: s.Membership != nil, featureEdge: s.Edge(), featureGateways: s.Gateways != nil,
-		featureSharedChannel: slices.Contains(sharedChannels, s.Topology),
+		featureSharedChannel: slices.Contains(sharedChannelTopologies, s.Topology),
 	}
 	for _, a := range s.Adversaries {
 		has[featureCollusion] = has[featureCollusion] || len(a.Nodes) > 1

@@ -57,7 +57,7 @@ func (r *Simulator) newFederationRun(s *scenario.Scenario, traced int) (*federat
 	}
 	f := &federationRun{Check: check, errs: make([]error, len(check.Ledgers))}
 	for i, l := range f.Ledgers {
-		x, own := &simulation{s: l.Scenario, blackBox: r.Harm, progress: newProgress(l.Scenario), federatedLedger: l}, *r
+		x, own := &simulation{s: l.Scenario, blackBox: r.Harm, progress: newProgressTracker(l.Scenario), federatedLedger: l}, *r
 		if i != traced {
 			own.Sink = nil
 		}
@@ -94,7 +94,7 @@ func (f *federationRun) runUntilSettled() {
 func (f *federationRun) outcome() (Outcome, int) {
 	parts := make([]Outcome, len(f.sims))
 	for i, x := range f.sims {
-		parts[i], _ = x.outcome(f.errs[i])
+		parts[i], _ = x.finishAndCheckSafety(f.errs[i])
 		f.recordCoverage(i, &parts[i])
 	}
 	found, ledger := f.verdict(parts)
@@ -127,7 +127,7 @@ func (o *Outcome) addTotals(p *Outcome) {
 }
 
 // verdict returns the failure to report and the index of its ledger. It looks for safety violations before stalls, so
-// that a cause is reported rather than its effect. The parameter parts holds the outcome of each ledger.
+// that a cause is reported rather than its effect. The slice "parts" holds the outcome of each ledger.
 func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	found := func(v Verdict, invariant, detail string) Outcome {
 		return Outcome{Verdict: v, Invariant: invariant, Detail: detail, At: f.now, Node: protocols.Nobody}
@@ -179,7 +179,7 @@ func federationCases() map[string]int {
 		cases[name] = 0
 	}
 	for _, path := range ledgerRarePaths {
-		cases["ledger: "+pathNames[path]] = 0
+		cases["ledger: "+rarePathNames[path]] = 0
 	}
 	for _, name := range federatedProtocols {
 		cases["hub: "+name], cases["site: "+name] = 0, 0
@@ -193,7 +193,7 @@ func (f *federationRun) recordCoverage(ledger int, out *Outcome) {
 	f.Reach("site: "+s.Protocol, ledger > 0)
 	f.Reach(caseByzantine, len(s.Byzantine()) > 0)
 	for _, path := range ledgerRarePaths {
-		f.Reach("ledger: "+pathNames[path], out.reachedPaths[path])
+		f.Reach("ledger: "+rarePathNames[path], out.reachedPaths[path])
 	}
 	for _, fault := range s.Faults {
 		if fault.Kind == "crash" && fault.On == nil && len(fault.Nodes) > 0 {

@@ -30,21 +30,21 @@ const federationHorizon = 8 * time.Second
 // Names of the strategies for federations. Each strategy makes one feature certain or likely. The other features still
 // occur at random.
 const (
-	fedCrashes       = "crashes"
-	fedByzantine     = "byzantine"
-	fedRollbacks     = "rollbacks"
-	fedMembers       = "members"
-	fedRelayers      = "relayers"
-	fedByzantineSite = "byzantine-site"
+	fedCrashesStrategy       = "crashes"
+	fedByzantineStrategy     = "byzantine"
+	fedRollbacksStrategy     = "rollbacks"
+	fedMembersStrategy       = "members"
+	fedRelayersStrategy      = "relayers"
+	fedByzantineSiteStrategy = "byzantine-site"
 )
 
 var federationStrategies = []Strategy{
-	{Name: fedCrashes, weight: 3, Doc: "replicas and portals crash and restart"},
-	{Name: fedByzantine, weight: 2, Doc: "each ledger has a Byzantine replica"},
-	{Name: fedRollbacks, weight: 2, Doc: "speculative protocols, with a replica that executes but cannot send"},
-	{Name: fedMembers, weight: 2, Doc: "validators are replaced during an outage, and their retired keys then sign"},
-	{Name: fedRelayers, weight: 4, Doc: "hostile relayers, and a Byzantine portal at the hub"},
-	{Name: fedByzantineSite, weight: 3, Doc: "all validators of one site are Byzantine"},
+	{Name: fedCrashesStrategy, weight: 3, Doc: "replicas and portals crash and restart"},
+	{Name: fedByzantineStrategy, weight: 2, Doc: "each ledger has a Byzantine replica"},
+	{Name: fedRollbacksStrategy, weight: 2, Doc: "speculative protocols, with a replica that executes but cannot send"},
+	{Name: fedMembersStrategy, weight: 2, Doc: "validators are replaced during an outage, and their retired keys then sign"},
+	{Name: fedRelayersStrategy, weight: 4, Doc: "hostile relayers, and a Byzantine portal at the hub"},
+	{Name: fedByzantineSiteStrategy, weight: 3, Doc: "all validators of one site are Byzantine"},
 }
 
 // newFederationSpace returns the space of schedules for federations. The given name selects either the correct ledger
@@ -59,7 +59,7 @@ func newFederationSpace(c *scenario.Catalog, name string, strategies []string) (
 		ledgers = append(ledgers, l)
 	}
 	last := ledgers[len(ledgers)-1]
-	sp := &Space{entry: last.entry, catalog: last.catalog, streamKey: hash(bugs.Correct), federation: name, ledgerSpaces: ledgers}
+	sp := &Space{entry: last.entry, catalog: last.catalog, streamKey: hashString(bugs.Correct), federationName: name, ledgerSpaces: ledgers}
 	return sp, sp.chooseStrategies(strategies)
 }
 
@@ -71,22 +71,22 @@ type federationDraw struct {
 	strategy string
 }
 
-// drawFeature decides whether the schedule gets a feature. It always returns true if the schedule has the given
+// includesFeature decides whether the schedule gets a feature. It always returns true if the schedule has the given
 // strategy, and otherwise with a probability of 1/n.
-func (d *federationDraw) drawFeature(strategy string, n int) bool {
+func (d *federationDraw) includesFeature(strategy string, n int) bool {
 	return d.oneIn(n) || d.strategy == strategy
 }
 
 func (d *federationDraw) drawSite() int { return 1 + d.IntN(d.Sites) }
 
-func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
+func (sp *Space) drawFederationSchedule(seed int64, st Strategy) Schedule {
 	s := sp.newScenario(seed, st)
 	s.Federation, s.Gateways = new(scenario.Federation), new(scenario.Gateways)
 	s.Federation.SetDefaults()
 	s.Gateways.SetDefaults()
-	d := &federationDraw{sp.stream(seed, "federation"), s.Federation, sp, st.Name}
-	if sp.federation != bugs.Correct {
-		d.Bug = sp.federation
+	d := &federationDraw{sp.randomStream(seed, "federation"), s.Federation, sp, st.Name}
+	if sp.federationName != bugs.Correct {
+		d.Bug = sp.federationName
 	}
 	s.Topology, s.Transport, s.Costs = oneOf(d.draw, "lan-1ms", "lan-10ms"), "stream", scenario.CostsNone
 	if d.oneIn(8) {
@@ -121,7 +121,7 @@ func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
 // drawLedger draws the settings of one ledger, which is either the hub or a site. The ledger has default timeouts.
 func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
 	sp := oneOf(d.draw, d.space.ledgerSpaces...)
-	if d.strategy == fedRollbacks {
+	if d.strategy == fedRollbacksStrategy {
 		sp = oneOf(d.draw, d.space.ledgerSpaces[:speculativeProtocolCount]...)
 	}
 	s := scenario.Default()
@@ -130,7 +130,7 @@ func (d *federationDraw) drawLedger(sites []int) scenario.FederatedLedger {
 	if d.oneIn(2) {
 		sp.setCheckpointInterval(s, oneOf(d.draw, "8", "16"))
 	}
-	if d.strategy == fedMembers && !d.oneIn(3) {
+	if d.strategy == fedMembersStrategy && !d.oneIn(3) {
 		s.Membership = d.replaceValidators(sp.entry, sites)
 	} else if d.oneIn(16) {
 		s.Membership = drawReconfigurations(s, sp.entry, 1, federationHorizon, d.draw)
@@ -162,11 +162,11 @@ func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *sce
 func planReplacements(e *protocols.Entry, count int, at strict.Duration) *scenario.Membership {
 	m, n := new(scenario.Membership), e.Replicas(1)
 	for i := range count {
-		change := scenario.Turnover{At: at, Join: nodes([]int{n + i})}
+		change := scenario.Turnover{At: at, Join: replicaNodes([]int{n + i})}
 		if epoch.Stay(e.FaultModel, n, 1, 1) == n {
 			m.Changes, change = append(m.Changes, change), scenario.Turnover{At: at}
 		}
-		change.Leave = nodes([]int{i})
+		change.Leave = replicaNodes([]int{i})
 		m.Changes = append(m.Changes, change)
 	}
 	return m
@@ -178,22 +178,22 @@ func planReplacements(e *protocols.Entry, count int, at strict.Duration) *scenar
 func (d *federationDraw) drawLedgerFaults(sp *Space, s *scenario.Scenario, portals int) {
 	f := faultDraw{draw: d.draw, s: s, horizon: federationHorizon, wiped: make(map[int]bool)}
 	crossFault := sp.entry.FaultModel == protocols.CrossFault
-	if d.drawFeature(fedByzantine, 10) && !d.space.benign {
-		f.byzantine = sp.drawAdversaries(s, Strategy{byzantine: 2, reconfigures: s.Membership != nil}, 1, f.horizon, d.draw)
+	if d.includesFeature(fedByzantineStrategy, 10) && !d.space.benign {
+		f.byzantine = sp.drawAdversaries(s, Strategy{byzantineLevel: 2, reconfigures: s.Membership != nil}, 1, f.horizon, d.draw)
 		s.Adversaries, s.Clients = s.Adversaries[len(s.Adversaries)-1:], 2 // drop any Byzantine client
 	} else if !crossFault && !d.space.benign {
 		f.maxDiskLosses = 1
 	}
 	if !crossFault || len(f.byzantine) == 0 {
-		if d.drawFeature(fedCrashes, 6) {
+		if d.includesFeature(fedCrashesStrategy, 6) {
 			f.drawFaults([]string{"crash", oneOf(d.draw, "crash", "pause", "partition", "isolate")}, Strategy{hasTriggeredFaults: true})
 		}
-		if d.drawFeature(fedRollbacks, 16) {
+		if d.includesFeature(fedRollbacksStrategy, 16) {
 			f.muteReplica()
 		}
 	}
 	for i := range portals {
-		if d.drawFeature(fedCrashes, 4) && d.oneIn(2) {
+		if d.includesFeature(fedCrashesStrategy, 4) && d.oneIn(2) {
 			s.Faults = append(s.Faults, scenario.Fault{
 				Kind: "crash", Nodes: []scenario.Node{portalNode(i)}, At: d.durationBetween(0, f.horizon-time.Second),
 				For: d.durationBetween(time.Millisecond, oneOf(d.draw, time.Second, f.horizon)),
@@ -224,11 +224,11 @@ func (d *federationDraw) drawTransactions() {
 
 func (d *federationDraw) drawRelayerAttacks() {
 	for _, kind := range hostile.RelayerAttacks() {
-		if d.drawFeature(fedRelayers, 6) && d.oneIn(2) {
+		if d.includesFeature(fedRelayersStrategy, 6) && d.oneIn(2) {
 			d.addAction(kind, d.drawSite())
 		}
 	}
-	if d.drawFeature(fedRelayers, 6) && !d.oneIn(3) {
+	if d.includesFeature(fedRelayersStrategy, 6) && !d.oneIn(3) {
 		if a := d.addAction(oneOf(d.draw, hostile.PortalAttacks()...), d.drawSite()); d.Hub.Portals > 1 {
 			a.For = strict.Duration(time.Hour)
 		}
@@ -236,7 +236,7 @@ func (d *federationDraw) drawRelayerAttacks() {
 }
 
 func (d *federationDraw) drawSiteAttacks() {
-	if site, attacks := d.drawSite(), hostile.SiteAttacks(); d.drawFeature(fedByzantineSite, 16) {
+	if site, attacks := d.drawSite(), hostile.SiteAttacks(); d.includesFeature(fedByzantineSiteStrategy, 16) {
 		for _, i := range d.subset(len(attacks), 4) {
 			d.addAction(attacks[i], site)
 		}

@@ -21,7 +21,7 @@ func cloneFederation(original *scenario.Federation) *scenario.Federation {
 	f := new(*original)
 	f.Groups, f.Outages, f.Actions = slices.Clone(f.Groups), slices.Clone(f.Outages), slices.Clone(f.Actions)
 	for _, l := range overridesOf(f) {
-		c := clone(&scenario.Scenario{Options: l.Options, Faults: l.Faults, Adversaries: l.Adversaries})
+		c := cloneScenario(&scenario.Scenario{Options: l.Options, Faults: l.Faults, Adversaries: l.Adversaries})
 		l.Options, l.Faults, l.Adversaries = c.Options, c.Faults, c.Adversaries
 	}
 	return f

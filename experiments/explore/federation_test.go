@@ -79,7 +79,7 @@ func TestFederationCampaignReachesEveryCase(t *testing.T) {
 
 func TestFederationBugsAreFound(t *testing.T) {
 	testenv.Campaign(t)
-	strategies := []string{fedRelayers, fedRelayers, fedRelayers, fedByzantineSite, fedMembers}
+	strategies := []string{fedRelayersStrategy, fedRelayersStrategy, fedRelayersStrategy, fedByzantineSiteStrategy, fedMembersStrategy}
 	for i, bug := range bugs.All() {
 		h := Hunt{
 			Catalog: simCatalog(), Mistake: &zoo.Mistake{Name: bug.Name, Of: protocols.Entry{Name: bugs.Correct}},
@@ -158,7 +158,7 @@ func TestFederationSurvivesCrashesAtEveryStep(t *testing.T) {
 }
 
 func TestFederationRollsBackADelivery(t *testing.T) {
-	sp := federationSpace(t, fedRollbacks)
+	sp := federationSpace(t, fedRollbacksStrategy)
 	r := NewSimulator(sp.catalog)
 	for seed := range int64(50) {
 		if _, cases := requireSettles(t, sp, r, sp.Draw(seed).Scenario); cases[fedcheck.RolledBack] {

@@ -18,8 +18,8 @@ const (
 	invariantFinality = "finality"
 	// commitNote is the note of the event that XPaxos emits when it adds an entry to its commit log.
 	commitNote = "commits"
-	// viewChangeDelay is the time allowed for a replica to log and send its VIEW-CHANGE.
-	viewChangeDelay = time.Second
+	// maxViewChangeSendDelay is the time allowed for a replica to log and send its VIEW-CHANGE.
+	maxViewChangeSendDelay = time.Second
 )
 
 // finalityChecker checks the premise of XPaxos's finality rule: a replica finalizes a slot only if t+1 witnesses take
@@ -27,13 +27,13 @@ const (
 // With fewer witnesses, t Byzantine replicas could roll the slot back. Random schedules almost never produce the exact
 // timing that this attack needs, so the premise is checked directly.
 type finalityChecker struct {
-	n, t        int
-	isByzantine func(protocols.NodeID) bool
-	views       map[replicaInEpoch]uint64
-	recovered   map[protocols.NodeID]bool
-	slots       map[replicaAtIndex]uint64
-	confirms    map[confirmLink]*heightTimeline
-	decisions   []finalizedSlot
+	n, t           int
+	isByzantine    func(protocols.NodeID) bool
+	views          map[replicaInEpoch]uint64
+	recovered      map[protocols.NodeID]bool
+	slotByIndex    map[replicaAtIndex]uint64
+	confirms       map[confirmLink]*heightTimeline
+	finalizedSlots []finalizedSlot
 	// silentDepartures holds the views that a replica has left without sending a VIEW-CHANGE. It covers only replicas
 	// that have recovered from a disk loss.
 	silentDepartures map[replicaInView]viewDeparture
@@ -48,8 +48,8 @@ type finalityChecker struct {
 
 type (
 	replicaInEpoch struct {
-		id   protocols.NodeID
-		path string
+		id        protocols.NodeID
+		epochPath string
 	}
 	replicaInView struct {
 		replicaInEpoch
@@ -77,7 +77,7 @@ type (
 func newFinalityChecker(n, t int, byzantine func(protocols.NodeID) bool) *finalityChecker {
 	return &finalityChecker{
 		n: n, t: t, isByzantine: byzantine, views: map[replicaInEpoch]uint64{}, recovered: map[protocols.NodeID]bool{},
-		slots: map[replicaAtIndex]uint64{}, confirms: map[confirmLink]*heightTimeline{}, silentDepartures: map[replicaInView]viewDeparture{},
+		slotByIndex: map[replicaAtIndex]uint64{}, confirms: map[confirmLink]*heightTimeline{}, silentDepartures: map[replicaInView]viewDeparture{},
 		startedViews: map[string]uint64{}, viewsAtRestart: map[protocols.NodeID]map[string]uint64{},
 	}
 }
@@ -101,21 +101,21 @@ func (o *finalityChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 	// this point need no further check.
 	case ev.Note == protocols.NoteLost:
 		o.recovered[node] = false
-		o.decisions = slices.DeleteFunc(o.decisions, func(d finalizedSlot) bool { return len(o.witnesses(d, at)) > o.t })
+		o.finalizedSlots = slices.DeleteFunc(o.finalizedSlots, func(d finalizedSlot) bool { return len(o.witnesses(d, at)) > o.t })
 	case ev.Note == protocols.NoteRecovered:
 		o.recovered[node] = true
 	case ev.Note == commitNote && ev.Index > ev.Timestamp: // the slot is not empty
-		o.slots[replicaAtIndex{r, ev.Index}] = ev.Seq
+		o.slotByIndex[replicaAtIndex{r, ev.Index}] = ev.Seq
 	case ev.Kind == protocols.EventFinal && !ev.Root: // ev.Root is set for a checkpoint, which has a separate proof
-		if slot, ok := o.slots[replicaAtIndex{r, ev.Index}]; ok {
-			o.decisions = append(o.decisions, finalizedSlot{replicaInView{r, o.views[r]}, slot, at})
+		if slot, ok := o.slotByIndex[replicaAtIndex{r, ev.Index}]; ok {
+			o.finalizedSlots = append(o.finalizedSlots, finalizedSlot{replicaInView{r, o.views[r]}, slot, at})
 		}
 	case ev.Kind == protocols.EventViewChange || ev.Kind == protocols.EventNewView:
-		if o.recovered[node] && ev.View > o.views[r] && o.viewsAtRestart[node][r.path] <= o.views[r] {
+		if o.recovered[node] && ev.View > o.views[r] && o.viewsAtRestart[node][r.epochPath] <= o.views[r] {
 			o.silentDepartures[replicaInView{r, o.views[r]}] = viewDeparture{ev.View, at}
 		}
 		if o.views[r] = ev.View; ev.Kind == protocols.EventNewView {
-			o.startedViews[r.path] = max(o.startedViews[r.path], ev.View)
+			o.startedViews[r.epochPath] = max(o.startedViews[r.epochPath], ev.View)
 		}
 	}
 }
@@ -140,14 +140,14 @@ func (o *finalityChecker) witnesses(d finalizedSlot, now protocols.Time) protoco
 	return slices.DeleteFunc(slices.Clone(protocols.Replicas(o.n)), func(id protocols.NodeID) bool {
 		confirms := o.confirms[confirmLink{id, d.replicaInView}]
 		confirmed := id == d.id || confirms != nil && confirms.heightAt(d.at) >= d.slot
-		left, silent := o.silentDepartures[replicaInView{replicaInEpoch{id, d.path}, d.view}]
-		return !confirmed || silent && now.Sub(left.at) > viewChangeDelay
+		left, silent := o.silentDepartures[replicaInView{replicaInEpoch{id, d.epochPath}, d.view}]
+		return !confirmed || silent && now.Sub(left.at) > maxViewChangeSendDelay
 	})
 }
 
 // Finish implements protocols.Observer.
 func (o *finalityChecker) Finish(now protocols.Time) []protocols.Violation {
-	for _, d := range o.decisions {
+	for _, d := range o.finalizedSlots {
 		if w := o.witnesses(d, now); len(w) <= o.t {
 			return []protocols.Violation{{
 				Invariant: invariantFinality, At: d.at, Node: d.id,

@@ -19,7 +19,7 @@ import (
 // several Byzantine relays in a row, and for a state transfer.
 const maxFollowerCatchUpTime = 2 * time.Minute
 
-func (x *simulation) catchUpTime() time.Duration {
+func (x *simulation) catchUpTimeLimit() time.Duration {
 	if x.s.Checks.Timely && mayExceedViewChangeBound(x.Entry, x.s) {
 		return Bound(x.Entry, x.s)
 	}
@@ -63,9 +63,9 @@ type certifiedHeights struct {
 	heightByReplica []uint64
 	finalIndexes    []uint64 // the highest final index of each replica
 	// requestPositions maps each request to the lowest position at which a correct replica has executed it.
-	// maxAcknowledged is the highest such position whose result a correct client has accepted.
-	requestPositions map[protocols.RequestKey]uint64
-	maxAcknowledged  uint64
+	// maxAcknowledgedPosition is the highest such position whose result a correct client has accepted.
+	requestPositions        map[protocols.RequestKey]uint64
+	maxAcknowledgedPosition uint64
 }
 
 func newCertifiedHeights(x *simulation) *certifiedHeights {
@@ -84,7 +84,7 @@ func (c *certifiedHeights) Observe(at protocols.Time, node protocols.NodeID, e *
 	case e.Kind == protocols.EventFinal && node.IsReplica():
 		c.finalIndexes[node] = max(c.finalIndexes[node], e.Index)
 	case e.Kind == protocols.EventAccepted:
-		c.maxAcknowledged = max(c.maxAcknowledged, c.requestPositions[protocols.RequestKey{Client: node, Timestamp: e.Timestamp}])
+		c.maxAcknowledgedPosition = max(c.maxAcknowledgedPosition, c.requestPositions[protocols.RequestKey{Client: node, Timestamp: e.Timestamp}])
 	case e.Kind == protocols.EventProtocol && e.Note == smr.Certified:
 		c.ledgerHeights.add(at, e.Index)
 		c.heightByReplica[node] = max(c.heightByReplica[node], e.Index)
@@ -99,16 +99,16 @@ func (*certifiedHeights) Finish(protocols.Time) []protocols.Violation { return n
 func (x *simulation) requiredHeight() uint64 {
 	height := x.certifiedHeights.ledgerHeights.heightAt(never)
 	if x.s.Checks.Timely && x.s.Options.Set[scenario.BlockOption] == "1" {
-		return max(height, x.certifiedHeights.maxAcknowledged)
+		return max(height, x.certifiedHeights.maxAcknowledgedPosition)
 	}
 	return height
 }
 
 // awaitFollowers continues the run on an idle ledger until all correct followers have reached requiredHeight, for at
-// most catchUpTime. It returns a follower that is still behind, or protocols.Nobody if all have caught up.
+// most catchUpTimeLimit. It returns a follower that is still behind, or protocols.Nobody if all have caught up.
 func (x *simulation) awaitFollowers() (_ protocols.NodeID, err error) {
 	behind, target := x.liveFollowers(), x.requiredHeight()
-	for end := x.Sim.Now().Add(x.catchUpTime()); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
+	for end := x.Sim.Now().Add(x.catchUpTimeLimit()); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
 		behind = slices.DeleteFunc(behind, func(id protocols.NodeID) bool { return x.statusOf(id).Applied >= target })
 		if len(behind) == 0 {
 			return protocols.Nobody, err
@@ -144,5 +144,5 @@ func (x *simulation) describeLag(id protocols.NodeID) string {
 	s := x.statusOf(id)
 	return fmt.Sprintf("follower m%d has %d of %d certified or acknowledged operations %s after the replicas settled "+
 		"(epoch %d, latest certificate seen %d, %d changes of upstream)",
-		id-scenario.FirstMember, s.Applied, x.requiredHeight(), x.catchUpTime(), s.Epoch, s.Head, s.Switches)
+		id-scenario.FirstMember, s.Applied, x.requiredHeight(), x.catchUpTimeLimit(), s.Epoch, s.Head, s.Switches)
 }

@@ -22,14 +22,14 @@ const (
 	gossipTermLength  = relay.TermRounds * gossipRoundLength
 	// maxValidatorDelay is the longest one-way delay between validators.
 	maxValidatorDelay = 50 * time.Millisecond
-	// deployedCertificates is the number of blocks that replicas retain in a real cluster with relays.
-	certificatesOption, deployedCertificates = "certificates", "1024"
+	// deployedCertificateCount is the number of blocks that replicas retain in a real cluster with relays.
+	certificatesOption, deployedCertificateCount = "certificates", "1024"
 )
 
-// drawFollowers draws a schedule with relays and leaves. The schedule has either many followers, many blocks or many
-// gossip terms. Each of the three is costly to simulate, so they are never combined.
-func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
-	d, s := sp.stream(seed, "validators"), sp.drawFaultyFollowers(seed, st)
+// drawFollowersSchedule draws a schedule with relays and leaves. The schedule has either many followers, many blocks or
+// many gossip terms. Each of the three is costly to simulate, so they are never combined.
+func (sp *Space) drawFollowersSchedule(seed int64, st Strategy) Schedule {
+	d, s := sp.randomStream(seed, "validators"), sp.drawFaultyFollowers(seed, st)
 	var attacks []string // "" leaves all validators correct
 	switch kind := d.IntN(10); {
 	case kind < 4:
@@ -43,17 +43,17 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 	}
 	retains := slices.ContainsFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == certificatesOption })
 	if retains && (attacks != nil || d.oneIn(2)) { // otherwise blocks are pruned early
-		s.Options.Set[certificatesOption] = deployedCertificates
+		s.Options.Set[certificatesOption] = deployedCertificateCount
 	}
 	sp.applyFixedOptions(&s.Options)
 
 	distant := make([]scenario.Node, s.Machines())
 	for i := range distant {
-		distant[i] = node(i)
+		distant[i] = replicaNode(i)
 	}
 	if attacks != nil && !sp.benign {
 		if attack, i := attacks[d.IntN(len(attacks))], d.IntN(s.N); attack != "" {
-			sp.addByzantineValidator(s, node(i), attack, d)
+			sp.addByzantineValidator(s, replicaNode(i), attack, d)
 			if attack == "sparse-votes" || d.oneIn(2) { // let the attacker's messages overtake all others
 				distant = slices.Delete(distant, i, i+1)
 			}
@@ -124,7 +124,7 @@ func (sp *Space) addByzantineValidator(s *scenario.Scenario, validator scenario.
 // drawFaultyFollowers draws a cluster in which relays and leaves have faults. The cluster has default timeouts. At
 // least one relay is correct, and all faults end, so every correct follower must catch up.
 func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario {
-	d, s := sp.stream(seed, "followers"), sp.newScenario(seed, st)
+	d, s := sp.randomStream(seed, "followers"), sp.newScenario(seed, st)
 	s.N, s.Topology, s.Costs, s.Transport = sp.entry.Replicas(s.F), "lan", scenario.CostsNone, "stream"
 	if s.Wire = d.oneIn(8); d.oneIn(3) {
 		s.Transport, s.Loss = "datagram", strict.PPM(d.logUniform(100, 10_000))
@@ -132,7 +132,7 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 	s.Options.Set = map[string]string{scenario.BlockOption: []string{"1", "1", "3", "8"}[d.IntN(4)]}
 	sp.applyFixedOptions(&s.Options)
 
-	g := followersOf(int(d.between(1, 12)), int(d.between(1, 12)))
+	g := newFollowerGossipSpec(int(d.between(1, 12)), int(d.between(1, 12)))
 	s.Gossip = g
 
 	horizon := g.Round.Std() * time.Duration(d.between(32, 64)) // PAG starts within 24 rounds
@@ -144,19 +144,19 @@ func (sp *Space) drawFaultyFollowers(seed int64, st Strategy) *scenario.Scenario
 	w.Timeout = strict.Duration(time.Hour)
 	w.Think = strict.Duration((total / time.Duration(d.logUniform(20, 200))).Round(time.Microsecond))
 	if d.oneIn(4) && sp.whyUnusable(Strategy{reconfigures: true}) == "" {
-		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.randomStream(seed, "members"))
 	}
 	if !sp.benign {
-		addByzantineRelays(s, sp.stream(seed, "adversaries"))
+		addByzantineRelays(s, sp.randomStream(seed, "adversaries"))
 	}
-	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
-	f.drawFollowerFaults(st.faults)
-	f.sort()
+	f := faultDraw{draw: sp.randomStream(seed, "faults"), s: s, horizon: horizon}
+	f.drawFollowerFaults(st.faultKinds)
+	f.sortFaults()
 	s.Points = sp.drawFailpoints(seed)
 	return s
 }
 
-func followersOf(relays, leaves int) *scenario.Gossip {
+func newFollowerGossipSpec(relays, leaves int) *scenario.Gossip {
 	g := new(scenario.Gossip)
 	g.SetDefaults()
 	g.Content, g.Roster, g.Regular, g.Round = "blocks", "signed", true, strict.Duration(gossipRoundLength)
@@ -205,7 +205,7 @@ func (f *faultDraw) drawFollowerFaults(kinds []string) {
 	}
 	if f.oneIn(2) && !f.s.Volatile() { // a source agent loses its blocks when its replica restarts
 		for _, i := range f.Perm(f.s.N)[:[]int{1, f.s.N}[f.IntN(2)]] {
-			add("crash", node(i), false)
+			add("crash", replicaNode(i), false)
 		}
 	}
 }

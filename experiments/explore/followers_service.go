@@ -30,7 +30,7 @@ const (
 	// node adds extraLagPerByzantineNode to this limit, because a follower may have to try every Byzantine node in turn.
 	baseFollowerLagLimit, extraLagPerByzantineNode = 10 * time.Second, 20 * time.Second
 	// A follower's lag counts as growing if, for lagGrowthTerms consecutive gossip terms, the minimum lag in each term is
-	// at least lagGrowthPerTerm higher than in the previous term, although blocks arrive.
+	// at least lagGrowthPerTerm higher than in the previous term, even though the follower is receiving blocks.
 	lagGrowthPerTerm, lagGrowthTerms = 500 * time.Millisecond, 4
 	// toleratedLag is the delay that a Byzantine validator can add before a follower switches to another peer.
 	toleratedLag = 6 * time.Second
@@ -56,14 +56,14 @@ type serviceChecker struct {
 // followerRecord holds what the serviceChecker has observed of one correct follower.
 type followerRecord struct {
 	id protocols.NodeID
-	// connected is true for a relay that no fault affects. mustGossip is true if the relay is also required to gossip,
-	// which is the case only if enough relays are connected.
-	connected, mustGossip bool
+	// isFaultFreeRelay is true for a relay that no fault affects. mustGossip is true if the relay is also required to
+	// gossip, which is the case only if enough relays are connected.
+	isFaultFreeRelay, mustGossip bool
 	// recovered is set once the follower has a block that was certified after the grace period for recovery.
-	recovered      bool
-	stateTransfers uint64
-	height         uint64 // at the last sample
-	growth         lagGrowth
+	recovered          bool
+	stateTransferCount uint64
+	height             uint64 // at the last sample
+	growth             lagGrowth
 	// timeInGossip and timeOutOfGossip are how long the relay has and has not been a gossip member.
 	timeInGossip, timeOutOfGossip time.Duration
 }
@@ -94,7 +94,7 @@ func newServiceChecker(x *simulation) *serviceChecker {
 		len(s.Byzantine()) <= 1 && len(connected) >= (&relay.Config{Gossip: *x.Gossip.Config}).MinMembers()
 	for _, id := range x.liveFollowers() {
 		ok := connected.Index(id) >= 0
-		v.followers = append(v.followers, followerRecord{id: id, connected: ok, mustGossip: ok && gossips})
+		v.followers = append(v.followers, followerRecord{id: id, isFaultFreeRelay: ok, mustGossip: ok && gossips})
 	}
 	return v
 }
@@ -105,7 +105,7 @@ func timelyAfterGST(s *scenario.Scenario) bool {
 	permanent := func(f scenario.Fault) bool { return f.For == 0 && f.Kind != "clock" && !isValidatorDelay(f) }
 	return s.Costs == scenario.CostsNone && s.Loss == 0 && !slices.ContainsFunc(s.Faults, permanent) &&
 		slices.Contains([]string{"lan", "lan-1ms", "lan-10ms"}, s.Topology) &&
-		s.Options.Set[certificatesOption] == deployedCertificates
+		s.Options.Set[certificatesOption] == deployedCertificateCount
 }
 
 // isValidatorDelay reports whether a fault only models the network distance between validators.
@@ -160,7 +160,7 @@ func (v *serviceChecker) sample(now protocols.Time) {
 }
 
 func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Time) {
-	if now == 0 || now < steady && !f.connected { // the follower may not be running
+	if now == 0 || now < steady && !f.isFaultFreeRelay { // the follower may not be running
 		f.recovered = now >= steady
 		return
 	}
@@ -170,12 +170,12 @@ func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Ti
 	// too few replicas may have those blocks.
 	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
-	if f.height = s.Applied; s.Transfers > f.stateTransfers && (f.recovered || f.connected) && !orphaned {
+	if f.height = s.Applied; s.Transfers > f.stateTransferCount && (f.recovered || f.isFaultFreeRelay) && !orphaned {
 		v.recordViolation(invariantContinuity, f.id,
 			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)
 	}
 	ledger := v.x.certifiedHeights.ledgerHeights
-	f.stateTransfers, f.recovered = s.Transfers, f.recovered || s.Applied > ledger.heightAt(steady)
+	f.stateTransferCount, f.recovered = s.Transfers, f.recovered || s.Applied > ledger.heightAt(steady)
 	lag := max(0, min(ledger.lag(now, s.Applied), now.Sub(steady))).Round(time.Millisecond)
 	if lag > v.maxLag {
 		v.recordViolation(invariantLag, f.id, "follower m%d at height %d is %s behind the ledger; the limit is %s",
@@ -219,17 +219,17 @@ type lagGrowth struct {
 	term                   int64
 	height                 uint64 // at the start of the term
 	minLag, previousMinLag time.Duration
-	risingTerms            int
+	risingTermCount        int
 }
 
 // add records a sample, and returns the number of consecutive complete terms in which the lag has grown.
 func (g *lagGrowth) add(term int64, height uint64, lag time.Duration) int {
 	if term != g.term {
-		if g.risingTerms++; height == g.height || g.minLag < g.previousMinLag+lagGrowthPerTerm {
-			g.risingTerms = 0
+		if g.risingTermCount++; height == g.height || g.minLag < g.previousMinLag+lagGrowthPerTerm {
+			g.risingTermCount = 0
 		}
 		g.term, g.height, g.previousMinLag, g.minLag = term, height, g.minLag, lag
 	}
 	g.minLag = min(g.minLag, lag)
-	return g.risingTerms
+	return g.risingTermCount
 }

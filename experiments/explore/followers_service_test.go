@@ -87,7 +87,7 @@ func TestUnexcusedStateTransferIsAFinding(t *testing.T) {
 faults:
 - {kind: crash, at: 1s, for: 5s, nodes: [m0, m1]}
 - {kind: crash, at: 4s, for: 100ms, nodes: [0, 1, 2, 3]}`)
-	x.s.Faults, x.s.Options.Set[certificatesOption] = nil, deployedCertificates // affects only the checker
+	x.s.Faults, x.s.Options.Set[certificatesOption] = nil, deployedCertificateCount // affects only the checker
 	x.serviceChecker = newServiceChecker(x)
 	out, err := x.run()
 	require.NoError(t, err)

@@ -34,7 +34,7 @@ gossip: {content: blocks, nodes: 2, leaves: 4, round: 500ms}
 %s`, protocol, think, more), overrides...)
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(sp.catalog))
-	x := &simulation{s: s, progress: newProgress(s)}
+	x := &simulation{s: s, progress: newProgressTracker(s)}
 	require.NoError(t, x.build(NewSimulator(sp.catalog)))
 	return x
 }
@@ -153,7 +153,7 @@ func TestFollowerSchedulesDrawEveryFaultAndReplay(t *testing.T) {
 	}
 	want := "crash wipe pause clock withhold-blocks trickle forge-block forge-certificate forge-link forge-state " +
 		"slow-blocks sparse-votes hide-roster by-type"
-	require.Subset(t, slices.Collect(maps.Keys(drawn)), append(strings.Fields(want), memberLinkFaults...))
+	require.Subset(t, slices.Collect(maps.Keys(drawn)), append(strings.Fields(want), memberLinkFaultKinds...))
 	_, err = NewSpace(simCatalog(), "etcd-raft", followersStrategy)
 	require.ErrorContains(t, err, "it certifies no blocks")
 }

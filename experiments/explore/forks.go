@@ -66,7 +66,7 @@ func (sp *Space) drawForks(f *faultDraw) {
 	s.Window.Measure = strict.Duration(time.Duration(len(words)) * tick / 2)
 	if attack != nil && !sp.benign {
 		often := scenario.Options{Set: map[string]string{"rate": "800"}}
-		s.Adversaries = []scenario.Adversary{{Attack: attack.Name, Options: often, Nodes: nodes([]int{attacker})}}
+		s.Adversaries = []scenario.Adversary{{Attack: attack.Name, Options: often, Nodes: replicaNodes([]int{attacker})}}
 	}
 }
 
@@ -79,9 +79,9 @@ func (sp *Space) drawForks(f *faultDraw) {
 type forkFilter struct {
 	viewPatterns [][]byte
 	end          protocols.Time
-	// blockVotes holds the protocols.Round of every vote for a block. It also identifies the certificates for blocks,
+	// blockVoteRounds holds the protocols.Round of every vote for a block. It also identifies the certificates for blocks,
 	// because a certificate has the same Round as its votes.
-	blockVotes map[protocols.Round]bool
+	blockVoteRounds map[protocols.Round]bool
 }
 
 func newForkFilter(s scenario.Schedule) *forkFilter {
@@ -114,8 +114,8 @@ func (f *forkFilter) shouldDeliver(t netsim.Transit) bool {
 		if round.View > uint64(len(f.viewPatterns)) {
 			f.end = t.At
 		} else if !m.Ref.ID.IsZero() {
-			f.blockVotes[round] = true
+			f.blockVoteRounds[round] = true
 		}
 	}
-	return !f.blockVotes[round] || f.mayReceive(t.To, round.View, getsVotes)
+	return !f.blockVoteRounds[round] || f.mayReceive(t.To, round.View, getsVotes)
 }

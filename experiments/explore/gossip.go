@@ -39,13 +39,13 @@ func (x *simulation) newGossipChecker() *observe.Gossip {
 		Troubles: disruptions(s), Calm: protocols.Time(CalmAt(s)),
 		Epochs: func() (all []observe.GossipEpoch) {
 			for _, e := range a.Registrar.Epochs() {
-				all = append(all, epochOf(e))
+				all = append(all, toGossipEpoch(e))
 			}
 			return all
 		},
 		State: func(id protocols.NodeID) observe.GossipState {
 			n := a.Members[id-scenario.FirstMember].(*pag.Node)
-			return observe.GossipState{Epoch: epochOf(n.Epoch()), Away: n.Away()}
+			return observe.GossipState{Epoch: toGossipEpoch(n.Epoch()), Away: n.Away()}
 		},
 	})
 	c.Produce = func(_ protocols.NodeID, round uint64) [][]byte { return s.Gossip.Make(round) }
@@ -55,7 +55,7 @@ func (x *simulation) newGossipChecker() *observe.Gossip {
 	return g
 }
 
-func epochOf(e *pag.Epoch) observe.GossipEpoch {
+func toGossipEpoch(e *pag.Epoch) observe.GossipEpoch {
 	return observe.GossipEpoch{Number: e.Number, First: e.First, Members: e.Members}
 }
 

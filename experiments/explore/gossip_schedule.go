@@ -16,16 +16,16 @@ const committeeProtocol = "pbft"
 
 // Kinds of fault for gossip members.
 var (
-	memberFaults     = []string{"crash", "pause", "leave"}
-	memberLinkFaults = []string{"isolate", "slow-link", "clog", "loss", "corrupt", "capacity"}
+	memberFaultKinds     = []string{"crash", "pause", "leave"}
+	memberLinkFaultKinds = []string{"isolate", "slow-link", "clog", "loss", "corrupt", "capacity"}
 )
 
 // gossipStrategies lists the strategies for gossip schedules, in reporting order.
 var gossipStrategies = []Strategy{
-	{Name: "swarm", Doc: "members crash, pause, leave and rejoin, some are Byzantine, and links fail", weight: 4, faults: append(append([]string(nil), memberFaults...), memberLinkFaults...), byzantine: 1},
-	{Name: "churn", Doc: "members crash, pause, leave and rejoin; no Byzantine faults", weight: 3, faults: memberFaults},
-	{Name: "network", Doc: "members are partitioned, and links drop, corrupt or delay messages; no Byzantine or crash faults", weight: 2, faults: memberLinkFaults},
-	{Name: "liars", Doc: "a few Byzantine members, each with its own attack, while others leave and rejoin", weight: 3, faults: []string{"leave"}, byzantine: 2},
+	{Name: "swarm", Doc: "members crash, pause, leave and rejoin, some are Byzantine, and links fail", weight: 4, faultKinds: append(append([]string(nil), memberFaultKinds...), memberLinkFaultKinds...), byzantineLevel: 1},
+	{Name: "churn", Doc: "members crash, pause, leave and rejoin; no Byzantine faults", weight: 3, faultKinds: memberFaultKinds},
+	{Name: "network", Doc: "members are partitioned, and links drop, corrupt or delay messages; no Byzantine or crash faults", weight: 2, faultKinds: memberLinkFaultKinds},
+	{Name: "liars", Doc: "a few Byzantine members, each with its own attack, while others leave and rejoin", weight: 3, faultKinds: []string{"leave"}, byzantineLevel: 2},
 }
 
 // Selection returns the argument for NewSpace that explores the protocol of a scenario.
@@ -42,10 +42,10 @@ func Selection(s *scenario.Scenario) string {
 	return s.Selection()
 }
 
-// drawGossip draws a gossip schedule within the faults that PAG must tolerate: at most a fifth of the members have
-// benign faults, and at most a tenth are Byzantine.
-func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
-	d := sp.stream(seed, "members")
+// drawGossipSchedule draws a gossip schedule within the faults that PAG must tolerate: at most a fifth of the members
+// have benign faults, and at most a tenth are Byzantine.
+func (sp *Space) drawGossipSchedule(seed int64, st Strategy) Schedule {
+	d := sp.randomStream(seed, "members")
 	s := scenario.Default()
 	s.Timing = scenario.TimingFixed // do not raise timeouts, so that overly short timeouts are tested too
 	s.Name = fmt.Sprintf("%s, seed %d", st.Name, seed)
@@ -85,23 +85,23 @@ func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 	s.Checks.Liveness = true
 
 	tenth := max(g.Nodes/10, 1)
-	busy := sp.stream(seed, "busy").Perm(g.Nodes) // each member gets at most one fault
+	busy := sp.randomStream(seed, "busy").Perm(g.Nodes) // each member gets at most one fault
 	next := func() scenario.Node {
 		i := busy[0]
 		busy = busy[1:]
 		return scenario.Members(i, i+1)
 	}
-	if st.byzantine > 0 && !sp.benign {
+	if st.byzantineLevel > 0 && !sp.benign {
 		attacks := s.Gossip.Attacks()
-		minByzantine := int64(st.byzantine - 1)
+		minByzantine := int64(st.byzantineLevel - 1)
 		for range d.between(minByzantine, int64(tenth)) {
 			a := &attacks[d.IntN(len(attacks))]
 			s.Adversaries = append(s.Adversaries, scenario.Adversary{Nodes: []scenario.Node{next()}, Attack: a.Name})
 		}
 	}
-	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
+	f := faultDraw{draw: sp.randomStream(seed, "faults"), s: s, horizon: horizon}
 	for range f.between(0, int64(2*tenth)) {
-		s.Faults = append(s.Faults, f.drawMemberFault(st.faults[f.IntN(len(st.faults))], next()))
+		s.Faults = append(s.Faults, f.drawMemberFault(st.faultKinds[f.IntN(len(st.faultKinds))], next()))
 	}
 	for range f.between(0, int64(tenth)) { // small clock offsets, which are tolerated
 		off := f.duration(time.Microsecond, g.Round.Std()/50)
@@ -110,7 +110,7 @@ func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 		}
 		s.Faults = append(s.Faults, scenario.Fault{Kind: "clock", Nodes: []scenario.Node{next()}, Offset: strict.Duration(off)})
 	}
-	f.sort()
+	f.sortFaults()
 	return sp.newSchedule(seed, st, s)
 }
 

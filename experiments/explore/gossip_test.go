@@ -21,7 +21,7 @@ func TestSchedulesOfTheGossip(t *testing.T) {
 	kinds, attacks := map[string]int{}, map[string]int{}
 	for seed := range int64(400) {
 		sched := sp.Draw(seed)
-		s := clone(sched.Scenario)
+		s := cloneScenario(sched.Scenario)
 		require.NoError(t, s.Resolve(sp.catalog), "seed %d", seed)
 		text, err := s.MarshalJSON()
 		require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestSchedulesOfTheGossip(t *testing.T) {
 		}
 		require.LessOrEqual(t, len(s.Adversaries), max(s.Gossip.Nodes/10, 1))
 	}
-	require.Len(t, kinds, len(memberFaults)+len(memberLinkFaults)+1, "%v", kinds)
+	require.Len(t, kinds, len(memberFaultKinds)+len(memberLinkFaultKinds)+1, "%v", kinds)
 	require.Len(t, attacks, len((&scenario.Gossip{Way: scenario.WayPAG}).Attacks()))
 	f := Finding{Schedule: sp.Draw(3), Seed: 3}
 	require.Equal(t, "edgebft check --protocol pag --first-seed 3 --seeds 1", f.ReplayLine())

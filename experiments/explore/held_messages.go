@@ -27,7 +27,7 @@ func (sp *Space) holdMessageTypes(f *faultDraw) {
 	if !f.oneIn(4) && !f.volatile {
 		spared := f.IntN(s.N)
 		at := hold.At + strict.Duration(time.Duration(f.between(int64(hold.For/8), int64(hold.For*3/4))).Truncate(time.Microsecond))
-		crash := scenario.Fault{Kind: "crash", At: at, For: strict.Duration(f.duration(0, hold.For.Std()/16)), Nodes: nodes([]int{spared})}
+		crash := scenario.Fault{Kind: "crash", At: at, For: strict.Duration(f.duration(0, hold.For.Std()/16)), Nodes: replicaNodes([]int{spared})}
 		if !f.oneIn(4) && f.reserveDiskLoss(spared) {
 			crash.Disk = "wipe"
 		}
@@ -35,13 +35,13 @@ func (sp *Space) holdMessageTypes(f *faultDraw) {
 		rest.At, rest.For, rest.To = at, hold.At+hold.For-at, crash.Nodes
 		for r := range s.Machines() {
 			if r != spared {
-				hold.To = append(hold.To, node(r))
+				hold.To = append(hold.To, replicaNode(r))
 			}
 		}
 		s.Faults = append(s.Faults, crash, rest)
 	}
 	s.Faults = append(s.Faults, hold)
-	f.sort()
+	f.sortFaults()
 }
 
 // drawMessageClog returns a fault of the kind "clog" that delays messages until GST. It affects one message type, or

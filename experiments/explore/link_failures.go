@@ -28,7 +28,7 @@ func (f *faultDraw) failLinks() {
 				continue
 			}
 			at := f.between(0, int64(f.horizon/2)) / 1000 * 1000
-			f.s.Faults = append(f.s.Faults, scenario.Fault{Kind: "corrupt", At: strict.Duration(at), From: nodes([]int{a, b}), To: nodes([]int{a, b}), Corrupt: allMessagesPPM})
+			f.s.Faults = append(f.s.Faults, scenario.Fault{Kind: "corrupt", At: strict.Duration(at), From: replicaNodes([]int{a, b}), To: replicaNodes([]int{a, b}), Corrupt: allMessagesPPM})
 		}
 	}
 }

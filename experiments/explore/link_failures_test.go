@@ -38,7 +38,7 @@ func TestExcuseForLinksThatFail(t *testing.T) {
 			}
 		}
 		for _, way := range [][2][]int{{left, cut}, {cut, left}} {
-			s.Faults = append(s.Faults, scenario.Fault{Kind: "corrupt", From: nodes(way[0]), To: nodes(way[1]), Corrupt: allMessagesPPM})
+			s.Faults = append(s.Faults, scenario.Fault{Kind: "corrupt", From: replicaNodes(way[0]), To: replicaNodes(way[1]), Corrupt: allMessagesPPM})
 		}
 		require.Equal(t, c.want, newSpace(t, c.protocol).excuseForStall(s), "%+v", c)
 	}

@@ -53,7 +53,7 @@ func (x *simulation) newProcessLoad(i int, p scenario.Process) (assembly.Load, e
 	return assembly.Load{Load: driver, Outstanding: x.Entry.Outstanding}, nil
 }
 
-// newLoad creates the load of a client process. The parameter first is the index of the process's first client among
+// newLoad creates the load of a client process. The parameter "first" is the index of the process's first client among
 // all clients.
 func (x *simulation) newLoad(process, first int) (load.Load, error) {
 	if x.customWorkload != nil {
@@ -104,8 +104,8 @@ func (x *simulation) countWaitingLoads() int {
 // offerMoreLoad submits further operations after all requests were answered. A lagging replica detects its gap from
 // this traffic, and catches up by the next checkpoint.
 func (x *simulation) offerMoreLoad(operations int) {
-	if x.originalRequests == 0 {
-		x.originalRequests, _ = x.requestCounts()
+	if x.originalRequestCount == 0 {
+		x.originalRequestCount, _ = x.requestCounts()
 	}
 	// Stop the portals from bundling several transactions into one request. The checkpoint interval counts requests, so
 	// one request per transaction reaches a checkpoint sooner.

@@ -17,8 +17,8 @@ import (
 
 // Parameters of the smallest marketplace that exercises all features.
 const (
-	marketChain   = 7
-	marketDevices = 4
+	marketChainID     = 7
+	marketDeviceCount = 4
 )
 
 // isMarket reports whether an application is one of the marketplaces that can be explored.
@@ -28,10 +28,10 @@ func isMarket(app string) bool { return app == "market" || app == "city" }
 // tier2 is set, the workload "city" runs the tier 2 families, such as charging and energy.
 func drawMarket(s *scenario.Scenario, horizon time.Duration, tier2 bool) {
 	w := &s.Workload
-	w.App, w.Keys = "market", marketDevices
+	w.App, w.Keys = "market", marketDeviceCount
 	tick := max(10*time.Millisecond, (horizon / 16).Truncate(time.Millisecond))
 	w.Options.Set = map[string]string{"tick": strict.Duration(tick).String(), "users": "8", "services": "1"}
-	if tier2 { // with a retention so short that the ledger prunes during the run
+	if tier2 { // use a retention period so short that the ledger prunes during the run
 		w.App, w.Mix = "city", map[string]int{"charging": 3, "supply-chain": 1, "energy": 2, "cover": 3, "firmware": 3}
 		w.Options.Set["param.t_retain_ms"] = strconv.FormatInt(6*tick.Milliseconds(), 10)
 	}
@@ -59,7 +59,7 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 		newWorkload = x.federatedLedger.NewWorkload
 	}
 	return newWorkload(spec, workloads.Env{
-		Scheme: x.scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
+		Scheme: x.scheme, Chain: marketChainID, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
 		CopyGenesis: spec.Gateways.Portals, // the application that replays the agreed order still hashes its own state
 	})

@@ -82,7 +82,7 @@ type Outcome struct {
 	Points []netsim.PointStats `json:",omitempty"`
 
 	messageStats []netsim.TypeStats
-	reachedPaths [pathCount]bool
+	reachedPaths [rarePathCount]bool
 	reachedCases map[string]bool // the coverage cases that a federation reached
 }
 
@@ -153,8 +153,8 @@ func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	return longest << (min(s.F, 10) + 3)
 }
 
-// clone returns a deep copy of the fields that drawing and shrinking change.
-func clone(s *scenario.Scenario) *scenario.Scenario {
+// cloneScenario returns a deep copy of the fields that drawing and shrinking change.
+func cloneScenario(s *scenario.Scenario) *scenario.Scenario {
 	c := *s
 	c.Options.Set = cloneOptions(s.Options.Set)
 	c.Workload.Options.Set = cloneOptions(s.Workload.Options.Set)

@@ -37,16 +37,16 @@ workload: {app: market, keys: 4, mix: {transfer: 1}, think: 1s}, duration: 6s, c
 adversaries: [{nodes: [g0], attack: hostile-portal, options: {large: 8}}]}`))
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(sp.catalog))
-	x := &simulation{s: s, progress: newProgress(s)}
+	x := &simulation{s: s, progress: newProgressTracker(s)}
 	require.NoError(t, x.build(NewSimulator(sp.catalog)))
 	out, err := x.run()
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
 	require.Positive(t, x.targetIndex, "convergence is checked")
-	require.Equal(t, x.progress.maxExecuted(), x.market.checker.Version())
+	require.Equal(t, x.progress.maxExecutedIndex(), x.market.checker.Version())
 	require.Greater(t, x.market.checker.Position(), uint64(bundle.MaxTransactions))
 
-	s.Adversaries[0].Nodes[0] = node(0)
+	s.Adversaries[0].Nodes[0] = replicaNode(0)
 	require.ErrorContains(t, checkSupportedKeys(s), "name a portal")
 }
 
@@ -70,7 +70,7 @@ func TestSecondMasterCannotIgnoreInheritedRequests(t *testing.T) {
 	require.NoError(t, err)
 	s := sp.Draw(13724).Scenario
 	require.Equal(t, "censor-clients", s.Adversaries[0].Attack)
-	require.Equal(t, []scenario.Node{node(0), node(1)}, s.Adversaries[0].Nodes)
+	require.Equal(t, []scenario.Node{replicaNode(0), replicaNode(1)}, s.Adversaries[0].Nodes)
 	out, err := sp.Run(NewSimulator(sp.catalog), s)
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())

@@ -27,7 +27,7 @@ type leaderChange struct {
 	node protocols.NodeID
 }
 
-func newProgress(s *scenario.Scenario) *progressTracker {
+func newProgressTracker(s *scenario.Scenario) *progressTracker {
 	n := s.Machines()
 	p := &progressTracker{faulty: make([]bool, n), isNonMember: make([]bool, n), executedIndex: make([]uint64, n)}
 	for i := s.N; i < n; i++ {
@@ -69,8 +69,8 @@ func (p *progressTracker) Observe(at protocols.Time, node protocols.NodeID, ev *
 // Finish implements protocols.Observer.
 func (p *progressTracker) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// maxExecuted is the highest index that a correct replica executed.
-func (p *progressTracker) maxExecuted() uint64 {
+// maxExecutedIndex is the highest index that a correct replica executed.
+func (p *progressTracker) maxExecutedIndex() uint64 {
 	var highest uint64
 	for i, x := range p.executedIndex {
 		if !p.faulty[i] {

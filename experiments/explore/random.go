@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// stream returns an independent random stream for one part of a schedule, so that an extra draw in one part does not
-// affect the others.
-func (sp *Space) stream(seed int64, part string) draw {
-	return draw{rand.New(rand.NewPCG(uint64(seed), sp.streamKey^hash(part)))}
+// randomStream returns an independent random stream for one part of a schedule, so that an extra draw in one part does
+// not affect the others.
+func (sp *Space) randomStream(seed int64, part string) draw {
+	return draw{rand.New(rand.NewPCG(uint64(seed), sp.streamKey^hashString(part)))}
 }
 
-func hash(s string) uint64 {
+func hashString(s string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(s)) // never fails
 	return h.Sum64()
@@ -28,8 +28,8 @@ type draw struct{ *rand.Rand }
 // oneIn returns true with a probability of 1/n.
 func (d draw) oneIn(n int) bool { return d.IntN(n) == 0 }
 
-// percent returns true with a probability of p percent.
-func (d draw) percent(p int) bool { return d.IntN(100) < p }
+// percentChance returns true with a probability of p percent.
+func (d draw) percentChance(p int) bool { return d.IntN(100) < p }
 
 func oneOf[T any](d draw, choices ...T) T { return choices[d.IntN(len(choices))] }
 
@@ -74,8 +74,8 @@ func (d draw) subset(n, maxSize int) []int {
 	return out
 }
 
-// timeScale draws the exponent of the power of two that scales all durations of a schedule.
-func (d draw) timeScale() int64 {
+// timeScaleExponent draws the exponent of the power of two that scales all durations of a schedule.
+func (d draw) timeScaleExponent() int64 {
 	if d.oneIn(4) {
 		return 0
 	}

@@ -50,11 +50,11 @@ func drawReconfigurations(s *scenario.Scenario, e *protocols.Entry, minCount int
 		t := scenario.Turnover{At: strict.Duration(at), F: nextF}
 		for range leave {
 			i := d.IntN(len(members))
-			t.Leave = append(t.Leave, node(members[i]))
+			t.Leave = append(t.Leave, replicaNode(members[i]))
 			members = slices.Delete(members, i, i+1)
 		}
 		for range join {
-			t.Join = append(t.Join, node(next))
+			t.Join = append(t.Join, replicaNode(next))
 			members, next = append(members, next), next+1
 		}
 		f = nextF

@@ -44,7 +44,7 @@ type replicaHistory struct {
 }
 
 func newRestartChecker(x *simulation) *restartChecker {
-	return &restartChecker{x: x, random: rand.New(rand.NewPCG(uint64(x.s.Seed), hash("restarts"))), replicas: make([]replicaHistory, x.s.N)}
+	return &restartChecker{x: x, random: rand.New(rand.NewPCG(uint64(x.s.Seed), hashString("restarts"))), replicas: make([]replicaHistory, x.s.N)}
 }
 
 // Sent implements protocols.SendObserver.

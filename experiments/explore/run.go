@@ -43,31 +43,31 @@ func NewSimulator(c *scenario.Catalog) *Simulator { return &Simulator{parts: ass
 // simulation holds the state of one simulated run.
 type simulation struct {
 	*assembly.Assembly
-	s                *scenario.Scenario
-	blackBox         bool
-	federatedLedger  *fedcheck.Ledger // nil outside a federation
-	restartChecker   *restartChecker  // nil without checks.restarts
-	recoveryChecker  *recoveryChecker
-	finality         *finalityChecker // nil except for XPaxos with checks.timely
-	paths            pathRecorder
-	market           *market             // nil for other applications
-	customWorkload   *workloads.Workload // nil for built-in applications without gateways
-	scheme           protocols.AppScheme // the signature scheme of market and customWorkload
-	progress         *progressTracker
-	certifiedHeights *certifiedHeights // nil without followers
-	serviceChecker   *serviceChecker   // nil unless the followers' lag is checked
-	checkers         *checkers
-	liveness         *liveness.Checker
-	anarchy          *observe.Anarchy // nil except for XFT protocols
-	loads            []load.Load      // the loads of correct clients
-	originalRequests int              // requests submitted before the first offerMoreLoad; 0 until then
+	s                    *scenario.Scenario
+	blackBox             bool
+	federatedLedger      *fedcheck.Ledger // nil outside a federation
+	restartChecker       *restartChecker  // nil without checks.restarts
+	recoveryChecker      *recoveryChecker
+	finality             *finalityChecker // nil except for XPaxos with checks.timely
+	rarePaths            pathRecorder
+	market               *market             // nil for other applications
+	customWorkload       *workloads.Workload // nil for built-in applications without gateways
+	scheme               protocols.AppScheme // the signature scheme of market and customWorkload
+	progress             *progressTracker
+	certifiedHeights     *certifiedHeights // nil without followers
+	serviceChecker       *serviceChecker   // nil unless the followers' lag is checked
+	checkers             *checkers
+	liveness             *liveness.Checker
+	anarchy              *observe.Anarchy // nil except for XFT protocols
+	loads                []load.Load      // the loads of correct clients
+	originalRequestCount int              // requests submitted before the first offerMoreLoad; 0 until then
 	// targetIndex is the index that every correct replica must reach. It is the highest executed index at the time when
 	// all original requests were answered. Later requests are not required, because a Byzantine primary can always
 	// withhold them from one replica until the next checkpoint.
-	targetIndex   uint64
-	plannedFaults int  // the number of faults, including those that cannot end before GST
-	steps         int  // handler calls so far
-	stopped       bool // a checker has stopped the run
+	targetIndex       uint64
+	plannedFaultCount int  // the number of faults, including those that cannot end before GST
+	stepCount         int  // handler calls so far
+	stopped           bool // a checker has stopped the run
 }
 
 // Run implements Runner.
@@ -78,7 +78,7 @@ func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
 	if s.Checks.Throughput {
 		return r.runThroughput(s)
 	}
-	x := &simulation{s: s, blackBox: r.Harm, progress: newProgress(s)}
+	x := &simulation{s: s, blackBox: r.Harm, progress: newProgressTracker(s)}
 	if err := x.build(r); err != nil {
 		return Outcome{}, err
 	}
@@ -116,7 +116,7 @@ func (x *simulation) build(r *Simulator) error {
 	if err := x.installApp(); err != nil {
 		return err
 	}
-	x.plannedFaults = len(x.Kernel.Faults)
+	x.plannedFaultCount = len(x.Kernel.Faults)
 	x.Kernel.Faults = slices.DeleteFunc(x.Kernel.Faults, func(f netsim.Fault) bool {
 		if f.On != nil { // the fault must end by GST
 			f.On.Until = protocols.Time(CalmAt(s)-f.For) - f.At
@@ -129,8 +129,8 @@ func (x *simulation) build(r *Simulator) error {
 	x.checkers = newCheckers(x)
 	x.liveness = liveness.New(protocols.Time(CalmAt(s)), cmp.Or(s.Checks.LivenessBound.Std(), Bound(x.Entry, s)))
 	x.recoveryChecker = newRecoveryChecker(x)
-	x.paths.isByzantine = x.Lies
-	observers := []protocols.Observer{x.progress, x.checkers.checker, &x.paths}
+	x.rarePaths.isByzantine = x.Lies
+	observers := []protocols.Observer{x.progress, x.checkers.checker, &x.rarePaths}
 	if x.blackBox {
 		observers[1] = blackBoxChecker{x.checkers.checker}
 		entry := *x.Entry
@@ -192,10 +192,10 @@ func (x *simulation) build(r *Simulator) error {
 // onStep counts a handler call and passes it on to the checkers. It stops a run that has used up its budget. Checking
 // at every call also ends a message storm in which virtual time hardly advances.
 func (x *simulation) onStep(t netsim.Transit) {
-	if x.steps++; x.steps > longRunSteps {
-		x.steps += t.Size / bytesPerStep
+	if x.stepCount++; x.stepCount > longRunSteps {
+		x.stepCount += t.Size / bytesPerStep
 	}
-	if x.steps >= budgetOverrunFactor*Budget && !x.s.Checks.Throughput {
+	if x.stepCount >= budgetOverrunFactor*Budget && !x.s.Checks.Throughput {
 		x.Sim.Stop("budget")
 	}
 	if x.restartChecker != nil {
@@ -217,16 +217,16 @@ func (x *simulation) run() (Outcome, error) {
 	err := x.advance(protocols.Time(first))
 	bound := x.s.Checks.LivenessBound.Std()
 	end := protocols.Time(max(total, gst) + bound)
-	step, idle := minProgressInterval, time.Duration(0)
+	step, idle := minSettleCheckInterval, time.Duration(0)
 	for round := 0; err == nil && !x.stopped && !x.isSettled() && x.Sim.Now() < end; {
 		if x.countWaitingLoads() > 0 {
 			idle = 0
 		} else if idle += step; idle > min(catchUpPause(round), bound/16) {
 			x.offerMoreLoad(1 << min(round, 8))
-			round, step, idle = round+1, minProgressInterval, 0
+			round, step, idle = round+1, minSettleCheckInterval, 0
 		}
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
-		step = max(minProgressInterval, min(2*step, bound/64))
+		step = max(minSettleCheckInterval, min(2*step, bound/64))
 		// Extend the run to the deadline of the oldest open request. A request may start late, after waiting for a free
 		// client.
 		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open {
@@ -237,8 +237,8 @@ func (x *simulation) run() (Outcome, error) {
 	if err == nil && x.certifiedHeights != nil && x.isSettled() {
 		lagging, err = x.awaitFollowers()
 	}
-	exhausted := x.steps >= budgetOverrunFactor*Budget
-	out, ended := x.outcome(err)
+	exhausted := x.stepCount >= budgetOverrunFactor*Budget
+	out, ended := x.finishAndCheckSafety(err)
 	if ended {
 		return out, nil
 	}
@@ -296,19 +296,19 @@ func (x *simulation) explainStall(out *Outcome) {
 	}
 }
 
-// outcome finishes the simulation and checks safety. The parameter err is the error that stopped the simulation, if
-// any. The second result is true if the verdict is final, so that liveness need not be checked.
-func (x *simulation) outcome(err error) (out Outcome, ended bool) {
+// finishAndCheckSafety finishes the simulation and checks safety. err is the error that stopped the simulation, if any.
+// The second result is true if the verdict is final, so that liveness need not be checked.
+func (x *simulation) finishAndCheckSafety(err error) (out Outcome, ended bool) {
 	stats := x.Sim.Stats()
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
 	out.Requests, out.Answered = x.requestCounts()
 	out.Changes, out.Recoveries, out.messageStats = x.Changed(), x.recoveryChecker.numRecoveries, stats.Types
-	out.reachedPaths = x.paths.reached
-	out.Untriggered = x.plannedFaults - len(x.Kernel.Faults) + stats.Untriggered
+	out.reachedPaths = x.rarePaths.reached
+	out.Untriggered = x.plannedFaultCount - len(x.Kernel.Faults) + stats.Untriggered
 	if x.restartChecker != nil {
 		out.Rebuilds = x.restartChecker.rebuildCount
 	}
-	if out.Offered = x.originalRequests; out.Offered == 0 {
+	if out.Offered = x.originalRequestCount; out.Offered == 0 {
 		out.Offered = out.Requests
 	}
 	if err != nil {
@@ -358,8 +358,8 @@ const (
 )
 
 const (
-	// minProgressInterval is the initial and shortest virtual time between two checks of whether a run has settled.
-	minProgressInterval = time.Millisecond
+	// minSettleCheckInterval is the initial and shortest virtual time between two checks of whether a run has settled.
+	minSettleCheckInterval = time.Millisecond
 	// settleTime is how long a replica may be behind after the last answer before more load is offered.
 	settleTime = 50 * time.Millisecond
 )
@@ -384,7 +384,7 @@ func (x *simulation) isSettled() bool {
 		return true
 	}
 	if x.targetIndex == 0 {
-		x.targetIndex = x.progress.maxExecuted()
+		x.targetIndex = x.progress.maxExecutedIndex()
 	}
 	return x.progress.laggingReplica(x.targetIndex) == protocols.Nobody
 }

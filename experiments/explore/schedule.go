@@ -33,18 +33,18 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if sp.twinRounds > 0 {
 		return sp.enumeratedSchedule(seed)
 	}
-	d := sp.stream(seed, "strategy")
+	d := sp.randomStream(seed, "strategy")
 	pick := d.IntN(sp.totalWeight)
 	i := 0
 	for ; pick >= sp.chosenStrategies[i].weight; i++ {
 		pick -= sp.chosenStrategies[i].weight
 	}
 	st := sp.chosenStrategies[i]
-	if sp.federation != "" {
-		return sp.drawFederation(seed, st)
+	if sp.federationName != "" {
+		return sp.drawFederationSchedule(seed, st)
 	}
 	if sp.testsGossip {
-		return sp.drawGossip(seed, st)
+		return sp.drawGossipSchedule(seed, st)
 	}
 	for _, periodic := range sp.periodicStrategies() {
 		if seed >= max(1, periodic.seedOffset) && (seed-periodic.seedOffset)%periodic.seedPeriod == 0 {
@@ -58,7 +58,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 		return sp.drawDevicesSchedule(seed, st)
 	}
 	if st.Name == followersStrategy {
-		return sp.drawFollowers(seed, st)
+		return sp.drawFollowersSchedule(seed, st)
 	}
 	if st.checksThroughput {
 		return sp.drawThroughputSchedule(seed, st)
@@ -69,7 +69,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 	}
 	var mix faultMix
 	if sp.entry.FaultModel == protocols.CrossFault {
-		mix = drawFaultMix(st, sp.stream(seed, "mixture"))
+		mix = drawFaultMix(st, sp.randomStream(seed, "mixture"))
 	}
 	if sp.benign {
 		mix = mixBenign
@@ -77,43 +77,43 @@ func (sp *Space) Draw(seed int64) Schedule {
 
 	s := sp.newScenario(seed, st)
 	s.Timing = scenario.TimingFixed // do not raise timeouts, so that overly short timeouts are tested too
-	horizon := sp.drawCluster(s, st, sp.stream(seed, "cluster"))
+	horizon := sp.drawCluster(s, st, sp.randomStream(seed, "cluster"))
 	sp.applyFixedOptions(&s.Options)
 	if st.usesPriorities {
-		s.Schedule = sp.drawPriorities(s, horizon, sp.stream(seed, "priorities"))
+		s.Schedule = sp.drawPriorities(s, horizon, sp.randomStream(seed, "priorities"))
 	}
-	sp.drawLoad(s, st, horizon, sp.stream(seed, "load"))
+	sp.drawLoad(s, st, horizon, sp.randomStream(seed, "load"))
 	if st.manyEpochs {
-		s.Membership = drawReconfigurations(s, sp.entry, 2, horizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 2, horizon, sp.randomStream(seed, "members"))
 	} else if st.reconfigures {
-		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.randomStream(seed, "members"))
 	}
 	maxFaulty := s.F
 	if mix == mixBenign {
 		maxFaulty = 0
 	}
-	byzantine := sp.drawAdversaries(s, st, maxFaulty, horizon, sp.stream(seed, "adversaries"))
-	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon, byzantine: byzantine, wiped: make(map[int]bool)}
+	byzantine := sp.drawAdversaries(s, st, maxFaulty, horizon, sp.randomStream(seed, "adversaries"))
+	f := faultDraw{draw: sp.randomStream(seed, "faults"), s: s, horizon: horizon, byzantine: byzantine, wiped: make(map[int]bool)}
 	f.maxDiskLosses = maxFaulty - len(byzantine)
 	f.mayHideLoss = sp.entry.FaultModel != protocols.Crash && mix != mixBenign
 	// a replica needs a connected majority of its peers to recover from a disk loss
-	if mix == mixBenign || st.linkFailures {
+	if mix == mixBenign || st.failsLinks {
 		f.maxDiskLosses = 0
 	}
 	f.volatile = s.Volatile()
 	if mix == mixTimely {
 		f.drawWithoutAnarchy(sp.deltaOf(s))
 	} else {
-		f.drawFaults(st.faults, st)
+		f.drawFaults(st.faultKinds, st)
 	}
-	drawLargeReplies(s, st, sp.stream(seed, "sizes"))
+	drawLargeReplies(s, st, sp.randomStream(seed, "sizes"))
 	if maxOutstanding := sp.entry.Outstanding; maxOutstanding > 1 && !isMarket(s.Workload.App) {
-		d := sp.stream(seed, "outstanding")
+		d := sp.randomStream(seed, "outstanding")
 		s.Workload.Outstanding = int(d.between(1, int64(min(maxOutstanding, 8))))
 		s.Workload.ReplyBytes /= 32 // replicas store one reply per outstanding request
 	}
 	if st.finishDraw != nil {
-		f.draw = sp.stream(seed, "shape")
+		f.draw = sp.randomStream(seed, "shape")
 		st.finishDraw(sp, &f)
 	}
 	s.Points = sp.drawFailpoints(seed)
@@ -131,8 +131,8 @@ func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
 
 // newSchedule wraps a drawn scenario with the settings that its replay command needs.
 func (sp *Space) newSchedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
-	sp.drawSwitchingRule(s, sp.stream(seed, "switching"))
-	sp.drawEdgeOption(s, sp.stream(seed, "edge"))
+	sp.drawSwitchingRule(s, sp.randomStream(seed, "switching"))
+	sp.drawEdgeOption(s, sp.randomStream(seed, "edge"))
 	return Schedule{
 		Seed: seed, Strategy: st.Name, Scenario: s, strategyFilter: sp.strategyFilter, noFailpoints: sp.noFailpoints,
 		benign: sp.benign, blackBox: sp.blackBox, fixedOptions: sp.fixedOptions, twinRounds: sp.twinRounds, customApp: sp.customApp,
@@ -159,7 +159,7 @@ func drawLargeReplies(s *scenario.Scenario, st Strategy, d draw) {
 func (sp *Space) drawFailpoints(seed int64) []string {
 	var on []string
 	for _, name := range sp.failpoints {
-		if sp.stream(seed, "point "+name).oneIn(4) {
+		if sp.randomStream(seed, "point "+name).oneIn(4) {
 			on = append(on, name)
 		}
 	}
@@ -209,7 +209,7 @@ func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Dur
 
 	// The common scale of all durations also applies to the upper limits of timeouts. A limit below the round-trip time
 	// or below the CPU time of a handler call would be a misconfiguration, so such scales are not drawn.
-	scale := d.timeScale()
+	scale := d.timeScaleExponent()
 	if s.Costs != "none" {
 		scale = max(scale, -3)
 	}

@@ -26,9 +26,9 @@ type Shrunk struct {
 // maxShrinkEvents events, because a single candidate without progress may need more than [Budget] events.
 func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 	sh := &shrinker{sp: sp, runner: runner, wantedOutcome: f.Outcome, maxRuns: budget}
-	sh.best = Shrunk{Scenario: clone(f.Schedule.Scenario), Outcome: f.Outcome}
+	sh.best = Shrunk{Scenario: cloneScenario(f.Schedule.Scenario), Outcome: f.Outcome}
 	passes := []func() bool{
-		sh.shrinkFaults, sh.shrinkFailpoints, sh.shrinkAdversaries, sh.shrinkNetwork, sh.shrinkSchedule, sh.shrinkClients, sh.shrinkRequests,
+		sh.shrinkFaults, sh.shrinkFailpoints, sh.shrinkAdversaries, sh.shrinkNetwork, sh.shrinkMessageSchedule, sh.shrinkClients, sh.shrinkRequests,
 		sh.shrinkOptions, sh.shrinkCluster, sh.shrinkGossip, sh.simplifyEachFault,
 	}
 	// Do not shrink the network, the load or the window, because the protocol's throughput guarantee depends on them.
@@ -56,29 +56,29 @@ type shrinker struct {
 	runner        Runner
 	wantedOutcome Outcome
 	maxRuns       int
-	events        uint64 // total over all candidates
+	eventCount    uint64 // total over all candidates
 	best          Shrunk
 }
 
 const maxShrinkEvents = Budget
 
 func (sh *shrinker) budgetSpent() bool {
-	return sh.best.Runs >= sh.maxRuns || sh.events >= maxShrinkEvents
+	return sh.best.Runs >= sh.maxRuns || sh.eventCount >= maxShrinkEvents
 }
 
-// try applies the function change to a copy of the smallest failing scenario so far, and keeps the result if it fails
-// in the same way. That function returns false if it has nothing to change.
+// try applies the callback "change" to a copy of the smallest failing scenario so far, and keeps the copy if it still
+// fails in the same way. The callback returns false if it has nothing to change.
 func (sh *shrinker) try(change func(s *scenario.Scenario) bool) bool {
 	if sh.budgetSpent() {
 		return false
 	}
-	c := clone(sh.best.Scenario)
+	c := cloneScenario(sh.best.Scenario)
 	if !change(c) || sh.sp.excuseForStall(c) != "" { // a smaller cluster tolerates fewer faults
 		return false
 	}
 	sh.best.Runs++
 	out, err := sh.sp.Run(sh.runner, c)
-	sh.events += out.Events
+	sh.eventCount += out.Events
 	if err != nil || !out.sameFinding(&sh.wantedOutcome) { // an error means that the candidate does not resolve
 		return false
 	}
@@ -87,7 +87,7 @@ func (sh *shrinker) try(change func(s *scenario.Scenario) bool) bool {
 }
 
 // ddmin shrinks a list of n elements by delta debugging: it tries to remove all elements first, then ever smaller
-// ranges, and single elements last. It leaves at least minLen elements. The callback drop removes the elements [i,j)
+// ranges, and single elements last. It leaves at least minLen elements. The callback "drop" removes the elements [i,j)
 // from a candidate.
 func (sh *shrinker) ddmin(minLen int, n func(*scenario.Scenario) int, drop func(s *scenario.Scenario, i, j int)) bool {
 	changed := false
@@ -168,9 +168,9 @@ func (sh *shrinker) shrinkNetwork() bool {
 	return changed
 }
 
-// shrinkSchedule removes the message schedule, so that network delays decide the order, and if that is not possible,
-// reduces the message schedule's depth and length.
-func (sh *shrinker) shrinkSchedule() bool {
+// shrinkMessageSchedule removes the message schedule, so that network delays decide the order, and if that is not
+// possible, reduces the message schedule's depth and length.
+func (sh *shrinker) shrinkMessageSchedule() bool {
 	if sh.try(func(s *scenario.Scenario) bool {
 		was := s.Schedule.Kind
 		s.Schedule = scenario.Schedule{}

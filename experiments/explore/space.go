@@ -37,17 +37,17 @@ type Space struct {
 	noFailpoints     bool
 	benign           bool
 	blackBox         bool
-	testsGossip      bool     // schedules test the gossip; the field entry is then the replicas' protocol
+	testsGossip      bool     // schedules test the gossip; Space.entry is then the replicas' protocol
 	fixedOptions     []string // options that all schedules have: name=value
 	chosenStrategies []Strategy
 	totalWeight      int    // the sum of the weights of chosenStrategies
 	strategyFilter   string // the names of chosenStrategies; empty for the default selection
 	streamKey        uint64
 	twinRounds       int // see EnumerateTwins
-	// federation is the name of the space if it explores federations. ledgerSpaces then has one space for each protocol
-	// that a ledger may run.
-	federation   string
-	ledgerSpaces []*Space
+	// federationName is the name of the space if it explores federations. ledgerSpaces then has one space for each
+	// protocol that a ledger may run.
+	federationName string
+	ledgerSpaces   []*Space
 }
 
 // NewSpace returns the space of schedules for protocol, which is a name from the catalog, a composition in the syntax
@@ -77,9 +77,9 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	explores := *c
 	explores.Explores, explores.Attacks = true, slices.Concat(c.Attacks, stealth.Attacks(e))
 	explores.Attacks = append(explores.Attacks, portalsim.HostileAttack())
-	sp := &Space{entry: e, compose: compose, catalog: &explores, streamKey: hash(originalName(e)), failpoints: c.PointNames(e)}
+	sp := &Space{entry: e, compose: compose, catalog: &explores, streamKey: hashString(originalName(e)), failpoints: c.PointNames(e)}
 	if sp.testsGossip = gossip; gossip {
-		sp.streamKey, sp.failpoints = hash(scenario.WayPAG), nil
+		sp.streamKey, sp.failpoints = hashString(scenario.WayPAG), nil
 		return sp, sp.chooseStrategies(names)
 	}
 	sp.attacks = append(append(sp.attacks, e.Attacks...), c.Attacks...)
@@ -112,11 +112,11 @@ func (sp *Space) Name() string {
 	if sp.testsGossip {
 		return scenario.WayPAG
 	}
-	return cmp.Or(sp.federation, sp.entry.Name)
+	return cmp.Or(sp.federationName, sp.entry.Name)
 }
 
 // isCluster reports whether the schedules test a single cluster, rather than gossip or a federation.
-func (sp *Space) isCluster() bool { return !sp.testsGossip && sp.federation == "" }
+func (sp *Space) isCluster() bool { return !sp.testsGossip && sp.federationName == "" }
 
 // WithoutPoints disables all failpoints. The rest of each seed's schedule is unchanged.
 func (sp *Space) WithoutPoints() *Space {
@@ -134,11 +134,11 @@ func (sp *Space) Harm() { sp.blackBox = true }
 
 // Fix sets a protocol option to the same value in all schedules. The argument has the form name=value.
 func (sp *Space) Fix(option string) error {
-	if name, _, ok := strings.Cut(option, "="); !ok || sp.compose != nil || sp.federation != "" {
+	if name, _, ok := strings.Cut(option, "="); !ok || sp.compose != nil || sp.federationName != "" {
 		return fmt.Errorf("option %q cannot be fixed; write name=value, for one protocol and no composition", name)
 	}
 	sp.fixedOptions = append(sp.fixedOptions, option)
-	return clone(sp.Draw(0).Scenario).Resolve(sp.catalog)
+	return cloneScenario(sp.Draw(0).Scenario).Resolve(sp.catalog)
 }
 
 // applyFixedOptions sets the options that were passed to Fix.
@@ -176,7 +176,7 @@ func (sp *Space) chooseStrategies(names []string) error {
 	strategies := strategies
 	if sp.testsGossip {
 		strategies = gossipStrategies
-	} else if sp.federation != "" {
+	} else if sp.federationName != "" {
 		strategies = federationStrategies
 	}
 	var usable, usual []string
@@ -250,7 +250,7 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	if s.Name == portalsStrategy && !sp.hasMarket {
 		return "portals serve only the marketplace"
 	}
-	if s.Name == slowLeader && !monitorsLeader(sp.entry) {
+	if s.Name == invariantSlowLeader && !monitorsLeader(sp.entry) {
 		return "it does not compare its leader with backup instances"
 	}
 	if s.checksThroughput && sp.customApp != "" {
@@ -271,13 +271,13 @@ func (sp *Space) whyUnusable(s Strategy) string {
 	if s.Name == scenario.Forks && !sp.usesBlockchainPackage() {
 		return "it is not built on package kit/blockchain"
 	}
-	if s.linkFailures && sp.entry.FaultModel != protocols.Crash {
+	if s.failsLinks && sp.entry.FaultModel != protocols.Crash {
 		return "its Byzantine faults already cover link failures"
 	}
-	if s.byzantine > 1 && sp.entry.FaultModel == protocols.Crash {
+	if s.byzantineLevel > 1 && sp.entry.FaultModel == protocols.Crash {
 		return "it does not tolerate Byzantine replicas"
 	}
-	if s.byzantine > 1 && len(sp.attacks) == 0 {
+	if s.byzantineLevel > 1 && len(sp.attacks) == 0 {
 		return "no attack is registered"
 	}
 	if s.attack != "" && sp.findAttack(s.attack) == nil {

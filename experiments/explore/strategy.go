@@ -9,10 +9,10 @@ type Strategy struct {
 	Name, Doc string
 	// weight is the relative probability of drawing this strategy.
 	weight int
-	// faults lists the kinds of fault to draw from. The field byzantine selects the number of Byzantine replicas: 0 means
-	// none, 1 means between 0 and f, and 2 means exactly f.
-	faults    []string
-	byzantine int
+	// faultKinds lists the kinds of fault to draw from. The field byzantineLevel selects the number of Byzantine
+	// replicas: 0 means none, 1 means between 0 and f, and 2 means exactly f.
+	faultKinds     []string
+	byzantineLevel int
 	// attack, if set, names the only attack that is used. The strategy applies only if that attack is registered.
 	attack string
 	// prefersOwnAttacks prefers the protocol's own attacks, if it has any.
@@ -30,8 +30,8 @@ type Strategy struct {
 	manyTimeouts bool
 	// usesPriorities lets random message priorities, instead of network delays, decide the delivery order.
 	usesPriorities bool
-	// linkFailures makes links between replicas fail permanently.
-	linkFailures bool
+	// failsLinks makes links between replicas fail permanently.
+	failsLinks bool
 	// reconfigures adds reconfigurations.
 	reconfigures bool
 	// finishDraw, if set, completes the schedule after all other draws.
@@ -43,41 +43,41 @@ type Strategy struct {
 	// odds, if set, holds the probabilities with which the strategy combines features.
 	odds *featureOdds
 	// seedPeriod, if set, assigns the seeds seedOffset, seedOffset+seedPeriod and so on to this strategy. The schedules
-	// of all other seeds are unaffected. If strategies are selected by name, the field weight applies instead.
+	// of all other seeds are unaffected. If strategies are selected by name, Strategy.weight applies instead.
 	seedPeriod, seedOffset int64
 }
 
 var (
-	nodeFaults = []string{"crash", "pause", "slow-disk", "disk-corrupt", "disk-error", "disk-full", "isolate", "clock", "disk-misdirect"}
-	pathFaults = []string{"partition", "isolate", "slow-link", "loss", "duplicate", "reorder", "corrupt", "capacity", "clog"}
-	allFaults  = []string{"crash", "pause", "partition", "isolate", "slow-link", "loss", "duplicate", "reorder", "corrupt", "capacity", "clog", "slow-cpu", "slow-disk", "disk-corrupt", "disk-error", "disk-full", "clock", "disk-misdirect"}
+	nodeFaultKinds = []string{"crash", "pause", "slow-disk", "disk-corrupt", "disk-error", "disk-full", "isolate", "clock", "disk-misdirect"}
+	pathFaultKinds = []string{"partition", "isolate", "slow-link", "loss", "duplicate", "reorder", "corrupt", "capacity", "clog"}
+	allFaultKinds  = []string{"crash", "pause", "partition", "isolate", "slow-link", "loss", "duplicate", "reorder", "corrupt", "capacity", "clog", "slow-cpu", "slow-disk", "disk-corrupt", "disk-error", "disk-full", "clock", "disk-misdirect"}
 )
 
 // strategies lists the strategies for clusters, in reporting order.
 var strategies = []Strategy{
-	{Name: "swarm", Doc: "any mixture of faults, with up to f Byzantine replicas", weight: 30, faults: allFaults, byzantine: 1},
-	{Name: "crashes", Doc: "crashes with intact, wiped or corrupt disks, pauses, slow, full or failing disks, misdirected writes; no Byzantine faults", weight: 12, faults: nodeFaults},
-	{Name: "network", Doc: "partitions, loss, delay, congestion, limited bandwidth; no Byzantine or crash faults", weight: 8, faults: pathFaults},
-	{Name: "byzantine", Doc: "f Byzantine replicas, each with an attack of its own, and few other faults", weight: 14, faults: []string{"isolate", "slow-link", "clog"}, byzantine: 2},
-	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, prefersOwnAttacks: true, failsLeaders: true},
-	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, failsLeaders: true, hasTriggeredFaults: true},
-	{Name: "byzzfuzz", Doc: "f replicas that send plausibly mutated messages in some rounds, and random partitions", weight: 8, faults: []string{"partition", "isolate"}, byzantine: 2, attack: "byzzfuzz"},
-	{Name: "twins", Doc: "f identities, each shared by two replicas that communicate with subsets of the others", weight: 6, faults: []string{"isolate", "crash"}, byzantine: 2, attack: "twins", failsLeaders: true},
-	{Name: "lossy", Doc: "a tenth to two thirds of all messages are lost, with f Byzantine replicas: quorums form in many ways", weight: 13, faults: []string{"isolate", "crash"}, byzantine: 2, lossy: true},
-	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faults: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantine: 1, manyRequests: true},
-	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, prefersOwnAttacks: true, failsLeaders: true, usesPriorities: true},
-	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faults: []string{"crash", "slow-link"}, linkFailures: true},
-	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, reconfigures: true},
-	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faults: []string{"isolate", "crash", "loss"}, byzantine: 2, attack: "forge", failsLeaders: true},
-	{Name: "held", Doc: "one or two message types are held back, often for all but one replica, which then crashes", weight: 6, faults: []string{"isolate"}, byzantine: 1, finishDraw: (*Space).holdMessageTypes},
+	{Name: "swarm", Doc: "any mixture of faults, with up to f Byzantine replicas", weight: 30, faultKinds: allFaultKinds, byzantineLevel: 1},
+	{Name: "crashes", Doc: "crashes with intact, wiped or corrupt disks, pauses, slow, full or failing disks, misdirected writes; no Byzantine faults", weight: 12, faultKinds: nodeFaultKinds},
+	{Name: "network", Doc: "partitions, loss, delay, congestion, limited bandwidth; no Byzantine or crash faults", weight: 8, faultKinds: pathFaultKinds},
+	{Name: "byzantine", Doc: "f Byzantine replicas, each with an attack of its own, and few other faults", weight: 14, faultKinds: []string{"isolate", "slow-link", "clog"}, byzantineLevel: 2},
+	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faultKinds: []string{"isolate", "crash", "slow-link"}, byzantineLevel: 2, prefersOwnAttacks: true, failsLeaders: true},
+	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faultKinds: []string{"crash", "isolate", "partition", "clog"}, byzantineLevel: 1, failsLeaders: true, hasTriggeredFaults: true},
+	{Name: "byzzfuzz", Doc: "f replicas that send plausibly mutated messages in some rounds, and random partitions", weight: 8, faultKinds: []string{"partition", "isolate"}, byzantineLevel: 2, attack: "byzzfuzz"},
+	{Name: "twins", Doc: "f identities, each shared by two replicas that communicate with subsets of the others", weight: 6, faultKinds: []string{"isolate", "crash"}, byzantineLevel: 2, attack: "twins", failsLeaders: true},
+	{Name: "lossy", Doc: "a tenth to two thirds of all messages are lost, with f Byzantine replicas: quorums form in many ways", weight: 13, faultKinds: []string{"isolate", "crash"}, byzantineLevel: 2, lossy: true},
+	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faultKinds: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantineLevel: 1, manyRequests: true},
+	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faultKinds: []string{"isolate", "crash"}, byzantineLevel: 2, prefersOwnAttacks: true, failsLeaders: true, usesPriorities: true},
+	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faultKinds: []string{"crash", "slow-link"}, failsLinks: true},
+	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faultKinds: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantineLevel: 1, reconfigures: true},
+	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faultKinds: []string{"isolate", "crash", "loss"}, byzantineLevel: 2, attack: "forge", failsLeaders: true},
+	{Name: "held", Doc: "one or two message types are held back, often for all but one replica, which then crashes", weight: 6, faultKinds: []string{"isolate"}, byzantineLevel: 1, finishDraw: (*Space).holdMessageTypes},
 	{Name: "handover", Doc: "as held, during a reconfiguration", weight: 3, reconfigures: true, manyTimeouts: true, finishDraw: (*Space).holdMessageTypes},
 	{Name: "disks", Doc: "all replicas lose their disks in turn, each after the previous one has recovered", weight: 2, manyRequests: true, manyTimeouts: true, finishDraw: (*Space).loseDisks},
-	{Name: "restarts", Doc: "after every handler, the replica is rebuilt from its log and must not contradict its earlier messages", weight: 1, faults: []string{"isolate"}, failsLeaders: true, finishDraw: (*Space).enableRestartCheck},
-	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantine: 2, attack: "twins", finishDraw: (*Space).sampleRounds},
+	{Name: "restarts", Doc: "after every handler, the replica is rebuilt from its log and must not contradict its earlier messages", weight: 1, faultKinds: []string{"isolate"}, failsLeaders: true, finishDraw: (*Space).enableRestartCheck},
+	{Name: scenario.Rounds, Doc: "one identity is shared by two replicas, and each phase of the first rounds has its own partition", weight: 12, byzantineLevel: 2, attack: "twins", finishDraw: (*Space).drawTwinRounds},
 	{Name: scenario.Forks, Doc: "certificates are hidden from all but one replica, so that competing branches grow; for protocols on kit/blockchain only", weight: 40, finishDraw: (*Space).drawForks},
-	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
+	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faultKinds: []string{"slow-link"}},
 	{
-		Name: followersStrategy, weight: 10, faults: append([]string{"crash", "crash", "pause", "clock"}, memberLinkFaults...),
+		Name: followersStrategy, weight: 10, faultKinds: append([]string{"crash", "crash", "pause", "clock"}, memberLinkFaultKinds...),
 		Doc: "relays and leaves follow the cluster under crashes, lost disks, wrong clocks, bad links, distant " +
 			"validators, and Byzantine relays and validators; runs only if named",
 	},
@@ -86,7 +86,7 @@ var strategies = []Strategy{
 		Doc: "hundreds of mostly idle clients in an open loop, default options, and up to f replicas that stay crashed",
 	},
 	{
-		Name: "epochs", weight: 10, seedPeriod: 80, seedOffset: 35, faults: []string{"crash", "isolate", "slow-link"}, byzantine: 1,
+		Name: "epochs", weight: 10, seedPeriod: 80, seedOffset: 35, faultKinds: []string{"crash", "isolate", "slow-link"}, byzantineLevel: 1,
 		reconfigures: true, manyEpochs: true,
 		Doc: "f=2 and at least two reconfigurations, with enough time to complete them, under crashes and Byzantine faults",
 	},
@@ -108,11 +108,11 @@ var strategies = []Strategy{
 		Doc: "as combined, always with replicas that ignore some clients, and for longer than a request may wait",
 	},
 	{
-		Name: stableLeader, weight: 10, seedPeriod: 20, seedOffset: 34, odds: &stableLeaderOdds,
+		Name: invariantStableLeader, weight: 10, seedPeriod: 20, seedOffset: 34, odds: &stableLeaderOdds,
 		Doc: "as combined, with correct and timely replicas, and mostly with a client that chooses its timing",
 	},
 	{
-		Name: slowLeader, weight: 10, seedPeriod: 40, seedOffset: 29, odds: &slowLeaderOdds,
+		Name: invariantSlowLeader, weight: 10, seedPeriod: 40, seedOffset: 29, odds: &slowLeaderOdds,
 		Doc: "as combined, with edge and replicas that slow down gradually; for RBFT only",
 	},
 	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, checksThroughput: true, seedPeriod: throughputSeedPeriod},

@@ -28,12 +28,12 @@ const (
 	extraQueriesAttack = "questions"
 )
 
-// transientFaults end by themselves and leave every replica correct.
-var transientFaults = []string{"isolate", "isolate", "partition", "crash", "pause", "slow-link", "clog"}
+// transientFaultKinds end by themselves and leave every replica correct.
+var transientFaultKinds = []string{"isolate", "isolate", "partition", "crash", "pause", "slow-link", "clog"}
 
-// declaredThroughputShare returns the percentage of its fault-free throughput that a protocol guarantees in the
+// declaredThroughputPercent returns the percentage of its fault-free throughput that a protocol guarantees in the
 // scenario, or 0 if the protocol gives no such guarantee.
-func declaredThroughputShare(e *protocols.Entry, s *scenario.Scenario) int {
+func declaredThroughputPercent(e *protocols.Entry, s *scenario.Scenario) int {
 	if slices.ContainsFunc(s.Adversaries, func(a scenario.Adversary) bool { return a.Attack != extraQueriesAttack }) {
 		return e.Throughput.Byzantine
 	}
@@ -44,7 +44,7 @@ func declaredThroughputShare(e *protocols.Entry, s *scenario.Scenario) int {
 // steady load, and either transient faults or Byzantine replicas other than the first leader. If it had both faults and
 // Byzantine replicas, a view change could elect a Byzantine leader, which can slow most protocols down arbitrarily.
 func (sp *Space) drawThroughputSchedule(seed int64, st Strategy) Schedule {
-	d := sp.stream(seed, Throughput)
+	d := sp.randomStream(seed, Throughput)
 	s := sp.newScenario(seed, st)
 	if d.oneIn(8) {
 		s.F = 2
@@ -75,9 +75,9 @@ func (sp *Space) drawThroughputSchedule(seed int64, st Strategy) Schedule {
 		for i := range backups {
 			backups[i]++
 		}
-		s.Adversaries = []scenario.Adversary{{Attack: attack.Name, Nodes: nodes(backups)}}
+		s.Adversaries = []scenario.Adversary{{Attack: attack.Name, Nodes: replicaNodes(backups)}}
 	}
-	if attack == nil || declaredThroughputShare(sp.entry, s) == 0 {
+	if attack == nil || declaredThroughputPercent(sp.entry, s) == 0 {
 		s.Adversaries = nil
 		drawTransientFaults(s, d)
 	}
@@ -88,12 +88,12 @@ func (sp *Space) drawThroughputSchedule(seed int64, st Strategy) Schedule {
 func drawTransientFaults(s *scenario.Scenario, d draw) {
 	f := faultDraw{draw: d, s: s, horizon: time.Second, volatile: s.Volatile()}
 	for count := int(d.between(1, 3)); len(s.Faults) < count; {
-		if fault, ok := f.drawFault(transientFaults[d.IntN(len(transientFaults))]); ok {
+		if fault, ok := f.drawFault(transientFaultKinds[d.IntN(len(transientFaultKinds))]); ok {
 			fault.For = strict.Duration(time.Duration(d.between(500, 3000)) * time.Millisecond)
 			s.Faults = append(s.Faults, fault)
 		}
 	}
-	f.sort()
+	f.sortFaults()
 }
 
 // runThroughput runs a scenario with checks.throughput twice. The first run has no faults and no adversaries, and
@@ -101,18 +101,18 @@ func drawTransientFaults(s *scenario.Scenario, d draw) {
 // last fault ends. One of the next maxRecoveryWindows windows must then reach the protocol's declared share of the
 // baseline. A slow recovery thus passes, but a lasting loss of throughput fails.
 func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
-	faultFree := clone(s)
+	faultFree := cloneScenario(s)
 	faultFree.Faults, faultFree.Adversaries, faultFree.Points, faultFree.Schedule = nil, nil, nil, scenario.Schedule{}
-	reference := &simulation{s: faultFree, blackBox: r.Harm, progress: newProgress(s)}
+	reference := &simulation{s: faultFree, blackBox: r.Harm, progress: newProgressTracker(s)}
 	if err := reference.build(&Simulator{parts: r.parts}); err != nil {
 		return Outcome{}, err
 	}
-	share := declaredThroughputShare(reference.Entry, s)
+	share := declaredThroughputPercent(reference.Entry, s)
 	if share == 0 {
 		return Outcome{}, s.Document().Errorf("checks.throughput", "%s declares no share of its throughput for such a scenario (Entry.Throughput); leave the check out", reference.Entry.Name)
 	}
 	want, err := reference.measureBestWindow(1, 0)
-	first, ended := reference.outcome(err)
+	first, ended := reference.finishAndCheckSafety(err)
 	if ended {
 		return first, nil
 	}
@@ -122,13 +122,13 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 		return first, nil
 	}
 
-	x := &simulation{s: s, blackBox: r.Harm, progress: newProgress(s)}
+	x := &simulation{s: s, blackBox: r.Harm, progress: newProgressTracker(s)}
 	if err := x.build(r); err != nil {
 		return Outcome{}, err
 	}
 	enough := (want*share + 99) / 100
 	got, err := x.measureBestWindow(maxRecoveryWindows, enough)
-	out, ended := x.outcome(err)
+	out, ended := x.finishAndCheckSafety(err)
 	out.Events += first.Events
 	if ended {
 		return out, nil
@@ -156,8 +156,7 @@ func loadEnd(s *scenario.Scenario) time.Duration {
 }
 
 // measureBestWindow runs up to the given number of consecutive windows after the faults and the warm-up, and returns
-// the highest number of answers in one window. It stops early once that number reaches the threshold in the parameter
-// named enough.
+// the highest number of answers in one window. It stops early once that number reaches the threshold "enough".
 func (x *simulation) measureBestWindow(windows, enough int) (best int, err error) {
 	err = x.advance(protocols.Time(CalmAt(x.s) + x.s.Window.Warmup.Std()))
 	for ; err == nil && !x.stopped && windows > 0; windows-- {

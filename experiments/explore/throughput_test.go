@@ -37,7 +37,7 @@ func TestThroughputTakesPeriodicSeedsOnlyIfDeclared(t *testing.T) {
 	for seed := range int64(2*throughputSeedPeriod + 1) {
 		require.Equal(t, seed == throughputSeedPeriod || seed == 2*throughputSeedPeriod, sp.Draw(seed).Scenario.Checks.Throughput, seed)
 	}
-	require.Error(t, clone(sp.Draw(throughputSeedPeriod).Scenario).Resolve(simCatalog()), "sim and sweep do not check it")
+	require.Error(t, cloneScenario(sp.Draw(throughputSeedPeriod).Scenario).Resolve(simCatalog()), "sim and sweep do not check it")
 	require.NoError(t, sp.Fix("resend=1ms"))
 	require.False(t, sp.Draw(throughputSeedPeriod).Scenario.Checks.Throughput, "shares are declared for the default options")
 

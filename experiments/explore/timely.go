@@ -16,8 +16,8 @@ import (
 // Names of the invariants that checks.timely enables. Each invariant has a strategy of the same name, which tries to
 // violate it.
 const (
-	stableLeader = "stable-leader"
-	slowLeader   = "slow-leader"
+	invariantStableLeader = "stable-leader"
+	invariantSlowLeader   = "slow-leader"
 )
 
 // maxTimelyWait is the longest that a request may wait with checks.timely, even with Byzantine replicas.
@@ -59,7 +59,7 @@ func (r *Simulator) checkLeader(x *simulation, out *Outcome) error {
 		return nil
 	}
 	if change != nil && len(s.Byzantine()) == 0 {
-		out.Verdict, out.Invariant, out.At, out.Node, out.Stalled = NoProgress, stableLeader, change.at, change.node, change.at
+		out.Verdict, out.Invariant, out.At, out.Node, out.Stalled = NoProgress, invariantStableLeader, change.at, change.node, change.at
 		out.Detail = fmt.Sprintf("the leader is replaced although all replicas are correct and timely (%s)", x.progress)
 	}
 	if change == nil && monitorsLeader(x.Entry) && s.Edge() {
@@ -74,18 +74,18 @@ func (r *Simulator) checkLeader(x *simulation, out *Outcome) error {
 // chance.
 func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) error {
 	i := slices.IndexFunc(s.Adversaries, func(a scenario.Adversary) bool {
-		return a.Attack == stealth.SlowDown && slices.Contains(a.Nodes, node(0))
+		return a.Attack == stealth.SlowDown && slices.Contains(a.Nodes, replicaNode(0))
 	})
 	if i < 0 {
 		return nil
 	}
-	published, delay := clone(s), s.Adversaries[i].Options.Resolved.Duration("by")
+	published, delay := cloneScenario(s), s.Adversaries[i].Options.Resolved.Duration("by")
 	published.Options.Set[edge.Name] = "false"
 	published.Options.Resolved = s.Options.Resolved.With(map[string]int64{edge.Name: 0})
 	options := &published.Adversaries[i].Options
 	options.Resolved = options.Resolved.With(map[string]int64{"by": int64(max(delay/2, time.Millisecond))})
 
-	x := &simulation{s: published, blackBox: r.Harm, progress: newProgress(s)}
+	x := &simulation{s: published, blackBox: r.Harm, progress: newProgressTracker(s)}
 	if err := x.build(&Simulator{parts: r.parts}); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) err
 	}
 	out.Events += x.Sim.Stats().Events
 	if change := x.progress.firstLeaderChange; change != nil {
-		out.Verdict, out.Invariant, out.Node, out.Stalled = NoProgress, slowLeader, 0, change.at
+		out.Verdict, out.Invariant, out.Node, out.Stalled = NoProgress, invariantSlowLeader, 0, change.at
 		out.Detail = fmt.Sprintf("with edge, a leader that adds %s stays for %s; without it, half of that delay is detected at %s",
 			delay, s.Window.Total(), time.Duration(change.at).Round(time.Millisecond))
 	}

@@ -51,12 +51,12 @@ func TestTimelyInvariantsSeparateCorrectFromMisconfiguredProtocols(t *testing.T)
 		keys      string
 	}{
 		{
-			stableLeader, pbft.Protocol(),
+			invariantStableLeader, pbft.Protocol(),
 			map[string]int64{"view_change_timeout": ms},
 			`duration: 2s, adversaries: [{nodes: [c3], attack: timed-client, options: {victims: 1}}]`,
 		},
 		{
-			slowLeader, rbft.Protocol(),
+			invariantSlowLeader, rbft.Protocol(),
 			map[string]int64{"omega_ratio": 100_000},
 			`duration: 10s, adversaries: [{nodes: [0], attack: slow-down, options: {by: 40ms, ramp: 1s}}]`,
 		},

@@ -63,9 +63,9 @@ func (sp *Space) enumeratedSchedule(seed int64) Schedule {
 	return sp.newSchedule(seed, sp.chosenStrategies[0], s)
 }
 
-// sampleRounds draws a random Twins schedule. Unlike the schedules of EnumerateTwins, it may have a different partition
-// in each phase, partitions whose sides overlap, and twins that fall silent after the last round.
-func (sp *Space) sampleRounds(f *faultDraw) {
+// drawTwinRounds draws a random Twins schedule. Unlike the schedules of EnumerateTwins, it may have a different
+// partition in each phase, partitions whose sides overlap, and twins that fall silent after the last round.
+func (sp *Space) drawTwinRounds(f *faultDraw) {
 	s, n := f.s, sp.entry.Replicas(1)
 	twin, threePhases := f.IntN(n), f.oneIn(2)
 	words := make([]string, f.between(2, 10))
@@ -114,7 +114,7 @@ func (sp *Space) setUpTwinRounds(s *scenario.Scenario, twin int, partitions []st
 	sp.setUpPartitions(s, scenario.Rounds, partitions, tick)
 	// The attack "twins" is needed only to create the second instance. It ends after 1 ns, so that it adds no partitions
 	// of its own.
-	s.Adversaries = []scenario.Adversary{{Attack: "twins", Nodes: nodes([]int{twin}), Options: scenario.Options{Set: map[string]string{"until": "1ns"}}}}
+	s.Adversaries = []scenario.Adversary{{Attack: "twins", Nodes: replicaNodes([]int{twin}), Options: scenario.Options{Set: map[string]string{"until": "1ns"}}}}
 }
 
 // setUpPartitions sets up the smallest cluster, two clients, and a network without other faults.
@@ -151,8 +151,8 @@ func newPartitioner(s scenario.Schedule, byzantine func(protocols.NodeID) bool) 
 	return &partitioner{Schedule: s, roundPatterns: strings.Fields(s.Partitions), isByzantine: byzantine, roundIndexes: make(map[protocols.Round]int), roundStarts: []protocols.Time{0}}
 }
 
-// round returns the index of the partition that applies to a message; len(p.roundPatterns) means none.
-func (p *partitioner) round(t *netsim.Transit) int {
+// roundOf returns the index of the partition that applies to a message; len(p.roundPatterns) means none.
+func (p *partitioner) roundOf(t *netsim.Transit) int {
 	tick := protocols.Time(p.Tick)
 	for len(p.roundStarts) <= len(p.roundPatterns) && t.At >= p.roundStarts[len(p.roundStarts)-1]+tick {
 		p.roundStarts, p.roundHasMessages = append(p.roundStarts, p.roundStarts[len(p.roundStarts)-1]+tick), false
@@ -177,7 +177,7 @@ func (p *partitioner) round(t *netsim.Transit) int {
 
 // shouldDeliver implements netsim.Config.Filter. It reports whether the partitions let a message through.
 func (p *partitioner) shouldDeliver(t netsim.Transit) bool {
-	i := p.round(&t)
+	i := p.roundOf(&t)
 	if i == len(p.roundPatterns) {
 		return !p.Silent || !p.isByzantine(t.From)
 	}

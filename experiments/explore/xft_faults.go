@@ -29,10 +29,10 @@ const (
 func drawFaultMix(st Strategy, d draw) faultMix {
 	choice := []faultMix{mixAll}
 	unreliable := st.lossy || st.usesPriorities // priorities cause long message delays
-	if st.byzantine < 2 || unreliable {
+	if st.byzantineLevel < 2 || unreliable {
 		choice = append(choice, mixBenign)
 	}
-	if st.byzantine > 0 && !unreliable {
+	if st.byzantineLevel > 0 && !unreliable {
 		choice = append(choice, mixTimely)
 	}
 	return choice[d.IntN(len(choice))]
@@ -46,7 +46,7 @@ func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 	for range f.between(-2, 2) {
 		pair := f.Perm(f.s.Machines())
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
-			Kind: "slow-link", For: strict.Duration(f.horizon), From: []scenario.Node{node(pair[0])}, To: []scenario.Node{node(pair[1])},
+			Kind: "slow-link", For: strict.Duration(f.horizon), From: []scenario.Node{replicaNode(pair[0])}, To: []scenario.Node{replicaNode(pair[1])},
 			Delay: strict.Duration(f.duration(bound/100, bound/2)),
 		})
 	}
@@ -63,10 +63,10 @@ func (f *faultDraw) drawWithoutAnarchy(bound time.Duration) {
 		at := time.Duration(f.between(0, int64(f.horizon*9/10))).Truncate(time.Microsecond)
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
 			Kind: "crash", At: strict.Duration(at), For: strict.Duration(f.duration(f.horizon/100, f.horizon-at)),
-			Nodes: []scenario.Node{node(crashing[f.IntN(len(crashing))])}, Disk: []string{"", "torn", "wipe", "forget"}[f.IntN(4)],
+			Nodes: []scenario.Node{replicaNode(crashing[f.IntN(len(crashing))])}, Disk: []string{"", "torn", "wipe", "forget"}[f.IntN(4)],
 		})
 	}
-	f.sort()
+	f.sortFaults()
 }
 
 // drawSynchronyBound raises Δ, the assumed bound on message delays, to a value that the fault-free network meets. It

@@ -50,7 +50,7 @@ func (b *builder) plotAgainstAxis() ([]Panel, error) {
 		return v, err
 	}
 	minX, maxX := math.Inf(1), 0.0
-	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value(b.spec.X) }, b.spec.X)
+	names, series := b.splitIntoSeries(func(g *stats.Group) string { return g.Value(b.spec.X) }, b.spec.X)
 	for _, name := range names {
 		s := Series{Name: name, Line: true, Markers: true}
 		for _, g := range series[name] {

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// maxLineMarks is the maximum number of caveat marks on a line that has no markers otherwise. script.py uses the same
-// limit.
-const maxLineMarks = 8
+// maxCaveatMarksPerLine is the maximum number of caveat marks on a line that has no markers otherwise. script.py uses
+// the same limit.
+const maxCaveatMarksPerLine = 8
 
 // markBackupSeconds marks the points of a time series at which a composed protocol ran its Backup instance for most of
 // the second.

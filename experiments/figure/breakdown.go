@@ -23,7 +23,7 @@ func (b *builder) plotBreakdown() []Panel {
 	partColours := map[string]suite.Colour{"network": "blue", "batching": "orange", "queueing": "purple", "CPU": "green", "disk": "vermilion"}
 	maps.Copy(partColours, b.spec.Colours)
 	b.spec.Colours = partColours
-	names, series := b.seriesOf(func(*stats.Group) string { return "" })
+	names, series := b.splitIntoSeries(func(*stats.Group) string { return "" })
 	var censored []string
 	for _, name := range names {
 		g := series[name][0]

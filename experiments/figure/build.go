@@ -108,7 +108,7 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 	b.leaveOutShortWindows()
 	// Thin lines will show the simulated results. Omit the second metric and the results from papers, which would be
 	// drawn as thin lines too.
-	if b.simulatorError() != "" {
+	if b.simulatorErrorNote() != "" {
 		b.spec.Band, b.spec.Published = "", nil
 	}
 	if f.Kind == "claims" {
@@ -128,7 +128,7 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 	var shown []*stats.Group
 	for _, c := range b.facets {
 		b.groups, b.notes = c.groups, c.notes
-		panels, err := b.panels()
+		panels, err := b.buildPanels()
 		if err != nil {
 			return nil, nil, fmt.Errorf("figure %s: %w", f.Name, err)
 		}
@@ -145,8 +145,8 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 	return out, b, b.addSimulation(out)
 }
 
-// panels returns the panels of the current facet (one cell of the figure's grid), from top to bottom.
-func (b *builder) panels() ([]Panel, error) {
+// buildPanels returns the panels of the current facet (one cell of the figure's grid), from top to bottom.
+func (b *builder) buildPanels() ([]Panel, error) {
 	switch f := &b.spec; f.Kind {
 	case "tput-latency":
 		return b.plotThroughputLatency()
@@ -165,11 +165,11 @@ func (b *builder) panels() ([]Panel, error) {
 	case "fault-timeline":
 		return b.plotTimeline()
 	case "load-classes":
-		return b.plotClasses()
+		return b.plotRequestClasses()
 	case "bars":
 		return b.plotBars()
 	case "robustness":
-		return b.plotRobustness()
+		return b.plotOfferedVersusAchieved()
 	case "instances":
 		return b.plotInstances()
 	case "metric-clients":
@@ -273,7 +273,7 @@ func render(d *Data, onlyName string, style Style, formats ...string) ([]*Render
 // seriesAxis is the axis whose values are the series of a figure.
 func seriesAxis(f suite.Figure) string {
 	if f.Kind == "bars" {
-		return "protocol" // in a bar chart, By selects the categories
+		return "protocol" // in a bar chart, f.By selects the categories
 	}
 	return orElse(f.By, "protocol")
 }
@@ -298,8 +298,8 @@ func orElse[T ~string](s, other T) T {
 type builder struct {
 	data *Data
 	spec suite.Figure
-	// While a facet (one cell of the figure's grid) is being built, the fields groups and notes belong to that facet. At
-	// other times, groups covers all facets.
+	// While a facet (one cell of the figure's grid) is being built, the fields "groups" and "notes" belong to that facet.
+	// At other times, "groups" covers all facets.
 	groups []*stats.Group
 	notes  []string
 	facets []*facet
@@ -322,7 +322,7 @@ type orderedSet struct {
 	members map[string]bool
 }
 
-func newSet() *orderedSet { return &orderedSet{members: map[string]bool{}} }
+func newOrderedSet() *orderedSet { return &orderedSet{members: map[string]bool{}} }
 
 func (s *orderedSet) add(v string) {
 	if !s.members[v] {
@@ -333,7 +333,7 @@ func (s *orderedSet) add(v string) {
 
 func (b *builder) metric(name string) (stats.Metric, error) { return stats.FindMetric(name) }
 
-func shortMetric(name string) string {
+func shortMetricName(name string) string {
 	return strings.TrimPrefix(name, "latency_")
 }
 

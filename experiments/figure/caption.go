@@ -33,13 +33,13 @@ func (b *builder) addCaption(out *Figure) {
 	parts = append(parts, b.leftOutNotes()...)
 	parts = append(parts, b.unsteadyNote(), b.faultModelNote(), b.toleratedFaultsNote())
 	if len(b.groups) > 0 {
-		parts = append(parts, b.provenance()...)
+		parts = append(parts, b.provenanceNotes()...)
 	}
 	b.setCaption(out, parts)
 }
 
-// setCaption sets the figure's title, and its remarks. The remarks are the non-empty elements of the parameter parts
-// and of Data.Warnings.
+// setCaption sets the figure's title, and its remarks. The remarks are the non-empty elements of the slice "parts" and
+// of Data.Warnings.
 func (b *builder) setCaption(out *Figure, parts []string) {
 	out.Title = strings.TrimSuffix(orElse(b.spec.Title, defaultTitle(out)), ".") + "."
 	out.Remarks = slices.DeleteFunc(append(parts, b.data.Warnings...), func(s string) bool { return s == "" })
@@ -75,7 +75,7 @@ func defaultTitle(f *Figure) string {
 
 // settingNote names the workloads, topologies and CPU profiles, and the sizes that all runs have in common.
 func (b *builder) settingNote() string {
-	apps, topologies, profiles, ns, fs, clients := newSet(), newSet(), newSet(), newSet(), newSet(), newSet()
+	apps, topologies, profiles, ns, fs, clients := newOrderedSet(), newOrderedSet(), newOrderedSet(), newOrderedSet(), newOrderedSet(), newOrderedSet()
 	for _, g := range b.groups {
 		r := g.Records[0].Result
 		apps.add(r.Workload)
@@ -117,7 +117,7 @@ func (b *builder) tuningNote() string {
 	if b.data.Suite == nil || b.data.Suite.Tune == nil {
 		return ""
 	}
-	t, settings := b.data.Suite.Tune, newSet()
+	t, settings := b.data.Suite.Tune, newOrderedSet()
 	for _, g := range b.groups {
 		at, options := scenario.Position{Run: g.Run, Axes: g.Axes}, "not tuned"
 		if s := tune.SettingOf(t, at, g.Scenario); s != nil {
@@ -176,9 +176,9 @@ func (b *builder) runsNote() string {
 	return runs + "; medians with " + strings.Join(bars, ", and ") + "."
 }
 
-// provenance names the modes, revisions and model versions.
-func (b *builder) provenance() []string {
-	modes, revisions, models := newSet(), newSet(), newSet()
+// provenanceNotes names the modes, revisions and model versions.
+func (b *builder) provenanceNotes() []string {
+	modes, revisions, models := newOrderedSet(), newOrderedSet(), newOrderedSet()
 	for _, g := range b.groups {
 		for _, r := range g.Records {
 			modes.add(r.Manifest.Mode)
@@ -205,27 +205,27 @@ func (b *builder) provenance() []string {
 	return parts
 }
 
-var numberInText = regexp.MustCompile(`\b\d+(\.\d+)?\b`)
+var numberPattern = regexp.MustCompile(`\b\d+(\.\d+)?\b`)
 
 // caveatNotes returns the caveats of the results. Caveats that differ only in their numbers are merged into one
 // sentence with ranges. A caveat that does not apply to all series is followed by the names of the affected series.
 func (b *builder) caveatNotes() []string {
-	patterns, allSeries := newSet(), newSet()
+	patterns, allSeries := newOrderedSet(), newOrderedSet()
 	numbers, series := map[string][][]float64{}, map[string]*orderedSet{}
 	for _, g := range b.groups {
 		name := b.label(b.seriesName(g, b.spec.By))
 		allSeries.add(name)
 		for _, r := range g.Records {
-			for _, label := range slices.Concat(labelsOf(g, r.Result), doubt.Among(r.Result.Warnings)) {
+			for _, label := range slices.Concat(caveatLabelsOf(g, r.Result), doubt.Among(r.Result.Warnings)) {
 				if rest, ok := strings.CutPrefix(label, "anarchy is not detected"); ok {
 					if !hasFaultsOrAttacks(g) { // without a faulty replica, XFT's fault bound cannot be exceeded
 						continue
 					}
 					label = "anarchy (more faults than XFT tolerates) is not detected" + rest
 				}
-				pattern, found := numberInText.ReplaceAllString(label, "\x00"), numberInText.FindAllString(label, -1)
+				pattern, found := numberPattern.ReplaceAllString(label, "\x00"), numberPattern.FindAllString(label, -1)
 				if patterns.add(pattern); series[pattern] == nil {
-					numbers[pattern], series[pattern] = make([][]float64, len(found)), newSet()
+					numbers[pattern], series[pattern] = make([][]float64, len(found)), newOrderedSet()
 				}
 				series[pattern].add(name)
 				for i, text := range found {
@@ -265,11 +265,11 @@ func visitShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
 // instanceNote describes the share of requests that each instance of a composed protocol served. For each series, it
 // gives the range of that share over the series' points.
 func (b *builder) instanceNote(f *Figure) string {
-	names, kinds, values := newSet(), map[string]*orderedSet{}, map[[2]string][]float64{}
+	names, kinds, values := newOrderedSet(), map[string]*orderedSet{}, map[[2]string][]float64{}
 	visitShares(f, func(_ *Panel, s *Series, shares *Shares) {
 		for _, k := range shares.Instances {
 			if names.add(s.label()); kinds[s.label()] == nil {
-				kinds[s.label()] = newSet()
+				kinds[s.label()] = newOrderedSet()
 			}
 			kinds[s.label()].add(k.Kind)
 			values[[2]string{s.label(), k.Kind}] = append(values[[2]string{s.label(), k.Kind}], k.Share)
@@ -284,7 +284,7 @@ func (b *builder) instanceNote(f *Figure) string {
 				if b.customName(kind) == name {
 					instance = name
 				}
-				served = append(served, percentSpan(v)+" by "+instance)
+				served = append(served, formatPercentRange(v)+" by "+instance)
 			}
 		}
 		parts = append(parts, name+": "+strings.Join(served, ", "))
@@ -298,7 +298,7 @@ func (b *builder) instanceNote(f *Figure) string {
 // rejectedNote describes the share of requests that the ledger rejected, as the range of that share over all points. If
 // panels differ, it names the panel with the highest share.
 func rejectedNote(f *Figure) string {
-	titles, values := newSet(), map[string][]float64{}
+	titles, values := newOrderedSet(), map[string][]float64{}
 	var all []float64
 	visitShares(f, func(p *Panel, _ *Series, shares *Shares) {
 		if shares.Rejected != nil {
@@ -309,7 +309,7 @@ func rejectedNote(f *Figure) string {
 	if len(all) == 0 {
 		return ""
 	}
-	text := "The ledger rejected " + percentSpan(all) + " of the requests"
+	text := "The ledger rejected " + formatPercentRange(all) + " of the requests"
 	if worst := slices.MaxFunc(titles.list, func(x, y string) int {
 		return cmp.Compare(slices.Max(values[x]), slices.Max(values[y]))
 	}); len(titles.list) > 1 && slices.Max(all) > slices.Min(all) {
@@ -320,7 +320,7 @@ func rejectedNote(f *Figure) string {
 
 // omittedPointNotes returns one sentence for each reason for which points are left out. It names each series once.
 func (b *builder) omittedPointNotes(f *Figure) []string {
-	reasons, lines := newSet(), map[string][]string{}
+	reasons, lines := newOrderedSet(), map[string][]string{}
 	counts := map[omission]int{}
 	for _, o := range b.omittedPoints {
 		counts[o]++
@@ -362,8 +362,8 @@ func formatRange(lo, hi float64, format func(float64) string) string {
 	return format(lo) + " to " + format(hi)
 }
 
-// percentSpan formats the range of shares. Only 0 and 1 themselves print as 0 % and 100 %.
-func percentSpan(shares []float64) string {
+// formatPercentRange formats the range of shares. Only 0 and 1 themselves print as 0 % and 100 %.
+func formatPercentRange(shares []float64) string {
 	return formatRange(slices.Min(shares), slices.Max(shares), func(share float64) string {
 		if v := 100 * share; v > 0 && v < 1 || v > 99 && v < 100 {
 			return fmt.Sprintf("%.1f", min(max(v, 0.1), 99.9))

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// limitLabel labels the line that marks a shared channel's throughput limit, result.Channel.LimitTPS. An axis is
-	// extended to that line if the data come close to the limit.
-	limitLabel = "channel limit"
-	// An axis is extended to show the channel's limit if the data reach at least minLimitShare of that limit.
-	minLimitShare = 0.75
-	// limitTolerance is the largest ratio between channel limits that are still drawn as one line. Limits differ slightly
-	// between runs, because they depend on the mean size of the transactions.
-	limitTolerance = 1.1
+	// channelLimitLabel labels the line that marks a shared channel's throughput limit, result.Channel.LimitTPS. An axis
+	// is extended to that line if the data come close to the limit.
+	channelLimitLabel = "channel limit"
+	// An axis is extended to show the channel's limit if the data reach at least minChannelLimitShare of that limit.
+	minChannelLimitShare = 0.75
+	// maxChannelLimitRatio is the largest ratio between channel limits that are still drawn as one line. Limits differ
+	// slightly between runs, because they depend on the mean size of the transactions.
+	maxChannelLimitRatio = 1.1
 )
 
 // channelLimits returns the limit of the shared channel for each number of replicas. It returns nil if the groups have
@@ -30,7 +30,7 @@ func (b *builder) channelLimits() map[int]float64 {
 		all[g.Scenario.N] = append(all[g.Scenario.N], g.Records[0].Result.ChannelLimit().Float())
 	}
 	for _, n := range sortedKeys(all) {
-		if slices.Max(all[n]) >= limitTolerance*slices.Min(all[n]) {
+		if slices.Max(all[n]) >= maxChannelLimitRatio*slices.Min(all[n]) {
 			return nil
 		}
 		limits[n] = stats.Summarise(all[n]).Median
@@ -52,8 +52,8 @@ func (b *builder) addLimitMark(p *Panel, names []string, series map[string][]*st
 			shares = append(shares, fmt.Sprintf("%s %.0f %%", b.label(name), 100*medianOf("limit_share", peak.Runs)))
 		}
 	}
-	if _, highest := p.xSpan(); highest >= minLimitShare*limit {
-		p.Marks = append(p.Marks, Mark{X: limit, Label: limitLabel})
+	if _, highest := p.xSpan(); highest >= minChannelLimitShare*limit {
+		p.Marks = append(p.Marks, Mark{X: limit, Label: channelLimitLabel})
 	}
 	if len(shares) > 0 {
 		b.notes = append(b.notes, fmt.Sprintf("Highest share of the channel limit of %.0f ops/s: %s.", limit, strings.Join(shares, ", ")))
@@ -93,10 +93,10 @@ func (b *builder) addLimitGuide(p *Panel) {
 		from, to := p.xSpan()
 		line, drawable = [][2]float64{{from, highest}, {to, highest}}, from < to
 	}
-	if drawable && slices.Max(ys) >= minLimitShare*line[len(line)-1][1] {
-		p.Guides = append(p.Guides, Guide{Label: limitLabel, Points: line})
+	if drawable && slices.Max(ys) >= minChannelLimitShare*line[len(line)-1][1] {
+		p.Guides = append(p.Guides, Guide{Label: channelLimitLabel, Points: line})
 	}
-	if !drawable || slices.Max(ys) < minLimitShare*highest {
+	if !drawable || slices.Max(ys) < minChannelLimitShare*highest {
 		b.notes = append(b.notes, "The channel limit is "+strings.Join(values, ", ")+".")
 	}
 }
@@ -114,6 +114,6 @@ func (p *Panel) xSpan() (from, to float64) {
 
 // hasChannelLimit reports whether a panel draws the channel's limit.
 func (p *Panel) hasChannelLimit() bool {
-	return slices.ContainsFunc(p.Marks, func(m Mark) bool { return m.Label == limitLabel }) ||
-		slices.ContainsFunc(p.Guides, func(g Guide) bool { return g.Label == limitLabel })
+	return slices.ContainsFunc(p.Marks, func(m Mark) bool { return m.Label == channelLimitLabel }) ||
+		slices.ContainsFunc(p.Guides, func(g Guide) bool { return g.Label == channelLimitLabel })
 }

@@ -51,7 +51,7 @@ func (b *builder) plotClaims() ([]Panel, error) {
 		return b.data.axisValueIndex("protocol", withoutEdgeSuffix(x)) -
 			b.data.axisValueIndex("protocol", withoutEdgeSuffix(y))
 	})
-	names, series := b.seriesOf(func(g *stats.Group) string { return b.seriesName(g, "protocol") }, "protocol")
+	names, series := b.splitIntoSeries(func(g *stats.Group) string { return b.seriesName(g, "protocol") }, "protocol")
 	if b.spec.By == "protocol" { // the category labels already identify the bars, so use a single series
 		names, series = []string{m.Label}, map[string][]*stats.Group{m.Label: b.groups}
 	}

@@ -17,8 +17,8 @@ const answeredAxisLabel = "Answered requests (ops/s)"
 // maxBins limits the number of time bins. It is exceeded only if the bins are already a day wide.
 const maxBins = 300
 
-// plotClasses draws the answered requests of one run over time, with one stacked layer per class of request.
-func (b *builder) plotClasses() ([]Panel, error) {
+// plotRequestClasses draws the answered requests of one run over time, with one stacked layer per class of request.
+func (b *builder) plotRequestClasses() ([]Panel, error) {
 	if len(b.groups) == 0 || len(b.groups[0].Records) == 0 {
 		return []Panel{stackClasses(nil, 0, 0, 1, 1)}, nil
 	}
@@ -58,8 +58,8 @@ func (b *builder) plotClasses() ([]Panel, error) {
 	return panels, nil
 }
 
-// stackClasses returns a panel with the complete time bins in [from, to). The parameter bin is the width of a bin, and
-// unit is the unit of the horizontal axis. All four values are in seconds.
+// stackClasses returns a panel with the complete time bins in [from, to). "bin" is the width of a bin, and "unit" is
+// the unit of the horizontal axis. All four values are in seconds.
 func stackClasses(rows []result.LoadRow, from, to, bin, unit int) Panel {
 	p := Panel{X: Axis{Label: "Time (s)", FromZero: from == 0, Tight: true}, Y: Axis{Label: answeredAxisLabel, FromZero: true}, Stacked: true}
 	if unit == 3600 {

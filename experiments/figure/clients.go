@@ -20,7 +20,7 @@ func (b *builder) plotAgainstClients() ([]Panel, error) {
 	if slices.ContainsFunc(b.groups, hasDevices) {
 		p.X.Label = "Devices"
 	}
-	names, series := b.seriesOf(func(g *stats.Group) string { return fmt.Sprint(g.Scenario.Clients) }, "clients", "client_hosts", "variant")
+	names, series := b.splitIntoSeries(func(g *stats.Group) string { return fmt.Sprint(g.Scenario.Clients) }, "clients", "client_hosts", "variant")
 	for _, name := range names {
 		slices.SortStableFunc(series[name], func(x, y *stats.Group) int { return cmp.Compare(x.Scenario.Clients, y.Scenario.Clients) })
 	}

@@ -20,7 +20,7 @@ func (b *builder) plotAgainstN(name string, scale Scale, guides []float64) ([]Pa
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: "Replicas n", Scale: Log2}, Y: Axis{Label: m.Axis(), Scale: scale}}
-	names, series := b.seriesOf(func(g *stats.Group) string { return strconv.Itoa(validatorCount(g)) }, "n", "f")
+	names, series := b.splitIntoSeries(func(g *stats.Group) string { return strconv.Itoa(validatorCount(g)) }, "n", "f")
 	for _, gs := range series {
 		sort.SliceStable(gs, func(i, j int) bool { return validatorCount(gs[i]) < validatorCount(gs[j]) })
 	}
@@ -70,7 +70,7 @@ func (b *builder) plotBars() ([]Panel, error) {
 			categories, rank[c] = append(categories, c), b.data.axisValueIndex(b.spec.By, g.Value(b.spec.By))
 		}
 	}
-	names, series := b.seriesOf(category, b.spec.By)
+	names, series := b.splitIntoSeries(category, b.spec.By)
 	for _, name := range names {
 		for _, g := range series[name] {
 			c := category(g)

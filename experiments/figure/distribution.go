@@ -21,7 +21,7 @@ func (b *builder) plotDistribution(tail bool) ([]Panel, error) {
 		p.Y = Axis{Label: "Share of requests above", Scale: Log}
 	}
 	banded, truncated := false, false
-	names, series := b.seriesOf(func(*stats.Group) string { return "" })
+	names, series := b.splitIntoSeries(func(*stats.Group) string { return "" })
 	for _, name := range names {
 		var hs []*hdrhistogram.Histogram
 		var lost int64

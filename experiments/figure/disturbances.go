@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// shadeDisturbances shades the time intervals of the first run's faults and of all groups' attacks. The parameter unit
-// is the unit of the time axis, in seconds.
+// shadeDisturbances shades the time intervals of the first run's faults and of all groups' attacks. The parameter
+// "unit" is the unit of the time axis, in seconds.
 func (b *builder) shadeDisturbances(panels []Panel, unit float64, groups ...*stats.Group) {
 	if len(groups) == 0 || groups[0].Records[0].Result == nil {
 		return

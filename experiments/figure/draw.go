@@ -214,7 +214,7 @@ func scaleDashes(d []vg.Length, by vg.Length) []vg.Length {
 func (d *panelPainter) drawPoints(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point, marked bool) {
 	l := d.seriesStyles[s.Name]
 	bar := draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}
-	stride, seen := (len(s.Points)+maxLineMarks-1)/maxLineMarks, 0
+	stride, seen := (len(s.Points)+maxCaveatMarksPerLine-1)/maxCaveatMarksPerLine, 0
 	for i, p := range s.Points {
 		v, shift := at(p.X, p.Y), vg.Point{X: d.shifts[&s.Points[i]]}
 		if !isInCanvas(c, v) || p.hasCaveat() != marked {
@@ -321,8 +321,8 @@ func (d *panelPainter) drawHatching(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.
 // hatchDirections maps the marker index of a series to the directions of the hatching lines on its bars.
 var hatchDirections = [...]string{"", "/", "-", "\\", "|", "/\\", "-|", "/-", "\\|", "/|", "\\-", "/\\-"}
 
-// drawDiagonals fills a rectangle with diagonal lines. The lines rise to the right, or fall to the right if the
-// parameter named falling is true.
+// drawDiagonals fills a rectangle with diagonal lines. The lines rise to the right, or fall to the right if "falling"
+// is true.
 func drawDiagonals(c *draw.Canvas, sty draw.LineStyle, gap, x0, x1, y0, y1 vg.Length, falling bool) {
 	height := y1 - y0
 	for x := x0 - height; x < x1; x += gap {

@@ -38,10 +38,10 @@ const edgeMarkerOffset = 6
 // solid otherwise.
 func (a styleAllocator) allocateEdgeStyle(published seriesStyle) seriesStyle {
 	k := seriesStyle{colour: published.colour, marker: (published.marker + edgeMarkerOffset) % len(markers)}
-	if a.markers[k.marker] {
+	if a.usedMarkers[k.marker] {
 		k.marker = a.spareStyle().marker
 	}
-	a.markers[k.marker] = true
+	a.usedMarkers[k.marker] = true
 	if published.dash == nil {
 		k.dash = dashes[1]
 	}

@@ -19,7 +19,7 @@ func (b *builder) faultModelNote() string {
 	for _, g := range b.groups {
 		if e, _, err := b.data.Catalog.Select(g.Scenario.Selection()); err == nil {
 			if names[e.FaultModel] == nil {
-				names[e.FaultModel] = newSet()
+				names[e.FaultModel] = newOrderedSet()
 			}
 			names[e.FaultModel].add(b.label(e.Name))
 		}
@@ -50,13 +50,13 @@ func (b *builder) toleratedFaultsNote() string {
 			names[n] = map[int]*orderedSet{}
 		}
 		if names[n][f] == nil {
-			names[n][f] = newSet()
+			names[n][f] = newOrderedSet()
 		}
 		names[n][f].add(b.label(protocolOf(g.Scenario)))
 	}
 	for _, n := range slices.Backward(sortedKeys(names)) {
 		var parts []string
-		lists := newSet()
+		lists := newOrderedSet()
 		for _, f := range sortedKeys(names[n]) {
 			list := strings.Join(names[n][f].list, ", ")
 			lists.add(list)

@@ -39,8 +39,8 @@ type Figure struct {
 	// Columns is the preferred number of columns of the grid; 0 lets the size of the figure decide.
 	Columns int `json:"columns,omitempty"`
 
-	// Title and Remarks hold the sentences of the caption separately, so that a page can print a remark only once if
-	// several figures share it.
+	// Title and Remarks hold the sentences of the caption separately. A page can then print a remark just once, even if
+	// several figures share that remark.
 	Title   string   `json:"-"`
 	Remarks []string `json:"-"`
 
@@ -240,15 +240,16 @@ func FindStyle(name string) (Style, error) {
 
 func isFinite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
-// maxDrawable is the largest magnitude that is drawn. Larger values break the floating-point arithmetic of the axes.
-const maxDrawable = 1e150
+// maxDrawableValue is the largest magnitude that is drawn. Larger values break the floating-point arithmetic of the
+// axes.
+const maxDrawableValue = 1e150
 
 // canShow reports whether a value can be shown on a scale.
 func (s Scale) canShow(v float64) bool {
-	if !isFinite(v) || math.Abs(v) > maxDrawable {
+	if !isFinite(v) || math.Abs(v) > maxDrawableValue {
 		return false
 	}
-	return s == Linear || s == "" || v > 1/maxDrawable
+	return s == Linear || s == "" || v > 1/maxDrawableValue
 }
 
 // drawableCopy returns a copy of the figure without the values that its axes cannot show, and adds notes on the removed
@@ -259,7 +260,7 @@ func (f *Figure) drawableCopy() *Figure {
 	out.Notes = append([]string(nil), f.Notes...)
 	dropped, clamped, beyond := 0, 0, 0
 	var missing []string // series with points that have no value
-	top, unplaced := 0, newSet()
+	top, unplaced := 0, newOrderedSet()
 	for i, p := range f.Panels {
 		// The panels of a stack share the horizontal axis, and bar charts need linear axes.
 		if p.Title != f.Panels[top].Title {

@@ -182,7 +182,7 @@ func TestGoldenSVG(t *testing.T) {
 func TestTeX(t *testing.T) {
 	style, err := FindStyle("")
 	require.NoError(t, err)
-	c := newTeX(10, 10)
+	c := newTeXCanvas(10, 10)
 	c.SetLineWidth(1e-9)
 	c.SetLineDash([]vg.Length{2e-7}, 1e-9)
 	c.Translate(vg.Point{X: 3e-12, Y: 1})
@@ -426,10 +426,10 @@ func TestTicks(t *testing.T) {
 	require.Equal(t, "1 10 100 1k 10k", labels(logAxis(1, 20000, 8)))
 	require.Equal(t, "1 2 5 10 20 50 100", labels(logAxis(1, 120, 8)))
 	require.Equal(t, "0.5 1.0 1.5 2.0 2.5", labels(logAxis(0.53, 2.4, 8)))
-	require.Equal(t, "4 7 10 16 25 40", labels(valueAxis([]float64{4, 7, 10, 16, 25, 40}, 0.055)))
+	require.Equal(t, "4 7 10 16 25 40", labels(axisWithTicksAtValues([]float64{4, 7, 10, 16, 25, 40}, 0.055)))
 	require.NotEmpty(t, labels(linearAxis(5, 5, false, false, 5)))
 	require.NotEmpty(t, labels(logAxis(7, 7, 8)))
-	require.Equal(t, "4", labels(valueAxis([]float64{4}, 0.055)))
+	require.Equal(t, "4", labels(axisWithTicksAtValues([]float64{4}, 0.055)))
 }
 
 const suiteText = `

@@ -16,9 +16,9 @@ import (
 
 // Sizes of ticks, relative to the font.
 const (
-	tickLength   = 0.35
-	tickPadding  = 0.25
-	tickTextSize = 0.92
+	tickLength    = 0.35
+	tickPadding   = 0.25
+	tickTextScale = 0.92
 )
 
 // axes returns the ranges and ticks of panel i of a stack.
@@ -42,7 +42,7 @@ func (l *layout) axes(s stackRange, i int) *plot.Plot {
 
 func (l *layout) setAxis(a *plot.Axis, s Scale, r axisRange) {
 	a.Min, a.Max = r.min, r.max
-	a.Tick.Marker, a.Tick.Label, a.Tick.Length = fixedTicks(r.ticks), l.style.textStyle(tickTextSize),
+	a.Tick.Marker, a.Tick.Label, a.Tick.Length = fixedTicks(r.ticks), l.style.textStyle(tickTextScale),
 		l.style.Font*tickLength
 	if s == Log || s == Log2 {
 		a.Scale = plot.LogScale{}
@@ -99,12 +99,12 @@ func (l *layout) tickMargins(i int) (west, south vg.Length) {
 	plt, fr := l.plots[i], &l.frames[i]
 	west, south = plt.Y.Tick.Length, plt.X.Tick.Length
 	for _, t := range visibleTicks(&plt.Y) {
-		if fr.yTicks {
+		if fr.hasYTickLabels {
 			west = max(west, l.tickOffset(&plt.Y)+plt.Y.Tick.Label.Width(t.Label))
 		}
 	}
 	for _, t := range visibleTicks(&plt.X) {
-		if fr.xTicks && t.Label != "" {
+		if fr.hasXTickLabels && t.Label != "" {
 			south = max(south, l.tickOffset(&plt.X)-plt.X.Tick.Label.Rectangle(t.Label).Min.Y)
 		}
 	}
@@ -124,7 +124,7 @@ func (l *layout) margins(i int) (west, east, south vg.Length) {
 	// A tick label near an end of the horizontal axis can extend beyond the axis.
 	length := max(l.cellWidth()-8*l.style.Font, 0)
 	for _, t := range visibleTicks(x) {
-		if box, at := x.Tick.Label.Rectangle(t.Label), vg.Length(x.Norm(t.Value)); fr.xTicks && t.Label != "" {
+		if box, at := x.Tick.Label.Rectangle(t.Label), vg.Length(x.Norm(t.Value)); fr.hasXTickLabels && t.Label != "" {
 			west, east = max(west, -box.Min.X-at*length), max(east, box.Max.X-(1-at)*length)
 		}
 	}
@@ -134,8 +134,8 @@ func (l *layout) margins(i int) (west, east, south vg.Length) {
 // drawFrame draws the axes of panel i with their ticks and labels, and its title.
 func (l *layout) drawFrame(c draw.Canvas, i int) {
 	plt, fr, font := l.plots[i], &l.frames[i], l.style.Font
-	data := draw.Canvas{Canvas: c.Canvas, Rectangle: fr.data}
-	lo, hi, centre := fr.data.Min, fr.data.Max, data.Center()
+	data := draw.Canvas{Canvas: c.Canvas, Rectangle: fr.dataArea}
+	lo, hi, centre := fr.dataArea.Min, fr.dataArea.Max, data.Center()
 	line := draw.LineStyle{Color: color.Black, Width: l.style.Line * 0.5}
 	length := func(a *plot.Axis, t plot.Tick) vg.Length {
 		if t.IsMinor() {
@@ -148,7 +148,7 @@ func (l *layout) drawFrame(c draw.Canvas, i int) {
 		if n := length(&plt.X, t); n > 0 {
 			c.StrokeLine2(line, x, lo.Y, x, lo.Y-n)
 		}
-		if fr.xTicks {
+		if fr.hasXTickLabels {
 			c.FillText(plt.X.Tick.Label, vg.Point{X: x, Y: lo.Y - l.tickOffset(&plt.X)}, t.Label)
 		}
 	}
@@ -157,7 +157,7 @@ func (l *layout) drawFrame(c draw.Canvas, i int) {
 		if n := length(&plt.Y, t); n > 0 {
 			c.StrokeLine2(line, lo.X, y, lo.X-n, y)
 		}
-		if fr.yTicks {
+		if fr.hasYTickLabels {
 			c.FillText(plt.Y.Tick.Label, vg.Point{X: lo.X - l.tickOffset(&plt.Y), Y: y + 0.1*font}, t.Label)
 		}
 	}
@@ -187,7 +187,7 @@ func (l *layout) drawFrame(c draw.Canvas, i int) {
 // labelIndent returns the widest tick margin in the column of panel i, so that the column's vertical labels line up.
 func (l *layout) labelIndent(i int) (indent vg.Length) {
 	for j := range l.frames {
-		if west, _ := l.tickMargins(j); l.frames[j].data.Min.X == l.frames[i].data.Min.X && l.frames[j].yLabel != "" {
+		if west, _ := l.tickMargins(j); l.frames[j].dataArea.Min.X == l.frames[i].dataArea.Min.X && l.frames[j].yLabel != "" {
 			indent = max(indent, west)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // forEachGossipRun calls the callback once for each series with gossip results, passing the first run of the series.
 func (b *builder) forEachGossipRun(do func(name string, r *result.Gossip, g *stats.Group)) {
-	names, series := b.seriesOf(func(*stats.Group) string { return "" })
+	names, series := b.splitIntoSeries(func(*stats.Group) string { return "" })
 	several := false
 	for _, name := range names {
 		g := series[name][0]

@@ -39,8 +39,8 @@ func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 		title := "(" + letter + ") " + cmp.Or(f.Names[part.Name], part.Heading, part.Name)
 		for _, p := range part.Panels {
 			p.Title = strings.TrimSuffix(title+", "+p.Title, ", ")
-			restyle(&p.X, f.XLabel, f.XScale, f.XMin, f.XMax)
-			restyle(&p.Y, f.YLabel, f.YScale, f.YMin, f.YMax)
+			applyAxisSettings(&p.X, f.XLabel, f.XScale, f.XMin, f.XMax)
+			applyAxisSettings(&p.Y, f.YLabel, f.YScale, f.YMin, f.YMax)
 			out.Panels = append(out.Panels, p)
 		}
 		maps.Copy(out.colours, part.colours)
@@ -100,7 +100,7 @@ func (b *builder) setGridCaption(out *Figure, drawn, empty []string) {
 	if len(b.groups) > 0 {
 		parts = slices.Concat([]string{b.settingNote(), b.runsNote()}, b.facetNotes(), b.caveatNotes(),
 			[]string{b.faultModelNote()},
-			b.provenance(), []string{"Details are in the captions of " + strings.Join(drawn, ", ") + "."})
+			b.provenanceNotes(), []string{"Details are in the captions of " + strings.Join(drawn, ", ") + "."})
 	}
 	if len(empty) > 0 {
 		parts = append(parts, "Left out for lack of data: "+strings.Join(empty, ", ")+".")

@@ -18,12 +18,13 @@ type layout struct {
 	seriesStyles seriesStyles
 	heading      []string
 	legend       []legendEntry
-	// legendRows and legendSize are the number of rows of the legend and the size of its text relative to other text.
-	legendRows int
-	legendSize float64
-	height     vg.Length
-	stacks     []stackRange
-	columns    int
+	// legendRowCount and legendTextScale are the number of rows of the legend and the size of its text relative to other
+	// text.
+	legendRowCount  int
+	legendTextScale float64
+	height          vg.Length
+	stacks          []stackRange
+	columnCount     int
 	// plots, frames and painters have one element for each panel. A plot holds the ranges and ticks of the axes.
 	plots    []*plot.Plot
 	frames   []frame
@@ -36,10 +37,10 @@ type stackRange struct{ first, last int }
 // frame is the data area of a panel with the texts around it. A text field is empty if a neighbouring panel already
 // shows that text.
 type frame struct {
-	data                  vg.Rectangle
+	dataArea              vg.Rectangle
 	title, xLabel, yLabel string
-	// xTicks and yTicks are set if the ticks are labelled.
-	xTicks, yTicks bool
+	// hasXTickLabels and hasYTickLabels are set if the ticks are labelled.
+	hasXTickLabels, hasYTickLabels bool
 }
 
 // stacks returns the figure's stacks. A stack is a sequence of consecutive panels with the same title, and fills one
@@ -62,8 +63,8 @@ func (p *Panel) relativeHeight() vg.Length {
 	return 1
 }
 
-// stackHeight is the sum of the weights of the panels of a stack.
-func (l *layout) stackHeight(s stackRange) (sum vg.Length) {
+// stackWeight is the sum of the weights of the panels of a stack.
+func (l *layout) stackWeight(s stackRange) (sum vg.Length) {
 	for i := s.first; i <= s.last; i++ {
 		sum += l.f.Panels[i].relativeHeight()
 	}
@@ -74,7 +75,7 @@ func newLayout(f *Figure, style Style, looks seriesStyles) *layout {
 	l := &layout{f: f, style: style, seriesStyles: looks, stacks: f.stacks()}
 	l.arrangeHeading()
 	l.arrangeLegend()
-	if l.chooseColumns(); l.columns > 1 && l.cellWidth() < 20*style.Font {
+	if l.chooseColumns(); l.columnCount > 1 && l.cellWidth() < 20*style.Font {
 		l.style.Marker, l.style.Line = style.Marker*0.85, style.Line*0.9 // points are closer together in small panels
 	}
 	if l.height = f.Height; l.height == 0 {
@@ -94,7 +95,7 @@ func newLayout(f *Figure, style Style, looks seriesStyles) *layout {
 	l.placeStacks()
 	if f.Height == 0 && len(l.stacks) > 1 && len(f.Panels[0].Categories) > 0 {
 		// Add height so that slanted category names do not squeeze the bars.
-		l.height += max(0, 9*style.Font-l.frames[0].data.Size().Y) * vg.Length(l.numRows())
+		l.height += max(0, 9*style.Font-l.frames[0].dataArea.Size().Y) * vg.Length(l.numRows())
 		l.placeStacks()
 	}
 	return l
@@ -109,7 +110,7 @@ func (l *layout) chooseColumns() {
 	n := max(len(l.stacks), 1)
 	maxColumns := min(max(int(l.style.Width/(minCellWidth*l.style.Font)), 1), n)
 	if l.f.Columns > 0 && l.f.Columns <= maxColumns {
-		l.columns = l.f.Columns
+		l.columnCount = l.f.Columns
 		return
 	}
 	best := math.Inf(1)
@@ -119,34 +120,36 @@ func (l *layout) chooseColumns() {
 			continue
 		}
 		if l.f.Height == 0 || n == 1 {
-			l.columns = columns
+			l.columnCount = columns
 			return
 		}
-		high := max(l.f.Height-l.headerHeight(), 1) / vg.Length(rows) / l.stackHeight(l.stacks[0])
+		high := max(l.f.Height-l.headerHeight(), 1) / vg.Length(rows) / l.stackWeight(l.stacks[0])
 		if off := math.Abs(math.Log(float64(l.style.Width / vg.Length(columns) / high * 3 / 4))); off < best {
-			best, l.columns = off, columns
+			best, l.columnCount = off, columns
 		}
 	}
 }
 
-func (l *layout) numRows() int { return max(len(l.stacks)+l.columns-1, l.columns) / l.columns }
+func (l *layout) numRows() int {
+	return max(len(l.stacks)+l.columnCount-1, l.columnCount) / l.columnCount
+}
 
-func (l *layout) cellWidth() vg.Length { return l.style.Width / vg.Length(l.columns) }
+func (l *layout) cellWidth() vg.Length { return l.style.Width / vg.Length(l.columnCount) }
 
 // gridHeight returns the default height of the grid. It grows with the legend, so that the legend takes at most a
 // quarter of the figure.
 func (l *layout) gridHeight() vg.Length {
 	cell := l.cellWidth() * 0.62
 	switch {
-	case l.columns > 1 && l.numRows() == 1:
+	case l.columnCount > 1 && l.numRows() == 1:
 		cell = l.cellWidth()*0.42 + 11*l.style.Font
-	case l.columns > 1:
+	case l.columnCount > 1:
 		cell = l.cellWidth()*0.42 + 8*l.style.Font
 	case l.style.Width > 5*vg.Inch:
 		cell = l.style.Width * 0.42
 	}
 	if len(l.stacks) > 0 {
-		cell *= l.stackHeight(l.stacks[0])
+		cell *= l.stackWeight(l.stacks[0])
 	}
 	return max(cell*vg.Length(l.numRows()), 3*l.legendHeight())
 }
@@ -154,7 +157,7 @@ func (l *layout) gridHeight() vg.Length {
 // newFrame chooses the title and axis labels of panel i. The first parameter is the index of the panel's stack.
 func (l *layout) newFrame(at, i int) frame {
 	s, p := l.stacks[at], &l.f.Panels[i]
-	fr := frame{xTicks: i == s.last, yTicks: true, yLabel: l.axisLabel(&p.Y)}
+	fr := frame{hasXTickLabels: i == s.last, hasYTickLabels: true, yLabel: l.axisLabel(&p.Y)}
 	if i == s.first {
 		fr.title = display.Title(p.Title)
 	}
@@ -164,10 +167,10 @@ func (l *layout) newFrame(at, i int) frame {
 		}
 		return fr
 	}
-	if below := at + l.columns; i == s.last && (below >= len(l.stacks) || l.f.Panels[l.stacks[below].last].X.Label != p.X.Label) {
+	if below := at + l.columnCount; i == s.last && (below >= len(l.stacks) || l.f.Panels[l.stacks[below].last].X.Label != p.X.Label) {
 		fr.xLabel = l.axisLabel(&p.X)
 	}
-	if at%l.columns == 0 {
+	if at%l.columnCount == 0 {
 		return fr
 	}
 	// Columns after the first omit the vertical label and tick labels if these are the same in all stacks.
@@ -181,7 +184,7 @@ func (l *layout) newFrame(at, i int) frame {
 		sameRange = sameRange && l.plots[j].Y.Min == l.plots[i].Y.Min && l.plots[j].Y.Max == l.plots[i].Y.Max
 	}
 	if sameLabel {
-		fr.yLabel, fr.yTicks = "", !sameRange
+		fr.yLabel, fr.hasYTickLabels = "", !sameRange
 	}
 	return fr
 }
@@ -198,15 +201,15 @@ const (
 // placeStacks positions the stacks so that their data areas have equal size and are aligned in rows and columns.
 func (l *layout) placeStacks() {
 	font := l.style.Font
-	left := make([]vg.Length, l.columns)
+	left := make([]vg.Length, l.columnCount)
 	above, below := make([]vg.Length, l.numRows()), make([]vg.Length, l.numRows())
 	right := 0.9 * font
 	for at, s := range l.stacks {
-		column, row := at%l.columns, at/l.columns
+		column, row := at%l.columnCount, at/l.columnCount
 		for i := s.first; i <= s.last; i++ {
 			west, east, south := l.margins(i)
 			left[column], below[row] = max(left[column], west), max(below[row], south)
-			if column == l.columns-1 {
+			if column == l.columnCount-1 {
 				right = max(right, east+outerMargin*font/2)
 			} else {
 				left[column+1] = max(left[column+1], 2*east-cellGap*font/2)
@@ -228,20 +231,20 @@ func (l *layout) placeStacks() {
 		below[row] += outerMargin * font
 		height -= above[row] + below[row]
 	}
-	width, height = width/vg.Length(l.columns), height/vg.Length(l.numRows())
+	width, height = width/vg.Length(l.columnCount), height/vg.Length(l.numRows())
 	x, y := vg.Length(0), l.height-l.headerHeight()-outerMargin*font
 	for at, s := range l.stacks {
-		column, row := at%l.columns, at/l.columns
+		column, row := at%l.columnCount, at/l.columnCount
 		if column == 0 {
 			if x, y = 0, y-above[row]; row > 0 {
 				y -= height + below[row-1]
 			}
 		}
 		x += left[column]
-		top, unit := y, (height-vg.Length(s.last-s.first)*stackGap*font)/l.stackHeight(s)
+		top, unit := y, (height-vg.Length(s.last-s.first)*stackGap*font)/l.stackWeight(s)
 		for i := s.first; i <= s.last; i++ {
 			bottom := top - unit*l.f.Panels[i].relativeHeight()
-			l.frames[i].data = vg.Rectangle{Min: vg.Point{X: x, Y: bottom}, Max: vg.Point{X: x + width, Y: top}}
+			l.frames[i].dataArea = vg.Rectangle{Min: vg.Point{X: x, Y: bottom}, Max: vg.Point{X: x + width, Y: top}}
 			top = bottom - stackGap*font
 		}
 		x += width
@@ -255,9 +258,9 @@ func (l *layout) missingSpace() (wide, high vg.Length) {
 	}
 	minSize, s := 5*l.style.Font, l.stacks[0]
 	for i := s.first; i <= s.last; i++ {
-		high += minSize - l.frames[i].data.Size().Y
+		high += minSize - l.frames[i].dataArea.Size().Y
 	}
-	wide = (minSize - l.frames[0].data.Size().X) * vg.Length(l.columns)
+	wide = (minSize - l.frames[0].dataArea.Size().X) * vg.Length(l.columnCount)
 	// The legend must not take more room than the panels.
 	high = max(high*vg.Length(l.numRows()), 2*l.legendHeight()-l.height)
 	const slack = 0.01 // ignore rounding errors, which would trigger another layout pass

@@ -41,10 +41,10 @@ func (l *layout) headerHeight() vg.Length {
 	return vg.Length(len(l.heading))*l.style.Font*lineHeight + l.legendHeight()
 }
 
-func (l *layout) legendFont() vg.Length { return l.style.Font * vg.Length(l.legendSize) }
+func (l *layout) legendFontSize() vg.Length { return l.style.Font * vg.Length(l.legendTextScale) }
 
 func (l *layout) legendHeight() vg.Length {
-	return vg.Length(l.legendRows) * l.legendFont() * lineHeight
+	return vg.Length(l.legendRowCount) * l.legendFontSize() * lineHeight
 }
 
 // caveatStyle is the style of a caveat's mark in the legend and above a bar.
@@ -52,7 +52,7 @@ var caveatStyle = seriesStyle{colour: rgb(0x555555), marker: circle}
 
 // arrangeHeading breaks the heading into lines.
 func (l *layout) arrangeHeading() {
-	sty := l.style.textStyle(headingSize)
+	sty := l.style.textStyle(headingTextScale)
 	for _, word := range strings.Fields(l.f.Heading) {
 		last := len(l.heading) - 1
 		if last >= 0 && sty.Width(l.heading[last]+" "+word) <= l.style.Width-2*l.style.Font {
@@ -63,11 +63,11 @@ func (l *layout) arrangeHeading() {
 	}
 }
 
-// headingSize is the size of the heading, relative to other text.
-const headingSize = 1.1
+// headingTextScale is the size of the heading, relative to other text.
+const headingTextScale = 1.1
 
 func (l *layout) drawHeading(c draw.Canvas) {
-	sty := l.style.textStyle(headingSize)
+	sty := l.style.textStyle(headingTextScale)
 	sty.XAlign, sty.YAlign = text.XCenter, text.YCenter
 	for i, line := range l.heading {
 		y := c.Max.Y - l.style.Font*(0.3+lineHeight*(vg.Length(i)+0.5))
@@ -144,15 +144,15 @@ const legendGap = 1.1
 // first result is true if there is also room to start the caveat entries on a new row.
 func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fits bool) {
 	for size := 1.0; size > minSize-0.01; size -= 0.05 {
-		l.legendSize = size
+		l.legendTextScale = size
 		sty, widest := l.style.textStyle(size), vg.Length(0)
 		for i := range l.legend {
 			e := &l.legend[i]
-			e.width = sty.Width(e.label) + (e.symbolWidth()+0.4)*l.legendFont()
+			e.width = sty.Width(e.label) + (e.symbolWidth()+0.4)*l.legendFontSize()
 			widest = max(widest, e.width)
 		}
 		for _, apart := range []bool{true, false} {
-			if l.wrapLegend(room, apart); (l.legendRows <= rows || size < 0.82) && widest <= room {
+			if l.wrapLegend(room, apart); (l.legendRowCount <= rows || size < 0.82) && widest <= room {
 				return apart, true
 			}
 		}
@@ -169,9 +169,9 @@ func (l *layout) arrangeLegend() {
 	if !fits {
 		apart, _ = l.fitLegend(room, 3, 0.4)
 	}
-	rows := l.legendRows
+	rows := l.legendRowCount
 	for rows > 1 && room > 0 {
-		if l.wrapLegend(room-l.style.Font, apart); l.legendRows > rows {
+		if l.wrapLegend(room-l.style.Font, apart); l.legendRowCount > rows {
 			break
 		}
 		room -= l.style.Font
@@ -179,31 +179,31 @@ func (l *layout) arrangeLegend() {
 	l.wrapLegend(room, apart)
 }
 
-// wrapLegend breaks the legend into rows, with the parameter room as the maximum width. If the parameter named apart is
-// true, the caveat entries start a new row, unless all entries fit into one row.
+// wrapLegend breaks the legend into rows, each at most "room" wide. If "apart" is true, the caveat entries start a new
+// row, unless all entries fit into one row.
 func (l *layout) wrapLegend(room vg.Length, apart bool) {
-	gap := legendGap * l.legendFont()
+	gap := legendGap * l.legendFontSize()
 	all, x := -gap, vg.Length(0)
 	for _, e := range l.legend {
 		all += e.width + gap
 	}
-	l.legendRows = 0
+	l.legendRowCount = 0
 	for i := range l.legend {
 		e := &l.legend[i]
 		if i == 0 || x+e.width > room || apart && all > room && e.caveat != nil && l.legend[i-1].caveat == nil {
-			l.legendRows, x = l.legendRows+1, 0
+			l.legendRowCount, x = l.legendRowCount+1, 0
 		}
-		e.row, e.x = l.legendRows-1, x
+		e.row, e.x = l.legendRowCount-1, x
 		x += e.width + gap
 	}
 }
 
 func (l *layout) drawLegend(c draw.Canvas) {
-	sty, font := l.style.textStyle(l.legendSize), l.legendFont()
+	sty, font := l.style.textStyle(l.legendTextScale), l.legendFontSize()
 	sty.YAlign = text.YCenter
 	top := c.Max.Y - l.style.Font*0.3 - l.headerHeight() + l.legendHeight()
 	// Centre each row separately.
-	widths := make([]vg.Length, l.legendRows)
+	widths := make([]vg.Length, l.legendRowCount)
 	for _, e := range l.legend {
 		widths[e.row] = max(widths[e.row], e.x+e.width)
 	}

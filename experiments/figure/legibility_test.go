@@ -49,7 +49,7 @@ func TestChannelLimitLeavesRoomForTheDataAndItsLabel(t *testing.T) {
 		l = renderFigure(t, d, suite.Figure{Kind: "peak-n"}).layout
 		require.Less(t, l.plots[0].Y.Max, 1.5*144, limit)
 
-		label, size := l.painters[0].texts[0], l.frames[0].data.Size()
+		label, size := l.painters[0].texts[0], l.frames[0].dataArea.Size()
 		anchor := vg.Point{X: vg.Length(label.x) * size.X, Y: vg.Length(label.y) * size.Y}
 		box := draw.Canvas{Rectangle: label.style.Rectangle(label.text).Add(anchor)}
 		var line []vg.Point

@@ -30,11 +30,13 @@ func (b *builder) plotThroughputLatency() ([]Panel, error) {
 	if latency {
 		p.Y = Axis{Label: y.Axis(), Scale: Log}
 	}
-	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("workload.rate") + g.Value("clients") }, "workload.rate", "clients")
+	names, series := b.splitIntoSeries(func(g *stats.Group) string { return g.Value("workload.rate") + g.Value("clients") }, "workload.rate", "clients")
 	load := func(g *stats.Group) float64 { return stats.Summarise(g.Values(offered)).Median }
 	for _, gs := range series {
 		// Sort by concurrency first, because a saturated closed loop offers the same rate with any number of clients.
-		slices.SortStableFunc(gs, func(x, y *stats.Group) int { return cmp.Or(inFlight(x)-inFlight(y), cmp.Compare(load(x), load(y))) })
+		slices.SortStableFunc(gs, func(x, y *stats.Group) int {
+			return cmp.Or(inFlightCount(x)-inFlightCount(y), cmp.Compare(load(x), load(y)))
+		})
 	}
 	p.Series, err = b.curves(names, series, y, b.spec.Band, func(g *stats.Group) (stats.Summary, string) {
 		return summarise(g.Values(tput)), "offered " + stats.Number(load(g)) + " ops/s"
@@ -44,22 +46,22 @@ func (b *builder) plotThroughputLatency() ([]Panel, error) {
 	}
 	b.addPublishedPoints(&p)
 	b.addLimitMark(&p, names, series)
-	if latency && slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return inFlight(g) == 0 }) {
+	if latency && slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return inFlightCount(g) == 0 }) {
 		b.notes = append(b.notes, "Latency counts from the intended time of a request.")
 	}
 	return []Panel{p}, nil
 }
 
-// inFlight returns the number of requests that a closed loop keeps in flight, or 0 for an open loop.
-func inFlight(g *stats.Group) int {
+// inFlightCount returns the number of requests that a closed loop keeps in flight, or 0 for an open loop.
+func inFlightCount(g *stats.Group) int {
 	if g.Scenario.Workload.Kind != "closed" {
 		return 0
 	}
 	return g.Scenario.Clients * max(g.Scenario.Workload.Outstanding, 1)
 }
 
-// plotRobustness draws offered against achieved load.
-func (b *builder) plotRobustness() ([]Panel, error) {
+// plotOfferedVersusAchieved draws offered against achieved load.
+func (b *builder) plotOfferedVersusAchieved() ([]Panel, error) {
 	offered, err := b.metric("offered")
 	if err != nil {
 		return nil, err
@@ -69,7 +71,7 @@ func (b *builder) plotRobustness() ([]Panel, error) {
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: offered.Axis(), FromZero: true}, Y: Axis{Label: tput.Axis(), FromZero: true}}
-	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("workload.rate") }, "workload.rate", "clients")
+	names, series := b.splitIntoSeries(func(g *stats.Group) string { return g.Value("workload.rate") }, "workload.rate", "clients")
 	maxLoad := 0.0
 	for _, name := range names {
 		s := Series{Name: name, Line: true, Markers: true}

@@ -30,8 +30,8 @@ func regularPolygon(n int, degrees float64, radii ...float64) []vg.Point {
 	return pts
 }
 
-// corners returns a polygon from pairs of coordinates.
-func corners(xy ...vg.Length) []vg.Point {
+// polygonFromCoordinates returns a polygon from pairs of coordinates.
+func polygonFromCoordinates(xy ...vg.Length) []vg.Point {
 	pts := make([]vg.Point, len(xy)/2)
 	for i := range pts {
 		pts[i] = vg.Point{X: xy[2*i], Y: xy[2*i+1]}
@@ -76,26 +76,26 @@ var markers = [...]marker{
 	diamond:           {regularPolygon(4, 0, 1.35), "D"},
 	triangleDown:      {regularPolygon(3, -90, 1.35), "v"},
 	pentagon:          {regularPolygon(5, 90, 1.2), "p"},
-	plus:              {corners(-.3, 1.2, .3, 1.2, .3, .3, 1.2, .3, 1.2, -.3, .3, -.3, .3, -1.2, -.3, -1.2, -.3, -.3, -1.2, -.3, -1.2, .3, -.3, .3), "P"},
-	cross:             {corners(0, .4, .65, 1.05, 1.05, .65, .4, 0, 1.05, -.65, .65, -1.05, 0, -.4, -.65, -1.05, -1.05, -.65, -.4, 0, -1.05, .65, -.65, 1.05), "X"},
+	plus:              {polygonFromCoordinates(-.3, 1.2, .3, 1.2, .3, .3, 1.2, .3, 1.2, -.3, .3, -.3, .3, -1.2, -.3, -1.2, -.3, -.3, -1.2, -.3, -1.2, .3, -.3, .3), "P"},
+	cross:             {polygonFromCoordinates(0, .4, .65, 1.05, 1.05, .65, .4, 0, 1.05, -.65, .65, -1.05, 0, -.4, -.65, -1.05, -1.05, -.65, -.4, 0, -1.05, .65, -.65, 1.05), "X"},
 	triangleLeft:      {regularPolygon(3, 180, 1.35), "<"},
 	triangleRight:     {regularPolygon(3, 0, 1.35), ">"},
 	star:              {regularPolygon(5, 90, 1.4, 0.6), "*"},
 	thinDiamond:       {regularPolygon(2, 90, 1.45, 0.75), "d"},
-	bowtie:            {corners(-1.1, .95, 0, .1, 1.1, .95, 1.1, -.95, 0, -.1, -1.1, -.95), ""},
-	hourglass:         {corners(-.95, 1.1, .95, 1.1, .1, 0, .95, -1.1, -.95, -1.1, -.1, 0), ""},
+	bowtie:            {polygonFromCoordinates(-1.1, .95, 0, .1, 1.1, .95, 1.1, -.95, 0, -.1, -1.1, -.95), ""},
+	hourglass:         {polygonFromCoordinates(-.95, 1.1, .95, 1.1, .1, 0, .95, -1.1, -.95, -1.1, -.1, 0), ""},
 	fourStar:          {regularPolygon(4, 90, 1.5, 0.5), ""},
 	sixStar:           {regularPolygon(6, 90, 1.35, 0.7), ""},
-	wideBar:           {corners(-1.3, .45, 1.3, .45, 1.3, -.45, -1.3, -.45), ""},
-	tallBar:           {corners(-.45, 1.3, .45, 1.3, .45, -1.3, -.45, -1.3), ""},
+	wideBar:           {polygonFromCoordinates(-1.3, .45, 1.3, .45, 1.3, -.45, -1.3, -.45), ""},
+	tallBar:           {polygonFromCoordinates(-.45, 1.3, .45, 1.3, .45, -1.3, -.45, -1.3), ""},
 	wideDiamond:       {regularPolygon(2, 0, 1.45, 0.75), ""},
-	trapezoid:         {corners(-.55, .7, .55, .7, 1.25, -.7, -1.25, -.7), ""},
-	invertedTrapezoid: {corners(-1.25, .7, 1.25, .7, .55, -.7, -.55, -.7), ""},
+	trapezoid:         {polygonFromCoordinates(-.55, .7, .55, .7, 1.25, -.7, -1.25, -.7), ""},
+	invertedTrapezoid: {polygonFromCoordinates(-1.25, .7, 1.25, .7, .55, -.7, -.55, -.7), ""},
 	threeStar:         {regularPolygon(3, 90, 1.5, 0.35), ""},
 	invertedThreeStar: {regularPolygon(3, -90, 1.5, 0.35), ""},
-	parallelogram:     {corners(-.4, .75, 1.3, .75, .4, -.75, -1.3, -.75), ""},
-	rightTriangle:     {corners(-.8, 1.3, 1.3, -.8, -.8, -.8), ""},
-	chevron:           {corners(0, 1.2, 1.2, -1.1, 0, -.2, -1.2, -1.1), ""},
+	parallelogram:     {polygonFromCoordinates(-.4, .75, 1.3, .75, .4, -.75, -1.3, -.75), ""},
+	rightTriangle:     {polygonFromCoordinates(-.8, 1.3, 1.3, -.8, -.8, -.8), ""},
+	chevron:           {polygonFromCoordinates(0, 1.2, 1.2, -1.1, 0, -.2, -1.2, -1.1), ""},
 }
 
 // drawMarker draws the marker markers[kind], either filled or hollow.
@@ -105,7 +105,7 @@ func drawMarker(c *draw.Canvas, kind int, at vg.Point, r vg.Length, col color.Co
 		p.Move(vg.Point{X: at.X + r, Y: at.Y})
 		p.Arc(at, r, 0, 2*math.Pi)
 	} else {
-		p = polygon(placeOutline(markers[kind].outline, at, r))
+		p = polygonPath(placeOutline(markers[kind].outline, at, r))
 	}
 	p.Close()
 	if c.SetColor(col); hollow {
@@ -124,7 +124,7 @@ func placeOutline(outline []vg.Point, at vg.Point, r vg.Length) []vg.Point {
 	return pts
 }
 
-func polygon(pts []vg.Point) vg.Path {
+func polygonPath(pts []vg.Point) vg.Path {
 	var p vg.Path
 	p.Move(pts[0])
 	for _, pt := range pts[1:] {
@@ -180,7 +180,7 @@ func (s Style) drawPoint(c *draw.Canvas, k seriesStyle, at vg.Point, p *Point) {
 	}
 	if p.LowerBound {
 		c.StrokeLine2(line, at.X, at.Y, at.X, at.Y+2.8*r)
-		c.FillPolygon(k.colour, placeOutline(corners(-.65, 2.5, 0, 3.8, .65, 2.5), at, r))
+		c.FillPolygon(k.colour, placeOutline(polygonFromCoordinates(-.65, 2.5, 0, 3.8, .65, 2.5), at, r))
 	}
 	if !p.MostlyBackup {
 		drawMarker(c, k.marker, at, r, k.colour, s.Line*0.8, p.Hollow)

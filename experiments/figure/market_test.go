@@ -233,8 +233,8 @@ func TestFiguresShowTheChannelLimit(t *testing.T) {
 	}
 	load := suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}
 	r := renderFigure(t, limited(720), load)
-	require.Equal(t, []Mark{{X: 180, Label: limitLabel}}, r.Figure.Panels[0].Marks)
-	require.Contains(t, string(r.Files["svg"]), limitLabel)
+	require.Equal(t, []Mark{{X: 180, Label: channelLimitLabel}}, r.Figure.Panels[0].Marks)
+	require.Contains(t, string(r.Files["svg"]), channelLimitLabel)
 	require.Contains(t, r.Figure.Caption, "RBFT 80 %")
 	r = renderFigure(t, limited(720), suite.Figure{Kind: "peak-n"})
 	require.Equal(t, [][2]float64{{4, 180}, {8, 90}}, r.Figure.Panels[0].Guides[0].Points)

@@ -59,7 +59,7 @@ func (b *builder) leftOutNotes() []string {
 // describeConfigurations lists the series of the groups, each with its number of configurations. If the figure's
 // horizontal axis is the cluster size n, it adds the range of cluster sizes.
 func (b *builder) describeConfigurations(groups []*stats.Group) string {
-	names, sizes := newSet(), map[string][]float64{}
+	names, sizes := newOrderedSet(), map[string][]float64{}
 	for _, g := range groups {
 		name := b.label(b.seriesName(g, b.spec.By))
 		if b.spec.By != seriesAxis(b.spec) {

@@ -29,7 +29,7 @@ func (r *Rendered) CSV() ([]byte, error) {
 		header = append(header, c.column)
 	}
 	header = append(header, "rejected_share")
-	kinds := newSet()
+	kinds := newOrderedSet()
 	visitShares(r.Figure, func(_ *Panel, _ *Series, shares *Shares) {
 		for _, k := range shares.Instances {
 			kinds.add(k.Kind)
@@ -101,19 +101,19 @@ func (r *Rendered) Caption() string {
 }
 
 var (
-	svgProlog = regexp.MustCompile(`(?s)^.*?(<svg )`)
-	svgSize   = regexp.MustCompile(`^<svg width="[^"]*" height="[^"]*"`)
+	svgPrologPattern = regexp.MustCompile(`(?s)^.*?(<svg )`)
+	svgSizePattern   = regexp.MustCompile(`^<svg width="[^"]*" height="[^"]*"`)
 )
 
 // Inline returns the SVG for embedding in an HTML page. The result has no prolog or comment, and scales by its viewBox.
 func (r *Rendered) Inline() string {
-	s := svgProlog.ReplaceAllString(string(r.Files["svg"]), "$1")
+	s := svgPrologPattern.ReplaceAllString(string(r.Files["svg"]), "$1")
 	name := html.EscapeString(orElse(r.Figure.Title, r.Figure.Name))
 	wide := ""
 	if r.Width > 5*vg.Inch { // too wide for one column of the page
 		wide = " data-wide"
 	}
-	return svgSize.ReplaceAllLiteralString(s, `<svg class="figure"`+wide+` role="img" aria-label="`+name+`" style="max-width:`+strconv.FormatFloat(float64(r.Width)*1.9, 'f', 0, 64)+`px"`)
+	return svgSizePattern.ReplaceAllLiteralString(s, `<svg class="figure"`+wide+` role="img" aria-label="`+name+`" style="max-width:`+strconv.FormatFloat(float64(r.Width)*1.9, 'f', 0, 64)+`px"`)
 }
 
 // Block returns the JSON data for the report's tooltips: each point's position in the SVG and its description.
@@ -155,17 +155,17 @@ func (r *Rendered) Block() ([]byte, error) {
 		Height float64 `json:"height"`
 		Areas  []Area  `json:"areas"`
 		Points []point `json:"points"`
-	}{round(r.Width), round(r.Height), r.Areas, pts})
+	}{roundToHundredths(r.Width), roundToHundredths(r.Height), r.Areas, pts})
 }
 
 // tooltipDetails returns the shares and caveats of a point for its tooltip, each on a new line.
 func (p *Point) tooltipDetails() (text string) {
 	if p.Shares != nil {
 		if p.Shares.Rejected != nil {
-			text += "\nrejected: " + percentSpan([]float64{*p.Shares.Rejected})
+			text += "\nrejected: " + formatPercentRange([]float64{*p.Shares.Rejected})
 		}
 		for _, k := range p.Shares.Instances {
-			text += "\nserved by " + k.Kind + ": " + percentSpan([]float64{k.Share})
+			text += "\nserved by " + k.Kind + ": " + formatPercentRange([]float64{k.Share})
 		}
 	}
 	for _, c := range caveats {

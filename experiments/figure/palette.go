@@ -132,13 +132,13 @@ type Palette struct {
 	index map[string]int
 	axis  string
 	// axisValues lists the values of the axis with their protocols, in the order of the suite's cells.
-	axisValues []namedProtocol
+	axisValues []seriesProtocol
 }
 
-type namedProtocol struct{ name, protocol string }
+type seriesProtocol struct{ name, protocol string }
 
 // namedAfterProtocol reports whether a series is named after its protocol.
-func (n namedProtocol) namedAfterProtocol() bool { return strings.EqualFold(n.name, n.protocol) }
+func (n seriesProtocol) namedAfterProtocol() bool { return strings.EqualFold(n.name, n.protocol) }
 
 // NewPalette returns a palette for names in this order.
 func NewPalette(names []string) *Palette {
@@ -156,7 +156,7 @@ func (p *Palette) add(name string) {
 }
 
 func (p *Palette) addProtocol(name, protocol string) {
-	if n := (namedProtocol{name, protocol}); !slices.Contains(p.axisValues, n) {
+	if n := (seriesProtocol{name, protocol}); !slices.Contains(p.axisValues, n) {
 		p.axisValues = append(p.axisValues, n)
 	}
 }
@@ -175,11 +175,11 @@ type seriesStyles map[string]seriesStyle
 
 // styleAllocator hands out each colour and each marker once.
 type styleAllocator struct {
-	colours map[color.RGBA]bool
-	markers map[int]bool
+	usedColours map[color.RGBA]bool
+	usedMarkers map[int]bool
 }
 
-func newAllocator() styleAllocator { return styleAllocator{map[color.RGBA]bool{}, map[int]bool{}} }
+func newStyleAllocator() styleAllocator { return styleAllocator{map[color.RGBA]bool{}, map[int]bool{}} }
 
 // spareColours and spareMarkers are assigned, in this order, to series without a fixed style. Yellow is last because it
 // is pale on white.
@@ -194,28 +194,28 @@ var (
 // spareStyle returns an unused colour and an unused marker. If all colours or all markers are taken, it reuses one.
 func (a styleAllocator) spareStyle() styleIndex {
 	var s styleIndex
-	if i := slices.IndexFunc(spareColours, func(c int) bool { return !a.colours[colours[c]] }); i >= 0 {
+	if i := slices.IndexFunc(spareColours, func(c int) bool { return !a.usedColours[colours[c]] }); i >= 0 {
 		s.colour = spareColours[i]
 	}
 	for i := range len(spareMarkers) + len(markers) {
 		if s.marker = i - len(spareMarkers); s.marker < 0 {
 			s.marker = spareMarkers[i]
 		}
-		if !a.markers[s.marker] {
+		if !a.usedMarkers[s.marker] {
 			return s
 		}
 	}
-	s.marker = len(a.colours) % len(markers)
+	s.marker = len(a.usedColours) % len(markers)
 	return s
 }
 
 // allocate reserves the wanted style and returns it. A colour or marker that is already taken is replaced with a spare.
 // The second parameter, if not nil, is a colour from the suite file, and is used even if that colour is taken.
 func (a styleAllocator) allocate(want styleIndex, given *color.RGBA) seriesStyle {
-	if a.markers[want.marker] {
+	if a.usedMarkers[want.marker] {
 		want.marker = a.spareStyle().marker
 	}
-	if a.colours[colours[want.colour]] {
+	if a.usedColours[colours[want.colour]] {
 		want.colour = a.spareStyle().colour
 	}
 	k := want.style()
@@ -223,11 +223,11 @@ func (a styleAllocator) allocate(want styleIndex, given *color.RGBA) seriesStyle
 		k.colour = *given
 	} else {
 		// If all predefined colours are taken, generate another. The odd multiplier cycles through all RGB values.
-		for step := uint32(1); a.colours[k.colour]; step++ {
+		for step := uint32(1); a.usedColours[k.colour]; step++ {
 			k.colour = rgb(step * 0x9E3779 & 0xBFBFBF)
 		}
 	}
-	a.colours[k.colour], a.markers[k.marker] = true, true
+	a.usedColours[k.colour], a.usedMarkers[k.marker] = true, true
 	return k
 }
 
@@ -255,7 +255,7 @@ func (p *Palette) chooseStyles(f *Figure) seriesStyles {
 		}
 		publishedName[s] = published[i].Name
 	}
-	a := newAllocator()
+	a := newStyleAllocator()
 	out := p.distinctStyles(f, published, a)
 	for _, s := range series {
 		k := a.allocateEdgeStyle(out[publishedName[s]])
@@ -275,7 +275,7 @@ func (p *Palette) distinctStyles(f *Figure, series []*Series, a styleAllocator) 
 	})
 	out := seriesStyles{}
 	for _, c := range f.colours {
-		a.colours[c] = true
+		a.usedColours[c] = true
 	}
 	assign := func(s *Series, want styleIndex) {
 		if _, done := out[s.Name]; done {
@@ -288,7 +288,7 @@ func (p *Palette) distinctStyles(f *Figure, series []*Series, a styleAllocator) 
 		}
 	}
 	if p.comparesProtocols(series) {
-		p.assignProtocols(series, assign)
+		p.assignProtocolStyles(series, assign)
 		for _, s := range series {
 			assign(s, a.spareStyle())
 		}
@@ -303,12 +303,12 @@ func (p *Palette) distinctStyles(f *Figure, series []*Series, a styleAllocator) 
 
 // comparesProtocols reports whether the series stand for protocols, and not for sizes or loads of one protocol.
 func (p *Palette) comparesProtocols(series []*Series) bool {
-	protocols, variants := newSet(), p.variantStyles()
+	protocols, variants := newOrderedSet(), p.variantStyles()
 	for _, s := range series {
 		if s.Protocol == "" {
 			continue
 		}
-		n := namedProtocol{s.nameBeforeRename(), s.Protocol}
+		n := seriesProtocol{s.nameBeforeRename(), s.Protocol}
 		if _, isVariant := variants[n]; isVariant || n.namedAfterProtocol() {
 			return true
 		}
@@ -320,14 +320,14 @@ func (p *Palette) comparesProtocols(series []*Series) bool {
 
 // variantStyles returns the styles of protocol variants, such as quorum-gateway in a suite that also has quorum. These
 // styles are chosen for the whole suite, so they do not depend on the other series of a figure.
-func (p *Palette) variantStyles() map[namedProtocol]styleIndex {
-	a, out := newAllocator(), map[namedProtocol]styleIndex{}
+func (p *Palette) variantStyles() map[seriesProtocol]styleIndex {
+	a, out := newStyleAllocator(), map[seriesProtocol]styleIndex{}
 	for _, n := range p.axisValues {
 		s := protocolStyle(n.protocol)
-		a.colours[colours[s.colour]], a.markers[s.marker] = true, true
+		a.usedColours[colours[s.colour]], a.usedMarkers[s.marker] = true, true
 	}
 	for _, n := range p.axisValues {
-		if !n.namedAfterProtocol() && slices.ContainsFunc(p.axisValues, func(o namedProtocol) bool { return o.protocol == n.protocol && o.namedAfterProtocol() }) {
+		if !n.namedAfterProtocol() && slices.ContainsFunc(p.axisValues, func(o seriesProtocol) bool { return o.protocol == n.protocol && o.namedAfterProtocol() }) {
 			out[n] = a.spareStyle()
 			a.allocate(out[n], nil)
 		}
@@ -335,13 +335,13 @@ func (p *Palette) variantStyles() map[namedProtocol]styleIndex {
 	return out
 }
 
-// assignProtocols gives each protocol's fixed style to the series named after the protocol, or else to the protocol's
-// first series. Variants get their style from variantStyles.
-func (p *Palette) assignProtocols(series []*Series, assign func(*Series, styleIndex)) {
+// assignProtocolStyles gives each protocol's fixed style to the series named after the protocol, or else to the
+// protocol's first series. Variants get their style from variantStyles.
+func (p *Palette) assignProtocolStyles(series []*Series, assign func(*Series, styleIndex)) {
 	variants, owned := p.variantStyles(), map[string]bool{}
 	for _, namesakes := range []bool{true, false} {
 		for _, s := range series {
-			n := namedProtocol{s.nameBeforeRename(), s.Protocol}
+			n := seriesProtocol{s.nameBeforeRename(), s.Protocol}
 			if _, isVariant := variants[n]; !isVariant && s.Protocol != "" && !owned[s.Protocol] && n.namedAfterProtocol() == namesakes {
 				owned[s.Protocol] = true
 				assign(s, protocolStyle(s.Protocol))
@@ -349,7 +349,7 @@ func (p *Palette) assignProtocols(series []*Series, assign func(*Series, styleIn
 		}
 	}
 	for _, s := range series {
-		if want, isVariant := variants[namedProtocol{s.nameBeforeRename(), s.Protocol}]; isVariant {
+		if want, isVariant := variants[seriesProtocol{s.nameBeforeRename(), s.Protocol}]; isVariant {
 			assign(s, want)
 		}
 	}

@@ -19,9 +19,10 @@ const workloadAxis = "workload.app"
 // radio or shares the radio of a concentrator with other devices.
 const accessAxis, radioUseAxis = "access", "radio use"
 
-// shapeKeys maps each axis that describes how devices connect to the related scenario keys. If Figure.By or Figure.X is
-// one of those keys, the figure is meant to compare the axis's values, so it is not split into panels along that axis.
-var shapeKeys = map[string][]string{
+// connectionKeysByAxis lists the related scenario keys for each axis that describes how devices connect. If Figure.By
+// or Figure.X is one of those keys, the figure is meant to compare the axis's values, so it is not split into panels
+// along that axis.
+var connectionKeysByAxis = map[string][]string{
 	accessAxis: {"portals"}, radioUseAxis: {"radios", "client_hosts"}, "portals": {"portals", "gateways.count"},
 }
 
@@ -52,8 +53,8 @@ type facet struct {
 //     that axis;
 //   - accessAxis, if devices reach the replicas in more than one way.
 //
-// Figures of the kinds "bars" and "claims" are not split by the axes in shapeKeys, because these figures show values
-// relative to a baseline.
+// Figures of the kinds "bars" and "claims" are not split by the axes in connectionKeysByAxis, because these figures
+// show values relative to a baseline.
 func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	var axes []string
 	switch {
@@ -63,7 +64,7 @@ func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 		axes = []string{f.PanelBy}
 	}
 	for _, axis := range []string{workloadAxis, "topology", accessAxis, radioUseAxis, "portals"} {
-		keys := shapeKeys[axis]
+		keys := connectionKeysByAxis[axis]
 		if keys != nil && (f.Kind == "bars" || f.Kind == "claims") || slices.Contains(keys, f.By) || slices.Contains(keys, f.X) {
 			continue
 		}
@@ -107,7 +108,7 @@ func (b *builder) splitIntoFacets() (columns int) {
 		return 0
 	}
 	slices.SortStableFunc(sorted, compare)
-	across, down := newSet(), newSet()
+	across, down := newOrderedSet(), newOrderedSet()
 	for i, g := range sorted {
 		if i == 0 || compare(sorted[i-1], g) != 0 {
 			var parts []string
@@ -147,7 +148,7 @@ func (b *builder) facetTitle(axis, value string) string {
 
 // facetNotes returns each note once. A note that does not apply to all facets is prefixed with its facets' titles.
 func (b *builder) facetNotes() []string {
-	all, titles := newSet(), map[string][]string{}
+	all, titles := newOrderedSet(), map[string][]string{}
 	for _, f := range b.facets {
 		for _, note := range f.notes {
 			if all.add(note); !slices.Contains(titles[note], display.Title(f.title)) {

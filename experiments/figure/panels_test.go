@@ -40,7 +40,7 @@ func TestPanelsByAnAxis(t *testing.T) {
 				require.Len(t, p.Series, x.series, x.f)
 				if p.Title != "" {
 					require.Contains(t, string(r.Files["svg"]), ">"+display.Title(p.Title)+"<")
-					require.Contains(t, string(r.Stub()), "set_title("+quote(display.Title(p.Title)))
+					require.Contains(t, string(r.Stub()), "set_title("+pyString(display.Title(p.Title)))
 				}
 			}
 			require.Equal(t, x.titles, strings.Join(titles, "|"), x.f)
@@ -106,7 +106,7 @@ func TestGridFollowsTheSize(t *testing.T) {
 		}
 		r, err := Render(f, styles[0], nil, "svg")
 		require.NoError(t, err)
-		require.Equal(t, x.columns, r.layout.columns, x)
+		require.Equal(t, x.columns, r.layout.columnCount, x)
 		for i, a := range r.Areas {
 			require.True(t, a.X0 > 0 && a.X0+30 < a.X1 && a.X1 < float64(r.Width) && a.Y0 > float64(r.layout.headerHeight()) && a.Y0+30 < a.Y1 && a.Y1 < float64(r.Height), "%v: %v", x, a)
 			for _, b := range r.Areas[:i] {
@@ -195,6 +195,6 @@ func TestGatewaysAndDirectDevicesShareNoPanel(t *testing.T) {
 	}
 	for _, label := range []string{"XPaxos", "RBFT (gateway)", "SAVS verdicts, direct"} {
 		require.Contains(t, string(r.Files["svg"]), ">"+label+"<")
-		require.Contains(t, string(r.Stub()), quote(label))
+		require.Contains(t, string(r.Stub()), pyString(label))
 	}
 }

@@ -23,11 +23,11 @@ func (c pdfCanvas) FillString(f plotfont.Face, at vg.Point, s string) {
 		c.Canvas.FillString(f, at, known)
 		return
 	}
-	c.Fill(outline(f, at, s))
+	c.Fill(glyphOutlines(f, at, s))
 }
 
-// outline returns the glyphs of a text as a path. A missing glyph becomes the font's placeholder box.
-func outline(f plotfont.Face, at vg.Point, s string) vg.Path {
+// glyphOutlines returns the glyphs of a text as a path. A missing glyph becomes the font's placeholder box.
+func glyphOutlines(f plotfont.Face, at vg.Point, s string) vg.Path {
 	var (
 		path vg.Path
 		buf  sfnt.Buffer

@@ -9,22 +9,23 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// peakPoint returns the point for the peak rate at cluster size n. The point's caveats and shares come from one load:
-// the load that produced the peak for the seed with the median peak rate.
+// peakPoint returns the point for the peak rate at cluster size n. The point's caveats and shares come from a single
+// load. Each seed reaches its peak rate at some load; the load used here belongs to the seed whose peak rate is the
+// median.
 func peakPoint(n int, peak *stats.Peak) Point {
 	pt := newPoint(exactValue(float64(n)), summarise(peak.Values()))
 	pt.setSharesAndCaveats(peak.At)
-	pt.Hollow, pt.Label = peak.At.Saturated(), "at "+loadName(peak.At)
+	pt.Hollow, pt.Label = peak.At.Saturated(), "at "+describeLoad(peak.At)
 	pt.LowerBound, pt.GeneratorLimited = peak.Rising, pt.GeneratorLimited || peak.GeneratorLimited
 	return pt
 }
 
-// loadName describes the load of a group.
-func loadName(g *stats.Group) string {
-	if inFlight(g) > 0 && hasDevices(g) {
+// describeLoad describes the load of a group.
+func describeLoad(g *stats.Group) string {
+	if inFlightCount(g) > 0 && hasDevices(g) {
 		return countWithNoun(g.Scenario.Clients, "device")
 	}
-	if inFlight(g) > 0 {
+	if inFlightCount(g) > 0 {
 		return countWithNoun(g.Scenario.Clients, "client")
 	}
 	return g.Scenario.Workload.Rate.String()
@@ -52,13 +53,13 @@ func (b *builder) plotPeaks() ([]Panel, error) {
 	note, missing := "The peak is the highest "+rate+" among the loads that were run", "the "+rate+" was not measured"
 	if b.spec.Cap > 0 {
 		rule.Latency = &capped
-		p.Y.Label = fmt.Sprintf("Peak %s (%s, %s ≤ %s)", rate, rule.Rate.Unit, shortMetric(latency), b.spec.Cap)
+		p.Y.Label = fmt.Sprintf("Peak %s (%s, %s ≤ %s)", rate, rule.Rate.Unit, shortMetricName(latency), b.spec.Cap)
 		note += fmt.Sprintf(" without saturation and with a %s of at most %s", lowerFirst(capped.Label), b.spec.Cap)
 		missing = "no load stays within the cap"
 	}
 	b.notes = append(b.notes, note+".")
 	// Series are distinguished by all axes except n and the load. The peak is the maximum over the loads.
-	names, series := b.seriesOf(func(g *stats.Group) string {
+	names, series := b.splitIntoSeries(func(g *stats.Group) string {
 		return g.Value("n") + "\x00" + g.Value("workload.rate") + "\x00" + g.Value("clients")
 	}, "workload.rate", "clients", "n", "f")
 	for _, name := range names {

@@ -68,9 +68,9 @@ func (b *builder) applyPanelSettings(panels []Panel, title string) []Panel {
 	}
 	for i := range panels {
 		// The panels share the horizontal axis. Settings for the vertical axis apply only to the top panel.
-		restyle(&panels[i].X, f.XLabel, f.XScale, f.XMin, f.XMax)
+		applyAxisSettings(&panels[i].X, f.XLabel, f.XScale, f.XMin, f.XMax)
 		if i == 0 {
-			restyle(&panels[i].Y, f.YLabel, f.YScale, f.YMin, f.YMax)
+			applyAxisSettings(&panels[i].Y, f.YLabel, f.YScale, f.YMin, f.YMax)
 		}
 	}
 	return panels
@@ -79,14 +79,14 @@ func (b *builder) applyPanelSettings(panels []Panel, title string) []Panel {
 // applyFigureSettings applies the suite file's settings for the figure as a whole: heading, size and series.
 func (b *builder) applyFigureSettings(out *Figure) {
 	out.Heading = b.spec.Heading
-	out.Width, out.Height = toPoints(b.spec.Width), toPoints(b.spec.Height)
+	out.Width, out.Height = toTypographicPoints(b.spec.Width), toTypographicPoints(b.spec.Height)
 	b.arrangeSeries(out)
 }
 
-// toPoints converts a length to typographic points.
-func toPoints(l strict.Length) vg.Length { return vg.Length(l) / 1000 * vg.Millimeter }
+// toTypographicPoints converts a length to typographic points.
+func toTypographicPoints(l strict.Length) vg.Length { return vg.Length(l) / 1000 * vg.Millimeter }
 
-func restyle(a *Axis, label, scale string, lower, upper *suite.Limit) {
+func applyAxisSettings(a *Axis, label, scale string, lower, upper *suite.Limit) {
 	a.Label = orElse(label, a.Label)
 	if scale != "" && Scale(scale) != orElse(a.Scale, Linear) {
 		// An axis that changes from logarithmic to linear begins at 0.
@@ -134,7 +134,7 @@ func (b *builder) label(name string) string {
 // arrangeSeries applies the suite's order, names and colours to the series. The suite can refer to a series by its name
 // or by its axis value.
 func (b *builder) arrangeSeries(out *Figure) {
-	known := newSet()
+	known := newOrderedSet()
 	find := func(key string) bool {
 		return slices.ContainsFunc(known.list, func(name string) bool { return b.keyMatches(key, name) })
 	}

@@ -10,7 +10,7 @@ func (b *builder) plotMasterRatio() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Time (s)", FromZero: true}, Y: Axis{Label: "Master / best backup"}}
 	var limit []Point
 	var shown []*stats.Group
-	names, series := b.seriesOf(func(*stats.Group) string { return "" })
+	names, series := b.splitIntoSeries(func(*stats.Group) string { return "" })
 	for _, name := range names {
 		r := series[name][0].Records[0]
 		if r.Result == nil || len(r.Result.Ratios) == 0 {

@@ -127,7 +127,7 @@ func (l *layout) render(format string, r *Rendered, record bool) ([]byte, error)
 		p.EmbedFonts(true)
 		c = pdfCanvas{p}
 	case "tex":
-		c = newTeX(l.style.Width, l.height)
+		c = newTeXCanvas(l.style.Width, l.height)
 	default:
 		return nil, fmt.Errorf("unknown format %q; allowed: %v", format, Formats())
 	}
@@ -137,7 +137,7 @@ func (l *layout) render(format string, r *Rendered, record bool) ([]byte, error)
 		return nil, err
 	}
 	if format == "pdf" {
-		return patchPDF(buf.Bytes()), nil
+		return setPDFDates(buf.Bytes()), nil
 	}
 	return buf.Bytes(), nil
 }
@@ -163,7 +163,7 @@ func (l *layout) draw(c draw.Canvas, r *Rendered, record bool) {
 		return
 	}
 	for i, plt := range l.plots {
-		data := draw.Canvas{Canvas: c.Canvas, Rectangle: l.frames[i].data}
+		data := draw.Canvas{Canvas: c.Canvas, Rectangle: l.frames[i].dataArea}
 		l.painters[i].drawBackground(data, plt)
 		l.drawFrame(c, i)
 		l.painters[i].drawForeground(data, plt)
@@ -173,12 +173,12 @@ func (l *layout) draw(c draw.Canvas, r *Rendered, record bool) {
 			for k, pt := range s.Points {
 				empty = false
 				if at := (vg.Point{X: tx(pt.X), Y: ty(pt.Y)}); record && !s.Thin && (isInCanvas(&data, at) || len(l.f.Panels[i].Categories) > 0) {
-					r.Pixels = append(r.Pixels, Pixel{i, j, k, round(at.X), round(l.height - at.Y)})
+					r.Pixels = append(r.Pixels, Pixel{i, j, k, roundToHundredths(at.X), roundToHundredths(l.height - at.Y)})
 				}
 			}
 		}
 		if record {
-			r.Areas = append(r.Areas, Area{round(data.Min.X), round(l.height - data.Max.Y), round(data.Max.X), round(l.height - data.Min.Y)})
+			r.Areas = append(r.Areas, Area{roundToHundredths(data.Min.X), roundToHundredths(l.height - data.Max.Y), roundToHundredths(data.Max.X), roundToHundredths(l.height - data.Min.Y)})
 		}
 		if empty {
 			l.drawNoDataNotice(data)
@@ -186,8 +186,8 @@ func (l *layout) draw(c draw.Canvas, r *Rendered, record bool) {
 	}
 }
 
-// round rounds a length to two decimal places.
-func round(v vg.Length) float64 { return math.Round(float64(v)*100) / 100 }
+// roundToHundredths rounds a length to two decimal places.
+func roundToHundredths(v vg.Length) float64 { return math.Round(float64(v)*100) / 100 }
 
 func (l *layout) drawNoDataNotice(c draw.Canvas) {
 	sty := l.style.textStyle(1)
@@ -196,17 +196,17 @@ func (l *layout) drawNoDataNotice(c draw.Canvas) {
 	c.FillText(sty, c.Center(), "no data")
 }
 
-var pdfDate = regexp.MustCompile(`/(CreationDate|ModDate) \(D:\d{14}`)
+var pdfDatePattern = regexp.MustCompile(`/(CreationDate|ModDate) \(D:\d{14}`)
 
-// patchPDF overwrites the PDF's creation and modification dates, so that equal figures give identical files. The dates
-// have a fixed width.
-func patchPDF(data []byte) []byte {
+// setPDFDates overwrites the PDF's creation and modification dates, so that equal figures give identical files. The
+// dates have a fixed width.
+func setPDFDates(data []byte) []byte {
 	at := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	if s, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64); err == nil && s >= 0 && s < 1<<36 {
 		at = time.Unix(s, 0).UTC()
 	}
 	date := at.Format("20060102150405")
-	return pdfDate.ReplaceAllFunc(data, func(m []byte) []byte {
+	return pdfDatePattern.ReplaceAllFunc(data, func(m []byte) []byte {
 		return append(append([]byte(nil), m[:len(m)-14]...), date...)
 	})
 }

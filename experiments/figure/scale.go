@@ -12,14 +12,14 @@ import (
 
 // tickDensity limits the labelled ticks of an axis to those that fit.
 type tickDensity struct {
-	// steps is the number of intervals on a linear axis. labels is the number of labels on a logarithmic axis.
-	steps, labels int
-	// gap is the minimum distance between labelled data values, as a fraction of the axis.
-	gap float64
+	// stepCount is the number of intervals on a linear axis. labelCount is the number of labels on a logarithmic axis.
+	stepCount, labelCount int
+	// minLabelGap is the minimum distance between labelled data values, as a fraction of the axis.
+	minLabelGap float64
 }
 
-// densityFor returns the tick density of an axis. The parameters length and label are the sizes of the axis and of one
-// label, in multiples of the font size.
+// densityFor returns the tick density of an axis. The parameters "length" and "label" are the sizes of the axis and of
+// one label, in multiples of the font size.
 func densityFor(length, label float64, maxSteps int) tickDensity {
 	length = max(length, label)
 	steps := min(max(int(length/(label+0.9)), 3), maxSteps)
@@ -35,7 +35,7 @@ func (l *layout) xValues(s stackRange) (xs []float64) {
 			}
 		}
 		for _, m := range p.Marks {
-			if m.Label == limitLabel {
+			if m.Label == channelLimitLabel {
 				xs = append(xs, m.X)
 			}
 		}
@@ -62,8 +62,8 @@ func (p *Panel) yValues() (ys []float64) {
 		}
 	}
 	for _, g := range p.Guides {
-		near := func(pt [2]float64) bool { return len(ys) > 0 && slices.Max(ys) >= minLimitShare*pt[1] }
-		if i := slices.IndexFunc(g.Points, near); i >= 0 && g.Label == limitLabel {
+		near := func(pt [2]float64) bool { return len(ys) > 0 && slices.Max(ys) >= minChannelLimitShare*pt[1] }
+		if i := slices.IndexFunc(g.Points, near); i >= 0 && g.Label == channelLimitLabel {
 			ys = append(ys, g.Points[i][1])
 		}
 	}
@@ -117,7 +117,7 @@ func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
 	})
 	// The exact size of the data area depends on the ticks, so the ticks are chosen for an estimated size.
 	wide := l.cellWidth()/font - 3.5
-	high := ((l.height-l.headerHeight())/vg.Length(l.numRows())/font - 4) * p.relativeHeight() / l.stackHeight(s)
+	high := ((l.height-l.headerHeight())/vg.Length(l.numRows())/font - 4) * p.relativeHeight() / l.stackWeight(s)
 	x, y = axisFor(p.X, xs, densityFor(float64(wide), 1.8, 6)), axisFor(p.Y, ys, densityFor(float64(high), 1.1, 5))
 	if len(l.stacks) > 1 || p.hasChannelLimit() {
 		x.trim(&p.X, xs)
@@ -149,11 +149,11 @@ func axisFor(a Axis, values []float64, n tickDensity) axisRange {
 	lo, hi := slices.Min(values), slices.Max(values)
 	switch a.Scale {
 	case Log:
-		return enclosingLogAxis(lo, hi, n.labels)
+		return enclosingLogAxis(lo, hi, n.labelCount)
 	case Log2:
-		return valueAxis(values, n.gap)
+		return axisWithTicksAtValues(values, n.minLabelGap)
 	}
-	r := linearAxis(lo, hi, a.FromZero, a.Whole, n.steps)
+	r := linearAxis(lo, hi, a.FromZero, a.Whole, n.stepCount)
 	if a.Tight && lo < hi {
 		r.max = hi
 		if !a.FromZero {

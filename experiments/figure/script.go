@@ -31,7 +31,7 @@ func (r *Rendered) Stub() []byte {
 	s.writeLine("#   python3 %s.py figure.pdf", f.Name)
 	parts := strings.Split(pythonHelpers, "# settings")
 	s.b.WriteString(parts[0])
-	s.writeLine("NAME = %s", quote(f.Name))
+	s.writeLine("NAME = %s", pyString(f.Name))
 	s.writeLine("WIDTH, HEIGHT = %.3f, %.3f  # inches", r.Width.Points()/72, r.Height.Points()/72)
 	s.writeLine("FONT, LINE, MARKER = %g, %g, %g  # points", l.style.Font.Points(), l.style.Line.Points(), 2*l.style.Marker.Points())
 	s.writeLine("LOOKS = {")
@@ -40,7 +40,7 @@ func (r *Rendered) Stub() []byte {
 		if !drawn {
 			continue
 		}
-		s.writeLine("    %s: {\"color\": %s, \"marker\": %s, \"dashes\": %s, \"hatch\": %s},", quote(name), hexColour(k.colour), pyMarker(k.marker), pyDashes(k.dash), quote(pyHatches[k.marker%len(pyHatches)]))
+		s.writeLine("    %s: {\"color\": %s, \"marker\": %s, \"dashes\": %s, \"hatch\": %s},", pyString(name), hexColour(k.colour), pyMarker(k.marker), pyDashes(k.dash), pyString(pyHatches[k.marker%len(pyHatches)]))
 	}
 	s.writeLine("}")
 	s.b.WriteString("\n" + strings.TrimSpace(parts[2]) + "\n\n")
@@ -56,20 +56,20 @@ func (r *Rendered) Stub() []byte {
 	s.writeLine("")
 	top := 1 - float64(l.style.Font)*0.3/height
 	for _, line := range l.heading {
-		s.writeLine("fig.text(0.5, %.3f, %s, size=%g * FONT, ha=\"center\", va=\"top\")", top, quote(line), headingSize)
+		s.writeLine("fig.text(0.5, %.3f, %s, size=%g * FONT, ha=\"center\", va=\"top\")", top, pyString(line), headingTextScale)
 		top -= float64(l.style.Font) * lineHeight / height
 	}
-	for row := range l.legendRows {
+	for row := range l.legendRowCount {
 		var names, marks []string
 		for _, e := range l.legend {
 			if e.row == row && e.caveat != nil {
-				marks = append(marks, quote(e.name)+": "+quote(e.caveat.column))
+				marks = append(marks, pyString(e.name)+": "+pyString(e.caveat.column))
 			} else if e.row == row {
-				names = append(names, quote(e.name)+": "+quote(e.label))
+				names = append(names, pyString(e.name)+": "+pyString(e.label))
 			}
 		}
-		s.writeLine("legend(fig, axes, {%s}, {%s}, top=%.3f, size=%.2f)", strings.Join(names, ", "), strings.Join(marks, ", "), top, l.legendSize)
-		top -= float64(l.legendFont()) * lineHeight / height
+		s.writeLine("legend(fig, axes, {%s}, {%s}, top=%.3f, size=%.2f)", strings.Join(names, ", "), strings.Join(marks, ", "), top, l.legendTextScale)
+		top -= float64(l.legendFontSize()) * lineHeight / height
 	}
 	s.writeLine("\nsave(fig)")
 	return []byte(s.b.String())
@@ -77,7 +77,7 @@ func (r *Rendered) Stub() []byte {
 
 // seriesNames returns the names of all series, in order of appearance.
 func (r *Rendered) seriesNames() []string {
-	all := newSet()
+	all := newOrderedSet()
 	for _, p := range r.Figure.Panels {
 		for _, s := range p.Series {
 			all.add(s.Name)
@@ -97,7 +97,7 @@ func (s *script) writePanel(i int) {
 	p, plt := &s.r.Figure.Panels[i], s.r.layout.plots[i]
 	s.writeLine("\nax = axes[%d]", i)
 	for _, x := range p.Shades {
-		s.writeLine("shade(ax, %s, %s%s%s)", pyNumber(x.From), pyNumber(x.To), pyKeywordArg("name", x.Name != "", quote(x.Name)), pyKeywordArg("hatched", x.Hatched, "True"))
+		s.writeLine("shade(ax, %s, %s%s%s)", pyNumber(x.From), pyNumber(x.To), pyKeywordArg("name", x.Name != "", pyString(x.Name)), pyKeywordArg("hatched", x.Hatched, "True"))
 	}
 	if p.Reference != nil {
 		s.writeLine("ax.axhline(%s, color=\"#808080\", linewidth=0.6 * LINE, zorder=1)", pyNumber(*p.Reference))
@@ -116,13 +116,13 @@ func (s *script) writePanel(i int) {
 	}
 	names := make([]string, len(p.Series))
 	for j := range p.Series {
-		names[j] = quote(p.Series[j].Name)
+		names[j] = pyString(p.Series[j].Name)
 	}
 	switch {
 	case len(p.Categories) > 0:
 		categories := make([]string, len(p.Categories))
 		for j, c := range p.Categories {
-			categories[j] = quote(c)
+			categories[j] = pyString(c)
 		}
 		s.writeLine("bars(ax, %d, [%s], [%s]%s)", i+1, strings.Join(names, ", "), strings.Join(categories, ", "), pyKeywordArg("stacked", p.Stacked, "True"))
 	case len(p.Rows) > 0:
@@ -138,18 +138,18 @@ func (s *script) writePanel(i int) {
 		}
 	}
 	for _, t := range s.r.layout.painters[i].texts {
-		s.writeLine("ax.text(%.3f, %.3f, %s, size=%g * FONT, color=%s, ha=%s, va=%s, transform=ax.transAxes)", t.x, t.y, quote(t.text), t.size, hexColour(t.style.Color), quote(pyXAlign[t.style.XAlign]), quote(pyYAlign[t.style.YAlign]))
+		s.writeLine("ax.text(%.3f, %.3f, %s, size=%g * FONT, color=%s, ha=%s, va=%s, transform=ax.transAxes)", t.x, t.y, pyString(t.text), t.size, hexColour(t.style.Color), pyString(pyXAlign[t.style.XAlign]), pyString(pyYAlign[t.style.YAlign]))
 	}
 	fr := &s.r.layout.frames[i]
 	if fr.title != "" {
-		s.writeLine("ax.set_title(%s, size=FONT, pad=0.5 * FONT)", quote(fr.title))
+		s.writeLine("ax.set_title(%s, size=FONT, pad=0.5 * FONT)", pyString(fr.title))
 	}
 	for _, a := range []struct {
 		name, label string
 		scale       Scale
 		axis        *plot.Axis
 		labelled    bool
-	}{{"x", fr.xLabel, p.X.Scale, &plt.X, fr.xTicks}, {"y", fr.yLabel, p.Y.Scale, &plt.Y, fr.yTicks}} {
+	}{{"x", fr.xLabel, p.X.Scale, &plt.X, fr.hasXTickLabels}, {"y", fr.yLabel, p.Y.Scale, &plt.Y, fr.hasYTickLabels}} {
 		if a.scale == Log || a.scale == Log2 {
 			s.writeLine("ax.set_%sscale(\"log\")", a.name)
 		}
@@ -161,11 +161,11 @@ func (s *script) writePanel(i int) {
 			if !a.labelled {
 				t.Label = ""
 			}
-			ticks = append(ticks, pyNumber(t.Value)+": "+quote(t.Label))
+			ticks = append(ticks, pyNumber(t.Value)+": "+pyString(t.Label))
 		}
 		names := a.axis.Tick.Label
 		minor := a.scale == Log && slices.ContainsFunc(a.axis.Tick.Marker.Ticks(a.axis.Min, a.axis.Max), func(t plot.Tick) bool { return t.Label == "" })
-		s.writeLine("axis(ax, \"%s\", %s, (%s, %s), {%s}%s%s%s)", a.name, quote(a.label), pyNumber(a.axis.Min), pyNumber(a.axis.Max), strings.Join(ticks, ", "), pyKeywordArg("minor", minor, "True"), pyKeywordArg("rotation", names.Rotation != 0, pyNumber(math.Round(names.Rotation*180/math.Pi))),
+		s.writeLine("axis(ax, \"%s\", %s, (%s, %s), {%s}%s%s%s)", a.name, pyString(a.label), pyNumber(a.axis.Min), pyNumber(a.axis.Max), strings.Join(ticks, ", "), pyKeywordArg("minor", minor, "True"), pyKeywordArg("rotation", names.Rotation != 0, pyNumber(math.Round(names.Rotation*180/math.Pi))),
 			pyKeywordArg("size", names.Font.Size < s.r.layout.style.Font*0.9, pyNumber(float64(names.Font.Size/s.r.layout.style.Font))))
 	}
 }
@@ -190,7 +190,7 @@ var (
 func pyMarker(kind int) string {
 	m := markers[kind]
 	if m.matplotlibName != "" {
-		return quote(m.matplotlibName)
+		return pyString(m.matplotlibName)
 	}
 	var parts []string
 	for _, p := range append(slices.Clone(m.outline), m.outline[0]) {
@@ -218,5 +218,5 @@ func hexColour(c color.Color) string {
 	return fmt.Sprintf(`"#%02X%02X%02X"`, r>>8, g>>8, b>>8)
 }
 
-// quote returns a Python string literal. For printable text, Go's syntax is the same.
-func quote(s string) string { return strconv.Quote(s) }
+// pyString returns a Python string literal. For printable text, Go's syntax is the same.
+func pyString(s string) string { return strconv.Quote(s) }

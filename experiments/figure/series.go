@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// seriesOf splits the groups into series along seriesAxis. If two groups of a series would have the same horizontal
-// position, the axis values in which they differ are added to the series' name, so that no point hides another. Groups
-// with different faults or attacks are split too, so that a faulty run never joins a fault-free curve. The names are in
-// the order of the suite file.
-func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (names []string, series map[string][]*stats.Group) {
+// splitIntoSeries splits the groups into series along seriesAxis. If two groups of a series would have the same
+// horizontal position, the axis values in which they differ are added to the series' name, so that no point hides
+// another. Groups with different faults or attacks are split too, so that a faulty run never joins a fault-free curve.
+// The names are in the order of the suite file.
+func (b *builder) splitIntoSeries(place func(*stats.Group) string, along ...string) (names []string, series map[string][]*stats.Group) {
 	by := seriesAxis(b.spec)
 	skip := map[string]bool{by: true, "seed": true}
 	for _, a := range along {
@@ -114,7 +114,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 // faults and attacks but not their number, which grows with the cluster size.
 func conditionsOf(s *scenario.Scenario) string {
 	w := &s.Workload
-	seen := newSet()
+	seen := newOrderedSet()
 	for i := range s.Faults {
 		seen.add("fault " + s.Faults[i].Kind)
 	}
@@ -135,7 +135,7 @@ func affectsConditions(path string) bool {
 }
 
 func axesOf(groups []*stats.Group) []string {
-	s := newSet()
+	s := newOrderedSet()
 	for _, g := range groups {
 		for _, a := range g.Axes {
 			s.add(a.Path)

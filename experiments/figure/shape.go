@@ -21,7 +21,7 @@ func (b *builder) shapeNote() string {
 	if !slices.ContainsFunc(b.groups, hasDevices) {
 		return ""
 	}
-	keys, groups := newSet(), map[string][]*stats.Group{}
+	keys, groups := newOrderedSet(), map[string][]*stats.Group{}
 	for _, g := range b.groups {
 		key := g.RadioUse() + g.Entry()
 		keys.add(key)
@@ -59,10 +59,10 @@ func describeShape(groups []*stats.Group) string {
 	return text + ", " + groups[0].Entry()
 }
 
-// labelsOf returns the caveat labels of a run. Results of earlier releases lack the labels of result.Shape, so labelsOf
-// derives those labels from the scenario. It also removes the labels of earlier releases whose content shapeNote
-// already gives.
-func labelsOf(g *stats.Group, r *result.Result) []string {
+// caveatLabelsOf returns the caveat labels of a run. Results of earlier releases lack the labels of result.Shape, so
+// caveatLabelsOf derives those labels from the scenario. It also removes the labels of earlier releases whose content
+// shapeNote already gives.
+func caveatLabelsOf(g *stats.Group, r *result.Result) []string {
 	_, labels := r.ShapeFrom(g.Scenario)
 	return slices.DeleteFunc(slices.Concat(r.Labels, labels), func(label string) bool {
 		return strings.HasPrefix(label, "devices share ") || strings.HasPrefix(label, "devices behind gateways")

@@ -14,8 +14,8 @@ var kindsWithSimulation = []string{
 	"tput-latency", "peak-n", "latency-n", "messages-n", "bytes-n", "metric-clients", "fault-timeline",
 }
 
-// simulatorError returns the caption's sentence on the simulator's error, or "" if the figure shows no simulation.
-func (b *builder) simulatorError() string {
+// simulatorErrorNote returns the caption's sentence on the simulator's error, or "" if the figure shows no simulation.
+func (b *builder) simulatorErrorNote() string {
 	if !slices.Contains(kindsWithSimulation, b.spec.Kind) {
 		return ""
 	}
@@ -24,7 +24,7 @@ func (b *builder) simulatorError() string {
 
 // addSimulation builds the same figure from the simulated groups, and adds its curves as thin lines.
 func (b *builder) addSimulation(out *Figure) error {
-	note := b.simulatorError()
+	note := b.simulatorErrorNote()
 	if note == "" {
 		return nil
 	}

@@ -41,7 +41,7 @@ func TestFigureOfAStudyAcrossSites(t *testing.T) {
 	}
 	require.NotContains(t, r.Figure.Caption, "Anarchy")
 	require.Len(t, csvRows(t, r), 9)
-	require.Equal(t, 2, r.layout.legendRows)
+	require.Equal(t, 2, r.layout.legendRowCount)
 	for _, want := range []string{">Median latency (s)<", ">0.3<", ">30<"} {
 		require.Contains(t, string(r.Files["svg"]), want)
 	}

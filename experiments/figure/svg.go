@@ -16,12 +16,12 @@ import (
 // that substitutes a wider font would let the entries of a legend run into each other.
 type svgCanvas struct {
 	*vgsvg.Canvas
-	widths []vg.Length
+	textWidths []vg.Length
 }
 
 // FillString implements vg.Canvas.
 func (c *svgCanvas) FillString(f font.Face, at vg.Point, s string) {
-	c.widths = append(c.widths, f.Width(s))
+	c.textWidths = append(c.textWidths, f.Width(s))
 	c.Canvas.FillString(f, at, s)
 }
 
@@ -34,7 +34,7 @@ func (c *svgCanvas) WriteTo(w io.Writer) (int64, error) {
 	// The content of texts is escaped, so each "<text " is an element.
 	for i, part := range bytes.Split(plain.Bytes(), []byte("<text ")) {
 		if i > 0 {
-			fmt.Fprintf(&out, `<text textLength="%.2f" lengthAdjust="spacingAndGlyphs" `, c.widths[i-1].Points())
+			fmt.Fprintf(&out, `<text textLength="%.2f" lengthAdjust="spacingAndGlyphs" `, c.textWidths[i-1].Points())
 			part = bytes.Replace(part, []byte("font-family:Liberation Sans"), []byte("font-family:Liberation Sans,Arial,sans-serif"), 1)
 		}
 		out.Write(part)

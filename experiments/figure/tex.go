@@ -16,7 +16,7 @@ import (
 // paths.
 type texCanvas struct{ *vgtex.Canvas }
 
-func newTeX(w, h vg.Length) texCanvas { return texCanvas{vgtex.New(w, h)} }
+func newTeXCanvas(w, h vg.Length) texCanvas { return texCanvas{vgtex.New(w, h)} }
 
 // texUnitsPerPoint is the number of coordinate steps per typographic point. Coordinates are rounded to thousandths,
 // which %g prints without an exponent.

@@ -153,10 +153,10 @@ func logSteps(lo, hi float64, multiples ...float64) (values []float64) {
 	}
 }
 
-// valueAxis returns a logarithmic axis with a tick at each data value. The parameter gap is the minimum distance
-// between labels, as a fraction of the axis. The highest value is always labelled. Among the other values, those with
-// more data points are labelled first, and lower values win ties.
-func valueAxis(values []float64, gap float64) axisRange {
+// axisWithTicksAtValues returns a logarithmic axis with a tick at each data value. The parameter gap is the minimum
+// distance between labels, as a fraction of the axis. The highest value is always labelled. Among the other values,
+// those with more data points are labelled first, and lower values win ties.
+func axisWithTicksAtValues(values []float64, gap float64) axisRange {
 	points := map[float64]int{}
 	for _, v := range values {
 		points[v]++

@@ -27,13 +27,13 @@ func (b *builder) plotTimeline() ([]Panel, error) {
 	if len(b.groups) == 0 {
 		return panels, nil
 	}
-	names, series := b.seriesOf(func(*stats.Group) string { return "" })
-	if len(names) > maxLines {
-		b.notes = append(b.notes, fmt.Sprintf("Shown are %d of %d configurations that match.", maxLines, len(names)))
-		for _, name := range names[maxLines:] {
+	names, series := b.splitIntoSeries(func(*stats.Group) string { return "" })
+	if len(names) > maxTimelineSeries {
+		b.notes = append(b.notes, fmt.Sprintf("Shown are %d of %d configurations that match.", maxTimelineSeries, len(names)))
+		for _, name := range names[maxTimelineSeries:] {
 			b.leaveOut("more lines would be illegible", series[name]...)
 		}
-		names = names[:maxLines]
+		names = names[:maxTimelineSeries]
 	}
 	several, banded := len(names) > 1, false
 	var shown []*stats.Group
@@ -83,8 +83,8 @@ func (b *builder) keepSameFaults() {
 	}
 }
 
-// maxLines is the maximum number of configurations in one timeline.
-const maxLines = 6
+// maxTimelineSeries is the maximum number of configurations in one timeline.
+const maxTimelineSeries = 6
 
 // faultSignature describes the faults of a configuration and their times. It omits the affected nodes, because node
 // numbers differ between protocols.

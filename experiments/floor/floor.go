@@ -99,9 +99,9 @@ func Serve(in io.Reader, out io.Writer) error {
 		defer listeners[i].Close()
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, DynamicRecordSizingDisabled: true}
-	go accept(listeners[listenerTCP])
-	go accept(tls.NewListener(listeners[listenerTLS], config))
-	go accept(tls.NewListener(directListener{listeners[listenerDirect]}, config))
+	go acceptLoop(listeners[listenerTCP])
+	go acceptLoop(tls.NewListener(listeners[listenerTLS], config))
+	go acceptLoop(tls.NewListener(directListener{listeners[listenerDirect]}, config))
 	if _, err := fmt.Fprintf(out, "%s %s %s %s\n", listeners[0].Addr(), listeners[1].Addr(), listeners[2].Addr(), hex.EncodeToString(der)); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (l directListener) Accept() (net.Conn, error) {
 	return sockets.Direct(c), nil
 }
 
-func accept(l net.Listener) {
+func acceptLoop(l net.Listener) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -128,12 +128,12 @@ func accept(l net.Listener) {
 		}
 		go func() {
 			defer c.Close()
-			_ = serve(c) // the client detects a failure from the closed connection
+			_ = serveConn(c) // the client detects a failure from the closed connection
 		}()
 	}
 }
 
-func serve(c net.Conn) error {
+func serveConn(c net.Conn) error {
 	var h [headerSize]byte
 	if _, err := io.ReadFull(c, h[:]); err != nil {
 		return err
@@ -230,11 +230,11 @@ func (e *endpoint) close() error {
 
 // Server is a running server.
 type Server struct {
-	cmd     *exec.Cmd
-	stdin   io.Closer
-	addrs   [numListeners]string
-	certDER []byte
-	config  *tls.Config
+	cmd       *exec.Cmd
+	stdin     io.Closer
+	addrs     [numListeners]string
+	certDER   []byte
+	tlsConfig *tls.Config
 }
 
 // Anywhere lets a process run on all cores.
@@ -278,7 +278,7 @@ func Start(program string, core int) (*Server, error) {
 // setIdentity stores the addresses and the certificate that a server has printed.
 func (s *Server) setIdentity(addrs [numListeners]string, der []byte) {
 	s.addrs, s.certDER = addrs, der
-	s.config = &tls.Config{
+	s.tlsConfig = &tls.Config{
 		MinVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true,
 		// The certificate is pinned below, so its issuer does not matter.
 		InsecureSkipVerify: true,
@@ -300,10 +300,10 @@ func (s *Server) dial(k Kind, mode byte, batch, count int) (c net.Conn, err erro
 	case TCP:
 		c, err = net.Dial("tcp", s.addrs[listenerTCP])
 	case TLS:
-		c, err = tls.Dial("tcp", s.addrs[listenerTLS], s.config)
+		c, err = tls.Dial("tcp", s.addrs[listenerTLS], s.tlsConfig)
 	default:
 		if c, err = net.Dial("tcp", s.addrs[listenerDirect]); err == nil {
-			t := tls.Client(sockets.Direct(c), s.config)
+			t := tls.Client(sockets.Direct(c), s.tlsConfig)
 			if err = t.Handshake(); err != nil {
 				err = errors.Join(err, c.Close())
 			}
@@ -357,8 +357,8 @@ func Echoes(servers []*Server, k Kind, size, rounds int) ([]time.Duration, error
 	return took, nil
 }
 
-// Pipelined sends the given number of messages to a server without waiting for replies, 16 messages per write. The
-// parameter size is the bytes per message. Pipelined returns how long it took until the server had read all messages.
+// Pipelined sends the given number of messages to a server without waiting for replies, 16 messages per write. Each
+// message has "size" bytes. Pipelined returns how long it took until the server had read all messages.
 func Pipelined(s *Server, k Kind, size, count int) (time.Duration, error) {
 	const perWrite = 16
 	c, err := s.dial(k, modeSink, size*perWrite, (count+perWrite-1)/perWrite)
@@ -378,14 +378,14 @@ func Pipelined(s *Server, k Kind, size, count int) (time.Duration, error) {
 }
 
 // Exchange runs n round trips between two servers. In each round trip, the first server sends one batch on every
-// connection and waits for all replies. The parameter batch is the size of a batch in bytes. Exchange returns the
-// elapsed time and the CPU time of both servers.
+// connection and waits for all replies. "batch" is the size of a batch in bytes. Exchange returns the elapsed time and
+// the CPU time of both servers.
 func Exchange(from, to *Server, connections, batch, n int) (wall, cpu time.Duration, err error) {
 	return exchange(from, to, connections, batch, n, 0)
 }
 
-// Rested returns the median time of n round trips. The parameter batch is the number of bytes in each message. Before
-// each round trip, both servers are idle for the given pause.
+// Rested returns the median time of n round trips. "batch" is the size of each message in bytes. Before each round
+// trip, both servers are idle for the given pause.
 func Rested(from, to *Server, batch, n int, pause time.Duration) (time.Duration, error) {
 	wall, _, err := exchange(from, to, 1, batch, n, pause)
 	return wall / time.Duration(n), err

@@ -29,8 +29,8 @@ import (
 const Precision strict.PPM = 50_000
 
 const (
-	firstRate, maxRate strict.Rate = 100e6, 10_000_000e6
-	maxClients                     = 1 << 16
+	defaultFirstRate, maxRate strict.Rate = 100e6, 10_000_000e6
+	maxClients                            = 1 << 16
 	// timeoutFactor is how long a run waits for its last answers, as a multiple of the latency limit.
 	timeoutFactor = 4
 	// failoverWarmup is the minimum warm-up per crashed replica. An adaptive window extends it while a backlog remains.
@@ -45,7 +45,7 @@ type Search struct {
 }
 
 // New prepares the search for an unresolved scenario. If the scenario sets a request rate, the search starts from that
-// rate. The parameter metric names a latency percentile, such as latency_p99.
+// rate. The string "metric" names a latency percentile, such as latency_p99.
 func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Duration) (*Search, error) {
 	doc := s.Document()
 	if s.Workload.Trace != "" {
@@ -54,7 +54,7 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 	}
 	set := []string{"workload.kind=open"}
 	for _, d := range [][2]string{
-		{"workload.rate", firstRate.String()},
+		{"workload.rate", defaultFirstRate.String()},
 		{"workload.arrivals", "poisson"},
 		{"window.precision", Precision.String()},
 		// Disable the liveness check, because probes above the capacity leave requests unanswered.
@@ -76,7 +76,7 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 		return nil, err
 	}
 	rule := suite.Auto{
-		Cap: strict.Duration(limit), Metric: metric, From: firstProbe(base), To: maxRate, Precision: Precision,
+		Cap: strict.Duration(limit), Metric: metric, From: firstProbeRate(base), To: maxRate, Precision: Precision,
 	}
 	return &Search{catalog: c, base: base, rule: rule}, nil
 }
@@ -85,10 +85,10 @@ func shortTimeoutError(s *scenario.Scenario, limit time.Duration) error {
 	return s.Document().Errorf("workload.timeout", "%s must be longer than the latency limit of %v", s.Workload.Timeout, limit)
 }
 
-// firstProbe returns the mean rate of the search's first run. That is normally the scenario's rate. With bursty
+// firstProbeRate returns the mean rate of the search's first run. That is normally the scenario's rate. With bursty
 // arrivals, the mean is lowered until the bursts have about the scenario's rate, because an overload is slow to
 // simulate over whole cycles.
-func firstProbe(s *scenario.Scenario) strict.Rate {
+func firstProbeRate(s *scenario.Scenario) strict.Rate {
 	rate := s.Workload.Rate
 	a, err := arrival.Parse(s.Workload.Arrivals, arrival.Rate(rate))
 	if a = arrival.WithDefaults(a); err != nil || a.Kind != arrival.MMPP { // Resolve reports a parse error later

@@ -36,7 +36,7 @@ func (x Rule) Describe() string {
 		"within %[3]s", x.Percentile, strict.Duration(x.Limit), strict.Duration(x.Recovery))
 }
 
-// Of returns the value in l of the latency percentile that x.Percentile names.
+// Of returns the percentile of l that x.Percentile selects.
 func (x Rule) Of(l result.Latency) result.Millis {
 	switch x.Percentile {
 	case "p50":

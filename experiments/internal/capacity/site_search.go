@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// startRate is the first load of a search, in transactions per second.
-	startRate = 200
-	// searchCutoffRate, in transactions per second, keeps the search from trying high loads, which take minutes to
+	// siteStartTPS is the first load of a search, in transactions per second.
+	siteStartTPS = 200
+	// searchCutoffTPS, in transactions per second, keeps the search from trying high loads, which take minutes to
 	// simulate. It applies only if the scenario asks for a specific number of devices, n. The search then tries at most
 	// max(2n, m) devices, where m devices generate this rate.
-	searchCutoffRate = 1600
+	searchCutoffTPS = 1600
 	// maxBracketRatio is the precision of the search for the limit. The search ends once a number of devices that fails
 	// is at most maxBracketRatio times a number that passes.
 	maxBracketRatio = 1.1
@@ -36,7 +36,7 @@ func (x *Site) Start() int {
 	if rate := x.base.Workload.Rate; rate > 0 {
 		return x.devicesFor(float64(max(rate.PerSecond(), 1)))
 	}
-	return x.devicesFor(startRate)
+	return x.devicesFor(siteStartTPS)
 }
 
 // Search finds the number of devices at which trials begin to fail. It reduces that number by a safety margin, and
@@ -59,7 +59,7 @@ func (x *Site) Search(ctx context.Context, run Runner, onProbe func(*Probe)) (*F
 	} else {
 		limit = max(limit, float64(x.Asked))
 	}
-	devices := roundDown(max(capacityFraction*limit, min(limit, 1)))
+	devices := floorToThreeDigits(max(capacityFraction*limit, min(limit, 1)))
 	for step := capacityFraction; devices > 0 && x.Check(devices) == nil; step *= step {
 		passed, err := s.runTrials(ctx, 1, devices, devices)
 		if err != nil {
@@ -70,7 +70,7 @@ func (x *Site) Search(ctx context.Context, run Runner, onProbe func(*Probe)) (*F
 			s.found.CapacityTPS = s.found.At.RateTPS
 			break
 		}
-		devices = roundDown(step * float64(devices))
+		devices = floorToThreeDigits(step * float64(devices))
 	}
 	return &s.found, nil
 }
@@ -87,7 +87,7 @@ type siteSearch struct {
 func (s *siteSearch) findLimit(ctx context.Context) (float64, error) {
 	lowest, highest := s.devicesFor(1), maxDevices
 	if s.Asked > 0 {
-		highest = min(max(2*s.Asked, s.devicesFor(searchCutoffRate)), maxDevices)
+		highest = min(max(2*s.Asked, s.devicesFor(searchCutoffTPS)), maxDevices)
 	}
 	var passes, fails int
 	for next := []int{s.Start(), min(2*s.Start(), maxDevices)}; ; {
@@ -113,13 +113,13 @@ func (s *siteSearch) findLimit(ctx context.Context) (float64, error) {
 			return math.Sqrt(low * high), nil
 		default:
 			third := math.Cbrt(high / low)
-			next = []int{max(roundDown(low*third), passes+1), max(roundDown(high/third), passes+1)}
+			next = []int{max(floorToThreeDigits(low*third), passes+1), max(floorToThreeDigits(high/third), passes+1)}
 		}
 	}
 }
 
-// roundDown keeps three significant digits.
-func roundDown(devices float64) int {
+// floorToThreeDigits keeps three significant digits.
+func floorToThreeDigits(devices float64) int {
 	n, unit := int(devices), 1
 	for n/unit >= 1000 {
 		unit *= 10

@@ -25,21 +25,21 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-const module = "github.com/edgebft/edgebft"
+const modulePath = "github.com/edgebft/edgebft"
 
 // These packages import everything that a scenario can select. Their imports are not followed, because a result depends
 // only on the packages that its scenario selected.
 const (
-	publicRegistry = "experiments/catalog"
-	registry       = "internal/cluster/registry"
-	runner         = "experiments/internal/runner"
+	catalogPackage  = "experiments/catalog"
+	registryPackage = "internal/cluster/registry"
+	runnerPackage   = "experiments/internal/runner"
 )
 
 // modePackages maps each mode to the package that runs its cells.
 var modePackages = map[string]string{scenario.Sim: "experiments/run", scenario.Local: "experiments/deploy", scenario.Cluster: "experiments/remote"}
 
 // commonPackages lists the packages that run a suite's cell and check its result. Every result depends on them.
-var commonPackages = []string{publicRegistry, registry, runner, "experiments/sweep"}
+var commonPackages = []string{catalogPackage, registryPackage, runnerPackage, "experiments/sweep"}
 
 // Checker compares the code that produced a result with the current program. It is safe for concurrent use.
 type Checker struct {
@@ -72,11 +72,11 @@ func New(now store.Revision, c *scenario.Catalog) *Checker {
 	return x
 }
 
-var commitHash = regexp.MustCompile(`^[0-9a-f]{12,64}$`)
+var commitHashPattern = regexp.MustCompile(`^[0-9a-f]{12,64}$`)
 
 // isCleanCommit reports whether a revision is a commit hash without uncommitted changes.
 func isCleanCommit(r store.Revision) bool {
-	return !r.Dirty && r.DiffHash == "" && commitHash.MatchString(r.Commit)
+	return !r.Dirty && r.DiffHash == "" && commitHashPattern.MatchString(r.Commit)
 }
 
 // Same reports whether all code that the manifest's result depends on is unchanged.
@@ -113,7 +113,7 @@ func (x *Checker) changesSince(commit string) *changes {
 		case f == "", strings.HasSuffix(f, "_test.go"), strings.Contains("/"+f, "/testdata/"):
 			continue // these files are not part of any program
 		case f == "go.mod" || f == "go.sum":
-			c.packages = append(c.packages, registry) // a change to a third-party dependency affects every result
+			c.packages = append(c.packages, registryPackage) // a change to a third-party dependency affects every result
 		case strings.HasSuffix(f, ".go"):
 			c.packages = append(c.packages, dir)
 		default: // the nearest enclosing package may embed the file
@@ -127,8 +127,8 @@ func (x *Checker) changesSince(commit string) *changes {
 	return c
 }
 
-// importLine matches a line of git grep output that imports a package of this module.
-var importLine = regexp.MustCompile(`(?m)^[^:]*:([^:]+):\s*(?:import\s+)?(?:[\w.]+\s+)?"` + regexp.QuoteMeta(module) + `(?:/([^"]+))?"`)
+// importLinePattern matches a line of git grep output that imports a package of this module.
+var importLinePattern = regexp.MustCompile(`(?m)^[^:]*:([^:]+):\s*(?:import\s+)?(?:[\w.]+\s+)?"` + regexp.QuoteMeta(modulePath) + `(?:/([^"]+))?"`)
 
 // readImports loads the module's import graph, and reports whether it succeeded.
 func (x *Checker) readImports() bool {
@@ -139,7 +139,7 @@ func (x *Checker) readImports() bool {
 	if err != nil {
 		return false
 	}
-	lines, err := x.git("grep", "--full-name", "-F", `"`+module, x.commit, "--", ":(top)*.go")
+	lines, err := x.git("grep", "--full-name", "-F", `"`+modulePath, x.commit, "--", ":(top)*.go")
 	if err != nil {
 		return false
 	}
@@ -149,7 +149,7 @@ func (x *Checker) readImports() bool {
 			x.imports[path.Dir(f)] = []string{}
 		}
 	}
-	for _, m := range importLine.FindAllStringSubmatch(lines, -1) {
+	for _, m := range importLinePattern.FindAllStringSubmatch(lines, -1) {
 		if dir := path.Dir(m[1]); !strings.HasSuffix(m[1], "_test.go") {
 			x.imports[dir] = append(x.imports[dir], path.Clean(m[2]))
 		}
@@ -189,7 +189,7 @@ func (x *Checker) dependencies(m *store.Manifest) map[string]bool {
 		}
 	}
 	if len(s.Compose) > 0 { // the instances of a composition may run any protocol
-		roots = slices.Concat(roots, x.imports[publicRegistry], x.imports[registry])
+		roots = slices.Concat(roots, x.imports[catalogPackage], x.imports[registryPackage])
 	}
 	needed := map[string]bool{}
 	for len(roots) > 0 {
@@ -198,7 +198,7 @@ func (x *Checker) dependencies(m *store.Manifest) map[string]bool {
 		if needed[p] {
 			continue
 		}
-		if needed[p] = true; p != publicRegistry && p != registry && p != runner {
+		if needed[p] = true; p != catalogPackage && p != registryPackage && p != runnerPackage {
 			roots = append(roots, x.imports[p]...)
 		}
 	}
@@ -217,7 +217,7 @@ func implementingPackages(e *protocols.Entry) (packages []string, ok bool) {
 		name := runtime.FuncForPC(v.Pointer()).Name() // module/protocols/pbft.Protocol.func1
 		dir, base := path.Split(name)
 		base, _, _ = strings.Cut(base, ".")
-		p, inside := strings.CutPrefix(dir+base, module+"/")
+		p, inside := strings.CutPrefix(dir+base, modulePath+"/")
 		if !inside {
 			return nil, false
 		}

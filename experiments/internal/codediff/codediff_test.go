@@ -21,24 +21,24 @@ import (
 
 // stubRepository is a repository with minimal stubs of the relevant packages of this module.
 var stubRepository = map[string]string{
-	"go.mod":                                "module " + module + "\n",
+	"go.mod":                                "module " + modulePath + "\n",
 	"README.md":                             "a",
 	"edgebft.go":                            "package edgebft\n",
-	"experiments/catalog/catalog.go":        "import \"" + module + "/internal/cluster/registry\"\n",
-	"internal/cluster/registry/registry.go": `import (` + "\n\t\"" + module + "/protocols/pbft\"\n\tx \"" + module + "/xpaxos\"\n\t\"" + module + "/rbft\"\n\t\"" + module + "/abstract\"\n)",
-	"experiments/internal/runner/runner.go": "import \"" + module + "/experiments/run\"\nimport \"" + module + "/experiments/deploy\"\n",
+	"experiments/catalog/catalog.go":        "import \"" + modulePath + "/internal/cluster/registry\"\n",
+	"internal/cluster/registry/registry.go": `import (` + "\n\t\"" + modulePath + "/protocols/pbft\"\n\tx \"" + modulePath + "/xpaxos\"\n\t\"" + modulePath + "/rbft\"\n\t\"" + modulePath + "/abstract\"\n)",
+	"experiments/internal/runner/runner.go": "import \"" + modulePath + "/experiments/run\"\nimport \"" + modulePath + "/experiments/deploy\"\n",
 	"experiments/sweep/sweep.go":            "package sweep\n",
-	"experiments/run/run.go":                "import \"" + module + "/netsim\"\nimport \"" + module + "/experiments/catalog\"\n",
-	"experiments/run/run_test.go":           "import \"" + module + "/rbft\"\n",
-	"experiments/deploy/deploy.go":          "import \"" + module + "/nettcp\"\nimport \"" + module + "/internal/cluster/registry\"\n",
+	"experiments/run/run.go":                "import \"" + modulePath + "/netsim\"\nimport \"" + modulePath + "/experiments/catalog\"\n",
+	"experiments/run/run_test.go":           "import \"" + modulePath + "/rbft\"\n",
+	"experiments/deploy/deploy.go":          "import \"" + modulePath + "/nettcp\"\nimport \"" + modulePath + "/internal/cluster/registry\"\n",
 	"experiments/figure/figure.go":          "package figure\n",
-	"netsim/sim.go":                         "const path = \"" + module + "/rbft\"\n",
+	"netsim/sim.go":                         "const path = \"" + modulePath + "/rbft\"\n",
 	"netsim/data/lan.yaml":                  "a",
 	"netsim/testdata/trace":                 "a",
 	"nettcp/host.go":                        "package nettcp\n",
 	"protocols/pbft/pbft.go":                "package pbft\n",
 	"xpaxos/xpaxos.go":                      "package xpaxos\n",
-	"rbft/rbft.go":                          "import \"" + module + "/protocols/pbft\"\n",
+	"rbft/rbft.go":                          "import \"" + modulePath + "/protocols/pbft\"\n",
 	"abstract/abstract.go":                  "package abstract\n",
 }
 

@@ -28,14 +28,14 @@ const (
 
 // Cover lengthens the measurement window w until it meets two conditions:
 //   - It includes every topology change, reconfiguration and start of an attack after the warm-up.
-//   - It can be split into equal parts that each span whole cycles of the load and the network. The parameter parts is
-//     the number of these parts, not a duration.
+//   - It can be split into equal parts that each span whole cycles of the load and the network. The parameter "parts"
+//     is the number of these parts, not a duration.
 //
 // Random bursts have no fixed cycle, so the window as a whole has the right share of bursts, but its parts may not. Any
 // error is a usage error that names a remedy.
 func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Window, error) {
 	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxWindowExtension
-	if last := v.lastChange; last > start {
+	if last := v.lastChangeAt; last > start {
 		// Extend the window beyond the last change by at least the mean time between changes.
 		if length = max(length, last+(last/time.Duration(v.changeCount)).Round(time.Millisecond)); start+length > limit {
 			return w, exit.Errorf(exit.Usage, "the scenario's conditions change until %s, but a window grows by at most %s; "+
@@ -48,9 +48,9 @@ func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Wind
 		return w, exit.Errorf(exit.Usage, "a single wave of arrivals has no steady state; repeat it with "+
 			"workload.arrivals=%s:every=%s, or set window.precision=0%% for a fixed window",
 			v.arrivals.Kind, strict.Duration(v.arrivals.Over))
-	case v.Bursty && v.lastChange > start: // the window must start between bursts, so it could miss the changes
+	case v.Bursty && v.lastChangeAt > start: // the window must start between bursts, so it could miss the changes
 		return w, exit.Errorf(exit.Usage, "an adaptive window cannot cover both bursts and conditions that change "+
-			"until %s; raise window.warmup to that time, or set workload.arrivals=poisson", strict.Duration(v.lastChange))
+			"until %s; raise window.warmup to that time, or set workload.arrivals=poisson", strict.Duration(v.lastChangeAt))
 	case v.Bursty:
 		start, length = v.coverBursts(start, length, limit)
 	case v.Cyclic():

@@ -20,10 +20,10 @@ type Variation struct {
 	// SingleWave is set if the load is a single wave of arrivals that does not repeat.
 	SingleWave bool
 
-	arrivals    arrival.Config
-	changeCount int // counts topology changes, reconfigurations and starts of attacks
-	lastChange  time.Duration
-	attackEnds  []time.Duration
+	arrivals     arrival.Config
+	changeCount  int // counts topology changes, reconfigurations and starts of attacks
+	lastChangeAt time.Duration
+	attackEnds   []time.Duration
 }
 
 // slotsPerDay is the number of energy trading slots in a daily timetable.
@@ -50,10 +50,10 @@ func Of(s *scenario.Scenario) *Variation {
 	case arrival.Aligned:
 		v.Load = a.Period
 	}
-	v.Network, v.lastChange, v.changeCount = s.NetworkVariation()
+	v.Network, v.lastChangeAt, v.changeCount = s.NetworkVariation()
 	change := func(at time.Duration) {
 		if at > 0 {
-			v.changeCount, v.lastChange = v.changeCount+1, max(v.lastChange, at)
+			v.changeCount, v.lastChangeAt = v.changeCount+1, max(v.lastChangeAt, at)
 		}
 	}
 	if s.Membership != nil {
@@ -74,7 +74,7 @@ func (v *Variation) Cyclic() bool { return v.Load > 0 || v.Network > 0 }
 // LastChange returns the time of the last non-periodic change within w, or 0. w must be a result of Cover. A window
 // with such a change has no steady state.
 func (v *Variation) LastChange(w scenario.Window) (last time.Duration) {
-	for _, at := range append([]time.Duration{v.lastChange}, v.attackEnds...) {
+	for _, at := range append([]time.Duration{v.lastChangeAt}, v.attackEnds...) {
 		if at > w.Start() && at < w.End() {
 			last = max(last, at)
 		}
@@ -91,7 +91,7 @@ func (v *Variation) UnlikeHalves(w scenario.Window) bool {
 	return !v.Bursty && v.LastChange(w) == 0 && covers(w.Measure.Std()) && !covers(w.Measure.Std()/2)
 }
 
-// hasWholeCycles reports whether length is close to a multiple of cycle. The parameter percent is the tolerance, as a
+// hasWholeCycles reports whether length is close to a multiple of cycle. The parameter "percent" is the tolerance, as a
 // percentage of length.
 func hasWholeCycles(length, cycle, percent time.Duration) bool {
 	return cycle == 0 || min(length%cycle, cycle-length%cycle) <= length*percent/100

@@ -17,13 +17,14 @@ const (
 	preferredWidth = 760 // axis width; exceeded if a message delay would get less than minDelayWidth
 	minDelayWidth  = 56
 	maxDelayWidth  = 190
-	cutWidth       = 44
+	axisBreakWidth = 44
 )
 
-// A gap between two drawn instants is cut out of the axis if it is longer than this number of median message delays.
+// A gap between two drawn instants is cut out of the axis if it is longer than maxIdleGapDelays times the median
+// message delay.
 const (
-	maxIdleGap     = 3
-	maxInFlightGap = 12 // replaces maxIdleGap while a drawn message is in flight
+	maxIdleGapDelays     = 3
+	maxInFlightGapDelays = 12 // replaces maxIdleGapDelays while a drawn message is in flight
 )
 
 // segment is an interval of time that is drawn to scale.
@@ -45,7 +46,7 @@ func newAxis(arrows []arrow, events []event, markers []marker) *axis {
 	x := &axis{medianDelay: medianDelay(arrows)}
 	var instants []protocols.Time
 	for _, a := range arrows {
-		instants = append(instants, a.sent, x.arrowEnd(a))
+		instants = append(instants, a.sentAt, x.arrowEnd(a))
 	}
 	for _, e := range events {
 		instants = append(instants, e.at)
@@ -60,8 +61,8 @@ func newAxis(arrows []arrow, events []event, markers []marker) *axis {
 	for _, at := range instants {
 		last := &x.segments[len(x.segments)-1]
 		gap := at - last.to
-		inFlight := slices.ContainsFunc(arrows, func(a arrow) bool { return a.sent < at && at <= a.arrived })
-		if gap <= maxIdleGap*x.medianDelay || inFlight && gap <= maxInFlightGap*x.medianDelay {
+		inFlight := slices.ContainsFunc(arrows, func(a arrow) bool { return a.sentAt < at && at <= a.arrivedAt })
+		if gap <= maxIdleGapDelays*x.medianDelay || inFlight && gap <= maxInFlightGapDelays*x.medianDelay {
 			last.to = at
 			timeToScale += gap
 		} else {
@@ -69,12 +70,12 @@ func newAxis(arrows []arrow, events []event, markers []marker) *axis {
 		}
 	}
 
-	available := protocols.Time(preferredWidth - cutWidth*(len(x.segments)-1))
+	available := protocols.Time(preferredWidth - axisBreakWidth*(len(x.segments)-1))
 	x.pixelsPerDelay = int(min(max(available*x.medianDelay/max(timeToScale, 1), minDelayWidth), maxDelayWidth))
 	left := axisLeft
 	for i, s := range x.segments {
 		x.segments[i].left = left
-		left += x.pixels(s.to-s.from) + cutWidth
+		left += x.pixels(s.to-s.from) + axisBreakWidth
 	}
 	return x
 }
@@ -83,8 +84,8 @@ func newAxis(arrows []arrow, events []event, markers []marker) *axis {
 func medianDelay(arrows []arrow) protocols.Time {
 	var delays []protocols.Time
 	for _, a := range arrows {
-		if a.dropReason == "" && a.arrived > a.sent {
-			delays = append(delays, a.arrived-a.sent)
+		if a.dropReason == "" && a.arrivedAt > a.sentAt {
+			delays = append(delays, a.arrivedAt-a.sentAt)
 		}
 	}
 	if len(delays) == 0 {
@@ -98,9 +99,9 @@ func medianDelay(arrows []arrow) protocols.Time {
 // dropped message is given a minimum length.
 func (x *axis) arrowEnd(a arrow) protocols.Time {
 	if a.dropReason != "" {
-		return max(a.arrived, a.sent+x.medianDelay*3/4)
+		return max(a.arrivedAt, a.sentAt+x.medianDelay*3/4)
 	}
-	return a.arrived
+	return a.arrivedAt
 }
 
 func (x *axis) pixels(d protocols.Time) int {
@@ -138,8 +139,8 @@ func formatMilliseconds(at protocols.Time) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%d.%06d", at/1e6, at%1e6), "0"), ".")
 }
 
-// roundedDuration formats a duration with three significant digits.
-func roundedDuration(d protocols.Time) string {
+// formatRoundedDuration formats a duration with three significant digits.
+func formatRoundedDuration(d protocols.Time) string {
 	unit := time.Duration(1)
 	for time.Duration(d)/unit >= 1000 {
 		unit *= 10

@@ -38,14 +38,14 @@ type faultLog struct {
 	outages []outage
 }
 
-// nodeList matches a list of nodes in the note of a fault record.
-var nodeList = regexp.MustCompile(`\[[^][]*\]`)
+// nodeListPattern matches a list of nodes in the note of a fault record.
+var nodeListPattern = regexp.MustCompile(`\[[^][]*\]`)
 
 // record adds a fault record, whose note has a form such as "begins: crash of [1 2]".
 func (l *faultLog) record(at protocols.Time, note string) {
 	label, ends := strings.CutPrefix(strings.TrimPrefix(note, "begins: "), "ends: ")
 	crashes := !ends && strings.HasPrefix(label, netsim.FaultCrash.String()+" ")
-	label = nodeList.ReplaceAllStringFunc(label, func(list string) string {
+	label = nodeListPattern.ReplaceAllStringFunc(label, func(list string) string {
 		names := strings.Fields(strings.Trim(list, "[]"))
 		for i, name := range names {
 			for _, id := range nodeIDs(name) {

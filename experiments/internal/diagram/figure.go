@@ -30,8 +30,8 @@ type panel struct {
 	top      int     // vertical position of the first row, set by drawPanel
 }
 
-// y returns the vertical position of a node's line.
-func (p *panel) y(node protocols.NodeID) int {
+// yOf returns the vertical position of a node's line.
+func (p *panel) yOf(node protocols.NodeID) int {
 	return p.top + rowHeight/2 + rowHeight*slices.Index(p.nodes, node)
 }
 
@@ -102,14 +102,14 @@ func (f *figure) drawPanel(p *panel, markerHeadings []heading) {
 	p.top = f.bottom
 	f.bottom += rowHeight * len(p.nodes)
 	for _, s := range f.axis.segments[1:] {
-		f.drawRect(box{s.left - cutWidth*3/4, p.top, cutWidth / 2, f.bottom - p.top}, "#ececec", "")
+		f.drawRect(box{s.left - axisBreakWidth*3/4, p.top, axisBreakWidth / 2, f.bottom - p.top}, "#ececec", "")
 	}
 	for _, m := range f.markers {
 		x := f.axis.position(m.at)
 		f.drawLine(point{x, p.top}, point{x, f.bottom}, red, ` stroke-dasharray="2 3"`)
 	}
 	for _, node := range p.nodes {
-		f.drawNode(node, p.y(node))
+		f.drawNode(node, p.yOf(node))
 	}
 	var strokes []stroke
 	for _, a := range p.arrows {
@@ -142,13 +142,13 @@ func (f *figure) phaseHeadings(p *panel) []heading {
 	var headings []heading
 	latest := map[string]int{} // index of the latest heading of each type
 	for _, a := range p.arrows {
-		left, right := f.axis.position(a.sent), f.axis.position(f.axis.arrowEnd(a))
-		if i, ok := latest[a.name]; ok && left <= headings[i].right+cutWidth/2 {
+		left, right := f.axis.position(a.sentAt), f.axis.position(f.axis.arrowEnd(a))
+		if i, ok := latest[a.messageType]; ok && left <= headings[i].right+axisBreakWidth/2 {
 			headings[i].right = max(headings[i].right, right)
 			continue
 		}
-		latest[a.name] = len(headings)
-		headings = append(headings, heading{a.name, palette[f.colourIndex(a.name)], left, right})
+		latest[a.messageType] = len(headings)
+		headings = append(headings, heading{a.messageType, palette[f.colourIndex(a.messageType)], left, right})
 	}
 	return headings
 }
@@ -212,8 +212,8 @@ func (f *figure) drawNode(node protocols.NodeID, y int) {
 // drawArrow draws a message as an arrow, and returns the arrow's straight line. A dropped message ends in a cross just
 // before the receiver's line.
 func (f *figure) drawArrow(p *panel, a arrow, earlier []stroke) stroke {
-	from, to := point{f.axis.position(a.sent), p.y(a.from)}, point{f.axis.position(f.axis.arrowEnd(a)), p.y(a.to)}
-	colour, attributes := f.colourIndex(a.name), ` stroke-width="1.2"`
+	from, to := point{f.axis.position(a.sentAt), p.yOf(a.from)}, point{f.axis.position(f.axis.arrowEnd(a)), p.yOf(a.to)}
+	colour, attributes := f.colourIndex(a.messageType), ` stroke-width="1.2"`
 	if a.altered {
 		attributes += dashed
 		f.hasAlteredMessage = true
@@ -228,14 +228,14 @@ func (f *figure) drawArrow(p *panel, a arrow, earlier []stroke) stroke {
 	}
 
 	// Arrows of different types that would hide each other are bent apart.
-	s := stroke{from, to, a.name}
+	s := stroke{from, to, a.messageType}
 	var coincidingTypes []string
 	for _, other := range earlier {
 		if s.from.isNear(other.from) && s.to.isNear(other.to) {
-			intern(&coincidingTypes, other.name)
+			intern(&coincidingTypes, other.messageTypeName)
 		}
 	}
-	if bend := intern(&coincidingTypes, a.name); bend > 0 {
+	if bend := intern(&coincidingTypes, a.messageType); bend > 0 {
 		control := point{(from.x+to.x)/2 + 12*bend, (from.y+to.y)/2 + 10*bend*cmp.Compare(from.y, to.y)}
 		f.drawCurve(from, control, to, palette[colour], attributes)
 	} else {
@@ -250,7 +250,7 @@ func (f *figure) drawAxis() {
 	f.drawText(point{margin, y + textHeight}, "time, ms", grey, "")
 	labelsEnd := 0
 	for i, s := range f.axis.segments {
-		f.drawLine(point{s.left - cutWidth/4, y}, point{f.axis.position(s.to) + cutWidth/4, y}, grey, "")
+		f.drawLine(point{s.left - axisBreakWidth/4, y}, point{f.axis.position(s.to) + axisBreakWidth/4, y}, grey, "")
 		for at := (s.from + interval - 1) / interval * interval; at <= s.to; at += interval {
 			x, label := f.axis.position(at), formatMilliseconds(at)
 			f.drawLine(point{x, y}, point{x, y + 4}, grey, "")
@@ -260,8 +260,8 @@ func (f *figure) drawAxis() {
 			}
 		}
 		if i > 0 {
-			omitted := roundedDuration(s.from - f.axis.segments[i-1].to)
-			f.drawText(point{s.left - cutWidth/2, y + 2*textHeight}, "+"+omitted, black, centred+` font-size="11"`)
+			omitted := formatRoundedDuration(s.from - f.axis.segments[i-1].to)
+			f.drawText(point{s.left - axisBreakWidth/2, y + 2*textHeight}, "+"+omitted, black, centred+` font-size="11"`)
 		}
 	}
 	f.bottom = y + textHeight*min(len(f.axis.segments), 2) + margin

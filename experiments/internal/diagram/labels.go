@@ -17,8 +17,8 @@ const (
 
 // stroke is the straight line of an arrow.
 type stroke struct {
-	from, to point
-	name     string // message type
+	from, to        point
+	messageTypeName string // message type
 }
 
 // lengthIn returns roughly how many pixels of the stroke are inside a box.
@@ -64,7 +64,7 @@ func (f *figure) groupEvents(p *panel) []eventGroup {
 	var groups []eventGroup
 	latest := map[int]int{} // index of the latest group on each line
 	for _, e := range p.events {
-		at := point{f.axis.position(e.at), p.y(e.node)}
+		at := point{f.axis.position(e.at), p.yOf(e.node)}
 		if i, ok := latest[at.y]; ok && at.x-groups[i].at.x <= 2*badgeRadius {
 			groups[i].labels = append(groups[i].labels, e.label)
 			continue

@@ -5,7 +5,8 @@
 //
 // Time runs to the right, each node has a horizontal line, and each copy of a message is an arrow from the step that
 // sent it to the step that handled it. Long waits are cut out of the time axis. Parallel instances of one protocol,
-// such as RBFT's, get a panel each. Everything is derived from trace records, so a protocol needs no code to be drawn.
+// such as RBFT's, get a panel each. Everything is derived from trace records, so a protocol needs no drawing code of
+// its own.
 //
 // The layout uses only integers, so a run gives the same bytes on every machine.
 package diagram
@@ -61,11 +62,11 @@ type Options struct {
 
 // arrow is one copy of a message.
 type arrow struct {
-	name, path    string
-	from, to      protocols.NodeID
-	sent, arrived protocols.Time
-	dropReason    string // empty if the receiver handled the message
-	altered       bool   // a Byzantine sender changed or invented the message
+	messageType, path string
+	from, to          protocols.NodeID
+	sentAt, arrivedAt protocols.Time
+	dropReason        string // empty if the receiver handled the message
+	altered           bool   // a Byzantine sender changed or invented the message
 }
 
 // event is a labelled point on the line of a node.
@@ -145,13 +146,13 @@ func (r *Recorder) recordSend(rec *netsim.Record) {
 	}
 	wanted := (len(o.Messages) == 0 || slices.Contains(o.Messages, name)) && !slices.Contains(o.Hide, name)
 	if wanted && r.isSelected(rec) && r.hasCapacity(len(r.sends)) {
-		r.sends[rec.Message] = arrow{name: name, path: rec.Path, from: rec.Node, sent: rec.At, altered: rec.Altered}
+		r.sends[rec.Message] = arrow{messageType: name, path: rec.Path, from: rec.Node, sentAt: rec.At, altered: rec.Altered}
 	}
 }
 
 func (r *Recorder) recordArrival(rec *netsim.Record, dropReason string) {
 	if a, ok := r.sends[rec.Message]; ok && a.from != rec.Node && r.isSelected(rec) && r.hasCapacity(len(r.arrows)) {
-		a.to, a.arrived, a.dropReason = rec.Node, max(rec.At, a.sent), dropReason
+		a.to, a.arrivedAt, a.dropReason = rec.Node, max(rec.At, a.sentAt), dropReason
 		r.arrows = append(r.arrows, a)
 	}
 }
@@ -190,7 +191,7 @@ func (r *Recorder) SVG() ([]byte, error) {
 	if err := r.checkNames(); err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(r.arrows, func(a, b arrow) int { return cmp.Compare(a.sent, b.sent) })
+	slices.SortStableFunc(r.arrows, func(a, b arrow) int { return cmp.Compare(a.sentAt, b.sentAt) })
 	slices.SortStableFunc(r.events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	if r.options.Focus != "" {
 		r.narrowToFocus()
@@ -264,15 +265,15 @@ func (r *Recorder) processOf(id protocols.NodeID) *netsim.NodeInfo {
 func (r *Recorder) narrowToFocus() {
 	o := &r.options
 	i, _ := slices.BinarySearchFunc(r.arrows, o.FocusAt, func(a arrow, at protocols.Time) int {
-		return cmp.Compare(a.sent, at)
+		return cmp.Compare(a.sentAt, at)
 	})
 	if first := i - arrowsPerExcerpt/2; first > 0 {
-		o.From = r.arrows[first].sent
+		o.From = r.arrows[first].sentAt
 	}
 	if last := i + arrowsPerExcerpt/2; last < len(r.arrows) {
-		o.To = r.arrows[last].arrived + 1
+		o.To = r.arrows[last].arrivedAt + 1
 	}
-	r.arrows = slices.DeleteFunc(r.arrows, func(a arrow) bool { return !r.inWindow(a.sent) || !r.inWindow(a.arrived) })
+	r.arrows = slices.DeleteFunc(r.arrows, func(a arrow) bool { return !r.inWindow(a.sentAt) || !r.inWindow(a.arrivedAt) })
 	r.events = slices.DeleteFunc(r.events, func(e event) bool { return !r.inWindow(e.at) })
 }
 
@@ -281,12 +282,12 @@ func (r *Recorder) narrowToFocus() {
 func (r *Recorder) tooLargeError(size string, limit int) error {
 	window := "--from and --to"
 	if len(r.arrows) > arrowsPerExcerpt && r.options.Focus == "" {
-		end := time.Duration(r.arrows[arrowsPerExcerpt].arrived).Truncate(time.Microsecond) + time.Microsecond
+		end := time.Duration(r.arrows[arrowsPerExcerpt].arrivedAt).Truncate(time.Microsecond) + time.Microsecond
 		window += fmt.Sprintf(" (try --to %v)", end)
 	}
 	types := map[string]bool{}
 	for _, a := range r.arrows {
-		types[a.name] = true
+		types[a.messageType] = true
 	}
 	return fmt.Errorf("too much to draw: %s, and the limit is %d; select less with %s, --nodes, --messages, --events "+
 		"or --hide, or write an .html file\nselected message types: %s",

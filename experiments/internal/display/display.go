@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-var protocols = map[string]string{
+var protocolNames = map[string]string{
 	"aardvark": "Aardvark", "aliph": "Aliph", "azyzzyva": "AZyzzyva", "backup": "Backup", "bullshark": "Bullshark",
 	"chain": "Chain", "etcd-raft": "etcd Raft", "hotstuff": "HotStuff", "jolteon": "Jolteon", "kauri": "Kauri",
 	"minimmit": "Minimmit", "pag": "PAG", "pbft": "PBFT", "prime": "Prime", "quorum": "Quorum", "r-aliph": "R-Aliph",
@@ -19,13 +19,13 @@ var protocols = map[string]string{
 	"xpaxos": "XPaxos", "zlight": "ZLight",
 }
 
-var workloads = map[string]string{
+var workloadNames = map[string]string{
 	"auctions": "Auctions", "channels": "Payment channels", "charging": "Charging", "city": "City",
 	"energy": "Energy trading", "kv": "Key-value store", "market": "Marketplace", "micro": "Microbenchmark",
 	"registrations": "Registrations", "savs": "SAVS verdicts", "supply-chain": "Supply chain",
 }
 
-var topologies = map[string]string{
+var topologyNames = map[string]string{
 	"site-2.4ghz": "2.4 GHz Wi-Fi", "site-5ghz": "5 GHz Wi-Fi", "site-wired": "Wired replicas", "lan": "LAN",
 	"t1-site": "T1 site", "t2-metro": "T2 metro", "t3-edge-cloud": "T3 edge and cloud",
 }
@@ -36,12 +36,12 @@ const GatewaySuffix = "-gateway"
 // Series returns the display name of a series or category. It recognises a protocol or topology as the first word, and
 // "app = WORKLOAD" at the end. Other text is unchanged.
 func Series(name string) string {
-	if before, app, ok := strings.Cut(name, "app = "); ok && workloads[app] != "" {
-		name = before + workloads[app]
+	if before, app, ok := strings.Cut(name, "app = "); ok && workloadNames[app] != "" {
+		name = before + workloadNames[app]
 	}
 	first, _, _ := strings.Cut(name, " ")
 	id, gateway := strings.CutSuffix(first, GatewaySuffix)
-	proper := cmp.Or(protocols[id], topologies[id])
+	proper := cmp.Or(protocolNames[id], topologyNames[id])
 	if proper == "" {
 		return name
 	}
@@ -58,7 +58,7 @@ func Title(title string) string {
 	for i, item := range items {
 		parts := strings.Split(item, " on ")
 		for j, part := range parts {
-			parts[j] = cmp.Or(workloads[part], Series(part))
+			parts[j] = cmp.Or(workloadNames[part], Series(part))
 		}
 		items[i] = strings.Join(parts, " on ")
 	}

@@ -36,8 +36,8 @@ func (c *column) findChecks(s *suite.Suite) (checks []suite.Check, err error) {
 	return checks, nil
 }
 
-// claimCells returns the suite cells from which an entry's claimed ratios are computed. The result subjects holds the
-// cells of the numerators, and the result bases holds the cells of the denominators.
+// claimCells returns the suite cells from which an entry's claimed ratios are computed. The first result holds the
+// cells of the numerators, and the second result holds the cells of the denominators.
 func (t *table) claimCells(e *entry) (subjects, bases []*suite.Cell) {
 	for _, cell := range t.selectedCells(e.where) {
 		for _, p := range cell.Positions() {

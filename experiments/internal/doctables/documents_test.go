@@ -77,7 +77,7 @@ func drawSample(tables []*table) cellSample {
 			if len(e.column.Claims) > 0 {
 				continue // a ratio needs several runs, so sampling one per protocol would take too long
 			}
-			key := t.page + " " + e.cells[0].Scenario.Protocol
+			key := t.pagePath + " " + e.cells[0].Scenario.Protocol
 			byProtocol[key] = append(byProtocol[key], e)
 		}
 	}
@@ -108,7 +108,7 @@ func staleEntries(t *testing.T, tables []*table) (messages []string) {
 	for _, x := range tables {
 		stale := func(format string, args ...any) {
 			messages = append(messages, fmt.Sprintf("%s:%d: the table is stale: %s; run make tables TABLES='-rerun stale %s'",
-				x.page, x.line, fmt.Sprintf(format, args...), x.page))
+				x.pagePath, x.line, fmt.Sprintf(format, args...), x.pagePath))
 		}
 		if !slices.Equal(x.header, x.printedRows[0]) || len(x.rows) != len(x.printedRows)-1 {
 			stale("its rows or columns differ from the suite's")

@@ -169,8 +169,8 @@ func groupsBySeed(groups []*stats.Group) map[int64][]*stats.Group {
 	return out
 }
 
-// value returns the numeric value of an entry. The result mark is set if the value depends on a peak that the measured
-// loads did not reach: it is "~" if that peak is the denominator of a ratio, and "≥" otherwise.
+// value returns the numeric value of an entry. The second result, "mark", is set if the value depends on a peak that
+// the measured loads did not reach: it is "~" if that peak is the denominator of a ratio, and "≥" otherwise.
 func (e *entry) value(s *suite.Suite, groups []*stats.Group) (v float64, mark string, err error) {
 	c := e.column
 	v, lowerBound, err := c.value(s, stats.Select(groups, e.where))
@@ -222,19 +222,19 @@ func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerB
 		if score := cards[0].Scores[0]; c.Metric == "goodput" {
 			return score.Throughput, score.LowerBound, nil
 		}
-		return median(c.Metric, stats.PeakGoodput(groups).Runs), false, nil
+		return medianOfMetric(c.Metric, stats.PeakGoodput(groups).Runs), false, nil
 	case c.Max:
 		for _, g := range groups {
-			v = max(v, median(c.Metric, g))
+			v = max(v, medianOfMetric(c.Metric, g))
 		}
 		return v, false, nil
 	case len(groups) > 1:
 		return 0, false, errAmbiguous
 	}
-	return median(c.Metric, groups[0]), false, nil
+	return medianOfMetric(c.Metric, groups[0]), false, nil
 }
 
-func median(metric string, g *stats.Group) float64 {
+func medianOfMetric(metric string, g *stats.Group) float64 {
 	m, _ := stats.FindMetric(metric) // layOut has checked the name
 	return stats.Summarise(g.Values(m)).Median
 }

@@ -29,7 +29,7 @@ func readPage(path string) (string, []*table, error) {
 	outdated := 0
 	for _, at := range markedTablePattern.FindAllStringSubmatchIndex(text, -1) {
 		line := strings.Count(text[:at[2]], "\n")
-		t := &table{page: path, line: line, start: at[4], end: at[5], printedRows: parseMarkdown(text[at[4]:at[5]])}
+		t := &table{pagePath: path, line: line, start: at[4], end: at[5], printedRows: parseMarkdownTable(text[at[4]:at[5]])}
 		// Prepend empty lines, so that the line numbers in parse errors refer to the page.
 		doc, err := strict.Parse(path, []byte(strings.Repeat("\n", line)+text[at[2]:at[3]]))
 		if err == nil {
@@ -56,8 +56,8 @@ func readPage(path string) (string, []*table, error) {
 	return text, tables, nil
 }
 
-// parseMarkdown returns the header and the rows of a table.
-func parseMarkdown(text string) (rows [][]string) {
+// parseMarkdownTable returns the header and the rows of a table.
+func parseMarkdownTable(text string) (rows [][]string) {
 	for i, line := range strings.Split(strings.TrimSpace(text), "\n") {
 		row := strings.Split(strings.Trim(line, "|"), "|")
 		for j := range row {

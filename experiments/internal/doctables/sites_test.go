@@ -25,7 +25,7 @@ func TestSitesAreCurrent(t *testing.T) {
 	for _, table := range tables {
 		rows, err := readSiteRows(page, table[1])
 		require.NoError(t, err)
-		printed := parseMarkdown(table[2])[1:]
+		printed := parseMarkdownTable(table[2])[1:]
 		require.Len(t, printed, len(rows))
 		devices, err := strconv.Atoi(strings.ReplaceAll(printed[0][1], ",", ""))
 		require.NoError(t, err)

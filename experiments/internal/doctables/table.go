@@ -64,7 +64,7 @@ func (c *column) hasLoad(s *scenario.Scenario) bool {
 // table is a marked table of a page.
 type table struct {
 	marker
-	page        string
+	pagePath    string
 	line        int
 	start, end  int        // byte offsets of the table in the page
 	printedRows [][]string // header and rows as the page has them
@@ -75,8 +75,8 @@ type table struct {
 	rows   [][]*entry
 }
 
-// entry is the value in one row and column of a table. If the value is computed from suite cells, the field text is
-// empty until those cells are measured.
+// entry is the value in one row and column of a table. If the value is computed from suite cells, entry.text is empty
+// until those cells are measured.
 type entry struct {
 	text   string
 	column *column
@@ -104,9 +104,9 @@ func (t *table) allUseEdge(m suite.Match) bool {
 	return len(cells) > 0 && !slices.ContainsFunc(cells, func(c *suite.Cell) bool { return !c.Scenario.Edge() })
 }
 
-// split returns one row for each combination of values that the given keys have among the selected cells. The rows are
-// in the order of the suite.
-func (t *table) split(where suite.Match, keys ...string) []row {
+// splitIntoRows returns one row for each combination of values that the given keys have among the selected cells. The
+// rows are in the order of the suite.
+func (t *table) splitIntoRows(where suite.Match, keys ...string) []row {
 	if len(keys) == 0 {
 		return []row{{}}
 	}
@@ -129,7 +129,7 @@ func (t *table) split(where suite.Match, keys ...string) []row {
 		case scenario.EdgeKey: // see allUseEdge
 			title = ""
 		}
-		for _, r := range t.split(mergeMatches(where, one), keys[1:]...) {
+		for _, r := range t.splitIntoRows(mergeMatches(where, one), keys[1:]...) {
 			rows = append(rows, row{strings.Trim(title+", "+r.Title, ", "), mergeMatches(one, r.Where)})
 		}
 	}
@@ -154,7 +154,7 @@ func (t *table) layOut() (err error) {
 	}
 	rows := t.Rows
 	if len(rows) == 0 {
-		rows = t.split(t.Where, t.By...)
+		rows = t.splitIntoRows(t.Where, t.By...)
 	}
 	if len(rows) == 0 {
 		return fmt.Errorf("no cell matches %v and has %v", t.Where, t.By)
@@ -201,7 +201,7 @@ func (t *table) expandColumns() (columns []column, err error) {
 			return nil, err
 		}
 		where := mergeMatches(t.Where, c.Where)
-		parts := t.split(where, strings.Fields(c.By)...)
+		parts := t.splitIntoRows(where, strings.Fields(c.By)...)
 		if len(parts) == 0 || len(t.selectedCells(where)) == 0 || len(t.selectedCells(mergeMatches(where, c.To))) == 0 {
 			return nil, fmt.Errorf("the column %q selects no cell", cmp.Or(c.Title, c.By))
 		}

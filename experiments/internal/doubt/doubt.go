@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	mark              = "doubtful calibration: "
+	doubtPrefix       = "doubtful calibration: "
 	recalibrationHint = "; repeat edgebft calibrate, or the sweep that calibrated with --rerun all"
 )
 
@@ -36,15 +36,15 @@ func Mark(file []byte, reasons ...string) []byte {
 
 func markDoc(doc string, reasons ...string) string {
 	for _, reason := range reasons {
-		if !strings.Contains(doc, mark) {
-			reason = mark + reason
+		if !strings.Contains(doc, doubtPrefix) {
+			reason = doubtPrefix + reason
 		}
 		doc += "; " + reason
 	}
 	return doc
 }
 
-// Measure calibrates a profile by calling the parameter measure. Measurements that are too noisy normally cause an
+// Measure calibrates a profile by calling the function "measure". Measurements that are too noisy normally cause an
 // error. If o.Force is set, Measure returns the profile anyway, marked as doubtful.
 func Measure(measure func(profile.Options) (*profile.Profile, error), o profile.Options) (*profile.Profile, error) {
 	forced := o.Force
@@ -64,8 +64,8 @@ func Warnings(s *scenario.Scenario) (list []string) {
 		if f == nil || !bytes.Contains(f.Data, []byte("doubtful")) || yaml.Unmarshal(f.Data, &keys) != nil {
 			continue
 		}
-		if _, reasons, ok := strings.Cut(keys.Doc, mark); ok {
-			list = append(list, mark+reasons+recalibrationHint)
+		if _, reasons, ok := strings.Cut(keys.Doc, doubtPrefix); ok {
+			list = append(list, doubtPrefix+reasons+recalibrationHint)
 		}
 	}
 	return slices.Compact(list)
@@ -73,5 +73,5 @@ func Warnings(s *scenario.Scenario) (list []string) {
 
 // Among returns those warnings of a result that come from this package.
 func Among(warnings []string) []string {
-	return slices.DeleteFunc(slices.Clone(warnings), func(text string) bool { return !strings.HasPrefix(text, mark) })
+	return slices.DeleteFunc(slices.Clone(warnings), func(text string) bool { return !strings.HasPrefix(text, doubtPrefix) })
 }

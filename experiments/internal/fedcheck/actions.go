@@ -47,7 +47,7 @@ type actor struct {
 	hub, site    *Ledger
 	random       *rand.Rand
 	act          func()
-	portal       *hostile.Portal // set instead of act for an attack by a portal
+	portal       *hostile.Portal // for an attack by a portal, this is set instead of actor.act
 	nextActionAt time.Duration
 }
 
@@ -157,8 +157,8 @@ func (a *actor) administer() {
 	}
 }
 
-// tamperWithRelayMessage lets the active portal attacks alter a message between a site and the hub's first portal. It
-// always returns true, so the message is delivered.
+// tamperWithRelayMessage lets each portal attack that is currently active alter a message between a site and the hub's
+// first portal. It always returns true, so the message is delivered.
 func (c *Check) tamperWithRelayMessage(site int, m *portalsim.Message) bool {
 	if q, err := relay.DecodeRequest(m.Body); err == nil && !m.IsResponse {
 		c.Reach(caseStandbyTookOver, m.SitePortal+m.HubPortal > 0 && len(q.Op) > 0)

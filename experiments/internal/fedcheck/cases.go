@@ -48,7 +48,7 @@ func Cases() []string {
 	return append(cases, refundCases...)
 }
 
-// Reach adds the named coverage case to c.Reached if the parameter reached is true.
+// Reach adds the named coverage case to c.Reached if its second argument is true.
 func (c *Check) Reach(name string, reached bool) {
 	if reached {
 		c.Reached[name] = true

@@ -124,7 +124,7 @@ func (c *Check) Index(chain uint32) int {
 }
 
 // wasOrderedButRejected implements bugs.Ordered. It reports whether the sender's ledger has ordered the payment p and
-// rejected it. The parameter applied is the last position in that ledger's order to consider.
+// rejected it. The parameter "applied" is the last position in that ledger's order to consider.
 func (c *Check) wasOrderedButRejected(p federation.Packet, applied uint64) bool {
 	i := c.Index(p.From)
 	return i >= 0 && slices.ContainsFunc(c.Ledgers[i].attackerView.Rejected, func(r hostile.Rejected) bool {

@@ -63,18 +63,18 @@ func (l *Ledger) peerRecord(peer *Ledger) *federation.Peer {
 	return l.attackerView.Peer(federation.Pair{Local: l.Chain, Remote: peer.Chain})
 }
 
-type applyEach func(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte
+type applyEachFunc func(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte
 
 // application is a copy of a ledger that records when a DELIVER with packets is rolled back.
 type application struct {
 	*market.State
 	check              *Check
-	applyEach          applyEach
+	applyEach          applyEachFunc
 	onResult           func(tx, result []byte)
 	lastDeliverVersion uint64 // the state version after the last DELIVER with packets
 }
 
-func (l *Ledger) newApplication(s *market.State, correct applyEach) *application {
+func (l *Ledger) newApplication(s *market.State, correct applyEachFunc) *application {
 	a := &application{State: s, check: l.check, applyEach: correct}
 	if bug := l.check.bug; bug != nil {
 		a.applyEach = (&bugs.State{State: s, Bug: bug, Ordered: l.check.wasOrderedButRejected}).ApplyEach

@@ -40,7 +40,7 @@ func New(s *scenario.Scenario) *Federation {
 	f.meter = newMeter(s.Window, f.outages)
 	var hubPortals protocols.Group
 	for i, own := range s.Ledgers() {
-		l := &Ledger{Scenario: own, Chain: uint32(hubChain + i), federation: f}
+		l := &Ledger{Scenario: own, Chain: uint32(hubChainID + i), federation: f}
 		l.Portals = make([]portalsim.Handle, own.Gateways.Count)
 		if i > 0 {
 			l.uplink = portalsim.NewUplink(len(l.Portals), hubPortals)
@@ -65,7 +65,8 @@ func (f *Federation) Connect() error {
 	return f.addDialers()
 }
 
-// Exchange passes messages between the ledgers at the end of a step. All simulations must have run up to the time now.
+// Exchange passes messages between the ledgers at the end of a step. All simulations must have run up to the given
+// time.
 func (f *Federation) Exchange(now protocols.Time) {
 	for i, l := range f.Ledgers {
 		l.submitSiteOpens(now)
@@ -87,7 +88,7 @@ func (f *Federation) Settled() bool {
 			return false
 		}
 		atHub, _ := hub.Status(l.Chain)
-		atSite, _ := site.Status(hubChain)
+		atSite, _ := site.Status(hubChainID)
 		if !atHub.Received.Frozen && atHub.Received.Packets < atSite.Offered.Packets ||
 			!atSite.Received.Frozen && atSite.Received.Packets < atHub.Offered.Packets {
 			return false
@@ -97,4 +98,4 @@ func (f *Federation) Settled() bool {
 }
 
 // LastEnd returns the latest time at which one of the load's payments was credited, returned or rejected.
-func (f *Federation) LastEnd() protocols.Time { return f.meter.lastEnd }
+func (f *Federation) LastEnd() protocols.Time { return f.meter.lastPaymentEndAt }

@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// hubChain is the hub's chain id. Site i has hubChain+i.
-	hubChain = 1
-	// openRetryInterval is the interval at which unexecuted SiteOpen transactions are resubmitted through the next portal.
-	openRetryInterval = 3 * time.Second
+	// hubChainID is the hub's chain id. Site i has hubChainID+i.
+	hubChainID = 1
+	// siteOpenRetryInterval is the interval at which unexecuted SiteOpen transactions are resubmitted through the next
+	// portal.
+	siteOpenRetryInterval = 3 * time.Second
 )
 
 // Ledger is the hub or a site.
@@ -42,19 +43,19 @@ type Ledger struct {
 	uplink      *portalsim.Uplink // nil at the hub
 	siteOpenTxs [][]byte
 	keys        []market.Key // public keys of the added accounts; constant after NewWorkload
-	version     uint64       // the most operations that any portal's copy of the ledger has applied
+	maxApplied  uint64       // the most operations that any portal's copy of the ledger has applied
 	events      events
 }
 
 // String returns "hub" or, for example, "site 3".
 func (l *Ledger) String() string {
-	if l.Chain == hubChain {
+	if l.Chain == hubChainID {
 		return "hub"
 	}
-	return fmt.Sprint("site ", l.Chain-hubChain)
+	return fmt.Sprint("site ", l.Chain-hubChainID)
 }
 
-// Begin starts to assemble the ledger's simulation. Call it instead of [assembly.Parts.Begin]. The parameter apart sets
+// Begin starts to assemble the ledger's simulation. Call it instead of [assembly.Parts.Begin]. The second argument sets
 // assembly.Options.Apart.
 func (l *Ledger) Begin(parts *assembly.Parts, apart bool) (*assembly.Assembly, error) {
 	a, err := parts.Begin(l.Scenario, assembly.Options{Cluster: uint64(l.Chain), Apart: apart, Federated: true})
@@ -72,8 +73,8 @@ func (l *Ledger) Begin(parts *assembly.Parts, apart bool) (*assembly.Assembly, e
 		Uplink:   l.uplink, Portals: l.Portals, OnExecuted: l.onExecuted,
 	}
 	l.assembly, a.Kernel.NoRing = a, true
-	if l.Chain == hubChain {
-		err = addSites(a, l.federation.scenario.Federation)
+	if l.Chain == hubChainID {
+		err = addSitePlaces(a, l.federation.scenario.Federation)
 	}
 	return a, err
 }
@@ -93,7 +94,7 @@ func (l *Ledger) onExecuted(now protocols.Time, app protocols.Application, tx, r
 // still catching up after a restart.
 func (l *Ledger) Source() *relay.Source {
 	for i := range l.Portals {
-		if l.Portals[i].Applied() >= l.version {
+		if l.Portals[i].Applied() >= l.maxApplied {
 			return l.Portals[i].Source()
 		}
 	}
@@ -121,12 +122,12 @@ func (f *Federation) signSiteOpenTxs(site *Ledger) error {
 // executed.
 func (l *Ledger) submitSiteOpens(now protocols.Time) {
 	for i := range l.Portals {
-		l.version = max(l.version, l.Portals[i].Applied())
+		l.maxApplied = max(l.maxApplied, l.Portals[i].Applied())
 	}
-	if time.Duration(now)%openRetryInterval != 0 {
+	if time.Duration(now)%siteOpenRetryInterval != 0 {
 		return
 	}
 	if s := l.Source(); s != nil && len(s.Peers()) < len(l.siteOpenTxs) {
-		l.Portals[int(time.Duration(now)/openRetryInterval)%len(l.Portals)].Submit(l.siteOpenTxs[len(s.Peers()):]...)
+		l.Portals[int(time.Duration(now)/siteOpenRetryInterval)%len(l.Portals)].Submit(l.siteOpenTxs[len(s.Peers()):]...)
 	}
 }

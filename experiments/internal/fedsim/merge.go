@@ -11,7 +11,7 @@ import (
 
 // Merge adds the checks, counters and notes of each ledger's result to the federation's result.
 func Merge(r *result.Result, ledgers []*Ledger, parts []*result.Result) {
-	for _, v := range verdicts(&r.Safety) {
+	for _, v := range verdictsByInvariant(&r.Safety) {
 		*v = result.Pass
 	}
 	r.Counters, r.Shape = make(map[string]uint64), &result.Shape{Entry: "portal"}
@@ -67,7 +67,7 @@ func mergeInstances(sites []*result.Result) (list []result.Instance) {
 	return list
 }
 
-func verdicts(s *result.Safety) map[string]*result.Verdict {
+func verdictsByInvariant(s *result.Safety) map[string]*result.Verdict {
 	return map[string]*result.Verdict{
 		"agreement": &s.Agreement, "integrity": &s.Integrity, "validity": &s.Validity, "linearizable": &s.Linearizable,
 		"liveness": &s.Liveness, "root": &s.Root, "application": &s.Application,
@@ -77,8 +77,8 @@ func verdicts(s *result.Safety) map[string]*result.Verdict {
 // mergeSafety keeps the worst verdicts. A violation counts even during XFT anarchy, because other ledgers rely on this
 // ledger's certificates.
 func mergeSafety(all, own *result.Safety, l *Ledger) {
-	merged := verdicts(all)
-	for name, v := range verdicts(own) {
+	merged := verdictsByInvariant(all)
+	for name, v := range verdictsByInvariant(own) {
 		if *v != result.Pass && *merged[name] != result.Fail {
 			*merged[name] = *v
 		}

@@ -16,7 +16,7 @@ import (
 
 // payment identifies a remote payment by its transaction.
 type payment struct {
-	chain          uint32
+	chainID        uint32
 	account, nonce uint64
 }
 
@@ -65,12 +65,12 @@ type meter struct {
 	pending map[payment]protocols.Time // the time of submission
 
 	// These fields cover the payments that were submitted in the measured window.
-	counts              [paymentReturned + 1]int64
-	settlementTimes     *hdrhistogram.Histogram
-	sumMicros, maxNanos int64
+	counts                                  [paymentReturned + 1]int64
+	settlementTimes                         *hdrhistogram.Histogram
+	settlementSumMicros, maxSettlementNanos int64
 
 	creditedInWindow int64
-	lastEnd          protocols.Time
+	lastPaymentEndAt protocols.Time
 
 	disconnectedAt, reconnectedAt protocols.Time // the start of the first outage, and the end of the last
 	baselinePending, maxPending   int            // peak backlogs: during baselineWindow, and over the whole run
@@ -107,7 +107,7 @@ func (m *meter) collect(list *events) {
 func (m *meter) countEvent(e event, since protocols.Time) {
 	if e.kind != paymentSubmitted {
 		delete(m.pending, e.payment)
-		m.lastEnd = max(m.lastEnd, e.at)
+		m.lastPaymentEndAt = max(m.lastPaymentEndAt, e.at)
 	}
 	if e.kind == paymentCredited && m.inWindow(e.at) {
 		m.creditedInWindow++
@@ -121,7 +121,7 @@ func (m *meter) countEvent(e event, since protocols.Time) {
 
 func (m *meter) recordSettlement(d time.Duration) {
 	_ = m.settlementTimes.RecordValue(int64(d)) // it is below maxSettlementTime
-	m.sumMicros, m.maxNanos = m.sumMicros+d.Microseconds(), max(m.maxNanos, int64(d))
+	m.settlementSumMicros, m.maxSettlementNanos = m.settlementSumMicros+d.Microseconds(), max(m.maxSettlementNanos, int64(d))
 }
 
 func (m *meter) endStep(now protocols.Time) {
@@ -135,8 +135,8 @@ func (m *meter) endStep(now protocols.Time) {
 	}
 }
 
-// Payments returns the measurements. Call it once, at the end of the run. The parameter skipped is true if the portals
-// of a ledger have skipped blocks. Payments may have completed unobserved in those blocks.
+// Payments returns the measurements. Call it once, at the end of the run. "skipped" is true if the portals of a ledger
+// have skipped blocks. Payments may have completed unobserved in those blocks.
 func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments {
 	m := f.meter
 	p := &result.Payments{
@@ -153,7 +153,7 @@ func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments
 		}
 	}
 	p.Unobserved = p.Sent - p.Credited - p.Returned - p.Pending
-	if p.SettlementMS = result.Summarise(m.settlementTimes, m.sumMicros, m.maxNanos, p.Pending); p.SettlementMS.Count > 0 {
+	if p.SettlementMS = result.Summarise(m.settlementTimes, m.settlementSumMicros, m.maxSettlementNanos, p.Pending); p.SettlementMS.Count > 0 {
 		p.SettlementMS.Mean *= result.Millis(time.Microsecond) // back to ns; a sum in ns could overflow
 	}
 	return p

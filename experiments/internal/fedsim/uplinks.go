@@ -46,9 +46,9 @@ func CheckUplinks(f *scenario.Federation, fail func(path, format string, args ..
 	return err
 }
 
-// addSites appends a place for each site to the hub's topology. If the transport is not TCP, which happens only in
+// addSitePlaces appends a place for each site to the hub's topology. If the transport is not TCP, which happens only in
 // edgebft check, an uplink is modelled as a plain delay.
-func addSites(hub *assembly.Assembly, f *scenario.Federation) error {
+func addSitePlaces(hub *assembly.Assembly, f *scenario.Federation) error {
 	t := new(*hub.Topology)
 	t.Places, t.Paths = slices.Clone(t.Places), slices.Clone(t.Paths)
 	for i := range t.Paths {
@@ -77,8 +77,8 @@ func dialerOf(site int) []protocols.NodeID {
 	return []protocols.NodeID{portalsim.FirstDialer + protocols.NodeID(site)}
 }
 
-// addDialers adds one host per site to the hub's simulation, at the places that addSites created. Each host runs the
-// client through which its site connects to the hub. addDialers then injects the uplink outages.
+// addDialers adds one host per site to the hub's simulation, at the places that addSitePlaces created. Each host runs
+// the client through which its site connects to the hub. addDialers then injects the uplink outages.
 func (f *Federation) addDialers() error {
 	hub, sites := f.Ledgers[0].assembly, f.Ledgers[1:]
 	for i, site := range sites {

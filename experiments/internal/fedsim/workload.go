@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	initialBalance = 1_000_000_000
-	hubFunds       = market.MaxSupply / 2 // the hub's administrator pays for the backing of each site
-	maxAmount      = 100
+	initialBalance   = 1_000_000_000
+	hubFunds         = market.MaxSupply / 2 // the hub's administrator pays for the backing of each site
+	maxPaymentAmount = 100
 )
 
 // Indexes of the accounts that this package adds to a ledger. Each device gets an extra account for remote payments.
@@ -39,7 +39,7 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 	var class uint8
 	env.Chain, env.SharedExecution = l.Chain, nil
 	env.AmendGenesis = func(g *market.Genesis) { wallets = l.addAccounts(g, env.Scheme) }
-	if l.Chain != hubChain {
+	if l.Chain != hubChainID {
 		env.WrapGenerator = func(inner load.Generator, le protocols.LoadEnv, firstUser int) load.Generator {
 			return &generator{
 				localGenerator: inner.(localGenerator), ledger: l, class: class, payers: wallets[firstPayerIndex+firstUser:],
@@ -68,7 +68,7 @@ func (l *Ledger) addAccounts(g *market.Genesis, scheme protocols.AppScheme) (wal
 		}
 		a := market.GenesisAccount{ID: w.Account, Key: scheme.Public(w.Seed), Balance: initialBalance}
 		if i == adminAccountIndex {
-			if a.Roles, g.AdminQuorum = market.Admin, 1; l.Chain == hubChain {
+			if a.Roles, g.AdminQuorum = market.Admin, 1; l.Chain == hubChainID {
 				a.Balance = hubFunds
 			}
 		}
@@ -106,7 +106,7 @@ func (g *generator) Next(user int, now protocols.Time) (class uint8, op []byte, 
 	to, payer := g.drawDestination(), &g.payers[user]
 	op, err := payer.Tx(&market.RemoteTransfer{
 		Chain: to.Chain, Key: to.keys[firstPayerIndex+g.random.IntN(to.Scenario.Clients)],
-		Amount: 1 + g.random.Uint64N(maxAmount),
+		Amount: 1 + g.random.Uint64N(maxPaymentAmount),
 	})
 	if err != nil {
 		panic("fedsim: cannot encode a payment: " + err.Error()) // all its fields have a fixed size
@@ -123,7 +123,7 @@ func (g *generator) drawDestination() *Ledger {
 	if len(sites) == 1 {
 		return ledgers[0]
 	}
-	return sites[(int(g.ledger.Chain-hubChain)+g.random.IntN(len(sites)-1))%len(sites)]
+	return sites[(int(g.ledger.Chain-hubChainID)+g.random.IntN(len(sites)-1))%len(sites)]
 }
 
 func paymentOf(w *market.Wallet) payment { return payment{w.Chain, w.Account, w.Nonce} }

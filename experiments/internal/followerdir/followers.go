@@ -72,7 +72,7 @@ func RelaySlot(name string) (int, error) {
 // CheckLeafName returns an error if a new leaf cannot have this name. Names are lowercase, because on some file
 // systems leaf-A would overwrite the key of leaf-a.
 func CheckLeafName(name string) error {
-	if _, reserved := leafID(name); reserved {
+	if _, reserved := parseLeafID(name); reserved {
 		return exit.Errorf(exit.Usage, "the name %s is reserved for the leaf with that id; add a letter to it", name)
 	}
 	rest, ok := strings.CutPrefix(name, LeafPrefix)

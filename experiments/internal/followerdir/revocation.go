@@ -22,7 +22,7 @@ func Revocation(c *node.Cluster, names []string) (*enrol.Change, error) {
 	}
 	change, revoked := new(enrol.Change), c.Followers(c.Record()).RevokedLeaves
 	for _, name := range names {
-		switch f, ok := lookUp(all, name); {
+		switch f, ok := findFollower(all, name); {
 		case !ok:
 			return nil, exit.Errorf(exit.Usage, "the cluster has no follower %q; see: edgebft cluster follower list %s", name, c.Dir)
 		case f.Relay != nil:
@@ -46,16 +46,16 @@ func Revocation(c *node.Cluster, names []string) (*enrol.Change, error) {
 	return change, nil
 }
 
-func lookUp(all []Follower, name string) (Follower, bool) {
+func findFollower(all []Follower, name string) (Follower, bool) {
 	if i := slices.IndexFunc(all, func(f Follower) bool { return f.Name == name }); i >= 0 {
 		return all[i], true
 	}
-	id, ok := leafID(name)
+	id, ok := parseLeafID(name)
 	return Follower{ID: id}, ok
 }
 
-// leafID parses a name of the form leaf-ID.
-func leafID(name string) (protocols.NodeID, bool) {
+// parseLeafID parses a name of the form leaf-ID.
+func parseLeafID(name string) (protocols.NodeID, bool) {
 	number, ok := strings.CutPrefix(name, LeafPrefix)
 	id, err := strconv.ParseInt(number, 10, 32)
 	return protocols.NodeID(id), ok && err == nil && enrol.IsLeaf(protocols.NodeID(id))

@@ -13,7 +13,8 @@ import (
 
 const invariantFreshness = "freshness"
 
-// acknowledgements records each time at which a client accepted a result for a new highest position in the total order.
+// acknowledgements tracks the highest position in the total order whose result a client has accepted, and records when
+// that position rose.
 type acknowledgements struct {
 	// requestPositions holds the lowest position at which a replica has executed each invoked request, or 0.
 	requestPositions map[protocols.RequestKey]uint64
@@ -49,10 +50,10 @@ func (a *acknowledgements) observe(at protocols.Time, node protocols.NodeID, e *
 // checkFreshness verifies a member's claim that its state was current at f.Vouched: the state must include every
 // operation that was acknowledged before that time.
 func (g *Group) checkFreshness(m *member, f follow.Freshness) {
-	if !f.Proved || f.Vouched == m.checkedFreshness {
+	if !f.Proved || f.Vouched == m.lastCheckedFreshness {
 		return
 	}
-	m.checkedFreshness = f.Vouched
+	m.lastCheckedFreshness = f.Vouched
 	list, applied := g.acknowledgements.highWaterMarks, m.Certificate().Applied
 	i := sort.Search(len(list), func(i int) bool { return list[i].position > applied })
 	if i < len(list) && list[i].at < f.Vouched {

@@ -20,15 +20,16 @@ const NoteApplied = "block applied"
 // hostInstancePath is the instance path of the timers and events of this package.
 const hostInstancePath = "host"
 
-// member is the host of a relay or a leaf. The fields Machine and links model the host's disk, so they survive a crash.
+// member is the host of a relay or a leaf. The fields Machine and epochChain model the host's disk, so they survive a
+// crash.
 type member struct {
 	follow.Machine
-	links []epoch.Link
+	epochChain []epoch.Link
 
-	env              protocols.Env
-	checkedFreshness protocols.Time // the last freshness time that checkFreshness verified
-	follower         *follow.Follower
-	relay            *relay.Relay // nil for a leaf
+	env                  protocols.Env
+	lastCheckedFreshness protocols.Time // the last freshness time that checkFreshness verified
+	follower             *follow.Follower
+	relay                *relay.Relay // nil for a leaf
 }
 
 // Follower returns the current incarnation of member i.
@@ -53,8 +54,8 @@ func (g *Group) NewMember(i int) protocols.Node {
 		Ledger: g.ledger, Machine: m, Checks: m.appendSigChecks, Cache: g.cache, ProveAge: true,
 		NewState:    func() protocols.State { return protocols.NewState(m.env) },
 		OnBlock:     func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
-		Known:       func() []epoch.Link { return m.links },
-		OnEpoch:     func(_ *epoch.Record, links []epoch.Link) { m.links = links },
+		Known:       func() []epoch.Link { return m.epochChain },
+		OnEpoch:     func(_ *epoch.Record, links []epoch.Link) { m.epochChain = links },
 		OnFreshness: func(f follow.Freshness) { g.checkFreshness(m, f) },
 		OnError:     func(err error) { g.recordViolation(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
 	}
@@ -64,8 +65,8 @@ func (g *Group) NewMember(i int) protocols.Node {
 		return leafNode{m.follower, m, onStart}
 	}
 	latest := g.ledger.Founding
-	if n := len(m.links); n > 0 {
-		latest = &m.links[n-1].Record
+	if n := len(m.epochChain); n > 0 {
+		latest = &m.epochChain[n-1].Record
 	}
 	m.relay = roles.NewRelay(g.gossip, i, latest, c)
 	m.follower = m.relay.Follower()
@@ -79,7 +80,7 @@ func (g *Group) newGenesisMachine() follow.Machine {
 // wipe resets the disk of member i to the genesis state.
 func (g *Group) wipe(i int) {
 	m := &g.members[i]
-	m.links = nil
+	m.epochChain = nil
 	if g.sharedExecution != nil && i >= len(g.relays) {
 		m.Machine = &sharedMachine{shared: g.sharedExecution}
 	} else {

@@ -85,7 +85,7 @@ func (m *sharedMachine) Apply(
 }
 
 // apply applies a block for one leaf. It executes only the requests that no other leaf has executed yet. For requests
-// that were already executed, it just charges the recorded CPU cost to the parameter a.
+// that were already executed, it just charges the recorded CPU cost to the authenticator a.
 func (s *sharedExecution) apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {

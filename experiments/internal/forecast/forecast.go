@@ -43,9 +43,9 @@ type Cell struct {
 	CPU     time.Duration
 	Limited bool
 
-	typicalScenario *scenario.Scenario // see typicalRun
+	typicalScenario *scenario.Scenario // see typicalScenarioOf
 	work            float64
-	pilotDistance   float64 // the result of distance for the most similar cell that had a pilot run
+	pilotDistance   float64 // see distance; measured to the most similar cell that had a pilot run
 }
 
 // Fill sets the estimate of each cell and returns the total CPU time. The total is 0 if no pilot could run.
@@ -58,7 +58,7 @@ func fill(
 ) (total time.Duration) {
 	for i := range cells {
 		c := &cells[i]
-		c.typicalScenario, c.pilotDistance = typicalRun(catalog, c.Cell), math.MaxFloat32
+		c.typicalScenario, c.pilotDistance = typicalScenarioOf(catalog, c.Cell), math.MaxFloat32
 		c.work, _ = run.Estimate(c.typicalScenario)
 	}
 	for spent := time.Duration(0); ctx.Err() == nil && spent < maxTotalPilotCPU; {
@@ -81,9 +81,10 @@ func fill(
 	return total
 }
 
-// typicalRun returns the scenario from which a cell's cost is estimated. That is the cell's own scenario, unless the
-// cell searches for the peak load. A search spends most of its time near the peak, so a closed-loop run represents it.
-func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
+// typicalScenarioOf returns the scenario from which a cell's cost is estimated. That is the cell's own scenario, unless
+// the cell searches for the peak load. A search spends most of its time near the peak, so a closed-loop run represents
+// it.
+func typicalScenarioOf(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
 	if c.Auto == nil {
 		return c.Scenario
 	}

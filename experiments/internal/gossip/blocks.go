@@ -19,7 +19,7 @@ import (
 type blockLog struct {
 	certifiedAt      map[uint64]protocols.Time   // by height, when a correct replica first had a certificate
 	roots            map[uint64]protocols.Digest // the members' state roots, by height
-	divergedAt       uint64                      // the first height at which two roots differed, or 0
+	divergedAtHeight uint64                      // the first height at which two roots differed, or 0
 	heights          []uint64                    // the keys of certifiedAt, ascending
 	requestsPerBlock int64                       // requests per block
 	lateDeliveries   int64
@@ -52,7 +52,7 @@ func (g *Meter) roundOf(at protocols.Time) uint64 {
 // onApplied is called when a member has applied a block. It compares the member's actual state root with the other
 // members' roots, and records the delivery.
 func (g *Meter) onApplied(node protocols.NodeID, now protocols.Time, c *smr.Certificate) {
-	m := memberOf(node)
+	m := memberIndexOf(node)
 	if m < 0 || g.isByzantine(node) {
 		return
 	}
@@ -60,8 +60,8 @@ func (g *Meter) onApplied(node protocols.NodeID, now protocols.Time, c *smr.Cert
 	root := app.Root()
 	if known, ok := g.blocks.roots[c.Applied]; !ok {
 		g.blocks.roots[c.Applied] = root
-	} else if known != root && g.blocks.divergedAt == 0 {
-		g.blocks.divergedAt = c.Applied
+	} else if known != root && g.blocks.divergedAtHeight == 0 {
+		g.blocks.divergedAtHeight = c.Applied
 	}
 	if g.isMeasured[m] {
 		g.recordBlockDelivery(m, now, c.Applied)
@@ -73,7 +73,7 @@ func (g *Meter) recordBlockDelivery(m int, now protocols.Time, height uint64) {
 	at := g.blocks.certifiedAt[height]
 	created, took := g.roundOf(at), max(now.Sub(at), 0)
 	switch {
-	case took <= time.Duration(g.s.Deadline)*g.roundLength():
+	case took <= time.Duration(g.spec.Deadline)*g.roundLength():
 		g.recordDelivery(m, created, uint64(took/g.roundLength()), protocols.Time(took))
 	case created >= g.firstRound && created < g.endRound:
 		g.blocks.lateDeliveries++
@@ -82,8 +82,8 @@ func (g *Meter) recordBlockDelivery(m int, now protocols.Time, height uint64) {
 
 // producedInRound returns the number of updates or blocks produced in a round. It is at least 1, for use as a divisor.
 func (g *Meter) producedInRound(round uint64) int64 {
-	if !g.s.Blocks() {
-		return int64(g.s.Updates)
+	if !g.spec.Blocks() {
+		return int64(g.spec.Updates)
 	}
 	if g.blocks.blocksByRound == nil {
 		g.blocks.blocksByRound = make([]int64, max(len(g.deliveriesByRound), 1))
@@ -96,8 +96,8 @@ func (g *Meter) producedInRound(round uint64) int64 {
 	return max(g.blocks.blocksByRound[round], 1)
 }
 
-// measuredBlocks returns the number of blocks that were certified in the measured rounds.
-func (g *Meter) measuredBlocks() (n int64) {
+// countMeasuredBlocks returns the number of blocks that were certified in the measured rounds.
+func (g *Meter) countMeasuredBlocks() (n int64) {
 	for _, at := range g.blocks.certifiedAt {
 		if r := g.roundOf(at); r >= g.firstRound && r < g.endRound {
 			n++
@@ -156,13 +156,13 @@ func (g *Meter) countEvicted() int {
 		return len(last.Barred) + len(last.Suspended)
 	}
 	if e := g.epochs(); len(e) > 0 {
-		return g.s.Nodes - len(e[len(e)-1].Members)
+		return g.spec.Nodes - len(e[len(e)-1].Members)
 	}
 	return 0
 }
 
 func (g *Meter) reportBlocks(pieces int64) *result.GossipBlocks {
-	equal := g.blocks.divergedAt == 0 && (g.Followers == nil || g.Followers.RootsEqual())
+	equal := g.blocks.divergedAtHeight == 0 && (g.Followers == nil || g.Followers.RootsEqual())
 	return &result.GossipBlocks{Requests: g.blocks.requestsPerBlock, Pieces: pieces, Late: g.blocks.lateDeliveries, Roots: equal}
 }
 

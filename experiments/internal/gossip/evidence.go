@@ -48,7 +48,7 @@ func (g *Meter) Evidence(cluster uint64, keys func(protocols.NodeID) (auth.Publi
 			if err != nil {
 				return nil, err
 			}
-			dir := fmt.Sprintf("gossip/m%d-%s/", memberOf(c.Verdict.Accused), c.Verdict.Kind)
+			dir := fmt.Sprintf("gossip/m%d-%s/", memberIndexOf(c.Verdict.Accused), c.Verdict.Kind)
 			out = append(out, attachments(dir, files)...)
 		}
 		return out, nil

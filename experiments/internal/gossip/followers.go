@@ -29,10 +29,10 @@ func (g *Meter) onAdvanced(m int, now protocols.Time, height uint64) {
 // followerCounters are the Counters that only relays and leaves have.
 type followerCounters struct {
 	validatorBytes               int64 // bytes sent by all processes on the replicas' hosts
-	validatorHosts               int64 // number of hosts that run a replica
-	relayCPU                     int64
+	validatorHostCount           int64 // number of hosts that run a replica
+	relayCPUNanos                int64
 	gossipedBlocks, pulledBlocks uint64 // blocks that relays received by gossip, and by pulling
-	peerSwitches, transfers      uint64
+	peerSwitches, stateTransfers uint64
 	relaysByStatus               map[string]int64
 	roundLength                  time.Duration
 }
@@ -44,8 +44,8 @@ func wireBytes(n *netsim.NodeStats) (sum int64) {
 	return sum
 }
 
-// countFollowers adds the counters of simulated relays and leaves.
-func (g *Meter) countFollowers(c *Counters, st *netsim.Stats) {
+// addFollowerCounters adds the counters of simulated relays and leaves.
+func (g *Meter) addFollowerCounters(c *Counters, st *netsim.Stats) {
 	t := &c.followers
 	t.roundLength = g.roundLength()
 	hosts := make(map[netsim.HostID]bool)
@@ -57,17 +57,17 @@ func (g *Meter) countFollowers(c *Counters, st *netsim.Stats) {
 		if hosts[n.Host] {
 			t.validatorBytes += wireBytes(n)
 		}
-		if m := memberOf(n.ID); m >= 0 && m < g.s.Nodes && g.isMeasured[m] {
-			t.relayCPU += n.CPU
+		if m := memberIndexOf(n.ID); m >= 0 && m < g.spec.Nodes && g.isMeasured[m] {
+			t.relayCPUNanos += n.CPU
 		}
 	}
-	t.validatorHosts, t.relaysByStatus, c.blockPieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
+	t.validatorHostCount, t.relaysByStatus, c.blockPieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
 	for m, counts := range g.isMeasured {
 		if !counts {
 			continue
 		}
 		status := g.Followers.Follower(m).Status()
-		t.transfers += status.Transfers
+		t.stateTransfers += status.Transfers
 		relay := g.Followers.Relay(m)
 		if relay == nil {
 			t.peerSwitches += status.Switches
@@ -76,7 +76,7 @@ func (g *Meter) countFollowers(c *Counters, st *netsim.Stats) {
 		traffic := relay.Traffic()
 		c.encodedTraffic.Add(&traffic)
 		t.gossipedBlocks, t.pulledBlocks = t.gossipedBlocks+status.Offered, t.pulledBlocks+status.Pulled
-		if g.s.Way != scenario.WayUnicast {
+		if g.spec.Way != scenario.WayUnicast {
 			t.relaysByStatus[relay.Standing()]++
 		}
 	}
@@ -96,20 +96,20 @@ func (g *Meter) reportFollowers(from, to *Counters, window time.Duration, charge
 		return bytes, nodes
 	}
 	a, b := &from.followers, &to.followers
-	relayBytes, relays := sent(0, g.s.Nodes)
+	relayBytes, relays := sent(0, g.spec.Nodes)
 	offered := int64(b.gossipedBlocks - a.gossipedBlocks)
 	out := &result.Followers{
-		Relays: g.s.Nodes, Leaves: g.s.Leaves, Standings: b.relaysByStatus, RoundMS: b.roundLength.Milliseconds(),
+		Relays: g.spec.Nodes, Leaves: g.spec.Leaves, Standings: b.relaysByStatus, RoundMS: b.roundLength.Milliseconds(),
 		GossipShare:   result.FixedRatio(offered, offered+int64(b.pulledBlocks-a.pulledBlocks)),
-		ValidatorKbps: kbps(b.validatorBytes-a.validatorBytes, b.validatorHosts),
+		ValidatorKbps: kbps(b.validatorBytes-a.validatorBytes, b.validatorHostCount),
 		RelayKbps:     kbps(relayBytes, relays),
-		LeafKbps:      kbps(sent(g.s.Nodes, len(g.isMeasured))),
+		LeafKbps:      kbps(sent(g.spec.Nodes, len(g.isMeasured))),
 		RelayCores:    result.None,
 		Switches:      int64(b.peerSwitches),
-		Transfers:     int64(b.transfers),
+		Transfers:     int64(b.stateTransfers),
 	}
 	if charged {
-		out.RelayCores = result.FixedRatio(b.relayCPU-a.relayCPU, relays*int64(window))
+		out.RelayCores = result.FixedRatio(b.relayCPUNanos-a.relayCPUNanos, relays*int64(window))
 	}
 	return out
 }

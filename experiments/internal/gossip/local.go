@@ -31,7 +31,7 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 		named = append(named, assembly.NodeIDs(s.Adversaries[i].Nodes)...)
 	}
 	deviates := func(id protocols.NodeID) bool {
-		return memberOf(id) >= 0 && (memberOf(id) < s.Gossip.Riders() || named.Index(id) >= 0)
+		return memberIndexOf(id) >= 0 && (memberIndexOf(id) < s.Gossip.Riders() || named.Index(id) >= 0)
 	}
 	members := s.Gossip.Nodes + s.Gossip.Leaves
 	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, deviates)
@@ -46,7 +46,7 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 
 // Deliver records that a member received an update. The last two arguments are the rounds of its creation and arrival.
 func (l *Local) Deliver(member int, at time.Duration, created, in uint64) {
-	l.meter.deliver(scenario.FirstMember+protocols.NodeID(member), protocols.Time(at), in, &pag.Update{Created: created})
+	l.meter.onDelivered(scenario.FirstMember+protocols.NodeID(member), protocols.Time(at), in, &pag.Update{Created: created})
 }
 
 // Certified records when the block that ends at a height was first certified. Call it before Applied.
@@ -71,10 +71,10 @@ func (l *Local) Blame(by, member int, at time.Duration, kind string, round uint6
 	})
 }
 
-// Count records a member's cumulative counters at the start of the window, or at its end if end is set. wire is the
-// bytes on the wire, and cpu the CPU time in ns. encoded and published are the member's own traffic counts: encoded
-// uses the actual message sizes, and published uses the sizes of the PAG authors' simulator (pag.PublishedSizes). The
-// index after the last member denotes the source.
+// Count records a member's cumulative counters at the start of the window, or at the end of the window if "end" is
+// true. "wire" is the number of bytes on the wire, and "cpu" is the CPU time in ns. The last two arguments are the
+// member's own traffic counts: "encoded" uses the actual message sizes, and "published" uses the sizes of the PAG
+// authors' simulator (pag.PublishedSizes). The index after the last member denotes the source.
 func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published *pag.Traffic) {
 	c := &l.from
 	if end {
@@ -86,7 +86,7 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 		c.sourceBytes = wire
 	case l.meter.isMeasured[member]:
 		c.wireBytes[member], c.publishedSizeBits[member] = wire, int64(published.Published())
-		c.cpu += cpu
+		c.cpuNanos += cpu
 		c.encodedTraffic.Add(encoded)
 		c.publishedSizeTraffic.Add(published)
 	}
@@ -111,7 +111,7 @@ func (l *Local) CountFollower(end bool, member int, wire int64, s *follow.Status
 	if end {
 		t = &l.to.followers
 	}
-	if t.transfers += s.Transfers; member >= l.meter.s.Nodes {
+	if t.stateTransfers += s.Transfers; member >= l.meter.spec.Nodes {
 		t.peerSwitches += s.Switches
 		return
 	}
@@ -123,13 +123,13 @@ func (l *Local) CountFollower(end bool, member int, wire int64, s *follow.Status
 func (l *Local) CountValidator(sent int64) {
 	l.to.sourceBytes += sent
 	l.to.followers.validatorBytes += sent
-	l.to.followers.validatorHosts++
+	l.to.followers.validatorHostCount++
 }
 
 // Report fills in the gossip section of the result, and adds any violations.
 func (l *Local) Report(r *result.Result, window time.Duration, evicted int) {
-	l.meter.Report(r, l.from, l.to, window, !l.meter.s.Tiered())
-	if l.meter.s.Tiered() {
+	l.meter.Report(r, l.from, l.to, window, !l.meter.spec.Tiered())
+	if l.meter.spec.Tiered() {
 		r.Gossip.Followers = l.meter.reportFollowers(&l.from, &l.to, window, false)
 	}
 	r.Gossip.Verdicts.Evicted = int64(evicted)

@@ -26,7 +26,7 @@ import (
 // convicted. A scenario without gossip has a nil Meter, which counts and reports nothing.
 type Meter struct {
 	*assembly.Gossip
-	s                    *scenario.Gossip
+	spec                 *scenario.Gossip
 	firstRound, endRound uint64 // the measured rounds are [firstRound, endRound)
 	isMeasured           []bool // by member: included in the statistics
 	isStopped            []bool // by member: stopped by an injected fault
@@ -36,7 +36,7 @@ type Meter struct {
 	deliveriesByRound  []int64 // deliveries, by the round in which the update was created
 	deliveriesByDelay  []int64 // indexed by the delay in rounds
 	delays             *hdrhistogram.Histogram
-	maxDelay           int64 // in ns
+	maxDelayNanos      int64 // in ns
 	proofs             map[protocols.NodeID]proof
 	accused            []protocols.NodeID // in the order of the first proof
 	blocks             blockLog
@@ -61,7 +61,7 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.
 	}
 	members := s.Gossip.Nodes + s.Gossip.Leaves
 	g := &Meter{
-		Gossip: a, s: s.Gossip, isByzantine: deviates, proofs: make(map[protocols.NodeID]proof),
+		Gossip: a, spec: s.Gossip, isByzantine: deviates, proofs: make(map[protocols.NodeID]proof),
 		isMeasured: make([]bool, members), isStopped: make([]bool, members), deliveriesByMember: make([]int64, members),
 		deliveriesByDelay: make([]int64, s.Gossip.Useful()+2),
 	}
@@ -70,7 +70,7 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.
 	for i := range s.Faults {
 		if f := &s.Faults[i]; slices.Contains([]string{"crash", "pause", "isolate", "leave"}, f.Kind) {
 			for _, id := range assembly.NodeIDs(f.Nodes) {
-				if m := memberOf(id); m >= 0 {
+				if m := memberIndexOf(id); m >= 0 {
 					g.isStopped[m] = true
 				}
 			}
@@ -79,10 +79,10 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.
 	for i := range g.isMeasured {
 		g.isMeasured[i] = !g.isStopped[i] && !deviates(scenario.FirstMember+protocols.NodeID(i))
 	}
-	if g.s.Blocks() {
+	if g.spec.Blocks() {
 		g.blocks.requestsPerBlock = int64(s.Options.Resolved.Int(scenario.BlockOption))
 	}
-	if g.s.Tiered() {
+	if g.spec.Tiered() {
 		g.reachedHeights = make([]uint64, members)
 		return g
 	}
@@ -90,26 +90,26 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.
 	if g.Blocks != nil {
 		g.Blocks.Applied = g.onApplied
 	} else {
-		g.Config.Produce, g.Config.Deliver = g.produceUpdates, g.deliver
+		g.Config.Produce, g.Config.Deliver = g.produceUpdates, g.onDelivered
 	}
-	if g.s.Way == scenario.WayPAG {
+	if g.spec.Way == scenario.WayPAG {
 		g.Config.Sizes = pag.PublishedSizes()
 	}
 	return g
 }
 
-// memberOf returns the number of a member, or -1.
-func memberOf(id protocols.NodeID) int {
+// memberIndexOf returns the number of a member, or -1.
+func memberIndexOf(id protocols.NodeID) int {
 	if id >= scenario.FirstMember && id < scenario.SourceID {
 		return int(id - scenario.FirstMember)
 	}
 	return -1
 }
 
-func (g *Meter) produceUpdates(_ protocols.NodeID, round uint64) [][]byte { return g.s.Make(round) }
+func (g *Meter) produceUpdates(_ protocols.NodeID, round uint64) [][]byte { return g.spec.Make(round) }
 
-func (g *Meter) deliver(node protocols.NodeID, now protocols.Time, round uint64, u *pag.Update) {
-	m := memberOf(node)
+func (g *Meter) onDelivered(node protocols.NodeID, now protocols.Time, round uint64, u *pag.Update) {
+	m := memberIndexOf(node)
 	if m < 0 || !g.isMeasured[m] {
 		return
 	}
@@ -130,7 +130,7 @@ func (g *Meter) recordDelivery(m int, created, rounds uint64, took protocols.Tim
 	g.deliveriesByMember[m]++
 	g.deliveriesByDelay[min(rounds, uint64(len(g.deliveriesByDelay)-1))]++
 	delay := max(int64(took), 1)
-	g.maxDelay = max(g.maxDelay, delay)
+	g.maxDelayNanos = max(g.maxDelayNanos, delay)
 	_ = g.delays.RecordValue(min(delay, g.delays.HighestTrackableValue())) // clamped, so it cannot fail
 }
 
@@ -143,22 +143,22 @@ func (g *Meter) roundStart(round uint64) protocols.Time {
 // member.
 func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	if e.Kind == protocols.EventProtocol && e.Note == followers.NoteApplied {
-		g.onAdvanced(memberOf(node), at, e.Index)
+		g.onAdvanced(memberIndexOf(node), at, e.Index)
 	}
-	if g.s.Blocks() && node.IsReplica() && !g.isByzantine(node) && e.Kind == protocols.EventProtocol &&
+	if g.spec.Blocks() && node.IsReplica() && !g.isByzantine(node) && e.Kind == protocols.EventProtocol &&
 		e.Note == smr.Certified {
 		g.blocks.recordCertificate(at, e.Index)
 	}
-	if e.Kind != protocols.EventSuspect || memberOf(node) < 0 || g.isByzantine(node) {
+	if e.Kind != protocols.EventSuspect || memberIndexOf(node) < 0 || g.isByzantine(node) {
 		return
 	}
-	if _, known := g.proofs[e.Peer]; !known && memberOf(e.Peer) >= 0 {
+	if _, known := g.proofs[e.Peer]; !known && memberIndexOf(e.Peer) >= 0 {
 		g.proofs[e.Peer] = proof{
 			kind: e.Note, round: e.Seq, detectionRound: uint64(at.Sub(g.Config.Start) / g.roundLength()),
 			roundScale: uint64(g.roundLength() / g.Config.Round), hasTrustedTime: true,
 		}
 		// The proof is about a forged block, certificate, epoch link or state, so it refers to no gossip round.
-		if g.s.Tiered() && e.Path == follow.Path {
+		if g.spec.Tiered() && e.Path == follow.Path {
 			g.proofs[e.Peer] = proof{kind: "forgery", detectionRound: g.roundOf(at)}
 		}
 		g.accused = append(g.accused, e.Peer)
@@ -168,7 +168,7 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 // Finish implements protocols.Observer. A correct member must never be convicted of cheating; however, if too many
 // messages get lost, it may be convicted of not responding.
 func (g *Meter) Finish(at protocols.Time) (found []protocols.Violation) {
-	if n := g.blocks.divergedAt; n > 0 {
+	if n := g.blocks.divergedAtHeight; n > 0 {
 		found = append(found, protocols.Violation{Invariant: "root", At: at, Detail: fmt.Sprintf("members have different states after %d requests", n)})
 	}
 	for _, id := range g.accused {
@@ -194,7 +194,7 @@ type Counters struct {
 	wireBytes                            []int64 // bytes on the link, by member
 	publishedSizeBits                    []int64 // bits with the message sizes of pag.PublishedSizes, by member
 	encodedTraffic, publishedSizeTraffic pag.Traffic
-	sourceBytes, cpu                     int64
+	sourceBytes, cpuNanos                int64
 	updateCopiesSent                     uint64 // update copies sent, including by the source
 	blockPieces                          uint64 // block pieces
 	followers                            followerCounters
@@ -208,7 +208,7 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		wire := wireBytes(n)
-		switch m := memberOf(n.ID); {
+		switch m := memberIndexOf(n.ID); {
 		case n.ID == scenario.SourceID:
 			c.sourceBytes = wire
 		// This node injects blocks into the gossip, but also acts as a client. Count only its gossip traffic.
@@ -218,11 +218,11 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 			c.sourceBytes += wire
 		case m >= 0 && g.isMeasured[m]:
 			c.wireBytes[m] = wire
-			c.cpu += n.CPU
+			c.cpuNanos += n.CPU
 		}
 	}
 	if g.Followers != nil {
-		g.countFollowers(&c, st)
+		g.addFollowerCounters(&c, st)
 		return c
 	}
 	for i, n := range g.Members {
@@ -261,9 +261,9 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		}
 	}
 	rounds := int64(g.endRound - g.firstRound)
-	out := &result.Gossip{Way: g.s.Way, Members: len(g.isMeasured), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
-	if g.s.Blocks() {
-		out.Updates = g.measuredBlocks()
+	out := &result.Gossip{Way: g.spec.Way, Members: len(g.isMeasured), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.spec.Updates)}
+	if g.spec.Blocks() {
+		out.Updates = g.countMeasuredBlocks()
 		out.Blocks = g.reportBlocks(int64(to.blockPieces - from.blockPieces))
 	}
 	r.Gossip = out
@@ -306,19 +306,19 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	if counted > 0 {
 		c.Transport = out.Upload.Mean - c.Payload - c.Buffermap - c.Signatures - c.Monitoring - c.Disputes
 	}
-	if g.s.Way == scenario.WayPAG && !g.s.Tiered() {
+	if g.spec.Way == scenario.WayPAG && !g.spec.Tiered() {
 		u, c := sent(from.publishedSizeBits, to.publishedSizeBits, 1), causes(&from.publishedSizeTraffic, &to.publishedSizeTraffic)
 		c.Disputes = 0 // the bandwidth figures in the PAG paper exclude disputes
 		out.Published, out.PublishedCauses = &u, &c
 	}
 	out.SourceKbps = kbps((to.sourceBytes - from.sourceBytes) * 8)
 	passed := int64(window / g.Config.Round) // rounds in the window
-	travelled := passed * int64(g.s.Updates)
+	travelled := passed * int64(g.spec.Updates)
 	if g.Blocks != nil {
 		travelled = out.Blocks.Pieces
 	}
-	out.Copies = result.FixedRatio(int64(to.updateCopiesSent-from.updateCopiesSent), max(travelled, 1)*int64(g.s.Nodes-evicted))
-	if g.s.Tiered() {
+	out.Copies = result.FixedRatio(int64(to.updateCopiesSent-from.updateCopiesSent), max(travelled, 1)*int64(g.spec.Nodes-evicted))
+	if g.spec.Tiered() {
 		out.Copies = result.None
 	}
 	if g.Followers != nil {
@@ -328,7 +328,7 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		}
 	}
 	if charged {
-		ms := result.FixedRatio(to.cpu-from.cpu, passed*counted*int64(time.Millisecond))
+		ms := result.FixedRatio(to.cpuNanos-from.cpuNanos, passed*counted*int64(time.Millisecond))
 		out.CPUMS = &ms
 	}
 	out.Verdicts, out.Exclusion = g.countVerdicts(int64(evicted)), g.exclusionDelay()
@@ -359,14 +359,14 @@ func (g *Meter) reportCoverage(out *result.Gossip, counted int64) {
 				rounds := int64(i) + 1
 				// c.Percent is a share of the expected deliveries, but the histogram holds only the actual deliveries, so
 				// rescale the percentile.
-				ms := result.Millis(min(result.Quantile(g.delays, (due*int64(c.Percent)*10+sum-1)/max(sum, 1)), g.maxDelay))
+				ms := result.Millis(min(result.Quantile(g.delays, (due*int64(c.Percent)*10+sum-1)/max(sum, 1)), g.maxDelayNanos))
 				c.Rounds, c.MS = &rounds, &ms
 			}
 		}
 	}
 	last := uint64(0) // the number of rounds whose updates have expired
-	if n := len(g.deliveriesByRound); n > g.s.Useful()+1 {
-		last = uint64(n - g.s.Useful() - 1)
+	if n := len(g.deliveriesByRound); n > g.spec.Useful()+1 {
+		last = uint64(n - g.spec.Useful() - 1)
 	}
 	for round := range last {
 		out.Timeline = append(out.Timeline, result.GossipRound{Round: int64(round), Delivery: result.FixedRatio(g.deliveriesByRound[round], counted*g.producedInRound(round))})
@@ -377,7 +377,7 @@ func (g *Meter) reportCoverage(out *result.Gossip, counted int64) {
 func (g *Meter) countVerdicts(evicted int64) result.Verdicts {
 	v := result.Verdicts{Kinds: make(map[string]int64), Evicted: evicted}
 	for _, proved := range g.convictions() {
-		if _, known := g.proofs[proved.Node]; !known && memberOf(proved.Node) >= 0 {
+		if _, known := g.proofs[proved.Node]; !known && memberIndexOf(proved.Node) >= 0 {
 			g.proofs[proved.Node] = proof{kind: proved.Offence.String(), round: proved.Round}
 			g.accused = append(g.accused, proved.Node)
 		}
@@ -386,7 +386,7 @@ func (g *Meter) countVerdicts(evicted int64) result.Verdicts {
 	for _, id := range g.accused {
 		p := g.proofs[id]
 		v.Kinds[p.kind]++
-		if !g.isByzantine(id) && (!g.isStopped[memberOf(id)] || p.kind != pag.Unresponsive.String()) {
+		if !g.isByzantine(id) && (!g.isStopped[memberIndexOf(id)] || p.kind != pag.Unresponsive.String()) {
 			v.Wrong++
 			continue
 		}

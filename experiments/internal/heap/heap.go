@@ -24,8 +24,8 @@ func Floor() (release func()) {
 // growthPercent is how much a large heap may grow between two collections.
 const growthPercent = 75
 
-// Limit sets the GC percentage to growthPercent and the memory limit to the parameter usable, until restore is called.
-// That parameter is in bytes, or 0 if the usable memory is unknown. GOGC and a lower GOMEMLIMIT take precedence.
+// Limit sets the GC percentage to growthPercent and the memory limit to "usable" bytes, until the returned function is
+// called. Pass 0 if the usable memory is unknown. GOGC and a lower GOMEMLIMIT take precedence.
 func Limit(usable int64) (restore func()) {
 	percent, limit := debug.SetGCPercent(growthPercent), debug.SetMemoryLimit(-1)
 	if os.Getenv("GOGC") != "" {

@@ -20,9 +20,9 @@ type Checker struct {
 	gst   protocols.Time
 	bound time.Duration
 	// invokedAt has the invocation time of each open request.
-	invokedAt     map[request]protocols.Time
-	lateAnswers   int
-	slowestAnswer answer
+	invokedAt       map[request]protocols.Time
+	lateAnswerCount int
+	slowestAnswer   answer
 }
 
 type request struct {
@@ -41,8 +41,8 @@ func New(gst protocols.Time, bound time.Duration) *Checker {
 	return &Checker{gst: gst, bound: bound, invokedAt: make(map[request]protocols.Time)}
 }
 
-// Watch wraps the load generator l, so that c checks whether its requests are answered in time. The parameter first is
-// the id of the first client in the process that runs l.
+// Watch wraps the load generator l, so that c checks whether its requests are answered in time. The parameter "first"
+// is the id of the first client in the process that runs l.
 func (c *Checker) Watch(l protocols.Load, first protocols.NodeID) protocols.Load {
 	return clienttap.Load(l, first, clienttap.Listener{Invoked: c.onInvoked, Completed: c.onCompleted})
 }
@@ -62,7 +62,7 @@ func (c *Checker) onCompleted(at protocols.Time, client protocols.NodeID, done p
 	if wait <= c.bound {
 		return
 	}
-	if c.lateAnswers++; wait > c.slowestAnswer.wait {
+	if c.lateAnswerCount++; wait > c.slowestAnswer.wait {
 		c.slowestAnswer = answer{client, at, wait}
 	}
 }
@@ -77,12 +77,12 @@ func (c *Checker) Deadline() protocols.Time {
 
 // Violation describes the slowest of the late answers. It returns false if no answer was late.
 func (c *Checker) Violation() (protocols.Violation, bool) {
-	if c.lateAnswers == 0 {
+	if c.lateAnswerCount == 0 {
 		return protocols.Violation{}, false
 	}
 	return protocols.Violation{
 		Invariant: observe.Liveness, At: c.slowestAnswer.at, Node: c.slowestAnswer.client,
 		Detail: fmt.Sprintf("%d requests waited longer than %s (checks.liveness_bound) after GST, the slowest for %s",
-			c.lateAnswers, c.bound.Round(time.Millisecond), c.slowestAnswer.wait.Round(time.Millisecond)),
+			c.lateAnswerCount, c.bound.Round(time.Millisecond), c.slowestAnswer.wait.Round(time.Millisecond)),
 	}, true
 }

@@ -21,8 +21,8 @@ const littlesLawTolerance = 0.001
 //
 // The requests and the mean latency come from the result. The other terms are measured independently, by each [Tap].
 //
-// The term edges corrects for the window's boundaries. It adds the waiting time in the window that no reported latency
-// includes (earlier requests, and waits beyond the timeout). It subtracts the reported time after the window.
+// The term "edges" corrects for the window's boundaries. It adds the waiting time in the window that no reported
+// latency includes (earlier requests, and waits beyond the timeout). It subtracts the reported time after the window.
 //
 // The pauses are measured rather than calculated, because a busy host extends think times. They must be zero for a load
 // that has no reason to pause.
@@ -39,10 +39,10 @@ func checkLittlesLaw(r *result.Result, s *scenario.Scenario, e Evidence) []strin
 		if mayPause {
 			busy += t.inFlightNanos
 		} else {
-			busy += float64(float64(t.clients*w.Outstanding) * t.windowOverlap(t.start, t.start+s.Window.Total()))
+			busy += float64(float64(t.clientCount*w.Outstanding) * t.windowOverlap(t.start, t.start+s.Window.Total()))
 		}
 		edges += t.inFlightNanos - t.latencyNanos
-		sent, answered = sent+t.sent, answered+t.answered
+		sent, answered = sent+t.sentCount, answered+t.answeredCount
 	}
 	differs := func(got, want, rounding float64) bool { return math.Abs(got-want)-rounding > littlesLawTolerance*want }
 	count, window := r.LatencyMS.Count, float64(s.Window.Measure)

@@ -42,7 +42,7 @@ func hasSampleReports(c result.Class) bool {
 }
 
 // Apply fills in the parts of r.Validity that concern the workload. r must already contain the measurements of l and
-// the run's counters. The parameters from and to are the generators' counts at the start and the end of the window.
+// the run's counters. The parameters "from" and "to" are the generators' counts at the start and the end of the window.
 func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Counts) {
 	invalid := func(format string, args ...any) {
 		r.Validity.Valid = false

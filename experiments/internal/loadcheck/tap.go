@@ -15,15 +15,15 @@ import (
 // therefore shares no state with the latency samples. Times count from the start of the run. A Tap is not safe for
 // concurrent use.
 type Tap struct {
-	window    scenario.Window
-	timeout   time.Duration
-	start     time.Duration
-	clients   int                      // 0 until the load starts
-	invokedAt map[uint64]time.Duration // invocation times by request id; nil in an open loop
+	window      scenario.Window
+	timeout     time.Duration
+	start       time.Duration
+	clientCount int                      // 0 until the load starts
+	invokedAt   map[uint64]time.Duration // invocation times by request id; nil in an open loop
 
-	// sent counts the requests that began in the window. answered counts the requests that were answered in the window,
-	// before their timeout.
-	sent, answered int64
+	// sentCount counts the requests that began in the window. answeredCount counts the requests that were answered in the
+	// window, before their timeout.
+	sentCount, answeredCount int64
 	// inFlightNanos is the number of outstanding requests, integrated over the window. latencyNanos sums the latencies of
 	// the requests that began in the window, up to their answers or timeouts.
 	inFlightNanos, latencyNanos float64
@@ -40,7 +40,7 @@ func NewTap(s *scenario.Scenario) *Tap {
 
 // Started records the start of the load.
 func (t *Tap) Started(at protocols.Time, clients int) {
-	t.start, t.clients = time.Duration(at), clients
+	t.start, t.clientCount = time.Duration(at), clients
 }
 
 // Invoked records a request.
@@ -72,11 +72,11 @@ func (t *Tap) finish() { t.Abandon(math.MaxInt64) }
 func (t *Tap) add(from, to, latency time.Duration) {
 	t.inFlightNanos += t.windowOverlap(from, to)
 	if t.isInWindow(from) {
-		t.sent++
+		t.sentCount++
 		t.latencyNanos += float64(latency)
 	}
 	if t.isInWindow(to) && latency < t.timeout {
-		t.answered++
+		t.answeredCount++
 	}
 }
 

@@ -73,8 +73,8 @@ type Node struct {
 	encodedVerdicts [][]byte
 }
 
-// New creates the node of a process. deliver is called for every update that a member receives in time, with the rounds
-// of the update's creation and arrival.
+// New creates the node of a process. The callback "deliver" is called for every update that a member receives in time,
+// with the rounds of the update's creation and arrival.
 func New(s *scenario.Scenario, id protocols.NodeID, deliver func(created, in uint64)) (*Node, error) {
 	g := s.Gossip
 	c, err := NewConfig(s)
@@ -115,8 +115,8 @@ func New(s *scenario.Scenario, id protocols.NodeID, deliver func(created, in uin
 // BeginAt sets the start time of the first round. Call it before Start.
 func (n *Node) BeginAt(t protocols.Time) { n.config.Start = t }
 
-// Sent returns the node's outgoing traffic, counted in two ways: encoded uses the actual message sizes, and published
-// uses the sizes of the PAG authors' simulator (pag.PublishedSizes). Only PAG nodes count the latter.
+// Sent returns the node's outgoing traffic, counted in two ways: "encoded" uses the actual message sizes, and
+// "published" uses the sizes of the PAG authors' simulator (pag.PublishedSizes). Only PAG nodes count the latter.
 func (n *Node) Sent() (encoded, published Traffic) {
 	if x, ok := n.Node.(interface{ Encoded() Traffic }); ok {
 		encoded = x.Encoded()

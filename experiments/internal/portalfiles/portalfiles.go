@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// archivedPath matches the paths of the archived files, relative to the portal's directory.
-var archivedPath = regexp.MustCompile(`^(broker\.key|names/\d+\.name|things/(schemas/)?[0-9a-f]{64}\.td\.json)$`)
+// archivedPathPattern matches the paths of the archived files, relative to the portal's directory.
+var archivedPathPattern = regexp.MustCompile(`^(broker\.key|names/\d+\.name|things/(schemas/)?[0-9a-f]{64}\.td\.json)$`)
 
 // maxFileBytes limits the size of an archived file. It is far above the portal's own limit for a device description.
 const maxFileBytes = 16 << 20
@@ -30,7 +30,7 @@ func Pack(dir string) ([]byte, error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
-		if err == nil && archivedPath.MatchString(name) {
+		if err == nil && archivedPathPattern.MatchString(name) {
 			err = archiveFile(w, dir, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // evicted meanwhile, or a portal without a directory
@@ -65,7 +65,7 @@ func Unpack(archive io.Reader, dir string) error {
 			return nil
 		case err != nil:
 			return err
-		case h.Typeflag != tar.TypeReg || !archivedPath.MatchString(h.Name):
+		case h.Typeflag != tar.TypeReg || !archivedPathPattern.MatchString(h.Name):
 			continue
 		case h.Size > maxFileBytes:
 			return fmt.Errorf("%s has %d bytes; the maximum is %d", h.Name, h.Size, maxFileBytes)

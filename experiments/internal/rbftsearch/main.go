@@ -16,22 +16,22 @@ import (
 type benchmark struct {
 	name     string
 	scenario string
-	// byzantine lists the primary of RBFT's master instance, and the replicas that collude with that primary.
-	byzantine string
+	// byzantineReplicas lists the primary of RBFT's master instance, and the replicas that collude with that primary.
+	byzantineReplicas string
 	// window is the length of the measured window in a probe run. It must span several latency windows of RBFT's monitor.
 	warmup, window time.Duration
 }
 
 const (
-	micro       = "topology: lan, client_hosts: 16, workload: {app: micro, request_bytes: 4096B, reply_bytes: 8B"
-	marketplace = "client_hosts: 64, workload: {app: channels}"
+	microScenarioKeys  = "topology: lan, client_hosts: 16, workload: {app: micro, request_bytes: 4096B, reply_bytes: 8B"
+	marketScenarioKeys = "client_hosts: 64, workload: {app: channels}"
 )
 
 var benchmarks = []benchmark{
-	{"micro", "clients: 128, " + micro + "}", "[0]", time.Second, 5 * time.Second},
-	{"micro-open", "clients: 1024, " + micro + ", kind: open, rate: 6500/s}", "[0]", time.Second, 5 * time.Second},
-	{"marketplace", "topology: site-2.4ghz, clients: 256, " + marketplace, "[0]", 5 * time.Second, 30 * time.Second},
-	{"marketplace-f2", "topology: site-2.4ghz, f: 2, clients: 128, " + marketplace, "[0, 1]", 5 * time.Second, 40 * time.Second},
+	{"micro", "clients: 128, " + microScenarioKeys + "}", "[0]", time.Second, 5 * time.Second},
+	{"micro-open", "clients: 1024, " + microScenarioKeys + ", kind: open, rate: 6500/s}", "[0]", time.Second, 5 * time.Second},
+	{"marketplace", "topology: site-2.4ghz, clients: 256, " + marketScenarioKeys, "[0]", 5 * time.Second, 30 * time.Second},
+	{"marketplace-f2", "topology: site-2.4ghz, f: 2, clients: 128, " + marketScenarioKeys, "[0, 1]", 5 * time.Second, 40 * time.Second},
 }
 
 func main() {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// attackParam is one parameter of an attack. set applies a strength between 0 and 1, and steps is the number of
-// bisection steps.
+// attackParam is one parameter of an attack. The function "set" applies a strength between 0 and 1, and "steps" is the
+// number of bisection steps.
 type attackParam struct {
 	steps int
 	set   func(a *attack, strength float64)
@@ -31,9 +31,9 @@ func strategies(base measurement) []strategy {
 	// RBFT's omega_ratio check fires only after two slow monitoring windows in a row. A primary can therefore stall in
 	// every second window without being detected.
 	stall := attackParam{4, func(a *attack, x float64) {
-		a.stallTime, a.serveTime = time.Duration(x*float64(base.lambda)), 3*base.period/2
+		a.stallTime, a.serveTime = time.Duration(x*float64(base.lambda)), 3*base.monitorPeriod/2
 	}}
-	stallOften := attackParam{3, func(a *attack, x float64) { a.serveTime = time.Duration((1 - x) * 1.5 * float64(base.period)) }}
+	stallOften := attackParam{3, func(a *attack, x float64) { a.serveTime = time.Duration((1 - x) * 1.5 * float64(base.monitorPeriod)) }}
 	return []strategy{
 		{"throttle", []attackParam{throttle}},
 		{"stall", []attackParam{stall, stallOften}},
@@ -47,12 +47,12 @@ type finding struct {
 	goodput float64
 }
 
-type simulator func(*attack, trial) (measurement, error)
+type simulateFunc func(*attack, trial) (measurement, error)
 
 // chooseInitialAttack returns the attack from which the searches start. It simulates attackers that do and do not
 // propagate requests, because either can be more harmful. Withholding requests delays the quorums of the correct
 // replicas, but relieves a saturated network.
-func chooseInitialAttack(simulate simulator) (attack, error) {
+func chooseInitialAttack(simulate simulateFunc) (attack, error) {
 	withheld, err := simulate(&attack{}, probeTrial)
 	if err != nil {
 		return attack{}, err
@@ -64,7 +64,7 @@ func chooseInitialAttack(simulate simulator) (attack, error) {
 // search returns the most harmful undetected attack and the goodput under it. It bisects with short probe runs, and
 // then verifies the candidates in longer confirmation runs. If all candidates are detected there, it bisects again with
 // confirmation runs. It returns nil if every attack is detected.
-func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
+func (s *strategy) search(start attack, simulate simulateFunc) (*finding, error) {
 	found, err := s.bisect(start, simulate, probeTrial)
 	if len(found) == 0 {
 		return nil, err
@@ -85,7 +85,7 @@ func (s *strategy) search(start attack, simulate simulator) (*finding, error) {
 }
 
 // bisect returns the undetected attacks that it tried, the most harmful first.
-func (s *strategy) bisect(start attack, simulate simulator, t trial) ([]finding, error) {
+func (s *strategy) bisect(start attack, simulate simulateFunc, t trial) ([]finding, error) {
 	var found []finding
 	for _, k := range s.params {
 		a := start

@@ -42,7 +42,7 @@ func (a *attack) String() string {
 }
 
 // trial holds the seed of a run, and the run's length as a multiple of benchmark.window.
-type trial struct{ seed, windows int }
+type trial struct{ seed, windowCount int }
 
 // The search uses short probe runs. It then repeats an attack with another seed and a longer window, in case the attack
 // escaped detection only by luck or for lack of time.
@@ -50,17 +50,17 @@ var probeTrial, confirmationTrial = trial{1, 1}, trial{2, 2}
 
 type measurement struct {
 	// detected is set if a correct replica made an instance change. The other fields are then zero.
-	detected       bool
-	goodput        float64
-	lambda, period time.Duration
+	detected              bool
+	goodput               float64
+	lambda, monitorPeriod time.Duration
 }
 
 // scenarioText returns the scenario of a run; a is nil for a fault-free run.
 func (b *benchmark) scenarioText(a *attack, t trial) string {
 	text := fmt.Sprintf("{protocol: rbft, %s, seed: %d, window: {warmup: %dms, measure: %dms, cooldown: 0s}, "+
-		"checks: {linearizability: false}", b.scenario, t.seed, b.warmup.Milliseconds(), b.window.Milliseconds()*int64(t.windows))
+		"checks: {linearizability: false}", b.scenario, t.seed, b.warmup.Milliseconds(), b.window.Milliseconds()*int64(t.windowCount))
 	if a != nil {
-		text += fmt.Sprintf(", adversaries: [{nodes: %s, attack: worst-attack-2, options: {%s}}]", b.byzantine, a)
+		text += fmt.Sprintf(", adversaries: [{nodes: %s, attack: worst-attack-2, options: {%s}}]", b.byzantineReplicas, a)
 	}
 	return text + "}"
 }
@@ -89,7 +89,7 @@ func (b *benchmark) simulate(a *attack, t trial) (measurement, error) {
 		return measurement{}, fmt.Errorf("%s: %s", reason, b.scenarioText(a, t))
 	}
 	o := s.Options.Resolved
-	m := measurement{goodput: out.Result.GoodputTPS.Float(), lambda: o.Duration("lambda"), period: o.Duration("period")}
+	m := measurement{goodput: out.Result.GoodputTPS.Float(), lambda: o.Duration("lambda"), monitorPeriod: o.Duration("period")}
 	if a != nil {
 		fmt.Fprintf(os.Stderr, "  seed %d, %v: %.0f/s\n", t.seed, a, m.goodput)
 	}
@@ -100,24 +100,24 @@ func catalogWithChangeObserver(onChange func()) *scenario.Catalog {
 	catalog, entry := run.Catalog(), rbft.Protocol()
 	own := entry.Observers
 	entry.Observers = func(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-		return append(own(c, correct), &changeObserver{correct, onChange})
+		return append(own(c, correct), &instanceChangeObserver{correct, onChange})
 	}
 	catalog.Registry = protocols.NewRegistry(entry)
 	return catalog
 }
 
-// changeObserver calls onChange when a correct replica makes an instance change.
-type changeObserver struct {
-	correct  func(protocols.NodeID) bool
-	onChange func()
+// instanceChangeObserver calls onChange when a correct replica makes an instance change.
+type instanceChangeObserver struct {
+	isCorrect func(protocols.NodeID) bool
+	onChange  func()
 }
 
 // Observe implements protocols.Observer.
-func (o *changeObserver) Observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
-	if ev.Note == rbft.NoteChange && o.correct(id) {
+func (o *instanceChangeObserver) Observe(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
+	if ev.Note == rbft.NoteChange && o.isCorrect(id) {
 		o.onChange()
 	}
 }
 
 // Finish implements protocols.Observer.
-func (*changeObserver) Finish(protocols.Time) []protocols.Violation { return nil }
+func (*instanceChangeObserver) Finish(protocols.Time) []protocols.Violation { return nil }

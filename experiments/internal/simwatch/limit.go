@@ -12,8 +12,8 @@ import (
 // ErrLimit is the cause with which Limit cancels its context.
 var ErrLimit = errors.New("the CPU limit is exceeded")
 
-// CPUClock measures the CPU time of the calling goroutine, which it locks to its thread until release. The time
-// excludes other goroutines, such as the garbage collector's background workers.
+// CPUClock measures the CPU time of the calling goroutine, and locks that goroutine to its thread until "release" is
+// called. The time excludes other goroutines, such as the garbage collector's background workers.
 func CPUClock() (used func() time.Duration, release func()) {
 	runtime.LockOSThread()
 	start := threadTime()

@@ -21,12 +21,12 @@ type printer struct {
 	out        io.Writer
 	isTerminal bool
 
-	mu           sync.Mutex
-	running      []*Run // oldest first
-	finishedRuns int
-	interval     time.Duration
-	nextPrintAt  time.Time
-	width        int // the length of the progress line on the terminal
+	mu               sync.Mutex
+	running          []*Run // oldest first
+	finishedRunCount int
+	interval         time.Duration
+	nextPrintAt      time.Time
+	lineWidth        int // the length of the progress line on the terminal
 }
 
 // Printer returns a watcher that prints the progress of the oldest running simulation. On a terminal the watcher
@@ -48,8 +48,8 @@ func (p *printer) watch(r *Run) {
 			p.nextPrintAt = time.Now().Add(p.interval)
 		}
 	case r.Done:
-		p.running, p.finishedRuns = slices.Delete(p.running, i, i+1), p.finishedRuns+1
-		if p.width > 0 {
+		p.running, p.finishedRunCount = slices.Delete(p.running, i, i+1), p.finishedRunCount+1
+		if p.lineWidth > 0 {
 			p.redraw("")
 		}
 	case i > 0 || time.Until(p.nextPrintAt) > 0:
@@ -63,13 +63,13 @@ func (p *printer) watch(r *Run) {
 }
 
 func (p *printer) redraw(line string) {
-	fmt.Fprintf(p.out, "%-*s\r", p.width, line)
-	p.width, p.nextPrintAt = len(line), time.Now().Add(p.interval)
+	fmt.Fprintf(p.out, "%-*s\r", p.lineWidth, line)
+	p.lineWidth, p.nextPrintAt = len(line), time.Now().Add(p.interval)
 }
 
 func (p *printer) formatLine(r *Run) string {
 	var line string
-	switch number := p.finishedRuns + 1; {
+	switch number := p.finishedRunCount + 1; {
 	case r.Following > 0:
 		line = fmt.Sprintf("run %d of %d: ", number, number+r.Following)
 	case number > 1 || len(p.running) > 1:

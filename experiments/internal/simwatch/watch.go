@@ -18,7 +18,7 @@ type Run struct {
 	Answered, TimedOut int64
 	// Following is the number of similar runs that are certain to follow.
 	Following int
-	// Done is set in the last report, and Violated if the run then has a safety violation.
+	// Done is set in the last report. Violated is set in that report too, if the run has a safety violation.
 	Done, Violated bool
 }
 

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// warmupLatencies and windowLatencies are the minimum lengths of the warm-up and the window, as multiples of the mean
-	// latency. Slices of the window that are not clearly longer than a request would be correlated, and their confidence
-	// interval too narrow.
-	warmupLatencies, windowLatencies = 3, 10
+	// minWarmupLatencies and minWindowLatencies are the minimum lengths of the warm-up and the window, as multiples of
+	// the mean latency. Slices of the window that are not clearly longer than a request would be correlated, and their
+	// confidence interval too narrow.
+	minWarmupLatencies, minWindowLatencies = 3, 10
 	// studentQuantile is the 97.5th percentile of Student's t, in thousandths, for the six slices of a window.
 	studentQuantile = 2571
 	// studentPairsQuantile is the 97.5th percentile of Student's t for three pairs of slices. normalQuantile is the
@@ -30,26 +30,26 @@ const (
 	million                = 1_000_000
 )
 
-// assessSteadiness returns why an attempt is not a steady measurement, or "" if it is steady. factor is the multiplier
-// for the length of the next window; it is 1 if this window was merely too short for the latency.
+// assessSteadiness returns why an attempt is not a steady measurement, or "" if it is steady. The result "factor" is
+// the multiplier for the length of the next window; it is 1 if this window was merely too short for the latency.
 func assessSteadiness(
 	s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome,
 ) (reason string, factor int64) {
 	r, precision := out.Result, int64(s.Window.Precision)
-	if l := meanLatency(out); w.Warmup.Std() < warmupLatencies*l || w.Measure.Std() < windowLatencies*l {
+	if l := meanLatency(out); w.Warmup.Std() < minWarmupLatencies*l || w.Measure.Std() < minWindowLatencies*l {
 		return fmt.Sprintf("the mean latency rose to %v", l.Round(time.Millisecond)), 1
 	}
 	// Accept a window in which the conditions change, because a longer window would only dilute the change.
 	if v.LastChange(w) > 0 {
 		return "", 1
 	}
-	if width := confidenceHalfWidth(v, out); width > precision {
+	if width := confidenceHalfWidthPPM(v, out); width > precision {
 		// The confidence interval narrows with the square root of the window's length, so the factor is the squared ratio.
 		return fmt.Sprintf("the goodput is only known to within %d %%", (100*width+million-1)/million),
 			min(width*width/(precision*precision)+1, 4)
 	}
 	switch completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }; {
-	case !v.Bursty && (!r.Steady.Steady || goodputDrift(&out.Load.Slices) > precision):
+	case !v.Bursty && (!r.Steady.Steady || goodputDriftPPM(&out.Load.Slices) > precision):
 		return "the goodput differs between the halves of the window", 2
 	case s.Workload.Kind == workloads.Open && hasLatencyTrend(v, &out.Load.Slices):
 		return "the latency is still rising or falling", 2
@@ -81,9 +81,9 @@ func deviationPPM(v, reference int64) int64 {
 	return int64(result.FixedRatio(min(max(v-reference, reference-v), reference), reference))
 }
 
-// confidenceHalfWidth returns the half-width of the goodput's 95 % confidence interval, in millionths of the goodput.
-// It combines the spread of the slices with the error of counting whole batches at the edges of the window.
-func confidenceHalfWidth(v *cycles.Variation, out *result.Outcome) int64 {
+// confidenceHalfWidthPPM returns the half-width of the goodput's 95 % confidence interval, in millionths of the
+// goodput. It combines the spread of the slices with the error of counting whole batches at the edges of the window.
+func confidenceHalfWidthPPM(v *cycles.Variation, out *result.Outcome) int64 {
 	s := &out.Load.Slices
 	h, n := acceptedByHalf(s), int64(len(s))
 	total := h[0] + h[1]
@@ -113,9 +113,9 @@ func confidenceHalfWidth(v *cycles.Variation, out *result.Outcome) int64 {
 	return int64(math.Sqrt(float64(squares + edges*edges))) // square roots are exact on every architecture
 }
 
-// goodputDrift returns the difference between the goodputs of the window's two halves, in millionths of the higher
+// goodputDriftPPM returns the difference between the goodputs of the window's two halves, in millionths of the higher
 // goodput.
-func goodputDrift(s *result.Slices) int64 {
+func goodputDriftPPM(s *result.Slices) int64 {
 	h := acceptedByHalf(s)
 	return deviationPPM(min(h[0], h[1]), max(h[0], h[1], 1))
 }

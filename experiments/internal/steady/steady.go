@@ -30,8 +30,7 @@ const (
 	partsPerWindow = 2
 )
 
-// Run measures a resolved scenario with an adaptive window. The parameter attempt is a function that runs a scenario
-// with a fixed window.
+// Run measures a resolved scenario with an adaptive window. The callback "attempt" runs a scenario with a fixed window.
 func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
 	v, growth := cycles.Of(s), int64(1)
 	w, err := v.Cover(firstWindow(s), partsPerWindow)
@@ -91,7 +90,7 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 		}
 		r.Cell, r.ConfigHash = s.ID(), s.Hash()
 		r.Steady.WarmupS, r.Steady.CooldownS = result.Seconds(w.Warmup), result.Seconds(w.Cooldown)
-		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(confidenceHalfWidth(v, out))
+		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(confidenceHalfWidthPPM(v, out))
 		return out, nil
 	}
 }
@@ -133,8 +132,8 @@ func Cover(w scenario.Window, latency time.Duration) scenario.Window {
 	times := func(n time.Duration) strict.Duration {
 		return strict.Duration((n*latency + windowResolution - 1).Truncate(windowResolution))
 	}
-	w.Warmup = max(w.Warmup, times(warmupLatencies+1))
-	w.Measure = max(w.Measure, times(windowLatencies+2))
+	w.Warmup = max(w.Warmup, times(minWarmupLatencies+1))
+	w.Measure = max(w.Measure, times(minWindowLatencies+2))
 	w.Cooldown = max(w.Cooldown, times(1)) // keep up the load until the last measured requests have finished
 	return w
 }

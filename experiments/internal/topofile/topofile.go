@@ -15,21 +15,21 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-var topologyKey = regexp.MustCompile(`(?m)(^|[{,])\s*"?(schema|places|replicas)"?\s*:`)
+var topologyKeyPattern = regexp.MustCompile(`(?m)(^|[{,])\s*"?(schema|places|replicas)"?\s*:`)
 
 // Parse is like topology.Parse, but its error lists the accepted formats if the file is in none of them.
 func Parse(path string, data []byte) (*topology.Topology, error) {
 	t, err := topology.Parse(path, data)
-	if err != nil && len(data) > 0 && !topologyKey.Match(data) {
+	if err != nil && len(data) > 0 && !topologyKeyPattern.Match(data) {
 		return nil, fmt.Errorf("%s is not in an accepted format: a topology in YAML (edgebft schema topology), or a "+
 			".csv or .tsv file of round-trip times in ms, as a matrix or with the columns from, to and rtt_ms", path)
 	}
 	return t, err
 }
 
-// Source returns a topology file that is restricted to the given sites, or complete if sites is empty. name is an
-// embedded topology, a topology file or a latency table. The parameter file is the content for that name if it has
-// already been read, and otherwise nil.
+// Source returns a topology file that is restricted to the given sites, or complete if sites is empty. "name" refers to
+// an embedded topology, a topology file or a latency table. "file" is the content for that name if it has already been
+// read, and otherwise nil.
 func Source(name string, file *scenario.File, sites []string) (*scenario.File, error) {
 	if file == nil {
 		data, err := topology.Source(name)

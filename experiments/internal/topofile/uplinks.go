@@ -21,7 +21,7 @@ func AddUplinks(s *scenario.Scenario) ([]byte, error) {
 	key := contentKey(s.Topology, s.TopologyFile) + s.Uplink.ID()
 	for _, path := range []string{s.Uplink.Up, s.Uplink.Down} {
 		if !filepath.IsAbs(path) {
-			path, _ = filepath.Abs(filepath.Join(filepath.Dir(traceOrigin(s)), path))
+			path, _ = filepath.Abs(filepath.Join(filepath.Dir(traceBaseFile(s)), path))
 		}
 		if info, err := os.Stat(path); err == nil {
 			key += fmt.Sprintln(path, info.Size(), info.ModTime())
@@ -63,7 +63,7 @@ func addUplinks(s *scenario.Scenario) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err = topology.EmbedTraces(traceOrigin(s), data)
+	data, err = topology.EmbedTraces(traceBaseFile(s), data)
 	if e, ok := errors.AsType[*strict.Error](err); ok { // point to the scenario instead of the generated file
 		return nil, fail("uplink"+strings.TrimPrefix(e.Path, "uplinks."+kind), "%s", e.Msg)
 	} else if err != nil {
@@ -110,9 +110,9 @@ func uplinkKeys(u *scenario.Uplink) map[string]any {
 	return keys
 }
 
-// traceOrigin returns the file name against which the paths of uplink rate traces are resolved. That is the scenario
+// traceBaseFile returns the file name against which the paths of uplink rate traces are resolved. That is the scenario
 // file if a trace exists next to it, and otherwise a name in the working directory.
-func traceOrigin(s *scenario.Scenario) string {
+func traceBaseFile(s *scenario.Scenario) string {
 	if doc := s.Document(); doc != nil {
 		for _, name := range []string{s.Uplink.Up, s.Uplink.Down} {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(doc.File), name)); err == nil {

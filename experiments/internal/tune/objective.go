@@ -129,7 +129,7 @@ func (o *objective) score(r *result.Result) score {
 	return s
 }
 
-func mean(scores []score) (m score) {
+func meanScore(scores []score) (m score) {
 	for _, s := range scores {
 		m.constraintExcess, m.utility = m.constraintExcess+s.constraintExcess, m.utility+s.utility
 	}

@@ -23,8 +23,8 @@ type Plan struct {
 	objective *objective
 	subjects  []*subject
 	seeds     []int64
-	// budget is the maximum number of runs of each search.
-	budget int
+	// runBudget is the maximum number of runs of each search.
+	runBudget int
 }
 
 // subject is a protocol, or a variant of a protocol, for which one set of option values (a setting) is searched.
@@ -32,7 +32,8 @@ type subject struct {
 	where suite.Match
 	// cells lists the suite's cells that will use the tuned options. selectedCells is the subset that matches tune.where.
 	cells, selectedCells []*suite.Cell
-	// loads are the simulated scenarios, which differ only in their load. It is empty if the search space is empty.
+	// loads lists the simulated scenarios, which differ only in their load. The list is empty if the search space is
+	// empty.
 	loads []*scenario.Scenario
 	space space
 	// trials caches the cells of the search, because every Step repeats the search from its start.
@@ -40,8 +41,8 @@ type subject struct {
 }
 
 type trial struct {
-	setting    setting
-	seed, load int
+	setting              setting
+	seedIndex, loadIndex int
 }
 
 // NewPlan validates the suite's "tune" section against the suite's cells. s.Tune must not be nil.
@@ -56,7 +57,7 @@ func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*P
 		switch {
 		case len(sub.loads) == 0:
 		case first == nil:
-			first, p.budget = sub, len(sub.loads)*maxRuns(math.MaxInt, maxOptions)
+			first, p.runBudget = sub, len(sub.loads)*maxRuns(math.MaxInt, maxOptions)
 			if len(sub.loads) == 1 && sub.loads[0].Workload.Kind != workloads.Closed {
 				fallback = "latency_p99" // all settings that sustain the offered load have equal goodput
 			}
@@ -65,9 +66,9 @@ func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*P
 				"select the same loads with tune.where",
 				len(first.loads), Name(first.where), len(sub.loads), Name(sub.where))
 		}
-		p.budget = max(p.budget, len(sub.loads)*maxRuns(math.MaxInt, len(sub.space)))
+		p.runBudget = max(p.runBudget, len(sub.loads)*maxRuns(math.MaxInt, len(sub.space)))
 	}
-	if runs := p.budget * len(p.subjects); runs > suite.MaxCells {
+	if runs := p.runBudget * len(p.subjects); runs > suite.MaxCells {
 		return nil, p.errorf("tuning needs up to %d runs; the limit is %d, so shorten tune.by", runs, suite.MaxCells)
 	}
 	var err error
@@ -134,7 +135,7 @@ func unusedSeeds(seed int64, cells []*suite.Cell) (seeds []int64) {
 	for _, c := range cells {
 		used[c.Scenario.Seed] = true
 	}
-	for next := 1_000_001 + 100*seed; len(seeds) < searchSeeds+freshSeeds; next++ {
+	for next := 1_000_001 + 100*seed; len(seeds) < searchSeedCount+freshSeedCount; next++ {
 		if !used[next] {
 			seeds = append(seeds, next)
 		}
@@ -210,12 +211,12 @@ func (p *Plan) trialCell(sub *subject, t trial) (*suite.Cell, error) {
 	if c := sub.trials[t]; c != nil {
 		return c, nil
 	}
-	options, seed := sub.space.options(t.setting), fmt.Sprint(p.seeds[t.seed])
+	options, seed := sub.space.options(t.setting), fmt.Sprint(p.seeds[t.seedIndex])
 	set := []string{"seed=" + seed}
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		set = append(set, "options."+name+"="+options[name])
 	}
-	s, err := sub.loads[t.load].Clone(set...)
+	s, err := sub.loads[t.loadIndex].Clone(set...)
 	if err == nil {
 		err = s.Resolve(p.catalog)
 	}
@@ -223,7 +224,7 @@ func (p *Plan) trialCell(sub *subject, t trial) (*suite.Cell, error) {
 		return nil, fmt.Errorf("tuning %s: %w", Name(sub.where), err)
 	}
 	axes := []scenario.Axis{{Path: suite.Variant, Value: Options(options)}, {Path: "seed", Value: seed}}
-	sub.trials[t] = &suite.Cell{ID: s.ID(), Scenario: s, Run: Name(sub.where), Axes: axes, Repetition: t.seed + 1}
+	sub.trials[t] = &suite.Cell{ID: s.ID(), Scenario: s, Run: Name(sub.where), Axes: axes, Repetition: t.seedIndex + 1}
 	return sub.trials[t], nil
 }
 
@@ -266,7 +267,8 @@ func (p *Plan) Step(lookup Lookup, only func(*suite.Cell) bool) (*Report, []*sui
 
 func (sub *subject) maxRuns() int { return maxRuns(len(sub.space.all()), len(sub.space)) }
 
-// Forecast returns a cell for each run that the searches may need, with default options, for estimates of their cost.
+// Forecast returns a cell with default options for each run that the searches may need, so that the searches' cost can
+// be estimated.
 func (p *Plan) Forecast() (cells []*suite.Cell) {
 	for _, sub := range p.subjects {
 		for _, s := range sub.loads {

@@ -89,7 +89,7 @@ func TestSearchSelectsSetting(t *testing.T) {
 			return validResult(min(b, 400), 1)
 		}, "batch_max=400", ""},
 		{"gain on the search seeds only", "", func(b, seed int) *result.Result {
-			return validResult(2000+b*(1-2*(seed/searchSeeds)), 1)
+			return validResult(2000+b*(1-2*(seed/searchSeedCount)), 1)
 		}, "defaults", ""},
 		{"gain within the interval", "", func(b, seed int) *result.Result {
 			return validResult(2000+b*(1-2*(seed/12)), 1)

@@ -67,8 +67,8 @@ type Result struct {
 
 func (p *Plan) newReport() *Report {
 	return &Report{
-		Schema: 1, Objective: p.objective.String(), Unit: p.objective.metric.Unit, Budget: p.budget,
-		SearchSeeds: p.seeds[:searchSeeds], FreshSeeds: p.seeds[searchSeeds:], Results: []Result{}, Pending: []Search{},
+		Schema: 1, Objective: p.objective.String(), Unit: p.objective.metric.Unit, Budget: p.runBudget,
+		SearchSeeds: p.seeds[:searchSeedCount], FreshSeeds: p.seeds[searchSeedCount:], Results: []Result{}, Pending: []Search{},
 	}
 }
 
@@ -76,9 +76,9 @@ func (sub *subject) describe() Search {
 	name := display.WithEdge(Name(sub.where), len(sub.loads) > 0 && sub.loads[0].Edge())
 	d := Search{Name: name, Where: sub.where, Space: []Option{}}
 	for _, o := range sub.space {
-		option := Option{Name: o.Name, Default: format(o, o.Default)}
+		option := Option{Name: o.Name, Default: formatOptionValue(o, o.Default)}
 		for _, v := range o.Tune {
-			option.Values = append(option.Values, format(o, v))
+			option.Values = append(option.Values, formatOptionValue(o, v))
 		}
 		d.Space = append(d.Space, option)
 	}
@@ -111,7 +111,7 @@ const maxHiddenGain = 0.05
 func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	r := Result{Search: sub.describe(), Runs: runs, Warnings: []string{}}
 	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...)) }
-	defaults := mean(out.freshScores.defaults)
+	defaults := meanScore(out.freshScores.defaults)
 	gain, margin := out.gain()
 	if !out.beatsDefault() {
 		if gain <= margin && gain+margin > maxHiddenGain*math.Abs(defaults.utility) {
@@ -120,7 +120,7 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 		}
 		out.best, out.freshScores.tuned, margin = setting{}, out.freshScores.defaults, 0
 	}
-	tuned := mean(out.freshScores.tuned)
+	tuned := meanScore(out.freshScores.tuned)
 	r.Options, r.Margin = sub.space.options(out.best), nilIfNaN(margin)
 	r.Default, r.Tuned = nilIfNaN(p.objective.negateIfMinimising(defaults.utility)), nilIfNaN(p.objective.negateIfMinimising(tuned.utility))
 	for i, o := range sub.space {

@@ -8,26 +8,26 @@ import (
 	"slices"
 )
 
-// A search numbers its seeds from 0. The first searchSeeds seeds are shared by all stages. The next freshSeeds seeds
-// are used only to compare the winner with the default.
+// A search numbers its seeds from 0. The first searchSeedCount seeds are shared by all stages. The next freshSeedCount
+// seeds are used only to compare the winner with the default.
 const (
-	searchSeeds = 9
-	freshSeeds  = 5
+	searchSeedCount = 9
+	freshSeedCount  = 5
 )
 
 // Two-sided 95 % quantiles of Student's t, and their degrees of freedom. The first pair is for the fresh seeds alone,
 // and the second for the fresh seeds and the search seeds together.
 const (
-	freshTQuantile, freshDegreesOfFreedom   = 2.776, freshSeeds - 1
-	pooledTQuantile, pooledDegreesOfFreedom = 2.179, freshDegreesOfFreedom + searchSeeds - 1
+	freshTQuantile, freshDegreesOfFreedom   = 2.776, freshSeedCount - 1
+	pooledTQuantile, pooledDegreesOfFreedom = 2.179, freshDegreesOfFreedom + searchSeedCount - 1
 )
 
 // searchStages gives the number of settings, including the default, and the number of seeds of each stage.
-var searchStages = []struct{ settings, seeds int }{{27, 1}, {9, 3}, {3, searchSeeds}}
+var searchStages = []struct{ settings, seeds int }{{27, 1}, {9, 3}, {3, searchSeedCount}}
 
 // maxRuns returns the maximum number of runs that a search needs for each load.
 func maxRuns(settings, options int) int {
-	runs, seeds := 2*freshSeeds, 0
+	runs, seeds := 2*freshSeedCount, 0
 	for _, st := range searchStages {
 		runs += min(st.settings, settings) * (st.seeds - seeds)
 		seeds = st.seeds
@@ -65,13 +65,13 @@ func search(sp space, seed int64, run measureFunc) (*outcome, error) {
 		}
 		means := map[setting]score{}
 		for i, s := range ranked {
-			means[s] = mean(scores[i])
+			means[s] = meanScore(scores[i])
 		}
 		slices.SortFunc(ranked, func(a, b setting) int {
 			return cmp.Or(means[a].compare(means[b]), cmp.Compare(a.distance(), b.distance()), slices.Compare(a[:], b[:]))
 		})
 	}
-	searched, err := run([]setting{{}, ranked[0]}, 0, searchSeeds)
+	searched, err := run([]setting{{}, ranked[0]}, 0, searchSeedCount)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func search(sp space, seed int64, run measureFunc) (*outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := run([]setting{{}, best}, searchSeeds, searchSeeds+freshSeeds)
+	fresh, err := run([]setting{{}, best}, searchSeedCount, searchSeedCount+freshSeedCount)
 	if err != nil {
 		return nil, err
 	}
@@ -108,8 +108,8 @@ func resetIneffectiveOptions(best setting, run measureFunc) (setting, error) {
 // constraint violation or the objective by more than the confidence interval. It must never violate the constraints
 // more than the default does.
 func (o *outcome) beatsDefault() bool {
-	if tuned := mean(o.freshScores.tuned); math.IsNaN(tuned.utility) ||
-		tuned.constraintExcess > mean(o.freshScores.defaults).constraintExcess {
+	if tuned := meanScore(o.freshScores.tuned); math.IsNaN(tuned.utility) ||
+		tuned.constraintExcess > meanScore(o.freshScores.defaults).constraintExcess {
 		return false
 	}
 	relief, reliefMargin := o.difference(func(s score) float64 { return -s.constraintExcess })
@@ -130,9 +130,9 @@ func (o *outcome) gain() (mean, margin float64) {
 func (o *outcome) difference(of func(score) float64) (mean, margin float64) {
 	mean, squares := o.freshScores.moments(of)
 	if _, more := o.searchScores.moments(of); !math.IsNaN(more) {
-		return mean, pooledTQuantile * math.Sqrt((squares+more)/pooledDegreesOfFreedom/freshSeeds)
+		return mean, pooledTQuantile * math.Sqrt((squares+more)/pooledDegreesOfFreedom/freshSeedCount)
 	}
-	return mean, freshTQuantile * math.Sqrt(squares/freshDegreesOfFreedom/freshSeeds)
+	return mean, freshTQuantile * math.Sqrt(squares/freshDegreesOfFreedom/freshSeedCount)
 }
 
 // moments returns the mean of the per-seed differences between the tuned and the default score, and the sum of their

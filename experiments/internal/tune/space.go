@@ -16,8 +16,8 @@ import (
 
 // Limits on the number of tunable options that a protocol may declare, and on the number of values per option.
 const (
-	maxOptions = 5
-	maxValues  = 8
+	maxOptions         = 5
+	maxValuesPerOption = 8
 )
 
 // guaranteeChangingOptions lists options that affect a protocol's guarantees, even if their declaration does not set
@@ -75,8 +75,8 @@ func checkTunable(o protocols.Option) error {
 	case o.Hops+o.ClientHops > 0 || strings.Contains(o.Name, "timeout"):
 		return fmt.Errorf("option %s is a timeout, and the longest always wins without faults; remove its list, and "+
 			"derive it from the topology with Hops", o.Name)
-	case len(o.Tune) > maxValues:
-		return fmt.Errorf("option %s has %d values; the limit is %d", o.Name, len(o.Tune), maxValues)
+	case len(o.Tune) > maxValuesPerOption:
+		return fmt.Errorf("option %s has %d values; the limit is %d", o.Name, len(o.Tune), maxValuesPerOption)
 	}
 	for _, v := range o.Tune {
 		if _, err := protocols.ResolveOptions([]protocols.Option{o}, map[string]int64{o.Name: v}); err != nil {
@@ -126,14 +126,16 @@ func (sp space) options(s setting) map[string]string {
 	out := map[string]string{}
 	for i, o := range sp {
 		if s[i] != 0 {
-			out[o.Name] = format(o, sp.value(s, i))
+			out[o.Name] = formatOptionValue(o, sp.value(s, i))
 		}
 	}
 	return out
 }
 
-// format formats an option's value, using only ASCII.
-func format(o protocols.Option, v int64) string { return strings.Replace(o.Format(v), "µs", "us", 1) }
+// formatOptionValue formats an option's value, using only ASCII.
+func formatOptionValue(o protocols.Option, v int64) string {
+	return strings.Replace(o.Format(v), "µs", "us", 1)
+}
 
 // isAtListEnd reports whether a setting moves option i to the first or last value of its Tune list, although the option
 // allows values beyond that end.

@@ -30,7 +30,7 @@ func TestEveryProtocolTunesOnlyPerformanceOptions(t *testing.T) {
 		for _, o := range sp {
 			require.Contains(t, harmless, strings.TrimPrefix(o.Name, "pbft_"), name)
 			for _, v := range o.Tune {
-				parsed, err := scenario.ParseOption(o, format(o, v))
+				parsed, err := scenario.ParseOption(o, formatOptionValue(o, v))
 				require.NoError(t, err)
 				require.Equal(t, v, parsed)
 			}
