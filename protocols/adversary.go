@@ -4,9 +4,9 @@ package protocols
 
 import "time"
 
-// Adversary turns a correct node into a Byzantine one by decorating the Env and the Node of each of the node's lanes
-// (event loops). The adversary sees and changes what the node sends and receives, and holds the node's own keys only.
-// Adversaries obey the same determinism rules as nodes and run on both hosts.
+// Adversary turns a correct node into a Byzantine node. For each of the node's lanes (event loops), it decorates the
+// Env and the Node. The adversary sees and changes what the node sends and receives, and holds the node's own keys
+// only. Adversaries obey the same determinism rules as nodes and run both in the simulator and over TCP.
 type Adversary interface {
 	// Env decorates the Env of a lane. It must also decorate the Envs that Sub returns.
 	Env(lane int, inner Env) Env

@@ -19,8 +19,8 @@ type Application interface {
 	// the checks that Apply itself makes are authoritative.
 	Checks(dst []SigCheck, op []byte) []SigCheck
 	// Apply executes the next operation and returns its result. An invalid operation counts as applied; the result
-	// describes the error. Apply never panics on any input. The result has at most MaxOperation bytes (a longer one is
-	// replaced by the same error message on every replica) and must not be changed by later calls. The application must
+	// describes the error. Apply never panics on any input. The result has at most MaxOperation bytes (every replica
+	// replaces a longer result with the same error message) and must not be changed by later calls. The application must
 	// copy any part of op that it retains, because op aliases a message that may hold a whole batch.
 	Apply(op []byte, verify Verify) []byte
 	// Query answers a read of the current state without changing it.
@@ -63,9 +63,9 @@ type Load interface {
 
 // Auditor may be implemented by an Application that has invariants of its own.
 type Auditor interface {
-	// Audit returns nil, or an error that names the violated invariant and the rows and amounts involved. It is
-	// read-only and may scan the whole state, so it is not part of execution: observers call it at checkpoints and at
-	// the end of a run, outside virtual time.
+	// Audit returns nil, or an error that names the violated invariant and the rows and amounts involved. It is read-only
+	// and may scan the whole state, so it is not part of execution. Observers call it at checkpoints and at the end of a
+	// run, outside virtual time.
 	Audit() error
 }
 

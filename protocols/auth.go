@@ -48,8 +48,8 @@ func (o Op) String() string {
 }
 
 // Auth creates and verifies the authenticators that travel inside messages. (The host seals whole messages.) Each
-// authenticator is bound to the cluster, to the path of the Env that provided the Auth, to the message type and to the
-// signer; the holder of an Auth can make authenticators in its own name only.
+// authenticator is bound to the cluster, the message type, the signer, and the path of the Env that provided the Auth.
+// The holder of an Auth can make authenticators only in its own name.
 type Auth interface {
 	Hasher
 	// MACs returns an authenticator over d: one MAC of MACSize bytes per member of the group, in the group's order.

@@ -11,9 +11,9 @@ type Bound struct {
 	Value, Max uint64
 }
 
-// Bounded is implemented by each lane of a node that reports the sizes of its bounded data structures. The simulator
-// polls these sizes between handlers and notifies the run's BoundObservers when a value exceeds its bound. The TCP host
-// need not poll them.
+// Bounded is an optional interface through which each lane of a node reports the sizes of its bounded data structures.
+// The simulator polls these sizes between handlers and notifies the run's BoundObservers when a value exceeds its
+// bound. The TCP host need not poll them.
 type Bounded interface {
 	// Bounds appends the node's current sizes and limits. It changes nothing, uses no Env and takes constant time, or
 	// time in proportion to the number of replicas. It must be accurate after every handler, Start included, whatever
@@ -21,8 +21,8 @@ type Bounded interface {
 	Bounds(dst []Bound) []Bound
 }
 
-// Queued is implemented by each lane of a node that reports its number of unexecuted requests. TCP hosts poll that
-// number about once a second for monitoring.
+// Queued is an optional interface through which each lane of a node reports its number of unexecuted requests. TCP
+// hosts poll that number about once a second for monitoring.
 type Queued interface {
 	// Backlog returns the number of unexecuted requests. It changes nothing and takes constant time.
 	Backlog() int

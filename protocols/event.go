@@ -66,13 +66,13 @@ func (k EventKind) String() string {
 const (
 	NoteLost      = "lost its disk"
 	NoteRecovered = "recovered from a lost disk"
-	// NoteEarlier is a note of EventInvoked: the client already sent the request in an earlier epoch, where it may have
-	// been executed.
+	// NoteEarlier is a value of Event.Note for EventInvoked: the client already sent the request in an earlier epoch,
+	// where it may have been executed.
 	NoteEarlier = "asked in an earlier epoch"
 )
 
-// NoteRotated is a note of EventProtocol: the node entered View, whose leader is Peer, in the regular rotation of
-// leaders. Unlike EventNewView, it does not count as a view change.
+// NoteRotated is a value of Event.Note for EventProtocol: the node entered View, whose leader is Peer, in the regular
+// rotation of leaders. Unlike EventNewView, it does not count as a view change.
 const NoteRotated = "leader rotated"
 
 // Values of Event.Note for an EventProtocol about reconfiguration: the replica is a member of epoch Event.Seq, or is no
@@ -82,8 +82,8 @@ const (
 	NoteNoMember = "is no member any more"
 )
 
-// Notes of EventProtocol for a replica whose state differs from the state of f+1 other replicas, at a checkpoint or in
-// a certificate. Index, if not 0, is the number of requests executed in that state.
+// Values of Event.Note for an EventProtocol from a replica whose state differs from the state of f+1 other replicas, at
+// a checkpoint or in a certificate. Index, if not 0, is the number of requests executed in that state.
 const (
 	NoteWrongState = "own state differs from the stable checkpoint"
 	NoteWrongBlock = "own state differs from its certificate"

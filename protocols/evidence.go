@@ -40,8 +40,8 @@ type Proof struct {
 	Type Tag
 	Statement
 	// Count is the required number of distinct senders, usually a quorum. If Count is 0, the sender must be the replica
-	// in the field From, and the Evidence.Needs of that replica's message must be met too. This lets a vote inherit the
-	// conditions of the proposal.
+	// in the field From, and the Evidence.Needs of that replica's message must be met too. A vote can thus inherit the
+	// proofs that its proposal needs.
 	Count int
 	From  NodeID
 }

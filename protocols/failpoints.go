@@ -6,8 +6,8 @@ package protocols
 // sending a batch before it is full, not repeating a reply, or firing a timer as early as allowed. The protocol must
 // tolerate that behaviour. Only schedule exploration triggers failpoints.
 type Point struct {
-	// Name has the form "package/behaviour"; the random decision whether the failpoint triggers depends on this name. Doc
-	// is a one-line description.
+	// Name has the form "package/behaviour"; the name is an input to the random decision to trigger the failpoint. Doc is
+	// a one-line description.
 	Name, Doc string
 }
 

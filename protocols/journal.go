@@ -11,8 +11,8 @@ type Journal interface {
 	Checkpoint() (index uint64, digest Digest)
 	// RecordCheckpoint records a stable checkpoint, unless a higher one is recorded. A power failure may undo the call.
 	RecordCheckpoint(index uint64, digest Digest)
-	// Panics returns the fingerprints of the application panics recorded for an index. There can be several after a
-	// rollback.
+	// Panics returns the fingerprints of the application panics recorded for an index. An index can have several panics
+	// after a rollback.
 	Panics(index uint64) []Digest
 	// RecordPanic records that the application panicked at an index. The fingerprint covers the request and the state
 	// before it. The record is durable when the call returns.

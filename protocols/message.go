@@ -47,7 +47,7 @@ const (
 	ClassClient Class = iota
 	// ClassOrder carries ordering and view-change messages.
 	ClassOrder
-	// ClassBulk carries state transfers, and other large data, such as request bodies that a node fetches from its peers.
+	// ClassBulk carries state transfers and other large data, such as request bodies that a node fetches from its peers.
 	ClassBulk
 	// ClassGossip carries dissemination and agents' messages.
 	ClassGossip
@@ -217,9 +217,8 @@ type MessageType struct {
 	// type, in the same order for each message. n is the number of replicas. The attack "questions" floods the other
 	// replicas with these queries, to test that those replicas limit their answers.
 	Questions func(m WireMessage, n int) []Question
-	// The flag Asks marks the message type that carries a client's request. For such a type, the result of the function
-	// Round identifies the request, and the View in that result is the protocol instance to which the request is sent, if
-	// any.
+	// The flag Asks marks the message type that carries a client's request. For such a type, the function Round
+	// identifies the request. The View that Round returns is the protocol instance to which the request is sent, if any.
 	Asks bool
 	// Record marks a type that is only logged, never sent.
 	Record bool

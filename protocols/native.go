@@ -30,8 +30,8 @@ type NativeHost interface {
 	Warn(text string)
 }
 
-// NativeLog is implemented by a NativeHost whose peers track the durable length of a native replica's log, as they do
-// for the host's own log.
+// NativeLog is an optional interface of a NativeHost. It lets the host's peers track the durable length of a native
+// replica's log, as they do for the host's own log.
 type NativeLog interface {
 	// Damaged reports that the replica's stored data is corrupt.
 	Damaged()

@@ -122,8 +122,8 @@ const (
 	Recovered
 	// Wiped: the node ran before and lost its disk. It may have cast votes of which it has no record, and must not cast
 	// new votes that could contradict the old ones. The node stays wiped, in all lanes, until a record that it logged
-	// after the loss is durable; if the node is killed before then, it starts as Wiped again. A node that must remember
-	// the loss across restarts therefore logs a record before doing anything that relies on that record.
+	// after the loss is durable; if the node is killed before then, it starts as Wiped again. A node that must retain
+	// knowledge of the loss across restarts therefore logs the loss before doing anything that relies on that record.
 	Wiped
 )
 

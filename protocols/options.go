@@ -38,9 +38,9 @@ type Option struct {
 	// Memory marks a duration option as a validity or retention period rather than a timeout. Unlike a timeout, such a
 	// period cannot unblock a stalled cluster by expiring.
 	Memory bool
-	// Hops and ClientHops scale a duration with the topology. If a scenario omits the option, its value is at least Hops
-	// worst-case message delays between replicas plus ClientHops such delays between a client and a replica. Default is
-	// used if it is longer.
+	// Hops and ClientHops scale a duration with the topology. If a scenario omits the option, its value is Hops times the
+	// worst-case delay between replicas, plus ClientHops times the worst-case delay between a client and a replica. The
+	// value is never less than Default.
 	Hops, ClientHops int
 	// Legacy names the choice that reproduces the behaviour from before this option existed. It is set only if that
 	// choice differs from Default. New scenarios always record the option, so a stored scenario without the option is old

@@ -50,8 +50,8 @@ type Config struct {
 	Cluster uint64
 	// Self is the node being built.
 	Self NodeID
-	// Copy numbers the endpoints that share the identity Self, from 0. Only a Byzantine node whose attack sets
-	// Attack.Copies has more than one.
+	// Copy is the index, from 0, of this endpoint among those that share the identity Self. Only a Byzantine node whose
+	// attack sets Attack.Copies has more than one endpoint.
 	Copy int
 	// N is the number of replicas, and F is the number of them that may be faulty.
 	N, F int
@@ -103,8 +103,9 @@ const (
 	Native
 )
 
-// ThroughputShare declares the percentage of its fault-free throughput that a protocol retains with its default
-// options. The command "edgebft check" verifies the percentages. A value of 0 declares nothing, and is not checked.
+// ThroughputShare declares how much of a protocol's fault-free throughput remains under and after faults, in percent
+// and with the default options. The command "edgebft check" verifies the percentages. A value of 0 declares nothing,
+// and is not checked.
 type ThroughputShare struct {
 	// AfterGST is the percentage once all faults have ended. The same percentage applies while a replica follows the
 	// protocol but keeps asking for data (the attack "questions").

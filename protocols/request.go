@@ -55,7 +55,7 @@ func (r *Request) Digest(h Hasher) Digest {
 	case r.isIdentifierForm():
 		return Digest(r.Ident)
 	case r.digest.IsZero():
-		r.digest = r.digestBody(h)
+		r.digest = r.computeBodyDigest(h)
 	case ok:
 		c.Charge(OpDigest, len(r.Op)+requestHeaderSize)
 	}
@@ -76,7 +76,7 @@ const requestHeaderSize = 12
 // isIdentifierForm reports whether r is in the identifier form. Any other request with a non-empty Ident is malformed.
 func (r *Request) isIdentifierForm() bool { return len(r.Ident) == DigestSize && len(r.Op) == 0 }
 
-func (r *Request) digestBody(h Hasher) Digest {
+func (r *Request) computeBodyDigest(h Hasher) Digest {
 	scratch := scratchPool.Get().(*[]byte)
 	defer scratchPool.Put(scratch)
 	b := binary.BigEndian.AppendUint32((*scratch)[:0], uint32(r.Client))

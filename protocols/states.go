@@ -12,7 +12,8 @@ type State interface {
 	io.ReaderAt
 	// Size is the number of bytes written.
 	Size() int64
-	// Release frees the state. If a log record refers to the state, the state stays on disk as long as that record does.
+	// Release frees the state. If a log record refers to the state, the state stays on disk for as long as that record
+	// exists.
 	Release()
 }
 

@@ -107,7 +107,7 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 // payment, and the device responds with status 402 and its prices.
 //
 // If the payment cannot be made, the request is still sent once without payment. This can help for two reasons: the
-// price may have changed, and the device may replay its response to an earlier attempt.
+// price may have changed, and the device may return the stored response of an earlier attempt.
 func (c *call) negotiatePayment(ctx context.Context) (*http.Response, error) {
 	for offers := 1; ; offers++ {
 		route := c.routeOf(c.request)
@@ -183,14 +183,14 @@ func (c *call) send(ctx context.Context) (response *http.Response, body []byte, 
 			return response, body, err
 		}
 		c.firstSentAt, broken = cmp.Or(c.firstSentAt, start), cmp.Or(broken, time.Now())
-		if time.Since(broken) > maxRetryDuration || pause(ctx) != nil {
+		if time.Since(broken) > maxRetryDuration || waitBeforeRetry(ctx) != nil {
 			return nil, nil, fmt.Errorf("the outcome is unknown; repeat the call with the header \"%s: %s\": %w",
 				direct.KeyHeader, c.request.Header.Get(direct.KeyHeader), cmp.Or(context.Cause(ctx), err))
 		}
 	}
 }
 
-func pause(ctx context.Context) error {
+func waitBeforeRetry(ctx context.Context) error {
 	select {
 	case <-time.After(retryPause):
 		return nil
@@ -225,7 +225,7 @@ func (c *call) attempt(ctx context.Context) (response *http.Response, body []byt
 
 // recordCost records the cost of the call, and returns that amount. For a streamed response, the channel stays locked
 // until the body ends. If the cost cannot be recorded, the payment stays pending, and the next call asks the device
-// whether it charged that payment.
+// whether that payment was charged.
 func (c *call) recordCost(ctx context.Context, response *http.Response) uint64 {
 	ch := &c.channel
 	pending, total := ch.Value.Pending, ch.Value.Total

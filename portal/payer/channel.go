@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// deviceSyncInterval is how long the channel's state counts as current after the device has confirmed it. After that, a
-// call asks the device for the state before it pays.
+// deviceSyncInterval is how long the channel's state counts as current after the device has confirmed it. Later, a call
+// fetches the state from the device before paying.
 const deviceSyncInterval = 5 * time.Second
 
 // channel is the payer's end of the payment channel to a device. Call lock() before any other method.
@@ -36,7 +36,7 @@ func (c *channel) lock(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	err := c.Lock(ctx, c.device.dir, c.device.name+spending.SellerSuffix)
+	err := c.Lock(ctx, c.device.dir, c.device.hexID+spending.SellerSuffix)
 	if err != nil {
 		<-c.localLock
 	}
@@ -86,7 +86,7 @@ func (c *channel) signPromise(ctx context.Context, p Payment) (market.Promise, e
 }
 
 func (c *channel) withTimeAndIDs(p Payment) Payment {
-	p.Time, p.Device = time.Now().UTC().Truncate(time.Millisecond), c.device.name
+	p.Time, p.Device = time.Now().UTC().Truncate(time.Millisecond), c.device.hexID
 	p.Channel = fmt.Sprintf("%x", c.Value.Channel)
 	return p
 }

@@ -28,16 +28,16 @@ const (
 // device is a transport's state for one device.
 type device struct {
 	*Transport
-	id        direct.ID
-	name      string
-	link      atomic.Pointer[direct.Link]
-	terms     atomic.Pointer[direct.Terms]
-	checkedAt atomic.Pointer[time.Time]
-	channel   channel
+	id              direct.ID
+	hexID           string
+	link            atomic.Pointer[direct.Link]
+	terms           atomic.Pointer[direct.Terms]
+	recordCheckedAt atomic.Pointer[time.Time]
+	channel         channel
 }
 
 func newDevice(t *Transport, id direct.ID) *device {
-	d := &device{Transport: t, id: id, name: fmt.Sprintf("%x", id)}
+	d := &device{Transport: t, id: id, hexID: fmt.Sprintf("%x", id)}
 	d.channel = channel{device: d, localLock: make(chan struct{}, 1)}
 	return d
 }
@@ -74,19 +74,19 @@ func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error
 	}
 	link := d.link.Load()
 	if link.Revoked {
-		return nil, fmt.Errorf("device %s was revoked", d.name)
+		return nil, fmt.Errorf("device %s was revoked", d.hexID)
 	}
 	return link, nil
 }
 
 func (d *device) isRecordRefreshDue() bool {
-	checked := d.checkedAt.Load()
+	checked := d.recordCheckedAt.Load()
 	return checked == nil || time.Since(*checked) > recordRefreshInterval
 }
 
 func (d *device) refreshRecord(ctx context.Context, force bool) error {
 	var r spending.Record[cachedDeviceRecord]
-	if err := r.Lock(ctx, d.dir, d.name+".device.json"); err != nil {
+	if err := r.Lock(ctx, d.dir, d.hexID+".device.json"); err != nil {
 		return err
 	}
 	defer r.Unlock()
@@ -100,7 +100,7 @@ func (d *device) refreshRecord(ctx context.Context, force bool) error {
 		r.Value.Device = d.id
 		switch p, err := direct.Find(read, d.client, r.Value.Peer); {
 		case isNotFound(err) && !known:
-			return fmt.Errorf("device %s does not exist; check the ID and the portal", d.name)
+			return fmt.Errorf("device %s does not exist; check the ID and the portal", d.hexID)
 		case err == nil:
 			r.Value = cachedDeviceRecord{Peer: p}
 		case !known:
@@ -119,7 +119,7 @@ func (d *device) refreshRecord(ctx context.Context, force bool) error {
 			old.CloseIdleConnections()
 		}
 	}
-	d.checkedAt.Store(new(time.Now()))
+	d.recordCheckedAt.Store(new(time.Now()))
 	return nil
 }
 

@@ -123,8 +123,8 @@ func TestReadingsReturnToTheDeviceIfThePortalHangs(t *testing.T) {
 func TestLaggingPortalDoesNotChangeTheStoredDevice(t *testing.T) {
 	f := newFixture(t)
 	f.buy(1)
-	link := f.payer.device(direct.ID(f.id)).link.Load()
-	again, err := f.payer.device(direct.ID(f.id)).connect(t.Context(), true)
+	link := f.payer.deviceFor(direct.ID(f.id)).link.Load()
+	again, err := f.payer.deviceFor(direct.ID(f.id)).connect(t.Context(), true)
 	require.NoError(t, err)
 	require.Same(t, link, again, "a new height alone keeps the connections")
 

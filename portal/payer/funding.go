@@ -22,11 +22,11 @@ const (
 	// maxChannelAge is the age at which a channel is replaced instead of refilled, so that the device's owner gets paid.
 	maxChannelAge = 24 * time.Hour
 	// maxSettlingChannels is the maximum number of channels to one device that may await their refund. It bounds the
-	// deposits that a device can lock by refusing one channel after another.
+	// payer's deposits that a device can tie up by refusing one channel after another.
 	maxSettlingChannels = 8
-	// maxLagMS is the largest lag of ledger time at which a working channel may be replaced. With a larger lag, the
+	// maxLedgerLagMS is the largest lag of ledger time at which a working channel may be replaced. With a larger lag, the
 	// ledger may be unable to open the new channel.
-	maxLagMS = 30_000
+	maxLedgerLagMS = 30_000
 )
 
 // funding performs the ledger transactions that open, refill or replace the channel for a call.
@@ -88,7 +88,7 @@ func (f *funding) awaitDeviceAcceptance(ctx context.Context) error {
 		if usable, err := f.syncWithDevice(ctx); usable || err != nil {
 			return err
 		}
-		if pause(ctx) != nil {
+		if waitBeforeRetry(ctx) != nil {
 			return errors.New("the device does not accept the new channel; its portal may be behind")
 		}
 	}
@@ -130,7 +130,8 @@ func (f *funding) refillOrClose(ctx context.Context, usable bool) error {
 }
 
 // canReplaceChannel reports whether a new channel can be opened. Call it before asking the device to close the old
-// channel. That request cannot be undone: the device refuses the old channel from then on, even if closing it fails.
+// channel. That request cannot be undone: the device refuses the old channel from then on, even if the channel then
+// fails to close.
 func (f *funding) canReplaceChannel(ctx context.Context) bool {
 	var status struct {
 		direct.Uplink
@@ -138,7 +139,7 @@ func (f *funding) canReplaceChannel(ctx context.Context) bool {
 	}
 	_, err := f.refillAmount(ctx, 0)
 	err = cmp.Or(err, f.checkFees(2), f.device.client.Get(ctx, "/v1/status", &status))
-	return err == nil && !status.CutOff() && status.Behind <= maxLagMS
+	return err == nil && !status.CutOff() && status.Behind <= maxLedgerLagMS
 }
 
 func (f *funding) close(ctx context.Context, record *client.Channel) error {

@@ -36,7 +36,7 @@ func (c *call) followRedirect(from *http.Response) error {
 		previous, _ = from.Request.Context().Value(redirect{}).(redirect)
 	}
 	if previous.device != c.device {
-		return fmt.Errorf("refusing a redirect from another host to device %s; call that device directly", c.name)
+		return fmt.Errorf("refusing a redirect from another host to device %s; call that device directly", c.hexID)
 	}
 	c.amountAtRisk = previous.amountAtRisk
 	// each request needs its own idempotency key

@@ -131,7 +131,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, fmt.Errorf("%w: expected edgebft://DEVICE/PATH with a device ID of 32 hexadecimal digits, not %.100q",
 			fs.ErrInvalid, r.URL.Redacted())
 	}
-	c, err := newCall(t.device(id), r, body)
+	c, err := newCall(t.deviceFor(id), r, body)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func readBody(r *http.Request) (body []byte, err error) {
 	return body, err
 }
 
-func (t *Transport) device(id direct.ID) *device {
+func (t *Transport) deviceFor(id direct.ID) *device {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.devices[id] == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// SlowPrimary returns the published attack on Aardvark. If another protocol embeds Aardvark, pass as prefix the string
-// that the embedding protocol prepends to Aardvark's option names.
+// SlowPrimary returns the published attack on Aardvark. The argument "prefix" is empty unless another protocol embeds
+// Aardvark. It is then the prefix of Aardvark's option names in that protocol.
 //
 // The attacker computes the required throughput from the proposals that it sees while it is active. If the option
 // "after" delays the attack, the attacker therefore has no data on earlier views.
@@ -20,16 +20,16 @@ func SlowPrimary(prefix string) protocols.Attack {
 	return adversary.Own("slow-primary", "as Aardvark's primary, delays proposals to stay just above the required throughput and just within the heartbeat timeout",
 		[]protocols.Option{{Name: "margin", Kind: protocols.OptionInt, Default: 20, Min: 0, Max: 1000, Doc: "margin above the required throughput, in thousandths"}},
 		Messages, func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-			return &slowPrimary{margin: o.Int("margin"), maxPause: minHeartbeat(c.Options, prefix) * 3 / 4, throughput: newThroughputMonitor(c, prefix)}
+			return &slowPrimary{marginPermille: o.Int("margin"), maxPause: minHeartbeatTimeout(c.Options, prefix) * 3 / 4, throughput: newThroughputMonitor(c, prefix)}
 		})
 }
 
 // slowPrimary implements the attack "slow-primary", in which a primary delays its proposals.
 type slowPrimary struct {
 	adversary.Honest
-	margin     int
-	maxPause   time.Duration     // the longest gap between proposals that safely avoids the heartbeat timeout
-	throughput throughputMonitor // mirrors the backups' monitor, counting proposals as decisions
+	marginPermille int
+	maxPause       time.Duration     // the longest gap between proposals that safely avoids the heartbeat timeout
+	throughput     throughputMonitor // mirrors the backups' monitor, counting proposals as decisions
 
 	view, seq     uint64         // the view and sequence number of the last proposal
 	heldProposals []heldProposal // oldest first; limited by the pipeline depth
@@ -87,8 +87,8 @@ func (s *slowPrimary) Timeout(a *adversary.Actor, _ uint64) {
 func (s *slowPrimary) sendDueProposals(a *adversary.Actor) {
 	for e := &s.throughput; len(s.heldProposals) > 0 && !s.timerRunning; s.heldProposals = s.heldProposals[1:] {
 		p := s.heldProposals[0]
-		due := min(e.lastDecisionAt.Add(s.maxPause), e.measuringSince.Add(e.requiredRate.scaleByPermille(1000+s.margin).durationOf(e.requests+uint64(len(p.m.Requests)))))
-		if wait := due.Sub(a.Now()); wait > 0 && e.slots > 0 {
+		due := min(e.lastDecisionAt.Add(s.maxPause), e.measuringSince.Add(e.requiredRate.scaleByPermille(1000+s.marginPermille).durationOf(e.requestCount+uint64(len(p.m.Requests)))))
+		if wait := due.Sub(a.Now()); wait > 0 && e.slotCount > 0 {
 			s.timerRunning = true
 			a.SetTimer(wait, 0)
 			return

@@ -27,7 +27,7 @@
 //     has f+1 complaints, and leaves the view once it has 2f+1. Monitors of different replicas rarely agree to the
 //     millisecond, and a replica that sent VIEW-CHANGE alone could not return to the view. A VIEW-CHANGE counts as a
 //     complaint.
-//  2. PBFT's timers stay. Liveness rests on them, so complaints are not logged, and a restarted replica has no required
+//  2. PBFT's timers alone ensure liveness. So complaints are not logged, and a restarted replica has no required
 //     throughput.
 //  3. Clients send to all replicas, so that backups know when a request is pending. The heartbeat timer runs only then:
 //     an idle cluster sends nothing and sets no timer. Both proposals and decisions count as heartbeats.

@@ -40,8 +40,8 @@ func NewReplica(c *protocols.Config) *smr.Replica {
 	oc := pbft.Configure(c)
 	return smr.NewReplica(c, NewOrderer(c), smr.ReplicaOptions{
 		Window: 1, TransferTimeout: 2 * oc.Resend,
-		// Relay requests to the primary late, since each copy costs the primary a signature check. If a backup is about
-		// to suspect the primary of ignoring a request, it sends that request sooner, in FORWARD.
+		// Wait a long time before relaying a request to the primary, since each copy costs the primary a signature check.
+		// If a backup is about to suspect the primary of ignoring a request, it sends that request sooner, in FORWARD.
 		RelayAfter:    oc.Timeout / 2,
 		SnapshotEvery: uint64(c.Options.Int("snapshot_every")),
 		Block:         uint64(c.Options.Int("block")), Certificates: c.Options.Int("certificates"),

@@ -43,7 +43,7 @@ func mulDivCapped(a, b, c, limit uint64) uint64 {
 // throughputMonitor measures the primary's throughput and compares it with the required throughput.
 type throughputMonitor struct {
 	requiredPermille, risePermille int // the options "required" and "rise"
-	grace                          time.Duration
+	gracePeriod                    time.Duration
 	checkpointInterval             uint64 // slots between checkpoints
 	maxPastViews                   int    // the maximum length of pastRates
 
@@ -51,7 +51,7 @@ type throughputMonitor struct {
 	requiredRate rate   // 0 means no requirement
 
 	// Measurements of the current view, since its first decision.
-	slots, requests                uint64
+	slotCount, requestCount        uint64
 	measuringSince, lastDecisionAt protocols.Time
 	measuredRate                   rate
 	hasMeasurement                 bool
@@ -62,7 +62,7 @@ type throughputMonitor struct {
 func newThroughputMonitor(c *protocols.Config, prefix string) throughputMonitor {
 	o := c.Options
 	return throughputMonitor{
-		requiredPermille: o.Int(prefix + "required"), risePermille: o.Int(prefix + "rise"), grace: o.Duration(prefix + "grace"),
+		requiredPermille: o.Int(prefix + "required"), risePermille: o.Int(prefix + "rise"), gracePeriod: o.Duration(prefix + "grace"),
 		checkpointInterval: uint64(o.Int(prefix + "checkpoint")), maxPastViews: c.N,
 	}
 }
@@ -78,34 +78,36 @@ func (e *throughputMonitor) startNextView() {
 	if e.requiredRate = 0; len(e.pastRates) > 0 {
 		e.requiredRate = slices.Max(e.pastRates).scaleByPermille(e.requiredPermille)
 	}
-	e.restart()
+	e.resetMeasurement()
 }
 
-// restart discards the measurements of this view.
-func (e *throughputMonitor) restart() { e.slots, e.requests, e.hasMeasurement = 0, 0, false }
+// resetMeasurement discards the measurements of this view.
+func (e *throughputMonitor) resetMeasurement() {
+	e.slotCount, e.requestCount, e.hasMeasurement = 0, 0, false
+}
 
 // recordDecision records a slot with the given number of new requests, and reports whether the primary has fallen below
 // the required throughput.
 func (e *throughputMonitor) recordDecision(now protocols.Time, slot uint64, requests int) (missed bool) {
 	pause := now.Sub(e.lastDecisionAt)
 	e.lastDecisionAt = now
-	if e.slots++; e.slots == 1 {
+	if e.slotCount++; e.slotCount == 1 {
 		e.measuringSince = now
 		return false
 	}
-	if pause > e.grace { // exclude idle time; a real stall would have triggered another monitor
+	if pause > e.gracePeriod { // exclude idle time; a real stall would have triggered another monitor
 		e.measuringSince = e.measuringSince.Add(pause)
 	}
-	e.requests += uint64(requests)
+	e.requestCount += uint64(requests)
 	age := now.Sub(e.measuringSince)
-	if slot%e.checkpointInterval != 0 || e.slots <= e.checkpointInterval || age <= 0 {
+	if slot%e.checkpointInterval != 0 || e.slotCount <= e.checkpointInterval || age <= 0 {
 		return false
 	}
-	e.measuredRate, e.hasMeasurement = rateOf(e.requests, age), true
+	e.measuredRate, e.hasMeasurement = rateOf(e.requestCount, age), true
 	switch {
 	case e.measuredRate < e.requiredRate:
 		return true
-	case age < e.grace:
+	case age < e.gracePeriod:
 	case e.requiredRate == 0:
 		e.requiredRate = e.measuredRate.scaleByPermille(e.requiredPermille)
 	default:

@@ -7,8 +7,8 @@ import "github.com/edgebft/edgebft/protocols"
 // fairnessMonitor watches the oldest pending request, to detect a primary that ignores it. A correct primary proposes
 // in order of arrival, so at most one request of each other client is ordered before the watched request.
 type fairnessMonitor struct {
-	key              protocols.RequestKey
-	watched          bool
+	watchedKey       protocols.RequestKey
+	watching         bool
 	overtaken        bool // another client was served twice while the watched request waited
 	forwarded        bool
 	forwardArrivalAt protocols.Time // when the primary should have the forwarded copy
@@ -19,10 +19,12 @@ type fairnessMonitor struct {
 // maxTrackedClients bounds the number of clients that are tracked; further clients are ignored.
 const maxTrackedClients = 1 << 16
 
-func (s *fairnessMonitor) isWatching(k protocols.RequestKey) bool { return s.watched && s.key == k }
+func (s *fairnessMonitor) isWatching(k protocols.RequestKey) bool {
+	return s.watching && s.watchedKey == k
+}
 
 func (s *fairnessMonitor) watch(k protocols.RequestKey) {
-	*s = fairnessMonitor{key: k, watched: true, overtakesByClient: make(map[protocols.NodeID]int)}
+	*s = fairnessMonitor{watchedKey: k, watching: true, overtakesByClient: make(map[protocols.NodeID]int)}
 }
 
 // recordForward records that the watched request was sent to the primary. Only requests that are ordered after the
@@ -36,10 +38,10 @@ func (s *fairnessMonitor) recordForward(arrival protocols.Time) {
 // watched request since the forwarded copy should have reached the primary. It returns 0 if the watched request was not
 // forwarded.
 func (s *fairnessMonitor) recordOrdered(k protocols.RequestKey, now protocols.Time) int {
-	if s.watched && k.Client == s.key.Client { // the client was served, or has abandoned the request
+	if s.watching && k.Client == s.watchedKey.Client { // the client was served, or has abandoned the request
 		*s = fairnessMonitor{}
 	}
-	if !s.watched || now < s.forwardArrivalAt {
+	if !s.watching || now < s.forwardArrivalAt {
 		return 0
 	}
 	if s.overtakesByClient[k.Client] > 0 || len(s.overtakesByClient) < maxTrackedClients {

@@ -18,9 +18,9 @@ type heartbeat struct {
 	longestPause         time.Duration  // the longest gap between heartbeats in this view
 }
 
-// minHeartbeat returns the shortest heartbeat timeout: the option "heartbeat", plus the time that a correct primary may
-// wait for a batch to fill.
-func minHeartbeat(o protocols.Options, prefix string) time.Duration {
+// minHeartbeatTimeout returns the shortest heartbeat timeout: the option "heartbeat", plus the time that a correct
+// primary may wait for a batch to fill.
+func minHeartbeatTimeout(o protocols.Options, prefix string) time.Duration {
 	return o.Duration(prefix+"heartbeat") + max(o.Duration(prefix+"batch_delay"), o.Duration(prefix+"idle_delay"))
 }
 
@@ -32,8 +32,8 @@ func (h *heartbeat) recordBeat(now protocols.Time) {
 	h.longestPause, h.lastBeatAt = max(h.longestPause, now.Sub(h.lastBeatAt)), now
 }
 
-// noteLateTick extends the timeout if this replica's own timer fired late. The timeout then expires no earlier than the
-// timer's delay plus one full timeout from now. A late timer means that the replica is overloaded, so the heartbeat may
+// noteLateTick extends the timeout if this replica's own timer fired late. The time left until expiry is then at least
+// one full timeout plus the timer's lateness. A late timer means that the replica is overloaded, so the heartbeat may
 // be waiting in its inbox. The primary is probably overloaded too, since it verifies the same requests.
 func (h *heartbeat) noteLateTick(now protocols.Time, by time.Duration) {
 	if by > h.timeout()/4 {

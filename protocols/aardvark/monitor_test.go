@@ -13,7 +13,7 @@ import (
 )
 
 func TestRequiredThroughputFollowsTheLastNViews(t *testing.T) {
-	e := throughputMonitor{requiredPermille: 900, risePermille: 10, grace: time.Hour, checkpointInterval: 1, maxPastViews: 4}
+	e := throughputMonitor{requiredPermille: 900, risePermille: 10, gracePeriod: time.Hour, checkpointInterval: 1, maxPastViews: 4}
 	for i, c := range []struct{ reached, required int }{{100, 90}, {10, 90}, {20, 90}, {10, 90}, {10, 18}, {200, 180}} {
 		e.recordDecision(0, 1, 0)
 		e.recordDecision(protocols.Time(time.Second), 2, c.reached)
@@ -23,7 +23,7 @@ func TestRequiredThroughputFollowsTheLastNViews(t *testing.T) {
 }
 
 func TestALongPauseIsNotHeldAgainstThePrimary(t *testing.T) {
-	e := throughputMonitor{requiredPermille: 900, grace: 5 * time.Second, checkpointInterval: 1, requiredRate: 90_000}
+	e := throughputMonitor{requiredPermille: 900, gracePeriod: 5 * time.Second, checkpointInterval: 1, requiredRate: 90_000}
 	at := func(s int) protocols.Time { return protocols.Time(time.Duration(s) * time.Second) }
 	require.False(t, e.recordDecision(at(0), 1, 1))
 	require.False(t, e.recordDecision(at(1), 2, 100))
@@ -66,12 +66,12 @@ func TestDuplicatesDoNotCountAsThroughput(t *testing.T) {
 	s := monitoringShell{stubHost{}, o}
 	s.Deliver(1, 0, protocols.Digest{}, nil)
 	s.Deliver(2, 0, protocols.Digest{}, []protocols.Request{{Timestamp: 1}, {Timestamp: 2}, {Timestamp: 2}})
-	require.EqualValues(t, 1, o.throughput.requests)
+	require.EqualValues(t, 1, o.throughput.requestCount)
 }
 
 // The first decision of a view only starts the clock, so it does not count towards the interval.
 func TestThroughputIsCheckedOnlyAfterAFullCheckpointInterval(t *testing.T) {
-	e := throughputMonitor{grace: time.Hour, checkpointInterval: 2, requiredRate: maxRate}
+	e := throughputMonitor{gracePeriod: time.Hour, checkpointInterval: 2, requiredRate: maxRate}
 	for slot := uint64(1); slot <= 4; slot++ {
 		now := protocols.Time(time.Duration(slot) * time.Second)
 		require.Equal(t, slot == 4, e.recordDecision(now, slot, 1), "slot %d", slot)

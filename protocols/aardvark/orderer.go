@@ -30,8 +30,8 @@ type Orderer struct {
 	throughput      throughputMonitor
 	heartbeat       heartbeat
 	fairness        fairnessMonitor
-	// newRequests holds the distinct, not yet executed requests of the last batch. Only these count as throughput,
-	// because a Byzantine primary may pad a batch with duplicates.
+	// newRequests holds the distinct requests of the last batch that had not been executed before. Only these count as
+	// throughput, because a Byzantine primary may pad a batch with duplicates.
 	newRequests map[protocols.RequestKey]bool
 
 	acceptedSlot, deliveredSlot uint64 // the last accepted and delivered slots in this view
@@ -47,7 +47,7 @@ const minHeartbeatRoundTrips = 4
 
 // NewOrderer returns an orderer for a configuration with the options of this package.
 func NewOrderer(c *protocols.Config) *Orderer {
-	oc, least := pbft.Configure(c), minHeartbeat(c.Options, "")
+	oc, least := pbft.Configure(c), minHeartbeatTimeout(c.Options, "")
 	return &Orderer{
 		Orderer: pbft.NewOrderer(oc), self: c.Self, replicas: c.Replicas,
 		weakQuorum: protocols.WeakQuorum(c.F), quorum: protocols.Quorum(c.N, c.F),
@@ -83,7 +83,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 // Jump implements smr.Orderer. It resets the monitors, which have not observed the skipped slots.
 func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
 	o.awaitingState, o.fairness, o.heartbeat.lastBeatAt = false, fairnessMonitor{}, o.env.Now()
-	o.throughput.restart()
+	o.throughput.resetMeasurement()
 	o.Orderer.Jump(slot, digest)
 	o.updateMonitors()
 }
@@ -196,7 +196,7 @@ func (o *Orderer) onTick() {
 	if !o.fairness.isWatching(r.Key()) {
 		o.fairness.watch(r.Key())
 	}
-	if now.Sub(since) >= half && !o.fairness.forwarded && o.primaryLacksRequest(now) {
+	if now.Sub(since) >= half && !o.fairness.forwarded && o.primarySeemsToLackRequest(now) {
 		o.env.Send(o.Primary(), &Forward{Request: *r})
 		o.fairness.recordForward(now.Add(half))
 	}
@@ -205,10 +205,10 @@ func (o *Orderer) onTick() {
 	}
 }
 
-// primaryLacksRequest reports whether the oldest request should be forwarded because the primary seems to lack it. The
-// signs are that the primary serves later requests, or pauses with no proposal in flight. A long wait alone is not
-// enough: the request may be in a long queue, which a forwarded copy would lengthen.
-func (o *Orderer) primaryLacksRequest(now protocols.Time) bool {
+// primarySeemsToLackRequest reports whether the oldest request should be forwarded because the primary seems to lack
+// it. The signs are that the primary serves later requests, or pauses with no proposal in flight. A long wait alone is
+// not enough: the request may be in a long queue, which a forwarded copy would lengthen.
+func (o *Orderer) primarySeemsToLackRequest(now protocols.Time) bool {
 	return o.fairness.overtaken || now.Sub(o.heartbeat.lastBeatAt) >= o.heartbeat.timeout()/2 &&
 		o.acceptedSlot <= o.deliveredSlot
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// All returns the generic attacks on the protocol that has the given message table, in the order in which the
-// documentation lists them. A nil table is sufficient for listing names, options and descriptions, but building an
-// adversary then panics.
+// All returns the generic attacks for a protocol, given its message table. They are in the same order as in the
+// documentation. A nil table is sufficient for listing names, options and descriptions, but building an adversary then
+// panics.
 func All(table *protocols.MessageTable) []protocols.Attack {
 	list := []struct {
 		name, doc string
@@ -44,7 +44,7 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 					panic("adversary: " + a.name + " needs the message table of the protocol; call All with it")
 				}
 				return &attackAdapter{
-					cfg: c, table: table, peers: peers,
+					cfg: c, table: table, colluders: peers,
 					after: o.Duration("after"), until: o.Duration("until"),
 					newAttacker: a.make(c, o), lanes: make(map[int]*lane),
 				}

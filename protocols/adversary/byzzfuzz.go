@@ -13,7 +13,7 @@ type byzzFuzz struct {
 	honest
 	faultCount, roundCount int
 	faults                 []processFault
-	rounds                 map[roundKey]int // maps each round to its ordinal number; at most roundCount entries
+	roundNumbers           map[roundKey]int // maps each round to its ordinal number; at most roundCount entries
 }
 
 type roundKey struct {
@@ -24,8 +24,8 @@ type roundKey struct {
 // processFault is one injected fault: a mutation that is sent to some receivers in one round.
 type processFault struct {
 	round          int
-	replicas       []bool
-	clients        bool
+	targetsReplica []bool
+	targetsClients bool
 	mutationChoice uint64
 }
 
@@ -38,23 +38,23 @@ func byzzfuzzOptions() []protocols.Option {
 
 func newByzzFuzz(_ *protocols.Config, o protocols.Options) func() attacker {
 	c, r := o.Int("c"), o.Int("r")
-	return func() attacker { return &byzzFuzz{faultCount: c, roundCount: r, rounds: make(map[roundKey]int)} }
+	return func() attacker { return &byzzFuzz{faultCount: c, roundCount: r, roundNumbers: make(map[roundKey]int)} }
 }
 
 // start chooses all faults at random in advance, independently of what happens in the run.
 func (a *byzzFuzz) start(l *lane) {
 	for range a.faultCount {
-		f := processFault{round: l.rand().IntN(a.roundCount), mutationChoice: l.rand().Uint64(), replicas: make([]bool, l.cfg.N)}
+		f := processFault{round: l.rand().IntN(a.roundCount), mutationChoice: l.rand().Uint64(), targetsReplica: make([]bool, l.cfg.N)}
 		some := false
-		for i := range f.replicas {
-			f.replicas[i] = l.isOutsider(protocols.NodeID(i)) && l.rand().Uint64()&1 == 0
-			some = some || f.replicas[i]
+		for i := range f.targetsReplica {
+			f.targetsReplica[i] = l.isOutsider(protocols.NodeID(i)) && l.rand().Uint64()&1 == 0
+			some = some || f.targetsReplica[i]
 		}
-		f.clients = l.rand().Uint64()&1 == 0
+		f.targetsClients = l.rand().Uint64()&1 == 0
 		if !some { // the set of recipients is never empty
-			f.clients = true
-			if i := l.rand().IntN(max(l.cfg.N, 1)); i < len(f.replicas) {
-				f.replicas[i] = l.isOutsider(protocols.NodeID(i))
+			f.targetsClients = true
+			if i := l.rand().IntN(max(l.cfg.N, 1)); i < len(f.targetsReplica) {
+				f.targetsReplica[i] = l.isOutsider(protocols.NodeID(i))
 			}
 		}
 		a.faults = append(a.faults, f)
@@ -68,14 +68,14 @@ func (a *byzzFuzz) send(l *lane, e protocols.Env, to protocols.Group, m protocol
 		return
 	}
 	key := roundKey{e.Path(), mt.Round(m)}
-	round, ok := a.rounds[key]
+	round, ok := a.roundNumbers[key]
 	if !ok {
-		if len(a.rounds) >= a.roundCount { // later rounds have no faults
+		if len(a.roundNumbers) >= a.roundCount { // later rounds have no faults
 			sendUnchanged(e, to, m)
 			return
 		}
-		round = len(a.rounds)
-		a.rounds[key] = round
+		round = len(a.roundNumbers)
+		a.roundNumbers[key] = round
 	}
 	rest := to
 	for i := range a.faults {
@@ -99,7 +99,7 @@ func (a *byzzFuzz) send(l *lane, e protocols.Env, to protocols.Group, m protocol
 
 func (f *processFault) targetsNode(id protocols.NodeID) bool {
 	if id.IsReplica() {
-		return int(id) < len(f.replicas) && f.replicas[id]
+		return int(id) < len(f.targetsReplica) && f.targetsReplica[id]
 	}
-	return f.clients && id.IsClient()
+	return f.targetsClients && id.IsClient()
 }

@@ -27,14 +27,14 @@ type Behaviour interface {
 	Timeout(a *Actor, arg uint64)
 }
 
-// Own builds a protocol-specific attack from a [Behaviour]. Whenever the node starts, the attack creates a Behaviour
-// for each lane with the callback named begin. Own adds the options "after" and "until" to the given options.
+// Own builds a protocol-specific attack from a [Behaviour]. Whenever the node starts, the attack calls the callback
+// "begin" to create a Behaviour for each lane. Own adds the options "after" and "until" to the given options.
 func Own(name, doc string, options []protocols.Option, table func() *protocols.MessageTable, begin func(c *protocols.Config, o protocols.Options) Behaviour) protocols.Attack {
 	return protocols.Attack{
 		Name: name, Doc: doc, Options: append(options, windowOptions()...),
 		New: func(c *protocols.Config, o protocols.Options, peers protocols.Group) protocols.Adversary {
 			return &attackAdapter{
-				cfg: c, table: table(), peers: peers, after: o.Duration("after"), until: o.Duration("until"),
+				cfg: c, table: table(), colluders: peers, after: o.Duration("after"), until: o.Duration("until"),
 				newAttacker: func() attacker { return &customAttacker{Behaviour: begin(c, o)} }, lanes: make(map[int]*lane),
 			}
 		},

@@ -17,7 +17,7 @@ const (
 	forgeRepeat  = "repeated" // one entry twice
 	forgeStale   = "stale"    // a certificate, digest or other field from another round, path or epoch
 	forgeField   = "field"    // a changed number, flag or byte
-	forgeUsurp   = "usurp"    // a message of another replica, such as the leader's proposal, as the attacker's own
+	forgeUsurp   = "usurp"    // another replica's message, such as a proposal, resent as the attacker's own
 	forgeQuorum  = "quorum"   // a certificate for which no quorum voted
 )
 
@@ -44,8 +44,8 @@ func forgeOptions() []protocols.Option {
 // then builds well-formed messages.
 type forger struct {
 	honest
-	rate, limit int
-	kind        string
+	ratePermille, maxAttacksPerType int
+	kind                            string
 
 	ownNode            *deceivableNode // nil for a client
 	inventionSendsLeft int             // how many more outgoing messages go through inventQuorum
@@ -59,7 +59,7 @@ type forger struct {
 func newForger(_ *protocols.Config, o protocols.Options) func() attacker {
 	return func() attacker {
 		return &forger{
-			rate: o.Int("rate"), limit: o.Int("limit"), kind: o.Choice("forgery"),
+			ratePermille: o.Int("rate"), maxAttacksPerType: o.Int("limit"), kind: o.Choice("forgery"),
 			attackCounts: make(map[protocols.Tag]int), samples: make(map[protocols.Tag][]protocols.WireMessage),
 		}
 	}
@@ -81,7 +81,7 @@ func (f *forger) sampleAndSelect(l *lane, path string, m protocols.WireMessage) 
 	if !slices.Contains(f.paths, path) {
 		f.paths = addSample(f.paths, path, l.rand())
 	}
-	if f.attackCounts[tag] >= f.limit || f.inventionSendsLeft == 0 && !l.chance(f.rate) {
+	if f.attackCounts[tag] >= f.maxAttacksPerType || f.inventionSendsLeft == 0 && !l.chance(f.ratePermille) {
 		return nil
 	}
 	return l.table.Lookup(tag)
@@ -161,7 +161,7 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 	case from.IsClient() && f.shouldUseKind(l, forgeRequest, 4):
 		if forged := f.forge(l, l.root, mt, m, l.self(), []string{forgeRequest}); forged != nil {
 			f.attackCounts[mt.Tag]++
-			f.ownNode.deceive(*e, forged)
+			f.ownNode.injectFake(*e, forged)
 		}
 	case from.IsReplica() && mt.Once != nil && (f.inventionSendsLeft > 0 || f.shouldUseKind(l, forgeQuorum, 16)):
 		f.attackCounts[mt.Tag]++
@@ -169,7 +169,8 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 		f.injectFakeCopies(l, e.Path, mt, m, from)
 	case env != nil && f.shouldUseKind(l, forgeUsurp, 3):
 		f.attackCounts[mt.Tag]++
-		// Let the node handle m first. That records the digests that m's signatures cover, which the forger needs.
+		// Let the node handle m first. The forger needs the digests that m's signatures cover, and they are recorded during
+		// handling.
 		f.ownNode.afterHandler(func() { f.resendAsOwn(l, env, mt, m, from) })
 	}
 }
@@ -200,7 +201,7 @@ func (f *forger) injectFakeCopies(
 		}
 		if c := copyOf(mt, m); c != nil {
 			replaceAuthor(c, author, id)
-			f.ownNode.afterHandler(func() { f.ownNode.deceive(e, c) })
+			f.ownNode.afterHandler(func() { f.ownNode.injectFake(e, c) })
 		}
 	}
 }
@@ -215,12 +216,12 @@ func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m pr
 	if author.IsReplica() {
 		replaceAuthor(c, author, l.self())
 	}
-	ed := fieldEditor{Rand: r, hasher: e.Auth(), n: l.cfg.N, donor: pickRandom(f.samples[pickRandom([]protocols.Tag{mt.Tag, pickRandom(f.tags, r)}, r)], r)}
+	ed := fieldEditor{Rand: r, hasher: e.Auth(), replicaCount: l.cfg.N, donor: pickRandom(f.samples[pickRandom([]protocols.Tag{mt.Tag, pickRandom(f.tags, r)}, r)], r)}
 	changed := len(kinds) == 0
 	for _, i := range r.Perm(len(kinds)) {
 		if ed.apply(kinds[i], c) {
-			// Copy the message again, to drop stale cached digests and to stop sharing memory with the message from which
-			// stale field values were copied.
+			// Copy the message again. This drops outdated cached digests, and ends any sharing of memory with the message
+			// that supplied the stale field values.
 			if c = copyOf(mt, c); c == nil {
 				return nil
 			}
@@ -233,7 +234,7 @@ func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m pr
 		return nil
 	}
 	if l.chance(875) {
-		f.authHistory.renewSignatures(e.Auth(), c, author, ed.replaced, r)
+		f.authHistory.renewSignatures(e.Auth(), c, author, ed.replacements, r)
 		l.reauthenticate(e, mt, c, nil)
 	}
 	return c
@@ -260,7 +261,7 @@ func (p *deceivableNode) afterHandler(action func()) {
 	p.deferredActions = append(p.deferredActions, action)
 }
 
-func (p *deceivableNode) deceive(e protocols.Envelope, m protocols.WireMessage) {
+func (p *deceivableNode) injectFake(e protocols.Envelope, m protocols.WireMessage) {
 	p.deceived = true
 	p.runCatchingPanic(func() { p.node.Receive(&e, m, protocols.Verdicts{}) })
 }

@@ -92,10 +92,10 @@ func replaceAuthor(m protocols.WireMessage, author, to protocols.NodeID) {
 // fieldEditor changes the fields of a message.
 type fieldEditor struct {
 	*rand.Rand
-	hasher   protocols.Hasher
-	n        int                   // the number of replicas
-	donor    protocols.WireMessage // another message, from which stale field values are copied
-	replaced []replacement
+	hasher       protocols.Hasher
+	replicaCount int                   // the number of replicas
+	donor        protocols.WireMessage // another message, from which stale field values are copied
+	replacements []replacement
 }
 
 // apply makes one change to m, using the given kind of forgery. It returns false if m has no field that suits this
@@ -109,7 +109,7 @@ func (ed *fieldEditor) apply(kind string, m protocols.WireMessage) bool {
 		f := pickRandom(found, ed.Rand)
 		before := hashInput(f.Value)
 		if change(f); len(before) > 0 {
-			ed.replaced = append(ed.replaced, replacement{before, hashInput(f.Value)})
+			ed.replacements = append(ed.replacements, replacement{before, hashInput(f.Value)})
 		}
 		return true
 	}
@@ -176,7 +176,7 @@ func (ed *fieldEditor) changeRequest(r *protocols.Request) {
 func (ed *fieldEditor) changeScalar(f field) {
 	switch {
 	case hasType[protocols.NodeID](f):
-		f.SetInt(int64(ed.IntN(ed.n+2) - 1))
+		f.SetInt(int64(ed.IntN(ed.replicaCount+2) - 1))
 	case f.CanInt():
 		f.SetInt(int64(ed.forgeNumber(uint64(f.Int()))))
 	case f.CanUint():
@@ -195,7 +195,7 @@ func (ed *fieldEditor) changeScalar(f field) {
 // forgeNumber returns a random replacement for x. Since x often identifies a round or view, the candidates include the
 // next round (x+1) and the next round with the same leader (x+n).
 func (ed *fieldEditor) forgeNumber(x uint64) uint64 {
-	return pickRandom([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.n), 0, x + 1<<40, math.MaxUint64, math.MaxUint64 - 1<<ed.IntN(10)}, ed.Rand)
+	return pickRandom([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.replicaCount), 0, x + 1<<40, math.MaxUint64, math.MaxUint64 - 1<<ed.IntN(10)}, ed.Rand)
 }
 
 // entryCount returns the length of a list. A byte string counts as a list of signatures if its length allows that.
@@ -244,7 +244,7 @@ func (ed *fieldEditor) changeList(kind string, f field) {
 				out = reflect.AppendSlice(out, c.Slice(i*width, (i+1)*width))
 			}
 			c.Set(out)
-		case kind != forgeRepeat && isBytes(c) && c.Len() <= (ed.n+7)/8:
+		case kind != forgeRepeat && isBytes(c) && c.Len() <= (ed.replicaCount+7)/8:
 			keepBits(c.Bytes(), count, rows)
 		}
 	}

@@ -41,8 +41,8 @@ func putBounded[K comparable, V any](m *map[K]V, k K, v V) {
 	(*m)[k] = v
 }
 
-// renewSignatures replaces the author's signatures in a changed message by the attacker's signatures over the changed
-// content. It has to guess which bytes a signature covers, so some of the new signatures do not verify.
+// renewSignatures re-signs a changed message: it replaces the author's signatures with the attacker's signatures over
+// the new content. It has to guess which bytes a signature covers, so some of the new signatures do not verify.
 func (n *authHistory) renewSignatures(
 	a protocols.Auth, m protocols.WireMessage, author protocols.NodeID, changes []replacement, r *rand.Rand,
 ) {

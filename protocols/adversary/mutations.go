@@ -76,8 +76,8 @@ func (l *lane) reauthenticate(e protocols.Env, mt *protocols.MessageType, m prot
 // equivocationAttack sends conflicting messages to different receivers.
 type equivocationAttack struct {
 	honest
-	rate, share int
-	class       string
+	attackPermille, deceivedPermille int
+	class                            string
 }
 
 func equivocateOptions() []protocols.Option {
@@ -89,16 +89,16 @@ func equivocateOptions() []protocols.Option {
 }
 
 func newEquivocate(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := equivocationAttack{rate: o.Int("rate"), share: o.Int("share"), class: o.Choice("class")}
+	a := equivocationAttack{attackPermille: o.Int("rate"), deceivedPermille: o.Int("share"), class: o.Choice("class")}
 	return func() attacker { return a }
 }
 
 func (a equivocationAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if !l.inClass(a.class, m) || !l.chance(a.rate) {
+	if !l.inClass(a.class, m) || !l.chance(a.attackPermille) {
 		sendUnchanged(e, to, m)
 		return
 	}
-	deceived, others := l.split(to, func(id protocols.NodeID) bool { return l.isOutsider(id) && l.chance(a.share) })
+	deceived, others := l.split(to, func(id protocols.NodeID) bool { return l.isOutsider(id) && l.chance(a.deceivedPermille) })
 	sendUnchanged(e, others, m)
 	// Two mutated versions and the original are enough to split any quorum three ways.
 	for _, half := range []protocols.Group{deceived[:len(deceived)/2], deceived[len(deceived)/2:]} {
@@ -117,23 +117,23 @@ func (a equivocationAttack) send(l *lane, e protocols.Env, to protocols.Group, m
 // the mutated message.
 type doubleVoteAttack struct {
 	honest
-	rate        int
-	class       string
-	mutatedOnly bool
+	attackPermille int
+	class          string
+	mutatedOnly    bool
 }
 
 func newDoubleVote(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := doubleVoteAttack{rate: o.Int("rate"), class: o.Choice("class")}
+	a := doubleVoteAttack{attackPermille: o.Int("rate"), class: o.Choice("class")}
 	return func() attacker { return a }
 }
 
 func newMutate(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := doubleVoteAttack{rate: o.Int("rate"), class: o.Choice("class"), mutatedOnly: true}
+	a := doubleVoteAttack{attackPermille: o.Int("rate"), class: o.Choice("class"), mutatedOnly: true}
 	return func() attacker { return a }
 }
 
 func (a doubleVoteAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if !l.inClass(a.class, m) || !l.chance(a.rate) {
+	if !l.inClass(a.class, m) || !l.chance(a.attackPermille) {
 		sendUnchanged(e, to, m)
 		return
 	}
@@ -158,11 +158,11 @@ func (a doubleVoteAttack) send(l *lane, e protocols.Env, to protocols.Group, m p
 // send the same wrong reply.
 type wrongReplies struct {
 	honest
-	rate int
+	attackPermille int
 }
 
 func newWrongReplies(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := wrongReplies{rate: o.Int("rate")}
+	a := wrongReplies{attackPermille: o.Int("rate")}
 	return func() attacker { return a }
 }
 
@@ -173,7 +173,7 @@ func (a wrongReplies) send(l *lane, e protocols.Env, to protocols.Group, m proto
 		return
 	}
 	mt := l.table.Lookup(m.Tag())
-	if mt != nil && len(mt.Mutations) > 0 && l.chance(a.rate) {
+	if mt != nil && len(mt.Mutations) > 0 && l.chance(a.attackPermille) {
 		pick := uint64(len(mt.Mutations) - 1) // by convention, the last mutation changes the payload
 		if r := mt.Round; r != nil {
 			at := r(m)

@@ -27,16 +27,16 @@ func rateOption(permille int64, doc string) protocols.Option {
 	return protocols.Option{Name: "rate", Kind: protocols.OptionInt, Default: permille, Min: 0, Max: 1000, Doc: doc}
 }
 
-// classes lists the traffic classes that an attack's class option can select.
-var classes = []string{"all", "client", "order", "bulk", "gossip"}
+// classChoices lists the traffic classes that an attack's class option can select.
+var classChoices = []string{"all", "client", "order", "bulk", "gossip"}
 
 func classOption(def int64) protocols.Option {
-	return protocols.Option{Name: "class", Kind: protocols.OptionChoice, Default: def, Choices: classes, Doc: "traffic class that is attacked"}
+	return protocols.Option{Name: "class", Kind: protocols.OptionChoice, Default: def, Choices: classChoices, Doc: "traffic class that is attacked"}
 }
 
 // inClass reports whether a message belongs to the chosen traffic class.
 func (l *lane) inClass(choice string, m protocols.WireMessage) bool {
-	if choice == classes[0] {
+	if choice == classChoices[0] {
 		return true
 	}
 	mt := l.table.Lookup(m.Tag())
@@ -45,12 +45,12 @@ func (l *lane) inClass(choice string, m protocols.WireMessage) bool {
 
 // victims is the set of nodes that an attack targets: a range of replicas and, optionally, the clients.
 type victims struct {
-	n, first, count int
-	clients         bool
+	clusterSize, first, count int
+	includesClients           bool
 }
 
 func victimsOf(c *protocols.Config, o protocols.Options) victims {
-	v := victims{n: max(c.N, 1), first: o.Int("first"), count: o.Int("count"), clients: o.Bool("clients")}
+	v := victims{clusterSize: max(c.N, 1), first: o.Int("first"), count: o.Int("count"), includesClients: o.Bool("clients")}
 	if v.first < 0 {
 		v.first = 0
 		if c.Self.IsReplica() {
@@ -62,10 +62,10 @@ func victimsOf(c *protocols.Config, o protocols.Options) victims {
 
 func (v victims) has(id protocols.NodeID) bool {
 	if !id.IsReplica() {
-		return v.clients && id.IsClient()
+		return v.includesClients && id.IsClient()
 	}
-	if int(id) >= v.n {
+	if int(id) >= v.clusterSize {
 		return false
 	}
-	return (int(id)-v.first%v.n+v.n)%v.n < v.count
+	return (int(id)-v.first%v.clusterSize+v.clusterSize)%v.clusterSize < v.count
 }

@@ -15,7 +15,7 @@ const (
 	maxQueriesPerKind = 256
 )
 
-// queryAttack follows the protocol and also keeps asking the other replicas for data that it already has.
+// queryAttack follows the protocol, but also keeps asking the other replicas for data that the attacker already has.
 type queryAttack struct {
 	interval  time.Duration
 	sendsLeft int
@@ -25,7 +25,7 @@ type queryAttack struct {
 // queryKind stores queries of one kind. A kind is identified by the type of the message from which the query was
 // derived, and by the query's index in the result of MessageType.Questions.
 type queryKind struct {
-	source        protocols.Tag
+	sourceTag     protocols.Tag
 	index         int
 	latest        storedMessage
 	recentQueries messageRing
@@ -64,12 +64,12 @@ func (a *queryAttack) storeQueries(l *lane, path string, m protocols.WireMessage
 		return
 	}
 	for i, q := range mt.Questions(m, l.cfg.N) {
-		at := slices.IndexFunc(a.kinds, func(k queryKind) bool { return k.source == mt.Tag && k.index == i })
+		at := slices.IndexFunc(a.kinds, func(k queryKind) bool { return k.sourceTag == mt.Tag && k.index == i })
 		if at < 0 {
 			if at = len(a.kinds); at == maxQueryKinds {
 				return
 			}
-			a.kinds = append(a.kinds, queryKind{source: mt.Tag, index: i, recentQueries: messageRing{capacity: maxQueriesPerKind}})
+			a.kinds = append(a.kinds, queryKind{sourceTag: mt.Tag, index: i, recentQueries: messageRing{capacity: maxQueriesPerKind}})
 		}
 		k := &a.kinds[at]
 		if k.latest = (storedMessage{path, q.Message}); q.Outer {

@@ -11,7 +11,7 @@ import (
 // messageRing is a ring buffer of the most recent messages.
 type messageRing struct {
 	capacity, nextIndex int
-	seen                []storedMessage
+	messages            []storedMessage
 }
 
 type storedMessage struct {
@@ -20,19 +20,19 @@ type storedMessage struct {
 }
 
 func (r *messageRing) add(path string, m protocols.WireMessage) {
-	if len(r.seen) < r.capacity {
-		r.seen = append(r.seen, storedMessage{path, m})
+	if len(r.messages) < r.capacity {
+		r.messages = append(r.messages, storedMessage{path, m})
 		return
 	}
-	r.seen[r.nextIndex] = storedMessage{path, m}
+	r.messages[r.nextIndex] = storedMessage{path, m}
 	r.nextIndex = (r.nextIndex + 1) % r.capacity
 }
 
 func (r *messageRing) randomMessage(l *lane) (storedMessage, bool) {
-	if len(r.seen) == 0 {
+	if len(r.messages) == 0 {
 		return storedMessage{}, false
 	}
-	return r.seen[l.rand().IntN(len(r.seen))], true
+	return r.messages[l.rand().IntN(len(r.messages))], true
 }
 
 // resend sends a stored message to the replicas, on its original path.
@@ -46,7 +46,7 @@ func (l *lane) resend(r storedMessage) {
 // staleAttack resends the node's own earlier messages.
 type staleAttack struct {
 	honest
-	rate             int
+	attackPermille   int
 	replacesOriginal bool
 	recentMessages   messageRing
 }
@@ -59,16 +59,16 @@ func staleOptions() []protocols.Option {
 }
 
 func newStale(_ *protocols.Config, o protocols.Options) func() attacker {
-	rate, instead := o.Int("rate"), o.Bool("instead")
+	attackPermille, instead := o.Int("rate"), o.Bool("instead")
 	return func() attacker {
-		return &staleAttack{rate: rate, replacesOriginal: instead, recentMessages: messageRing{capacity: 64}}
+		return &staleAttack{attackPermille: attackPermille, replacesOriginal: instead, recentMessages: messageRing{capacity: 64}}
 	}
 }
 
 func (a *staleAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	old, ok := a.recentMessages.randomMessage(l)
 	a.recentMessages.add(e.Path(), m)
-	if !ok || !l.chance(a.rate) {
+	if !ok || !l.chance(a.attackPermille) {
 		sendUnchanged(e, to, m)
 		return
 	}
@@ -85,28 +85,30 @@ func (a *staleAttack) send(l *lane, e protocols.Env, to protocols.Group, m proto
 // replayAttack resends messages received from other nodes.
 type replayAttack struct {
 	honest
-	rate           int
+	attackPermille int
 	recentMessages messageRing
 }
 
 func newReplay(_ *protocols.Config, o protocols.Options) func() attacker {
-	rate := o.Int("rate")
-	return func() attacker { return &replayAttack{rate: rate, recentMessages: messageRing{capacity: 64}} }
+	attackPermille := o.Int("rate")
+	return func() attacker {
+		return &replayAttack{attackPermille: attackPermille, recentMessages: messageRing{capacity: 64}}
+	}
 }
 
 func (a *replayAttack) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
 	old, ok := a.recentMessages.randomMessage(l)
 	a.recentMessages.add(e.Path, m)
-	if ok && l.chance(a.rate) {
+	if ok && l.chance(a.attackPermille) {
 		l.resend(old)
 	}
 }
 
 // floodAttack sends periodic bursts of recent messages.
 type floodAttack struct {
-	interval         time.Duration
-	burst, sendsLeft int
-	recentMessages   messageRing
+	interval             time.Duration
+	burstSize, sendsLeft int
+	recentMessages       messageRing
 }
 
 func floodOptions() []protocols.Option {
@@ -118,7 +120,7 @@ func floodOptions() []protocols.Option {
 }
 
 func newFlood(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := floodAttack{interval: o.Duration("every"), burst: o.Int("burst"), sendsLeft: o.Int("limit"), recentMessages: messageRing{capacity: 16}}
+	a := floodAttack{interval: o.Duration("every"), burstSize: o.Int("burst"), sendsLeft: o.Int("limit"), recentMessages: messageRing{capacity: 16}}
 	return func() attacker { c := a; return &c }
 }
 
@@ -134,7 +136,7 @@ func (a *floodAttack) receive(_ *lane, e *protocols.Envelope, m protocols.WireMe
 }
 
 func (a *floodAttack) timeout(l *lane, _ uint64) {
-	for range a.burst {
+	for range a.burstSize {
 		if r, ok := a.recentMessages.randomMessage(l); ok && l.isActive() && a.sendsLeft > 0 {
 			a.sendsLeft--
 			l.resend(r)

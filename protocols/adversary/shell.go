@@ -9,10 +9,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// timerLabel is the label of the sub-Env that gives an adversary its own timers and random numbers.
-const timerLabel = "adversary"
+// adversaryEnvLabel is the label of the sub-Env that gives an adversary its own timers and random numbers.
+const adversaryEnvLabel = "adversary"
 
-// startPollInterval is how long an adversary's timer is postponed each time that it fires before the run has started.
+// startPollInterval is the delay by which an adversary's timer is postponed if it fires before the run has started.
 const startPollInterval = 10 * time.Millisecond
 
 // attacker implements an attack on one lane (event loop) of a node, until the node restarts. Its methods are called
@@ -58,7 +58,7 @@ func sendUnchanged(e protocols.Env, to protocols.Group, m protocols.WireMessage)
 type attackAdapter struct {
 	cfg          *protocols.Config
 	table        *protocols.MessageTable
-	peers        protocols.Group
+	colluders    protocols.Group
 	after, until time.Duration
 	newAttacker  func() attacker
 	lanes        map[int]*lane
@@ -101,7 +101,7 @@ func (l *lane) self() protocols.NodeID { return l.root.Self() }
 // adversaryEnv is the adversary's own Env.
 func (l *lane) adversaryEnv() protocols.Env {
 	if l.ownEnv == nil {
-		l.ownEnv = l.root.Sub(timerLabel)
+		l.ownEnv = l.root.Sub(adversaryEnvLabel)
 	}
 	return l.ownEnv
 }
@@ -125,7 +125,7 @@ func (l *lane) isActive() bool {
 
 // isOutsider reports whether id is neither this node nor a colluding node, and so may be attacked.
 func (l *lane) isOutsider(id protocols.NodeID) bool {
-	return id != l.self() && l.peers.Index(id) < 0
+	return id != l.self() && l.colluders.Index(id) < 0
 }
 
 // split partitions the receivers into those that the predicate accepts and those that it rejects. This node is left out

@@ -34,9 +34,9 @@ func (a silentToAttack) send(l *lane, e protocols.Env, to protocols.Group, m pro
 // selectiveAttack sends each message to only some replicas.
 type selectiveAttack struct {
 	honest
-	receiverCount  int
-	fixed          bool
-	fixedReceivers []bool // by replica: whether it is a receiver; used only if the receivers are fixed
+	receiverCount     int
+	hasFixedReceivers bool
+	fixedReceivers    []bool // by replica: whether it is a receiver; used only if the receivers are fixed
 }
 
 func selectiveOptions() []protocols.Option {
@@ -52,7 +52,7 @@ func newSelective(c *protocols.Config, o protocols.Options) func() attacker {
 		reach = protocols.WeakQuorum(c.F)
 	}
 	fixed := o.Bool("fixed")
-	return func() attacker { return &selectiveAttack{receiverCount: reach, fixed: fixed} }
+	return func() attacker { return &selectiveAttack{receiverCount: reach, hasFixedReceivers: fixed} }
 }
 
 func (a *selectiveAttack) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
@@ -62,7 +62,7 @@ func (a *selectiveAttack) send(l *lane, e protocols.Env, to protocols.Group, m p
 		for k, i := range l.rand().Perm(l.cfg.N) {
 			set[i] = k < a.receiverCount
 		}
-		if a.fixed {
+		if a.hasFixedReceivers {
 			a.fixedReceivers = set
 		}
 	}

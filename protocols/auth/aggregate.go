@@ -24,8 +24,8 @@ type aggregateKeys interface {
 // The cost is in percent of the operation's base cost. It does not affect operation counts.
 type Surcharge func(op protocols.Op, percent int)
 
-// Additional costs of BLS12-381 compared with Ed25519, in percent. Signing a share and verifying an aggregate take
-// twelve times as long, and each signer adds a fiftieth of an Ed25519 verification.
+// Additional costs of BLS12-381 compared with Ed25519, in percent. Signing a share and verifying an aggregate each take
+// twelve times as long. Each signer in an aggregate adds a fiftieth of the cost of an Ed25519 verification.
 const (
 	pairingSurchargePercent   = 1100
 	perSignerSurchargePercent = 2

@@ -9,8 +9,8 @@ import (
 )
 
 // encodeModelledShare encodes a modelled signature share or aggregate. A share consists of two 64-bit words, and an
-// aggregate is the word-wise sum of shares. The other 32 bytes are a checksum. The checksum makes corrupt bytes
-// malformed, as on the real curve, and keeps two corrupt shares from cancelling out.
+// aggregate is the word-wise sum of shares. The other 32 bytes are a checksum. The checksum makes a corrupt share count
+// as malformed, as on the real curve, and keeps two corrupt shares from cancelling out.
 func encodeModelledShare(x, y uint64) (out [protocols.AggregateSize]byte) {
 	binary.LittleEndian.PutUint64(out[0:], x)
 	binary.LittleEndian.PutUint64(out[8:], y)

@@ -55,12 +55,12 @@ type Sums struct {
 func (s *Sums) Give(k Keys, seed [32]byte) {
 	if r, ok := k.(*realKeys); ok {
 		r.sumScheme = &keyedSumScheme{
-			SumScheme: s.Scheme, seedOf: func(protocols.NodeID) [32]byte { return seed }, publicKeyOf: s.key,
+			SumScheme: s.Scheme, seedOf: func(protocols.NodeID) [32]byte { return seed }, publicKeyOf: s.publicKey,
 		}
 	}
 }
 
-func (s *Sums) key(id protocols.NodeID) []byte {
+func (s *Sums) publicKey(id protocols.NodeID) []byte {
 	if int(id) >= len(s.Keys) {
 		return nil
 	}

@@ -69,7 +69,7 @@ func (a *Auth) VerifyPart(p *protocols.Part, index, size int) bool {
 		if len(p.Proof) != protocols.SignatureSize {
 			return false
 		}
-		if k, ok := a.keys.(foreignKeyVerifier); ok && hasKey(p) {
+		if k, ok := a.keys.(foreignKeyVerifier); ok && carriesOwnKey(p) {
 			a.charge.charge(protocols.OpVerify, 0)
 			return k.checkPartSignature(s, p)
 		}
@@ -96,9 +96,9 @@ type foreignKeyVerifier interface {
 	checkPartSignature(s Scope, p *protocols.Part) bool
 }
 
-// hasKey reports whether a part (a separately authenticated item inside a message) carries its own verification key.
-// Such parts bypass the signature cache.
-func hasKey(p *protocols.Part) bool { return p.Key != [32]byte{} }
+// carriesOwnKey reports whether a part (a separately authenticated item inside a message) carries its own verification
+// key. Such parts bypass the signature cache.
+func carriesOwnKey(p *protocols.Part) bool { return p.Key != [32]byte{} }
 
 // batchVerifier is implemented by Keys that support batch verification.
 type batchVerifier interface {
@@ -154,7 +154,7 @@ func (a *Auth) verifyBatch(parts []protocols.Part) (good []bool) {
 		case len(parts) < edverify.MinBatch || !a.Together() || p.Outside:
 			good[i] = a.VerifyPart(p, 0, 0)
 		case p.Kind != protocols.PartSignature || len(p.Proof) != protocols.SignatureSize:
-		case !hasKey(p) && a.signatureCache.has(p):
+		case !carriesOwnKey(p) && a.signatureCache.has(p):
 			good[i] = true
 		default:
 			a.charge.charge(protocols.OpVerify, 0)
@@ -168,7 +168,7 @@ func (a *Auth) verifyBatch(parts []protocols.Part) (good []bool) {
 		good[indexes[i]] = false
 	}
 	for i, at := range indexes {
-		if good[at] && !hasKey(&pending[i]) {
+		if good[at] && !carriesOwnKey(&pending[i]) {
 			a.signatureCache.add(&pending[i])
 		}
 	}

@@ -14,9 +14,8 @@
 // message type, the signer and its purpose ([Use]). A MAC is also bound to its receiver. This prevents replay in any
 // other context.
 //
-// A [Ring] derives the keys of a whole cluster from one secret: that is for the
-// simulator and for tests. A real node holds a seed of its own and a [Directory]
-// of public keys (see [NewKeys]).
+// A [Ring] derives the keys of a whole cluster from one secret: only the simulator and tests do that. A real node holds
+// a seed of its own and a [Directory] of public keys (see [NewKeys]).
 //
 // A seal is the MAC or signature of a whole message. Hosts create seals with [Seal] and verify them with [CheckSeal]; a
 // protocol gets its protocols.Auth from [New]. All of these report every operation to a [Charge], which feeds the
@@ -29,8 +28,8 @@
 // Design decisions that the papers leave open:
 //
 //   - The seal of a message and the authenticator of a part (an item inside a message) have a different [Use], so
-//     neither verifies as the other, even for the same type and digest. Otherwise a peer that chooses the content of a
-//     part that a node authenticates could craft that content so that it decodes as a whole message from the node.
+//     neither verifies as the other, even for the same type and digest. A peer may choose the content of a part that a
+//     node authenticates. With a single Use, it could make that content decode as a whole message from the node.
 //   - A MAC vector also has an entry for the signer itself, so that the signer can verify its own part when another
 //     node sends that part back. The operation counts omit this entry, because the papers count n-1 MACs for a replica.
 //   - A malformed proof (wrong length, index outside the group) is rejected

@@ -122,8 +122,8 @@ func (r *Ring) seed(id protocols.NodeID) [32]byte {
 	return deriveKey(r.secret[:], "edgebft node seed", r.cluster, id, protocols.Nobody)
 }
 
-// deriveKey is this package's key derivation function: HMAC-SHA-256, keyed with secret, of the cluster, two node IDs
-// and a label.
+// deriveKey is this package's key derivation function: HMAC-SHA-256 over the cluster ID, two node IDs and a label. The
+// argument "secret" is the HMAC key.
 func deriveKey(secret []byte, label string, cluster uint64, a, b protocols.NodeID) [32]byte {
 	h := hmac.New(sha256.New, secret)
 	var buf [16]byte

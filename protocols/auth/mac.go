@@ -58,14 +58,14 @@ func newCMAC(key [16]byte) *cmac {
 	}
 	m := &cmac{block: block}
 	block.Encrypt(m.fullBlockSubkey[:], m.fullBlockSubkey[:])
-	double(&m.fullBlockSubkey)
+	doubleInGF128(&m.fullBlockSubkey)
 	m.paddedBlockSubkey = m.fullBlockSubkey
-	double(&m.paddedBlockSubkey)
+	doubleInGF128(&m.paddedBlockSubkey)
 	return m
 }
 
-// double multiplies by x in GF(2^128), in constant time.
-func double(b *[aes.BlockSize]byte) {
+// doubleInGF128 multiplies by x in GF(2^128), in constant time.
+func doubleInGF128(b *[aes.BlockSize]byte) {
 	carry := byte(0)
 	for i := len(b) - 1; i >= 0; i-- {
 		next := b[i] >> 7

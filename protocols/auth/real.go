@@ -199,8 +199,8 @@ func (s *directorySource) verificationKey(peer protocols.NodeID) (ed25519.Public
 
 // maxCachedPeers bounds the key cache of a process, which has one entry of about 700 bytes per peer process. Only peers
 // with a shared key are cached. The cache has two generations: a lookup moves the peer's entry to the young generation,
-// and a full young generation replaces the old generation. A sender that merely puts many node IDs into its messages
-// therefore cannot force the keys in use to be derived again for every message.
+// and a full young generation replaces the old generation. A sender therefore cannot, merely by putting many node IDs
+// into its messages, evict the keys in use and force a new derivation for every message.
 const maxCachedPeers = 1 << 14
 
 // peerKeys holds the cached keys of one node, or of all nodes of another process.
@@ -224,7 +224,7 @@ type realKeys struct {
 
 // keyring holds the keys and caches that the nodes of one process share.
 type keyring struct {
-	cluster       uint64
+	clusterID     uint64
 	src           keySource
 	app           protocols.AppScheme
 	alg           MAC
@@ -236,7 +236,7 @@ type keyring struct {
 	// some other peers.
 	recentCache [recentCacheSize]atomic.Pointer[peerKeys]
 
-	invalidations atomic.Uint64 // counts calls of Forget; a lookup that overlaps such a call is not cached
+	invalidationCount atomic.Uint64 // counts calls of Forget; a lookup that overlaps such a call is not cached
 
 	mu                   sync.RWMutex
 	youngPeers, oldPeers map[protocols.NodeID]*peerKeys // by first id; at most maxCachedPeers/2 each
@@ -256,7 +256,7 @@ func recentSlot(id protocols.NodeID) int {
 
 func newKeyring(cluster uint64, src keySource, app protocols.AppScheme, alg MAC) *keyring {
 	return &keyring{
-		cluster: cluster, src: src, app: app, alg: alg,
+		clusterID: cluster, src: src, app: app, alg: alg,
 		signingKey: sync.OnceValue(src.signingKey),
 		youngPeers: make(map[protocols.NodeID]*peerKeys),
 	}
@@ -271,10 +271,10 @@ func (k *keyring) peer(id protocols.NodeID) *peerKeys {
 	if p := slot.Load(); p != nil && p.has(id) {
 		return p
 	}
-	before := k.invalidations.Load()
+	before := k.invalidationCount.Load()
 	p := k.loadPeer(id)
 	if p.mac != nil && (id.IsReplica() || slot.Load() == nil) {
-		if slot.Store(p); k.invalidations.Load() != before {
+		if slot.Store(p); k.invalidationCount.Load() != before {
 			slot.Store(nil)
 		}
 	}
@@ -282,7 +282,7 @@ func (k *keyring) peer(id protocols.NodeID) *peerKeys {
 }
 
 func (k *keyring) loadPeer(id protocols.NodeID) *peerKeys {
-	before := k.invalidations.Load()
+	before := k.invalidationCount.Load()
 	first, count := k.src.idRange(id)
 	k.mu.RLock()
 	p := k.youngPeers[first]
@@ -307,7 +307,7 @@ func (k *keyring) loadPeer(id protocols.NodeID) *peerKeys {
 	if other := k.youngPeers[first]; other != nil {
 		return other
 	}
-	if k.invalidations.Load() != before {
+	if k.invalidationCount.Load() != before {
 		return p
 	}
 	if len(k.youngPeers) == maxCachedPeers/2 {
@@ -328,7 +328,7 @@ func Forget(k Keys, id protocols.NodeID) {
 	defer r.mu.Unlock()
 	delete(r.youngPeers, first)
 	delete(r.oldPeers, first)
-	r.invalidations.Add(1)
+	r.invalidationCount.Add(1)
 	for i := range r.recentCache { // a large range of clients fills several slots
 		if p := r.recentCache[i].Load(); p != nil && p.has(first) {
 			r.recentCache[i].Store(nil)
@@ -338,15 +338,15 @@ func Forget(k Keys, id protocols.NodeID) {
 
 // appendSignedMessage appends the message that a signature covers.
 func (k *keyring) appendSignedMessage(dst []byte, s Scope, signer protocols.NodeID, d protocols.Digest) []byte {
-	return s.signatureScope(k.cluster, signer).Append(dst, d)
+	return s.signatureScope(k.clusterID, signer).Append(dst, d)
 }
 
 // appendMACInput appends an injective encoding of the data that a MAC covers. The input includes both node IDs, because
 // a MAC key identifies only a cluster and a pair of processes or nodes (see keySource).
 //
 // The cost of a MAC grows with the number of 16-byte blocks. Most messages have a short path, so the layout fits that
-// case into three blocks. After the fixed fields, the first block holds a count and that many leading bytes of the
-// path. The rest of the path follows the digest.
+// case into three blocks. After the fixed fields, the first block holds the leading bytes of the path, preceded by
+// their count. The rest of the path follows the digest.
 func appendMACInput(dst []byte, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) []byte {
 	const first = 16 - 12 // number of path bytes that fit into the first block
 	dst = append(dst, byte(s.Use), byte(s.Type>>8), byte(s.Type))
@@ -412,7 +412,7 @@ func (k *realKeys) checkPartSignature(s Scope, p *protocols.Part) bool {
 // to buffer. If the signer is unknown, the result has no signature and therefore fails verification.
 func (k *realKeys) verificationInput(buffer []byte, s Scope, p *protocols.Part) edverify.Claim {
 	c := edverify.Claim{Key: p.Key, Message: k.appendSignedMessage(buffer, s, p.Signer, p.Digest), Signature: p.Proof, Cofactored: k.batchEnabled() && !p.Outside}
-	if !hasKey(p) && copy(c.Key[:], k.verificationKey(p.Signer)) != len(c.Key) {
+	if !carriesOwnKey(p) && copy(c.Key[:], k.verificationKey(p.Signer)) != len(c.Key) {
 		c.Signature = nil
 	}
 	return c

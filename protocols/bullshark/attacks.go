@@ -24,7 +24,7 @@ func attacks() (all []protocols.Attack) {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 				t := a.does
-				t.rate = o.Int("rate")
+				t.ratePermille = o.Int("rate")
 				return &t
 			}))
 	}
@@ -35,7 +35,7 @@ func attacks() (all []protocols.Attack) {
 type byzantineReplica struct {
 	adversary.Honest
 	equivocate, limitCerts, omitAnchor bool
-	rate                               int
+	ratePermille                       int
 
 	conflictingHeader *Header // the latest conflicting header, which the wrapped replica has not seen
 	acks              slots.Ballot
@@ -68,7 +68,7 @@ func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocol
 	c := a.Config()
 	switch m := m.(type) {
 	case *Header:
-		if (t.equivocate || t.omitAnchor) && a.Chance(t.rate) {
+		if (t.equivocate || t.omitAnchor) && a.Chance(t.ratePermille) {
 			second := *m
 			if anchor := protocols.NodeID((m.Round - 1) / 2 % uint64(c.N)); t.omitAnchor && slots.Set(m.Parents).Has(anchor) && slots.Set(m.Parents).Len() > protocols.Quorum(c.N, c.F) {
 				second.Parents = slices.Clone(m.Parents)
@@ -88,7 +88,7 @@ func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocol
 			return
 		}
 	case *Cert, *Vertex:
-		if t.limitCerts && a.Chance(t.rate) {
+		if t.limitCerts && a.Chance(t.ratePermille) {
 			left := c.F + 1
 			to, _ = a.Split(to, func(protocols.NodeID) bool {
 				if left == 0 || a.Chance(500) {

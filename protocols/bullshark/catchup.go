@@ -68,7 +68,7 @@ func (o *Orderer) fetchFrom(peer protocols.NodeID) {
 		}
 		var have slots.Set
 		for _, id := range r.certifiedAuthors.All() {
-			if v := r.vertices[id]; r.delivered.Has(id) && r.number <= o.lastAnchorRound ||
+			if v := r.vertices[id]; r.deliveredAuthors.Has(id) && r.number <= o.lastAnchorRound ||
 				v != nil && v.isCertified() && v.hasAllBatches() {
 				have.Add(id)
 			}
@@ -147,8 +147,8 @@ func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 		o.missingForCommit || o.missingParents {
 		o.fetchFrom(to)
 	}
-	if o.awaitsCertificate() && o.lastNonEmpty.Round < o.lastRound {
-		o.resendHeader(to, s, o.lastNonEmpty)
+	if o.awaitsCertificate() && o.lastNonEmptyHeader.Round < o.lastRound {
+		o.resendHeader(to, s, o.lastNonEmptyHeader)
 	}
 	if r := o.lookupRound(o.lastRound); r != nil {
 		o.resendHeader(to, s, r.vertices[o.Self])

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// maxBatches is the maximum number of batches in a header.
-const maxBatches = 8
+// maxBatchesPerHeader is the maximum number of batches in a header.
+const maxBatchesPerHeader = 8
 
 // Protocol registers Bullshark.
 func Protocol() protocols.Entry {
@@ -22,7 +22,7 @@ func Protocol() protocols.Entry {
 		Paper:      "Spiegelman, Giridharan, Sonnino, Kokoris-Kogias: Bullshark: DAG BFT Protocols Made Practical, CCS 2022",
 		TimeoutDoc: "timeout for an anchor and for the links to it; doubles while no anchor commits",
 		Options: []protocols.Option{
-			{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatches, Tune: []int64{1, 4, 8}, Doc: "batches per header"},
+			{Name: "batches", Kind: protocols.OptionInt, Default: 4, Min: 1, Max: maxBatchesPerHeader, Tune: []int64{1, 4, 8}, Doc: "batches per header"},
 			{Name: "linger", Kind: protocols.OptionDuration, Default: int64(50 * time.Millisecond), Min: 1000, Max: int64(time.Hour), Tune: []int64{2e6, 10e6, 50e6, 200e6}, Doc: "how long a replica that could advance to the next round waits for headers with requests to be certified"},
 			{Name: "depth", Kind: protocols.OptionInt, Default: 50, Min: 2, Max: 1000, Doc: "rounds below an anchor whose headers are delivered with it"},
 			kit.LeadersOption("leader selection: reputation does not wait for the anchor of an author that has been silent since it missed a turn"),

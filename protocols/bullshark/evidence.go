@@ -23,8 +23,8 @@ type ruleChecker struct {
 	rounds            map[uint64][]dagPosition
 	// the lowest unpruned round, and the highest round in which a correct replica signed
 	lowestRound, highestRound uint64
-	highestUnrecordedRound    uint64 // of any acknowledged header whose content was not recorded
-	lastAuthor                int    // of the last committed header; Observe's next search starts there
+	highestUnrecordedRound    uint64 // highest round with an acknowledged but unrecorded header
+	lastAuthor                int    // author of the last committed header; Observe's next search starts there
 	violations                []protocols.Violation
 }
 
@@ -33,7 +33,7 @@ type dagPosition struct {
 	headers   []*Header
 	acked     []*ackedHeader
 	certified *ackedHeader
-	links     int  // certified headers of the next round that link to this anchor
+	linkCount int  // certified headers of the next round that link to this anchor
 	ordered   bool // the header is in the causal history of a committable anchor
 }
 
@@ -43,11 +43,11 @@ type ackedHeader struct {
 	signers slots.Set // correct signers only
 }
 
-// Limits on the observer's memory. It keeps maxSentRounds rounds above and below the highest round, and maxSentHeaders
-// headers per author and round.
+// Limits on the observer's memory. It keeps maxRecordedRounds rounds above and below the highest round, and
+// maxRecordedHeaders headers per author and round.
 const (
-	maxSentRounds  = 128
-	maxSentHeaders = 8
+	maxRecordedRounds  = 128
+	maxRecordedHeaders = 8
 )
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
@@ -70,7 +70,7 @@ func (sha256Hasher) Digest(data []byte) protocols.Digest { return sha256.Sum256(
 // positionAt returns the record of an author in a round. It returns nil if the round is outside the stored range or the
 // author is not a replica.
 func (e *ruleChecker) positionAt(round uint64, author protocols.NodeID) *dagPosition {
-	if round < e.lowestRound || round > e.highestRound+maxSentRounds || author < 0 || int(author) >= e.n {
+	if round < e.lowestRound || round > e.highestRound+maxRecordedRounds || author < 0 || int(author) >= e.n {
 		return nil
 	}
 	r := e.rounds[round]
@@ -90,7 +90,7 @@ func (e *ruleChecker) Sent(
 	}
 	switch m := m.(type) {
 	case *Header:
-		if p := e.positionAt(m.Round, from); p != nil && m.Author == from && len(p.headers) < maxSentHeaders {
+		if p := e.positionAt(m.Round, from); p != nil && m.Author == from && len(p.headers) < maxRecordedHeaders {
 			p.headers = append(p.headers, m)
 		}
 		if e.isCorrect(from) {
@@ -172,7 +172,7 @@ func (e *ruleChecker) recordAck(from protocols.NodeID, m *Ack) error {
 		p.certified = a
 		e.countLink(a.header)
 	}
-	for e.highestRound = max(e.highestRound, m.Round); e.lowestRound+maxSentRounds < e.highestRound; e.lowestRound++ {
+	for e.highestRound = max(e.highestRound, m.Round); e.lowestRound+maxRecordedRounds < e.highestRound; e.lowestRound++ {
 		delete(e.rounds, e.lowestRound)
 	}
 	return nil
@@ -197,20 +197,20 @@ func (e *ruleChecker) countLink(h *Header) {
 	}
 	author := protocols.NodeID((h.Round - 1) / 2 % uint64(e.n))
 	if anchor := e.positionAt(h.Round-1, author); anchor != nil && slots.Set(h.Parents).Has(author) {
-		if anchor.links++; anchor.links+e.quorum > e.n {
-			e.markHistory(anchor)
+		if anchor.linkCount++; anchor.linkCount+e.quorum > e.n {
+			e.markHistoryOrdered(anchor)
 		}
 	}
 }
 
-func (e *ruleChecker) markHistory(p *dagPosition) {
+func (e *ruleChecker) markHistoryOrdered(p *dagPosition) {
 	if p == nil || p.ordered || p.certified == nil {
 		return
 	}
 	p.ordered = true
 	if h := p.certified.header; h != nil {
 		for l := range h.links {
-			e.markHistory(e.positionAt(l.Round, l.Author))
+			e.markHistoryOrdered(e.positionAt(l.Round, l.Author))
 		}
 	}
 }

@@ -77,7 +77,7 @@ func TestEvidenceReportsUnjustifiedActions(t *testing.T) {
 			x.commit(1, 0)
 		}},
 		{"link from a header that was not kept", "", func(x transcript) {
-			for range maxSentHeaders {
+			for range maxRecordedHeaders {
 				x.send(with(3))
 			}
 			x.send(header(2, 3), 0, 1)
@@ -97,11 +97,11 @@ func TestEvidenceReportsUnjustifiedActions(t *testing.T) {
 
 func TestEvidenceIsBounded(t *testing.T) {
 	x := newTranscript()
-	for round := range uint64(3 * maxSentRounds) {
+	for round := range uint64(3 * maxRecordedRounds) {
 		x.certify(round+1, 0, 1, 2)
 		x.send(header(1000*round, 3))
 	}
-	require.LessOrEqual(t, len(x.rounds), 2*maxSentRounds+1)
+	require.LessOrEqual(t, len(x.rounds), 2*maxRecordedRounds+1)
 	x.commit(1, 0)
 	requireViolation(t, x, "")
 }

@@ -25,10 +25,10 @@ type round struct {
 	number   uint64
 	vertices []*vertex // by author
 	// The authors whose header is certified, delivered, and acknowledged by this replica, respectively.
-	certifiedAuthors, delivered, acknowledged slots.Set
-	certifiedCount                            int // the size of certifiedAuthors
-	anchorLinkCount                           int // certified headers that link to the anchor of the round before
-	undeliveredCount                          int // undelivered headers that contain requests
+	certifiedAuthors, deliveredAuthors, ackedAuthors slots.Set
+	certifiedCount                                   int // the size of certifiedAuthors
+	anchorLinkCount                                  int // certified headers that link to the anchor of the round before
+	undeliveredCount                                 int // undelivered headers that contain requests
 }
 
 // vertex is an author's header in a round: the certified header, or else the first header received.
@@ -118,7 +118,7 @@ func (o *Orderer) storeHeader(h *Header, id protocols.Digest) *vertex {
 	}
 	v := &vertex{Cert: Cert{Header: *h}, id: id}
 	v.Header, r.vertices[h.Author] = &v.Cert.Header, v
-	if !r.delivered.Has(h.Author) {
+	if !r.deliveredAuthors.Has(h.Author) {
 		if r.undeliveredCount += min(len(h.Batches), 1); old != nil {
 			r.undeliveredCount -= min(len(old.Batches), 1)
 		}
@@ -177,9 +177,9 @@ func (o *Orderer) restore(m *Vertex) (v *vertex) {
 	return v
 }
 
-// maxHeadersOfEarlyBatches limits the buffer for batches that arrive before their header. Each author's buffer holds as
+// earlyBatchBufferHeaders limits the buffer for batches that arrive before their header. Each author's buffer holds as
 // many batches as fit into this number of headers.
-const maxHeadersOfEarlyBatches = 3
+const earlyBatchBufferHeaders = 3
 
 // onBatch handles BATCH. If the author's buffer is full, its oldest batch is evicted.
 func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
@@ -188,7 +188,7 @@ func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
 	}
 	list, digest := o.unattachedBatches[from], kit.BatchDigest(o.Env.Auth(), m.Requests)
 	list = slices.DeleteFunc(list, func(s hashedBatch) bool { return s.digest == digest })
-	if len(list) == maxHeadersOfEarlyBatches*o.batchesPerHeader {
+	if len(list) == earlyBatchBufferHeaders*o.batchesPerHeader {
 		list = slices.Delete(list, 0, 1)
 	}
 	o.unattachedBatches[from] = append(list, hashedBatch{*m, digest})
@@ -218,8 +218,8 @@ func (o *Orderer) attachBatches(v *vertex) {
 	})
 }
 
-// collectGarbage drops the rounds that are more than one checkpoint interval older than the rounds needed to resume
-// from a checkpoint. That checkpoint is normally the stable checkpoint. While a state transfer is pending, it is the
+// collectGarbage drops old rounds. It keeps the rounds that are needed to resume from a checkpoint, and one checkpoint
+// interval before them. That checkpoint is normally the stable checkpoint. While a state transfer is pending, it is the
 // latest checkpoint that f+1 replicas have sent.
 func (o *Orderer) collectGarbage() {
 	mark := o.Stable()

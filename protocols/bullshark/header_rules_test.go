@@ -122,7 +122,7 @@ func TestRoundWaitsUntilAQuorumOmitsTheAnchor(t *testing.T) {
 	f := newFixture(t)
 	f.o.Submit(&requests(0)[0])
 	f.certify(1, 1, 2, 3)
-	f.host.Advance(f.replica, f.o.timeout())
+	f.host.Advance(f.replica, f.o.anchorTimeout())
 	f.certify(2, 0)
 	for _, id := range []protocols.NodeID{1, 2, 3} {
 		require.EqualValues(t, 2, f.o.lastRound)

@@ -14,9 +14,9 @@ import (
 
 // authorState is the state with which a replica creates its own headers.
 type authorState struct {
-	lastRound    uint64        // the round of this replica's latest header
-	lastNonEmpty *vertex       // this replica's latest header that contains requests
-	sentBatches  []hashedBatch // batches already sent for the next header
+	lastRound          uint64        // the round of this replica's latest header
+	lastNonEmptyHeader *vertex       // this replica's latest header that contains requests
+	sentBatches        []hashedBatch // batches already sent for the next header
 	// inFlightUntil tracks the queued requests that are already in a header. It maps each request to the anchor round
 	// at which that header counts as abandoned, so that the request may be proposed again. Obsolete entries are removed
 	// periodically.
@@ -24,8 +24,8 @@ type authorState struct {
 	lastSweepRound    uint64 // the anchor round in which inFlightUntil was last pruned
 	backlogAtLastScan int    // the queue length at the last scan that found no full batch
 
-	timer *kit.Timer
-	// the round for which the timer above is running, and the last round in which that timer expired
+	anchorTimer *kit.Timer
+	// the round for which anchorTimer is running, and the last round in which that timer expired
 	waitingRound, timedOutRound        uint64
 	lingerTimer                        *kit.Timer
 	lingeringRound, lingerExpiredRound uint64
@@ -49,7 +49,7 @@ func (o *Orderer) maxRoundsBehind() uint64 { return max(o.depth, recentRounds) }
 // awaitsCertificate reports whether this replica's last header with requests is still uncertified. If so, the next
 // header gets no batches, because on a slow link they would only queue up behind the earlier batches.
 func (o *Orderer) awaitsCertificate() bool {
-	v := o.lastNonEmpty
+	v := o.lastNonEmptyHeader
 	return v != nil && !v.isCertified() && v.Round >= o.cutoffRound() &&
 		v.Round+o.maxRoundsBehind() > o.lastCompleteRound
 }
@@ -72,7 +72,7 @@ func (o *Orderer) isInFlight(k protocols.RequestKey) bool {
 }
 
 // markInFlight records that queued requests are in a header, so that this replica does not propose them again before
-// the given anchor round. Another author's header might never be certified, so such headers can postpone a given
+// the given anchor round. Another author's header might never be certified, so other authors can postpone a given
 // request only once.
 func (o *Orderer) markInFlight(batch []protocols.Request, until uint64, own bool) {
 	for i := range batch {
@@ -123,8 +123,8 @@ func (o *Orderer) lingerIfNeeded(r *round) bool {
 }
 
 // shouldLingerFor reports whether v is an uncertified header that contains requests and is worth waiting for. It
-// returns false while an earlier header of the same author has outlasted the linger timer and is still uncertified,
-// because a correct author creates no further header with requests in that time (see awaitsCertificate).
+// returns false if an earlier header of the same author has outlasted the linger timer and is still uncertified. A
+// correct author creates no further header with requests until the earlier header is certified (see awaitsCertificate).
 func (o *Orderer) shouldLingerFor(v *vertex) bool {
 	if v == nil || len(v.Batches) == 0 || v.isCertified() {
 		return false
@@ -152,13 +152,13 @@ func (o *Orderer) weakLinks(before *round) (late []Link) {
 	reached := before.certifiedAuthors
 	for number := before.number - 1; number >= o.cutoffRound() &&
 		number+2*o.maxRoundsBehind() > before.number; number-- {
-		reached, _ = o.parents(number+1, reached, false)
+		reached, _ = o.parentsOf(number+1, reached, false)
 		r := o.lookupRound(number)
 		if r == nil || r.undeliveredCount == 0 {
 			continue
 		}
 		for _, id := range r.certifiedAuthors.All() {
-			if v := r.vertices[id]; !reached.Has(id) && !r.delivered.Has(id) && len(v.Batches) > 0 && len(late) < o.N {
+			if v := r.vertices[id]; !reached.Has(id) && !r.deliveredAuthors.Has(id) && len(v.Batches) > 0 && len(late) < o.N {
 				late = append(late, Link{number, id})
 				reached.Add(id)
 			}
@@ -167,9 +167,9 @@ func (o *Orderer) weakLinks(before *round) (late []Link) {
 	return late
 }
 
-// timeout returns how long to wait for an anchor. The timeout starts doubling once more than f+1 consecutive anchors
-// were not delivered.
-func (o *Orderer) timeout() time.Duration {
+// anchorTimeout returns how long to wait for an anchor. The timeout starts doubling once more than f+1 consecutive
+// anchors were not delivered.
+func (o *Orderer) anchorTimeout() time.Duration {
 	anchors := (o.lastCompleteRound - min(o.lastCompleteRound, o.lastAnchorRound)) / 2
 	return o.kit.RoundTimeout(anchors - min(anchors, uint64(o.F)+1))
 }
@@ -182,26 +182,26 @@ func (o *Orderer) tryCreateHeader() bool {
 	o.backlogAtLastScan = min(o.backlogAtLastScan, o.kit.Backlog())
 	o.sendBatches(false)
 	number, before := o.lastCompleteRound+1, o.lookupRound(o.lastCompleteRound)
-	if number <= max(o.lastRound, o.lastSilentRound) || number < o.cutoffRound() || before == nil && number > 1 ||
+	if number <= max(o.lastRound, o.noSigningThroughRound) || number < o.cutoffRound() || before == nil && number > 1 ||
 		!o.kit.InWindow(false) || !o.kit.HasWork() && o.highestSeenRound < number && !o.needsMoreRounds() {
-		o.timer.Stop()
+		o.anchorTimer.Stop()
 		return false
 	}
 	if o.waitingRound != o.lastCompleteRound {
-		o.timer.Stop()
+		o.anchorTimer.Stop()
 	}
 	stays := before != nil && o.timedOutRound != o.lastCompleteRound && !o.mayLeave(before)
 	if earlier := o.lookupRound(o.lastCompleteRound - 1); stays &&
-		max(o.lastRound, o.lastSilentRound) < o.lastCompleteRound && (o.lastCompleteRound == 1 || earlier != nil && earlier.certifiedCount >= o.Quorum) {
+		max(o.lastRound, o.noSigningThroughRound) < o.lastCompleteRound && (o.lastCompleteRound == 1 || earlier != nil && earlier.certifiedCount >= o.Quorum) {
 		// The last round reached a quorum without this replica's header. Create that header late, because the other
 		// replicas may be waiting for it.
 		number, before = o.lastCompleteRound, earlier
 	} else if stays {
 		o.waitingRound = o.lastCompleteRound
-		o.timer.StartAdaptive(o.timeout)
+		o.anchorTimer.StartAdaptive(o.anchorTimeout)
 		return false
 	}
-	if o.timer.Stop(); number > o.lastCompleteRound && o.lingerIfNeeded(before) {
+	if o.anchorTimer.Stop(); number > o.lastCompleteRound && o.lingerIfNeeded(before) {
 		return false
 	}
 	h := &Header{Round: number, Author: o.Self}
@@ -220,7 +220,7 @@ func (o *Orderer) tryCreateHeader() bool {
 	v := o.storeHeader(h, h.id(o.Env.Auth()))
 	v.batches, v.acked, o.lastRound, o.highestSeenRound = batches, true, number, max(o.highestSeenRound, number)
 	if len(batches) > 0 {
-		o.lastNonEmpty = v
+		o.lastNonEmptyHeader = v
 	}
 	o.persist(v.toMessage())
 	o.kit.Broadcast(h)
@@ -246,7 +246,7 @@ func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
 		o.kit.Suspect(from, h.Round, "two headers in one round")
 	case v != nil && v.acked:
 		o.sendAck(v)
-	case !r.certifiedAuthors.Has(from) && !r.acknowledged.Has(from) && !slices.Contains(o.unackedHeaders, v):
+	case !r.certifiedAuthors.Has(from) && !r.ackedAuthors.Has(from) && !slices.Contains(o.unackedHeaders, v):
 		v = o.storeHeader(h, id)
 		o.attachBatches(v)
 		o.unackedHeaders = append(o.unackedHeaders, v)
@@ -259,7 +259,7 @@ func (o *Orderer) acknowledge() {
 	o.unackedHeaders = slices.DeleteFunc(o.unackedHeaders, func(v *vertex) bool {
 		r := o.lookupRound(v.Round)
 		if r == nil || r.certifiedAuthors.Has(v.Author) || v.Round < o.cutoffRound() ||
-			v.Round+o.maxRoundsBehind() <= o.lastCompleteRound || v.Round <= o.lastSilentRound {
+			v.Round+o.maxRoundsBehind() <= o.lastCompleteRound || v.Round <= o.noSigningThroughRound {
 			return true
 		}
 		if !o.hasParents(v) {
@@ -275,7 +275,7 @@ func (o *Orderer) acknowledge() {
 			return true
 		}
 		v.acked = true
-		r.acknowledged.Add(v.Author)
+		r.ackedAuthors.Add(v.Author)
 		o.markInFlight(requests, v.Round+recentRounds, false)
 		o.persist(v.toMessage())
 		o.kit.Preverify(v.id, requests)

@@ -37,7 +37,7 @@ const (
 	TagPromise
 )
 
-// Batch (BATCH) has requests for the next header of its sender.
+// Batch (BATCH) carries requests for its sender's next header.
 type Batch struct {
 	Requests []protocols.Request `msg:",limit=8192"`
 }

@@ -34,15 +34,16 @@ func (o *Orderer) commit() {
 	}
 }
 
-// deliverAnchors delivers the committed anchor of the given round, preceded by the earlier anchors that it commits
-// indirectly. To find these, it walks back through the DAG, and restarts the walk at each anchor that it reaches. An
-// unreachable anchor is skipped permanently. The result is false if a required header is missing.
+// deliverAnchors delivers the committed anchor of the given round, preceded by the earlier anchors that this anchor
+// commits indirectly. To find the earlier anchors, deliverAnchors walks back through the DAG, and restarts the walk at
+// each anchor that it reaches. An unreachable anchor is skipped permanently. The result is false if a required header
+// is missing.
 func (o *Orderer) deliverAnchors(top uint64) bool {
 	anchors, reached := []uint64{top}, singleton(o.anchorOf(top))
 	next := (o.lastAnchorRound + 1) | 1 // the first anchor round that is neither delivered nor skipped
 	for number := top; number > next; {
 		var whole bool
-		if reached, whole = o.parents(number, reached, false); !whole {
+		if reached, whole = o.parentsOf(number, reached, false); !whole {
 			return false
 		}
 		if number--; number%2 == 1 && reached.Has(o.anchorOf(number)) {
@@ -62,17 +63,17 @@ func singleton(author protocols.NodeID) (s slots.Set) {
 	return s
 }
 
-// parents returns the union of the parents of the given authors' headers in a round. The second result is false if one
-// of those headers is missing or uncertified. If the last argument is true, a header also counts as missing until all
-// its batches have arrived. Delivered headers are skipped, because their history is already delivered or below the
+// parentsOf returns the union of the parents of the given authors' headers in a round. The second result is false if
+// one of those headers is missing or uncertified. If the last argument is true, a header also counts as missing until
+// all its batches have arrived. Delivered headers are skipped, because their history is already delivered or below the
 // cutoff round.
-func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all slots.Set, whole bool) {
+func (o *Orderer) parentsOf(number uint64, authors slots.Set, stored bool) (all slots.Set, whole bool) {
 	r := o.lookupRound(number)
 	for _, id := range authors.All() {
 		if r == nil {
 			return nil, false
 		}
-		if r.delivered.Has(id) {
+		if r.deliveredAuthors.Has(id) {
 			continue
 		}
 		v := r.vertices[id]
@@ -99,7 +100,7 @@ func (o *Orderer) deliver(anchor uint64) bool {
 	}
 	for down := 0; down < len(history); down++ {
 		number := anchor - uint64(down)
-		parents, whole := o.parents(number, history[down], true)
+		parents, whole := o.parentsOf(number, history[down], true)
 		if !whole {
 			return false
 		}
@@ -107,7 +108,7 @@ func (o *Orderer) deliver(anchor uint64) bool {
 			add(number-1, id)
 		}
 		for _, id := range history[down].All() {
-			if r := o.lookupRound(number); !r.delivered.Has(id) {
+			if r := o.lookupRound(number); !r.deliveredAuthors.Has(id) {
 				for _, l := range r.vertices[id].Late {
 					add(l.Round, l.Author)
 				}
@@ -118,7 +119,7 @@ func (o *Orderer) deliver(anchor uint64) bool {
 		r := o.lookupRound(anchor - uint64(down))
 		for _, id := range authors.All() {
 			switch {
-			case r.delivered.Has(id):
+			case r.deliveredAuthors.Has(id):
 			case down == 0:
 				o.decide(r.vertices[id], anchor)
 			default:
@@ -133,7 +134,7 @@ func (o *Orderer) deliver(anchor uint64) bool {
 // including this slot.
 func (o *Orderer) decide(v *vertex, anchor uint64) {
 	r := o.ensureRound(v.Round)
-	r.delivered.Add(v.Author)
+	r.deliveredAuthors.Add(v.Author)
 	r.undeliveredCount -= min(len(v.Batches), 1)
 	o.lastAnchorRound, o.lastDeliveredAuthor = anchor, v.Author
 	o.kit.Decide(v.Round, v.id, v.requests(), &Delivered{v.toMessage(), anchor})
@@ -146,9 +147,9 @@ func (o *Orderer) encodeCheckpoint() []byte {
 	n := Note{Anchor: o.lastAnchorRound, First: o.cutoffRound()}
 	from, _ := o.findRoundIndex(n.First)
 	for _, r := range o.rounds[from:] {
-		if len(r.delivered) > 0 {
+		if len(r.deliveredAuthors) > 0 {
 			n.Delivered = append(n.Delivered, make([]Authors, int(r.number-n.First)-len(n.Delivered))...)
-			n.Delivered = append(n.Delivered, Authors{r.delivered})
+			n.Delivered = append(n.Delivered, Authors{r.deliveredAuthors})
 		}
 	}
 	b, _ := n.MarshalMsg(nil) // generated codecs do not fail
@@ -169,10 +170,10 @@ func (o *Orderer) restoreCheckpoint(note []byte) {
 				break
 			}
 			r := o.ensureRound(n.First + uint64(i))
-			if v := r.vertices[id]; v != nil && !r.delivered.Has(id) {
+			if v := r.vertices[id]; v != nil && !r.deliveredAuthors.Has(id) {
 				r.undeliveredCount -= min(len(v.Batches), 1)
 			}
-			r.delivered.Add(id)
+			r.deliveredAuthors.Add(id)
 			o.markCertified(r, id)
 		}
 	}

@@ -20,10 +20,10 @@ type Orderer struct {
 	batchesPerHeader int
 	linksToCommit    int // the number of links that commit an anchor directly
 
-	unattachedBatches   [][]hashedBatch  // batches of each author that no header has named yet
-	unackedHeaders      []*vertex        // headers to acknowledge, in order of arrival
-	lastDeliveredAuthor protocols.NodeID // the author of the last delivered header
-	lastSilentRound     uint64           // after a disk loss, nothing is signed up to this round
+	unattachedBatches     [][]hashedBatch  // batches of each author that no header has named yet
+	unackedHeaders        []*vertex        // headers to acknowledge, in order of arrival
+	lastDeliveredAuthor   protocols.NodeID // the author of the last delivered header
+	noSigningThroughRound uint64           // after a disk loss, nothing is signed up to this round
 }
 
 var (
@@ -38,7 +38,7 @@ func newProtocol(r *kit.Replica) kit.Protocol {
 	o.SlotMax, o.NoteMax, o.TurnSlots = o.BatchMax*o.batchesPerHeader, 1<<18, 2*r.N
 	o.inFlightUntil, o.unattachedBatches, o.overdueRounds = make(map[protocols.RequestKey]uint64), make([][]hashedBatch, r.N), make([]uint64, r.N)
 	o.linksToCommit, o.skipper = r.N-r.Quorum()+1, kit.NewFastSkip(r.Config)
-	o.timer, o.fetchTimer, o.lingerTimer = r.NewTimer(o.onAnchorTimeout), r.NewTimer(o.fetch), r.NewTimer(o.stopLingering)
+	o.anchorTimer, o.fetchTimer, o.lingerTimer = r.NewTimer(o.onAnchorTimeout), r.NewTimer(o.fetch), r.NewTimer(o.stopLingering)
 	r.OnTick = o.tick
 	return (*protocol)(o)
 }
@@ -57,11 +57,11 @@ func (p *protocol) Start(votes []protocols.Record) {
 		if !ok {
 			continue
 		}
-		o.lastRound, o.lastSilentRound = max(o.lastRound, m.Made), max(o.lastSilentRound, m.Mute)
+		o.lastRound, o.noSigningThroughRound = max(o.lastRound, m.Made), max(o.noSigningThroughRound, m.Mute)
 		for i := range m.Acked {
 			if v := o.restore(&m.Acked[i]); v != nil {
 				v.acked = true
-				o.ensureRound(v.Round).acknowledged.Add(v.Author)
+				o.ensureRound(v.Round).ackedAuthors.Add(v.Author)
 				if v.Author == o.Self {
 					v.acks.Add(o.Self, o.kit.Sign(TagAck, v.id))
 				}
@@ -130,12 +130,12 @@ func (o *Orderer) step() {
 
 // persist logs the headers that this replica is about to sign.
 func (o *Orderer) persist(acked ...Vertex) {
-	o.kit.Persist(&Promise{Made: o.lastRound, Mute: o.lastSilentRound, Acked: acked}, func() protocols.WireMessage {
-		m := &Promise{Made: o.lastRound, Mute: o.lastSilentRound}
+	o.kit.Persist(&Promise{Made: o.lastRound, Mute: o.noSigningThroughRound, Acked: acked}, func() protocols.WireMessage {
+		m := &Promise{Made: o.lastRound, Mute: o.noSigningThroughRound}
 		for _, r := range o.rounds {
 			for i, v := range r.vertices {
 				switch {
-				case v == nil || r.number < o.cutoffRound() || r.delivered.Has(protocols.NodeID(i)):
+				case v == nil || r.number < o.cutoffRound() || r.deliveredAuthors.Has(protocols.NodeID(i)):
 				case v.acked:
 					m.Acked = append(m.Acked, v.toMessage())
 				case v.isCertified():
@@ -148,13 +148,14 @@ func (o *Orderer) persist(acked ...Vertex) {
 }
 
 // tryFinishRecovery lets a replica that lost its disk resume signing, once that is safe. The recovery horizon is a
-// round that a quorum had not passed when the disk was lost. The earlier incarnation had certificates up to horizon+1,
-// so it may have signed up to horizon+2. The replica also waits until it has delivered an anchor above the horizon,
-// because holding certificates does not show that the replica has caught up with the replicated state.
+// round that a quorum had not passed when the disk was lost. The earlier incarnation may have held certificates up to
+// round horizon+1, and may thus have signed up to round horizon+2. The replica also waits until it has delivered an
+// anchor above the horizon, because holding certificates does not show that the replica has caught up with the
+// replicated state.
 func (o *Orderer) tryFinishRecovery() {
 	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.lastCompleteRound >= 2 && o.lastCompleteRound-2 >= horizon &&
 		o.lastAnchorRound > horizon {
-		o.lastSilentRound = horizon + 2
+		o.noSigningThroughRound = horizon + 2
 		o.persist()
 		o.kit.FinishRecovery()
 	}
@@ -172,7 +173,7 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	return append(
 		o.Base.Bounds(dst),
-		slots.Bound("batches of one author without a header", loose, maxHeadersOfEarlyBatches*o.batchesPerHeader),
+		slots.Bound("batches of one author without a header", loose, earlyBatchBufferHeaders*o.batchesPerHeader),
 		slots.Bound("headers that wait for an ACK", len(o.unackedHeaders), (int(o.maxRoundsBehind())+maxRoundsAhead)*o.N),
 		slots.Bound("rounds below the garbage line", below, 0),
 	)

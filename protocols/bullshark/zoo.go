@@ -40,7 +40,7 @@ func commitWithTooFewLinks(o *Orderer) zoo.Rule {
 func ackConflictingHeaders(o *Orderer) zoo.Rule {
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		if h, ok := m.(*Header); ok && o.Env != nil && h.Author == e.From && o.wellFormed(h) && !o.kit.Recovering() {
-			if r := o.lookupRound(h.Round); r != nil && r.acknowledged.Has(h.Author) {
+			if r := o.lookupRound(h.Round); r != nil && r.ackedAuthors.Has(h.Author) {
 				o.sendAck(&vertex{Header: h, id: h.id(o.Env.Auth())})
 			}
 		}

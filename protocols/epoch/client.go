@@ -24,7 +24,7 @@ type Client struct {
 	ownEnv protocols.Env
 	boot   protocols.Boot
 
-	cache        *linkCache
+	linkCache    *linkCache
 	links        []Link
 	record       *Record
 	recordDigest protocols.Digest
@@ -61,8 +61,8 @@ type resumer interface {
 func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 	c.env, c.ownEnv, c.boot = env, env.Sub(Path), boot
 	c.lastTimestamp = boot.Timestamp()
-	c.cache = c.linkCaches.forClient(c.opt.Beside, env.Self())
-	c.enterEpoch(c.founding, c.founding.Digest(env.Auth()))
+	c.linkCache = c.linkCaches.forClient(c.opt.Beside, env.Self())
+	c.enterEpoch(c.foundingRecord, c.foundingRecord.Digest(env.Auth()))
 	c.learnLinks(env.Self(), c.savedLinks())
 	c.announceMembers()
 	c.startInner()
@@ -101,7 +101,7 @@ func (c *Client) startInner() {
 		return !t.ended
 	}
 	c.innerEnv = newRankEnv(epochEnv(c.env, c.record.Epoch), t)
-	if cfg := c.config(&c.cfg, c.record, c.env.Self()); c.newReader != nil {
+	if cfg := c.innerConfig(&c.cfg, c.record, c.env.Self()); c.newReader != nil {
 		c.inner = c.newReader(cfg, c.verifyCertificate)
 	} else {
 		c.inner = c.entry.NewClient(cfg)
@@ -166,8 +166,8 @@ func (c *Client) onStallTimer(timestamp uint64) {
 	c.armStallTimer()
 }
 
-// loadSavedLinks loads the saved proofs of epoch changes (Options.Known), and switches to the epoch to which they lead
-// if that epoch is later.
+// loadSavedLinks loads the saved proofs of epoch changes (Options.Known), and switches epochs if they prove a later
+// epoch.
 func (c *Client) loadSavedLinks() {
 	before := c.record.Epoch
 	if c.learnLinks(c.env.Self(), c.savedLinks()); c.record.Epoch != before {
@@ -224,7 +224,7 @@ func (c *Client) onLinks(from protocols.NodeID, m *Links) {
 // applyCachedLinks advances to the latest epoch that any client of this process has verified. It reports whether the
 // epoch changed.
 func (c *Client) applyCachedLinks() bool {
-	all, before := c.cache.all(), len(c.links)
+	all, before := c.linkCache.all(), len(c.links)
 	for i := before; i < len(all); i++ {
 		c.links = all[: i+1 : i+1]
 		c.enterEpoch(&all[i].Record, all[i].Record.Digest(c.ownEnv.Auth()))
@@ -232,7 +232,7 @@ func (c *Client) applyCachedLinks() bool {
 	return len(c.links) > before
 }
 
-// learnLinks verifies a chain of links, and advances to the epoch to which its valid prefix leads.
+// learnLinks verifies a chain of links, and advances to the last epoch that the chain's valid prefix proves.
 func (c *Client) learnLinks(from protocols.NodeID, links []Link) {
 	c.applyCachedLinks()
 	links = c.record.laterLinks(links)
@@ -240,7 +240,7 @@ func (c *Client) learnLinks(from protocols.NodeID, links []Link) {
 	if err != nil {
 		c.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 	}
-	c.cache.add(append(c.links, links[:good]...))
+	c.linkCache.add(append(c.links, links[:good]...))
 	c.applyCachedLinks()
 }
 
@@ -252,8 +252,8 @@ func (c *Client) Timeout(t protocols.Timer) {
 	case t.Path == Path && t.Kind == timerPollEpoch:
 		c.pollEpoch()
 	case t.Path != Path && OfPath(t.Path) == c.record.Epoch:
-		// First check the cache that the clients of this process share. They take turns probing the replicas, so the proof
-		// of an epoch change may have reached only another client.
+		// First check the cache that the clients of this process share. These clients take turns probing the replicas, so
+		// the proof of an epoch change may have reached only another client.
 		if len(c.pending) > 0 && c.applyCachedLinks() {
 			c.switchEpoch()
 		} else {

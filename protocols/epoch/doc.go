@@ -52,8 +52,8 @@
 //     members must be retained for that, regardless of which members signed the end of the epoch and which are
 //     Byzantine. Removed members can therefore be shut down immediately. Retaining f+1 members is not enough: the only
 //     correct member among them may have been partitioned, and so lack the state. With 3f+1 members, f can be replaced
-//     at a time. Crash-fault protocols and XPaxos have 2f+1 members, of which a majority signs. There, a new member
-//     must join before an old member leaves.
+//     at a time. Crash-fault protocols and XPaxos have 2f+1 members, of which a majority signs. In these, a new
+//     member must join before an old member leaves.
 //   - Under cross fault tolerance (XPaxos), one member may change its key and still count as retained. Otherwise a
 //     cluster of 2f+1 members could never rotate a key. This is safe because the member keeps its state. If its old key
 //     was stolen, it is one of the f faulty members anyway.
@@ -77,8 +77,8 @@
 //   - A node that lost its disk may have voted in epochs that it no longer knows of. It therefore starts every epoch as
 //     a non-voting learner, until it has recovered in some epoch. A single recovery is enough: recovery needs a quorum
 //     of members that have not ended the epoch, so the disk was lost before the next epoch began.
-//   - If a change raises f, that larger number of members may fail immediately. The change must retain so many members
-//     that, even then, a correct member with the state remains ([Stay]).
+//   - If a change raises f, that larger number of members may fail immediately. The change must retain enough members
+//     that a correct member with the state remains even then ([Stay]).
 //   - Replicas reject a change without giving the reason, because replies are part of the state and a later release may
 //     word or determine the reason differently. The operator repeats the validation locally.
 //   - A replica whose key was replaced can no longer authenticate. It learns of the change from LINKS. That message

@@ -9,7 +9,7 @@ import "github.com/edgebft/edgebft/protocols"
 type draftState struct {
 	record       *Record
 	recordDigest protocols.Digest
-	connected    []bool // by rank: the member's HAIL has arrived
+	hailReceived []bool // by rank: the member's HAIL has arrived
 	operator     protocols.NodeID
 	ready        *Ready
 	readySent    bool // READY was sent since the last DRAFT arrived
@@ -37,8 +37,8 @@ func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
 		if m.Record.checkProposal(x.record, x.recordDigest, x.entry.Replicas) != nil || m.Record.checkApprovals(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.supportsSettings(&m.Record) {
 			return
 		}
-		x.draft = &draftState{record: &m.Record, recordDigest: sum, connected: make([]bool, len(m.Record.Members))}
-		protocols.Admit(x.env, newPeers(&m.Record, x.record))
+		x.draft = &draftState{record: &m.Record, recordDigest: sum, hailReceived: make([]bool, len(m.Record.Members))}
+		protocols.Admit(x.env, joiningPeers(&m.Record, x.record))
 	}
 	x.draft.operator, x.draft.readySent, x.draft.idleTicks = from, false, 0
 	x.draft.statePrepared = x.prepareState(x.draft.record) || x.draft.statePrepared
@@ -77,13 +77,13 @@ func (x *Replica) expirePreparedState() {
 
 // supportsSettings reports whether this program can run the protocol with the settings of a record.
 func (x *Replica) supportsSettings(r *Record) bool {
-	if _, err := protocols.ResolveOptions(x.entry.Options, r.options()); err != nil {
+	if _, err := protocols.ResolveOptions(x.entry.Options, r.protocolOptions()); err != nil {
 		return false
 	}
 	if x.checkBlockLength(x.cfg.Options, x.record, r) != nil {
 		return false
 	}
-	return x.entry.Lanes == nil || len(x.entry.Lanes(x.config(&x.cfg, r, 0))) <= x.numLanes
+	return x.entry.Lanes == nil || len(x.entry.Lanes(x.innerConfig(&x.cfg, r, 0))) <= x.numLanes
 }
 
 // onHail handles HAIL.
@@ -92,9 +92,9 @@ func (x *Replica) onHail(from protocols.NodeID, m *Hail) {
 	if d == nil || d.recordDigest != m.Record {
 		return
 	}
-	if at := d.record.rank(from); at >= 0 && !d.connected[at] {
-		d.connected[at] = true
-		// Send HAIL again. The peer ignored this node's first HAIL if that arrived before the peer's copy of DRAFT.
+	if at := d.record.rank(from); at >= 0 && !d.hailReceived[at] {
+		d.hailReceived[at] = true
+		// Send HAIL again. If this node's first HAIL reached the peer before DRAFT did, the peer ignored that HAIL.
 		x.ownEnv.Send(from, &Hail{Record: d.recordDigest})
 		x.maybeSendReady()
 	}
@@ -103,7 +103,7 @@ func (x *Replica) onHail(from protocols.NodeID, m *Hail) {
 // maybeSendReady sends READY to the operator if this node is ready.
 func (x *Replica) maybeSendReady() {
 	d, connected := x.draft, 1
-	for _, h := range d.connected {
+	for _, h := range d.hailReceived {
 		if h {
 			connected++
 		}

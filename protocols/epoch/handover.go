@@ -23,11 +23,11 @@ func (x *Replica) handOver() {
 		x.handoverVotes[x.rank()] = m
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})
-	// Make the log records that led to the end of the epoch durable before sending HANDOVER. A quorum of HANDOVERs ends
-	// the epoch everywhere, so a replica that lost the last decision in a crash could not obtain that decision again.
+	// Before sending HANDOVER, ensure that the log is durable up to the end of the epoch. A quorum of HANDOVERs ends the
+	// epoch everywhere, so a replica that lost the last decision in a crash could not obtain that decision again.
 	x.ownEnv.Log(new(Over))
 	x.ownEnv.Multicast(x.oldAndNewMembers(), m)
-	x.resetTick()
+	x.resetTickBackoff()
 	x.maybeFormLink()
 }
 
@@ -79,8 +79,8 @@ func (x *Replica) maybeFormLink() {
 			otherStates++
 		}
 	}
-	// More than f members, so at least one correct member, signed a different final state. The epoch change stalls unless
-	// a quorum signs the same state.
+	// More than f members signed a different final state, so at least one of them is correct. The epoch change stalls
+	// unless a quorum signs the same state.
 	if otherStates > int(x.record.F) {
 		x.reportDivergence()
 	}
@@ -193,8 +193,8 @@ func (x *Replica) beginEpoch(end *smr.End) {
 	x.startInner(at, boot, end == nil, end)
 }
 
-// retirePreviousLog logs the proofs of all epoch changes so far. That makes the previous epoch's log records obsolete,
-// so it then prunes them.
+// retirePreviousLog logs the proofs of all epoch changes so far. It then prunes the previous epoch's log records, which
+// these proofs make obsolete.
 func (x *Replica) retirePreviousLog() {
 	x.logLinks()
 	if x.previousEnv != nil {

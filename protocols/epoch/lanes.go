@@ -10,13 +10,13 @@ import "github.com/edgebft/edgebft/protocols"
 // Its memory consists of the inner lane, the IDs of at most maxLateClients senders that are in other epochs, and the
 // buffered messages from lanes that entered an epoch before this lane did.
 type sideLane struct {
-	env        protocols.Env
-	records    []protocols.Record // from earlier incarnations; kept until the epoch is known
-	epochKnown bool
-	epoch      uint64
-	inner      protocols.Node // nil if the lane has no work in this epoch
-	innerEnv   *rankEnv
-	earlyPosts []lanePost
+	env         protocols.Env
+	bootRecords []protocols.Record // from earlier incarnations; kept until the epoch is known
+	epochKnown  bool
+	epoch       uint64
+	inner       protocols.Node // nil if the lane has no work in this epoch
+	innerEnv    *rankEnv
+	earlyPosts  []lanePost
 	// Nodes in other epochs that have yet to be reported to the first lane. At most one report is outstanding.
 	otherEpochSenders []otherEpochSender
 	reportPending     bool
@@ -24,8 +24,8 @@ type sideLane struct {
 
 // Messages between the lanes of a node.
 type (
-	// epochOpened notifies a side lane that the node has entered an epoch and has logged that. epochOpened.lane is nil if
-	// the side lane has nothing to run in that epoch.
+	// epochOpened notifies a side lane that the node has entered an epoch and has logged the epoch change.
+	// epochOpened.lane is nil if the side lane has nothing to run in that epoch.
 	epochOpened struct {
 		epoch uint64
 		group protocols.Group
@@ -34,14 +34,14 @@ type (
 	}
 	// otherEpochReport notifies the first lane of nodes that have sent messages of other epochs.
 	otherEpochReport struct {
-		lane  int
-		nodes []otherEpochSender
+		lane    int
+		senders []otherEpochSender
 	}
 	// otherEpochAck acknowledges an otherEpochReport.
 	otherEpochAck struct{}
 )
 
-// otherEpochSender identifies a node that sent a message of another epoch than the receiver's, and gives that epoch.
+// otherEpochSender holds the sender and the epoch of a message that does not belong to the receiver's epoch.
 type otherEpochSender struct {
 	node  protocols.NodeID
 	epoch uint64
@@ -79,7 +79,7 @@ func (x *Replica) notifySideLanes(nodes []protocols.Node, boot protocols.Boot) {
 
 // Start implements protocols.Node.
 func (x *sideLane) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.records = env, boot.Records
+	x.env, x.bootRecords = env, boot.Records
 }
 
 // onEpochOpened prunes earlier epochs from the log, and starts the inner lane with the new epoch's log records.
@@ -87,9 +87,9 @@ func (x *sideLane) onEpochOpened(m *epochOpened) {
 	if x.innerEnv != nil {
 		x.innerEnv.pruneLog()
 	}
-	records := x.records
+	records := x.bootRecords
 	pruneLogBefore(x.env, records, m.epoch)
-	x.records, x.epochKnown, x.epoch, x.inner, x.innerEnv = nil, true, m.epoch, m.lane, nil
+	x.bootRecords, x.epochKnown, x.epoch, x.inner, x.innerEnv = nil, true, m.epoch, m.lane, nil
 	if x.inner != nil {
 		x.innerEnv = newRankEnv(epochEnv(x.env, m.epoch), newEpochScope(m.group, nil))
 		boot := m.boot

@@ -12,14 +12,14 @@ import (
 )
 
 // linkCaches holds one linkCache per process, keyed by the process's first client.
-type linkCaches struct{ processes sync.Map }
+type linkCaches struct{ byProcess sync.Map }
 
 func (x *linkCaches) forClient(beside func(protocols.NodeID) protocols.NodeID, client protocols.NodeID) *linkCache {
 	first := protocols.FirstClient
 	if beside != nil {
 		first = beside(client)
 	}
-	p, _ := x.processes.LoadOrStore(first, new(linkCache))
+	p, _ := x.byProcess.LoadOrStore(first, new(linkCache))
 	return p.(*linkCache)
 }
 

@@ -24,17 +24,17 @@ type observer struct {
 	epochs      []*epochObservers
 	// lastRequest holds each client's latest request. The client resends that request in the next epoch if it is still
 	// unanswered.
-	lastRequest map[protocols.NodeID]protocols.Event
-	restarted   map[protocols.NodeID]bool // replicas that have emitted no event since their restart
+	lastRequest   map[protocols.NodeID]protocols.Event
+	justRestarted map[protocols.NodeID]bool // replicas that have emitted no event since their restart
 }
 
 // epochObservers holds the observers of one epoch.
 type epochObservers struct {
 	group     protocols.Group
 	observers []protocols.Observer
-	// The set emitted holds the replicas that have emitted an event in this epoch. The set restarted holds the replicas
-	// that restarted after such an event. Both matter even after the epoch has ended, because a replica that lost its
-	// disk passes through earlier epochs again.
+	// The set "emitted" holds the replicas that have emitted an event in this epoch. The set "restarted" holds the
+	// replicas that restarted after such an event. Both matter even after the epoch has ended, because a replica that
+	// lost its disk passes through earlier epochs again.
 	restarted, emitted map[protocols.NodeID]bool
 }
 
@@ -109,8 +109,8 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	}
 	own := *ev
 	own.Path, own.Peer = innerPath(n, ev.Path), rankOf(w.group, ev.Peer)
-	if w.emitted[node] = true; o.restarted[node] || w.restarted[node] {
-		delete(o.restarted, node)
+	if w.emitted[node] = true; o.justRestarted[node] || w.restarted[node] {
+		delete(o.justRestarted, node)
 		delete(w.restarted, node)
 		for _, a := range w.observers {
 			if r, ok := a.(interface{ Restarted(protocols.NodeID) }); ok {
@@ -175,10 +175,10 @@ func (o *observer) Finish(at protocols.Time) (found []protocols.Violation) {
 // Restarted is called by the simulator when a replica begins a new incarnation. The replica's next event reveals the
 // epoch in which it replays its log.
 func (o *observer) Restarted(node protocols.NodeID) {
-	if o.restarted == nil {
-		o.restarted = make(map[protocols.NodeID]bool)
+	if o.justRestarted == nil {
+		o.justRestarted = make(map[protocols.NodeID]bool)
 	}
-	o.restarted[node] = true
+	o.justRestarted[node] = true
 	for _, w := range o.epochs {
 		if w != nil && w.emitted[node] {
 			w.restarted[node] = true

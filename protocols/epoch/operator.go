@@ -137,7 +137,7 @@ type Operator struct {
 	draftDigest     protocols.Digest
 	readyVotes      []Ready
 	changeSubmitted bool   // the change is being ordered
-	change          []byte // encoded as an operation
+	changeOp        []byte // encoded as an operation
 	heldReply       []byte // the cluster's reply to a successful change, held until the proof of the change arrives
 
 	rekeyedOrMovedMembers protocols.Group // their READY does not count towards the quorum
@@ -209,7 +209,7 @@ func (o *Operator) propose() {
 	}
 	o.draftDigest, o.readyVotes, o.changeSubmitted, o.proposedAt = r.Digest(auth), nil, false, o.env.Now()
 	o.draft = &Draft{Record: *r, Approvals: o.Approve(ApprovalMessage(o.draftDigest))}
-	protocols.Admit(o.env, newPeers(r, o.record))
+	protocols.Admit(o.env, joiningPeers(r, o.record))
 	o.sendDraft()
 }
 
@@ -264,11 +264,11 @@ func (o *Operator) maybeSubmitChange() {
 	}
 	o.changeSubmitted = true
 	slices.SortFunc(o.readyVotes, func(a, b Ready) int { return int(a.Member) - int(b.Member) })
-	o.change = (&Change{Record: *r, Approvals: o.draft.Approvals, Ready: o.readyVotes}).Op()
+	o.changeOp = (&Change{Record: *r, Approvals: o.draft.Approvals, Ready: o.readyVotes}).Op()
 	if o.Ordered != nil {
-		o.Ordered(o.change)
+		o.Ordered(o.changeOp)
 	}
-	o.Client.Invoke(o.planNumber, o.change)
+	o.Client.Invoke(o.planNumber, o.changeOp)
 }
 
 // Receive implements protocols.Node.
@@ -316,7 +316,7 @@ func (o *Operator) onResult(c protocols.Completion) {
 		return
 	}
 	if Verdict(c.Result) != nil {
-		if _, _, why := o.record.validateChange(o.Client.recordDigest, o.change, o.ownEnv.Auth(), o.entry.Replicas); why != nil {
+		if _, _, why := o.record.validateChange(o.Client.recordDigest, o.changeOp, o.ownEnv.Auth(), o.entry.Replicas); why != nil {
 			c.Result = refusalReply(why)
 		}
 		o.finish(c.Result)

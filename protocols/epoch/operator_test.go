@@ -254,7 +254,7 @@ func TestOperatorCompletesWithTheReplyAndTheLinkInEitherOrder(t *testing.T) {
 		}
 		require.True(t, o.changeSubmitted, "the operator does not wait once all members are ready")
 		steps := []func(){
-			func() { o.env.Complete(protocols.Completion{Result: []byte(acceptedPrefix)}) },
+			func() { o.env.Complete(protocols.Completion{Result: []byte(acceptedReplyPrefix)}) },
 			func() { h.Deliver(o, 1, Path, &Links{Links: []Link{link}}) },
 		}
 		steps[first]()

@@ -26,7 +26,7 @@ func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error)
 	return &links[len(links)-1].Record, nil
 }
 
-// laterLinks drops the leading links that prove changes up to r's epoch, and returns the rest.
+// laterLinks returns the links that follow r's epoch. It drops the links at the front that lead up to that epoch.
 func (r *Record) laterLinks(links []Link) []Link {
 	for len(links) > 0 && links[0].Record.Epoch <= r.Epoch {
 		links = links[1:]
@@ -55,7 +55,7 @@ func (r *Record) verifyLinks(links []Link, auth protocols.Auth) (good int, err e
 			}
 			r = &links[good].Record
 		}
-		if i := firstInvalid(parts, auth); i >= 0 {
+		if i := firstInvalidSignature(parts, auth); i >= 0 {
 			return of[i], badSignatureError(parts[i].Signer, links[of[i]].Record.Epoch-1)
 		}
 		r.applySignatureRule(auth)
@@ -71,7 +71,7 @@ func (r *Record) applySignatureRule(auth protocols.Auth) {
 }
 
 // appendSignatures appends the link's signatures to dst for later verification. The given record must describe the
-// epoch whose end the link proves. It returns an error if the link is malformed.
+// epoch whose end the link proves. appendSignatures returns an error if the link is malformed.
 func (l *Link) appendSignatures(dst []protocols.Part, old *Record, h protocols.Hasher) ([]protocols.Part, error) {
 	if l.Record.Epoch != old.Epoch+1 {
 		return dst, fmt.Errorf("epoch: a link to epoch %d cannot follow epoch %d", l.Record.Epoch, old.Epoch)
@@ -103,8 +103,8 @@ func handoverPart(m *Member, d protocols.Digest, signature []byte) *protocols.Pa
 	return p
 }
 
-// firstInvalid returns the index of the first invalid signature, or -1.
-func firstInvalid(parts []protocols.Part, auth protocols.Auth) int {
+// firstInvalidSignature returns the index of the first invalid signature, or -1.
+func firstInvalidSignature(parts []protocols.Part, auth protocols.Auth) int {
 	if a, ok := auth.(interface {
 		VerifySignatures(parts []protocols.Part) (bad []int)
 	}); ok {

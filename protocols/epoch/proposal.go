@@ -12,11 +12,11 @@ import (
 // replica in a later epoch could not read its log.
 const maxEpoch = 16384
 
-// checkProposal is like checkFollows, but applies further rules. Operators use it before proposing a record, and
+// checkProposal is like checkSuccessorOf, but applies further rules. Operators use it before proposing a record, and
 // members before signing READY. Earlier releases lack these rules, so the rules must not be applied to ordered changes
 // or to links.
 func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers func(f int) int) error {
-	if err := r.checkFollows(old, former, minMembers); err != nil {
+	if err := r.checkSuccessorOf(old, former, minMembers); err != nil {
 		return err
 	}
 	if r.Epoch > maxEpoch {
@@ -24,7 +24,7 @@ func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers 
 	}
 	same := func(a, b protocols.Digest) bool { return a == b && !a.IsZero() } // simulated members have no keys
 	for _, m := range r.Members {
-		// Skip unchanged members, so that a key that two members already share does not block other changes.
+		// Skip unchanged members. Otherwise two members that already share a key would block all other changes.
 		if old.Member(m.ID) != nil && !old.isAlteredBy(&m) {
 			continue
 		}

@@ -12,12 +12,12 @@ import (
 // epochScope is shared by all Envs of one epoch's instance. It holds the epoch's members, and the callback that filters
 // the events that the instance emits.
 type epochScope struct {
-	group       protocols.Group   // members by rank
-	ranksAreIDs bool              // each member's rank equals its ID, so no translation is needed
-	groupCache  []translatedGroup // cache of the groups that the instance uses
-	filter      func(ev *protocols.Event) bool
-	ended       bool            // the instance's events are ignored from now on
-	event       protocols.Event // the argument of filter, reused to avoid an allocation per event
+	group        protocols.Group   // members by rank
+	ranksAreIDs  bool              // each member's rank equals its ID, so no translation is needed
+	groupCache   []translatedGroup // cache of the groups that the instance uses
+	filter       func(ev *protocols.Event) bool
+	ended        bool            // the instance's events are ignored from now on
+	scratchEvent protocols.Event // the argument of filter, reused to avoid an allocation per event
 }
 
 // translatedGroup is a group of ranks with the corresponding member IDs.
@@ -109,7 +109,7 @@ func (p *rankEnv) Emit(ev protocols.Event) {
 		ev.Peer = memberAt(p.scope.group, ev.Peer)
 	}
 	if t := p.scope; t.filter != nil {
-		if t.event = ev; !t.filter(&t.event) {
+		if t.scratchEvent = ev; !t.filter(&t.scratchEvent) {
 			return
 		}
 	}

@@ -44,4 +44,4 @@ func (c *Client) verifyCertificate(cert *smr.Certificate) error {
 	return c.trail().Certified(cert, c.ownEnv.Auth())
 }
 
-func (c *Client) trail() *Trail { return &Trail{c.founding, c.links} }
+func (c *Client) trail() *Trail { return &Trail{c.foundingRecord, c.links} }

@@ -17,7 +17,7 @@ func TestCertificatesOfEpochs(t *testing.T) {
 	c := newFixture(4, 1)
 	one := c.approvedChange(t, c.founding, replacementPlan(0, 4)).Record
 	link := c.signLink(c.founding, &one, 0, 1, 2)
-	x := &Client{system: &system{founding: c.founding}, ownEnv: stubEnv{fixture: c}, links: []Link{link}, record: &one}
+	x := &Client{system: &system{foundingRecord: c.founding}, ownEnv: stubEnv{fixture: c}, links: []Link{link}, record: &one}
 	for _, tc := range []struct {
 		name               string
 		claimed, signedFor uint64 // the epoch that the certificate names, and the epoch of its signatures
@@ -79,13 +79,13 @@ func TestSettingsOfTheApplication(t *testing.T) {
 	p := replacementPlan(0, 4)
 	p.Version, p.Settings = Seated, []Setting{{MemberSetting(4, "account"), 12}, {AppSetting("rules"), 3}, {"batch", 8}}
 	one := c.approvedChange(t, c.founding, p).Record
-	require.Equal(t, map[string]int64{"batch": 8}, one.options())
+	require.Equal(t, map[string]int64{"batch": 8}, one.protocolOptions())
 	account, _ := one.Setting("member.4.account")
 	require.EqualValues(t, 12, account)
 	two := c.approvedChange(t, &one, replacementPlan(4, 5)).Record
 	require.Equal(t, []Setting{{"app.rules", 3}, {"batch", 8}}, two.Settings)
 	one.Version = 1
-	require.Len(t, one.options(), 3, "version 1 treats all settings as protocol options, and so rejects these")
+	require.Len(t, one.protocolOptions(), 3, "version 1 treats all settings as protocol options, and so rejects these")
 }
 
 // ruleSwitchRecorder records how many signatures were verified before SwitchToBatch.
@@ -131,7 +131,7 @@ func TestSignatureRuleSwitchesAfterItsLink(t *testing.T) {
 func TestReadersFollowTheRecord(t *testing.T) {
 	x := &system{opt: Options{Readers: func(r *Record) protocols.Group { return protocols.Group{21, 22}[:r.Epoch] }}}
 	fixed := &protocols.Config{Readers: protocols.Group{20}}
-	require.Equal(t, protocols.Group{20, 21, 22}, x.config(fixed, &Record{Epoch: 2}, 0).Readers)
-	require.Equal(t, protocols.Group{20}, x.config(fixed, new(Record), 0).Readers)
-	require.EqualValues(t, 5, x.config(fixed, &Record{Version: 5}, 0).ClusterVersion)
+	require.Equal(t, protocols.Group{20, 21, 22}, x.innerConfig(fixed, &Record{Epoch: 2}, 0).Readers)
+	require.Equal(t, protocols.Group{20}, x.innerConfig(fixed, new(Record), 0).Readers)
+	require.EqualValues(t, 5, x.innerConfig(fixed, &Record{Version: 5}, 0).ClusterVersion)
 }

@@ -110,15 +110,15 @@ func quorum(model protocols.FaultModel, n, f int) int {
 	return protocols.Quorum(n, f)
 }
 
-// Stay returns how many members must remain, with their keys, if the following epoch tolerates the given number of
+// Stay returns how many members must remain, with their keys, if the next epoch is to tolerate the given number of
 // faults. See the function [Stay].
 func (r *Record) Stay(next int) int {
 	return Stay(protocols.FaultModel(r.Model), len(r.Members), int(r.F), next)
 }
 
-// checkFollows returns an error if r is not a valid successor of the old record. The second argument is the old
+// checkSuccessorOf returns an error if r is not a valid successor of the old record. The second argument is the old
 // record's digest, and minSize returns the minimum cluster size for f faults.
-func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func(f int) int) error {
+func (r *Record) checkSuccessorOf(old *Record, former protocols.Digest, minSize func(f int) int) error {
 	n := len(r.Members)
 	switch {
 	case r.Former != former:
@@ -230,8 +230,8 @@ func memberSignaturePart(m *Member, t protocols.Tag, d protocols.Digest, signatu
 	return &protocols.Part{Kind: protocols.PartSignature, Signer: m.ID, Path: Path, Type: t, Digest: d, Proof: signature, Outside: true, Key: m.Verify}
 }
 
-// signer returns the Member entry with the key that a node signs with until r takes effect. The entry comes from the
-// old record or, for a new member, from r.
+// signer returns the Member entry that holds a node's signing key for the time before r takes effect. The entry comes
+// from the old record or, for a new member, from r.
 func (r *Record) signer(old *Record, id protocols.NodeID) *Member {
 	if m := old.Member(id); m != nil {
 		return m
@@ -306,18 +306,18 @@ func parseChange(op []byte) (c *Change, ok bool, err error) {
 // identical in all releases. Replicas therefore give no reason for a rejection. The Operator determines the reason and
 // appends it.
 const (
-	acceptedPrefix = "edgebft: epoch "
-	refusedPrefix  = "edgebft: refused"
+	acceptedReplyPrefix = "edgebft: epoch "
+	refusedReplyPrefix  = "edgebft: refused"
 )
 
-func refusalReply(why error) []byte { return []byte(refusedPrefix + ": " + why.Error()) }
+func refusalReply(why error) []byte { return []byte(refusedReplyPrefix + ": " + why.Error()) }
 
 // Verdict interprets the reply to a change, and returns nil if the change took effect.
 func Verdict(answer []byte) error {
-	if bytes.HasPrefix(answer, []byte(acceptedPrefix)) {
+	if bytes.HasPrefix(answer, []byte(acceptedReplyPrefix)) {
 		return nil
 	}
-	if why, ok := bytes.CutPrefix(answer, []byte(refusedPrefix)); ok {
+	if why, ok := bytes.CutPrefix(answer, []byte(refusedReplyPrefix)); ok {
 		return errors.New(cmp.Or(strings.TrimPrefix(string(why), ": "), "the members rejected the change"))
 	}
 	return errors.New("the cluster does not support reconfiguration: its replicas run an earlier release or another protocol")
@@ -332,7 +332,7 @@ func (r *Record) validateChange(sum protocols.Digest, op []byte, auth protocols.
 	}
 	if err == nil {
 		to := c.Record.Digest(auth)
-		if err = c.Record.checkFollows(r, sum, minSize); err == nil {
+		if err = c.Record.checkSuccessorOf(r, sum, minSize); err == nil {
 			err = c.Record.checkApprovals(to, r, c.Approvals, auth)
 		}
 		if err == nil {
@@ -340,9 +340,9 @@ func (r *Record) validateChange(sum protocols.Digest, op []byte, auth protocols.
 		}
 	}
 	if err != nil {
-		return []byte(refusedPrefix), nil, err
+		return []byte(refusedReplyPrefix), nil, err
 	}
-	return fmt.Appendf(nil, "%s%d begins with %d members", acceptedPrefix, c.Record.Epoch, len(c.Record.Members)), &c.Record, nil
+	return fmt.Appendf(nil, "%s%d begins with %d members", acceptedReplyPrefix, c.Record.Epoch, len(c.Record.Members)), &c.Record, nil
 }
 
 // digest returns the digest that a member of the old epoch signs.

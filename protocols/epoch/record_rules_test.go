@@ -52,7 +52,7 @@ func TestRecordMustFollowItsPredecessor(t *testing.T) {
 		r := c.approvedChange(t, &old, planWithMembers()).Record
 		tc.spoil(&r)
 		on32Bits := func(f int) int { return int(3*int32(f) + 1) }
-		requireRefusal(t, r.checkFollows(&old, r.Former, on32Bits), tc.refusal, tc.name)
+		requireRefusal(t, r.checkSuccessorOf(&old, r.Former, on32Bits), tc.refusal, tc.name)
 	}
 }
 
@@ -141,14 +141,14 @@ func TestRecordSizeLimitsAreInclusive(t *testing.T) {
 		for i := range MaxAdministrators + extra {
 			r.Administrators = append(r.Administrators, protocols.Digest{byte(i)})
 		}
-		requireRefusal(t, r.checkFollows(c.founding, r.Former, minMembers), refusal, "administrators")
+		requireRefusal(t, r.checkSuccessorOf(c.founding, r.Former, minMembers), refusal, "administrators")
 	}
 	// Use duplicate members, because validating this many distinct members is slow. The record that is within the size
 	// limit then fails too, but at its first duplicate.
 	for extra, refusal := range []string{"twice", "16385 members"} {
 		r := c.approvedChange(t, c.founding, planWithMembers()).Record
 		r.Members = make([]Member, protocols.MaxReplicas+extra)
-		requireRefusal(t, r.checkFollows(c.founding, r.Former, minMembers), refusal, "members")
+		requireRefusal(t, r.checkSuccessorOf(c.founding, r.Former, minMembers), refusal, "members")
 	}
 }
 
@@ -158,7 +158,7 @@ func TestKeyRotationUnderCrossFaultsNeedsVersion4(t *testing.T) {
 	for i, refusal := range []string{"2 members stay", ""} {
 		c.founding.Version = Extended + uint32(i)
 		r := c.approvedChange(t, c.founding, planWithMembers(Member{ID: 2, Verify: protocols.Digest{1}})).Record
-		requireRefusal(t, r.checkFollows(c.founding, r.Former, func(f int) int { return 2*f + 1 }), refusal, "rotation")
+		requireRefusal(t, r.checkSuccessorOf(c.founding, r.Former, func(f int) int { return 2*f + 1 }), refusal, "rotation")
 	}
 }
 

@@ -43,9 +43,9 @@ type Replica struct {
 	// replayTicksLeft counts down the timer ticks during which a restarted replica ignores proofs of later epochs. The
 	// replica signed the end of its epoch before the restart, and needs this time to replay its log up to that end.
 	replayTicksLeft int
-	// endSigned is true if this node signed the end of the epoch before a restart. Unlike replayTicksLeft, it does not
-	// expire.
-	endSigned bool
+	// signedEndBeforeRestart is true if this node signed the end of the epoch before a restart. Unlike replayTicksLeft,
+	// it does not expire.
+	signedEndBeforeRestart bool
 	// diverged is true once reportDivergence has been called in this epoch.
 	diverged bool
 	// handoverVotes holds the members' HANDOVERs, by rank.
@@ -55,7 +55,7 @@ type Replica struct {
 	draft            *draftState
 	recoveryUnlogged bool // the node has recovered from a disk loss, but has not logged that yet
 	isLearner        bool // the inner replica has reported that it may not vote yet
-	ticks            int  // number of timer ticks since Start
+	tickCount        int  // number of timer ticks since Start
 	lastContact      map[protocols.NodeID]contact
 	linksBudget      *budget.Budget // limits the LINKS messages sent in reply to other nodes
 	tickInterval     time.Duration
@@ -97,7 +97,7 @@ var (
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.ownEnv, x.boot = env, env.Sub(Path), boot
 	x.lastContact, x.linksBudget = make(map[protocols.NodeID]contact), budget.New(x.ownEnv, 1, minTickInterval)
-	x.enterEpoch(x.founding, x.founding.Digest(env.Auth()))
+	x.enterEpoch(x.foundingRecord, x.foundingRecord.Digest(env.Auth()))
 	x.diskLost = boot.Kind == protocols.Wiped
 	for _, r := range boot.For(x.ownEnv.Path()).Records {
 		if c, ok := r.Message.(*Chain); ok {
@@ -106,7 +106,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 				x.appendLink(c.Links[i])
 			}
 		} else if _, ended := r.Message.(*Over); ended {
-			x.replayTicksLeft, x.endSigned = replayTimeoutTicks, true
+			x.replayTicksLeft, x.signedEndBeforeRestart = replayTimeoutTicks, true
 		}
 	}
 	x.announceMembers()
@@ -129,7 +129,7 @@ func (x *Replica) enterEpoch(r *Record, sum protocols.Digest) {
 	r.applySignatureRule(x.ownEnv.Auth())
 	x.rosters.add(r)
 	x.handoverVotes, x.diverged = make([]*Handover, len(r.Members)), false
-	x.epochEnd, x.nextRecord, x.ownHandover, x.draft, x.replayTicksLeft, x.endSigned = nil, nil, nil, nil, 0, false
+	x.epochEnd, x.nextRecord, x.ownHandover, x.draft, x.replayTicksLeft, x.signedEndBeforeRestart = nil, nil, nil, nil, 0, false
 }
 
 // announceMembers passes the current members to the host.
@@ -138,7 +138,7 @@ func (x *Replica) announceMembers() {
 	x.notifyEntered(x.record, x.links)
 }
 
-// appendLink appends a verified proof of an epoch change, and enters the epoch that the change began.
+// appendLink appends a verified proof of an epoch change, and enters the new epoch.
 func (x *Replica) appendLink(l Link) {
 	x.links = append(x.links, l)
 	r := &x.links[len(x.links)-1].Record
@@ -160,8 +160,8 @@ func (x *Replica) resumeEpoch() {
 	known, state, own := false, x.record.Epoch == 0, false
 	for _, r := range boot.Records {
 		if loggedInEpoch(r, x.record.Epoch) {
-			// After a disk loss, only a log record that this node created itself counts as a sign of recovery. A record
-			// received from peers does not count, because the node may have crashed right after logging it.
+			// After a disk loss, only a log record that this node created itself counts as a sign of recovery. A log record
+			// received from peers does not count, because the node may have crashed right after logging that record.
 			known, state = known || !x.diskLost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
 			own = own || r.Path != at.Path() || !smr.Given(r.Message)
 			at.markLogged(innerPath(x.record.Epoch, r.Path))
@@ -202,7 +202,7 @@ func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *
 			return
 		}
 	}
-	nodes := x.entry.NewReplica(x.config(&x.cfg, x.record, protocols.NodeID(x.rank())))
+	nodes := x.entry.NewReplica(x.innerConfig(&x.cfg, x.record, protocols.NodeID(x.rank())))
 	if len(nodes) > x.numLanes {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: start it with the options of the other members", len(nodes), x.record.Epoch, x.numLanes)})
 		x.notifySideLanes(nil, boot)
@@ -223,7 +223,7 @@ func (x *Replica) startInner(at *rankEnv, boot protocols.Boot, blank bool, end *
 		Judge:     x.changeValidator(x.record, x.recordDigest),
 		Previous:  x.previousEpoch(end),
 		Ended:     func(e smr.End) { x.epochEnd = &e },
-		EndSigned: x.endSigned,
+		EndSigned: x.signedEndBeforeRestart,
 		Late:      x.addLateClient,
 		Recovered: x.onRecovered,
 	}
@@ -269,14 +269,14 @@ func (x *Replica) changeValidator(record *Record, sum protocols.Digest) func(op 
 
 // previousEpoch describes the preceding epoch for smr.Changes.Previous. It returns nil in the first epoch.
 func (x *Replica) previousEpoch(end *smr.End) *smr.PreviousEpoch {
-	current, previous := x.record, x.founding
+	current, previous := x.record, x.foundingRecord
 	if n := len(x.links); n == 0 {
 		return nil
 	} else if n > 1 {
 		previous = &x.links[n-2].Record
 	}
 	return &smr.PreviousEpoch{
-		NewApplication: x.config(&x.cfg, previous, protocols.Nobody).NewApplication,
+		NewApplication: x.innerConfig(&x.cfg, previous, protocols.Nobody).NewApplication,
 		Judge:          x.changeValidator(previous, current.Former),
 		End:            end,
 		Continue: func(app protocols.Application) {
@@ -357,10 +357,10 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 // accepts reports whether a message from this sender may be handled. An unknown replica may send only ASK and LINKS.
 // The TCP host has the same restriction; this check also enforces it in the simulator.
 func (x *Replica) accepts(from protocols.NodeID, m protocols.Message) bool {
-	return x.isKnown(from) || m.Tag() == TagAsk || m.Tag() == TagLinks
+	return x.isKnownNode(from) || m.Tag() == TagAsk || m.Tag() == TagLinks
 }
 
-func (x *Replica) isKnown(id protocols.NodeID) bool {
+func (x *Replica) isKnownNode(id protocols.NodeID) bool {
 	return !id.IsReplica() || id < x.record.Next || x.draft != nil && x.draft.record.rank(id) >= 0
 }
 
@@ -372,7 +372,7 @@ func (x *Replica) receiveEpochMessage(from protocols.NodeID, m protocols.Message
 	case *Links:
 		x.onLinks(from, m)
 	case *Ask:
-		if x.isKnown(from) {
+		if x.isKnownNode(from) {
 			x.sendLinks(from, m.Epoch)
 		} else {
 			x.syncEpoch(from, m.Epoch)
@@ -382,8 +382,8 @@ func (x *Replica) receiveEpochMessage(from protocols.NodeID, m protocols.Message
 	case *Hail:
 		x.onHail(from, m)
 	case *otherEpochReport:
-		for _, s := range m.nodes {
-			if x.isKnown(s.node) {
+		for _, s := range m.senders {
+			if x.isKnownNode(s.node) {
 				x.syncEpoch(s.node, s.epoch)
 			}
 		}
@@ -414,8 +414,8 @@ func (x *Replica) runDeferred() {
 		x.loadSavedLinks()
 	}
 	// Log the recovery, unless this node has signed the end of the epoch. Logging the recovery compacts the log, which
-	// would erase the record that the node has signed.
-	if x.recoveryUnlogged && x.ownHandover == nil && !x.endSigned {
+	// would erase the log record (Over) that shows that the node has signed.
+	if x.recoveryUnlogged && x.ownHandover == nil && !x.signedEndBeforeRestart {
 		x.recoveryUnlogged = false
 		x.ownEnv.Compact(&Chain{Links: x.links, Lost: x.diskLost})
 	}

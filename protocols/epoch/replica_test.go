@@ -150,7 +150,7 @@ func TestSideLanes(t *testing.T) {
 	require.Len(t, posts, 1)
 	receive(protocols.Envelope{Local: true, Path: Path}, new(otherEpochAck))
 	require.Len(t, posts, 2)
-	require.Len(t, posts[1].(*otherEpochReport).nodes, maxLateClients)
+	require.Len(t, posts[1].(*otherEpochReport).senders, maxLateClients)
 }
 
 // A program starts no replica in an epoch whose cluster version it does not support.

@@ -4,8 +4,8 @@ package epoch
 
 import "github.com/edgebft/edgebft/protocols"
 
-// resetTick resets the retransmission backoff.
-func (x *Replica) resetTick() {
+// resetTickBackoff resets the retransmission backoff.
+func (x *Replica) resetTickBackoff() {
 	x.ownEnv.CancelTimer(x.tickTimer)
 	x.tickTimer, x.tickInterval = 0, minTickInterval
 	x.armTickTimer()
@@ -23,7 +23,7 @@ func (x *Replica) onTick() {
 	x.replayTicksLeft = max(x.replayTicksLeft-1, 0)
 	x.expirePreparedState()
 	// Periodically reload the saved epoch changes. Polling alone fails if all members known to this node have left.
-	if x.ticks++; x.ticks%ticksPerLinkReload == 0 {
+	if x.tickCount++; x.tickCount%ticksPerLinkReload == 0 {
 		x.loadSavedLinks()
 	}
 	if x.ownHandover != nil {
@@ -35,8 +35,8 @@ func (x *Replica) onTick() {
 	x.armTickTimer()
 }
 
-// loadSavedLinks loads the saved proofs of epoch changes (Options.Known), and enters the epoch to which they lead if
-// that epoch is later.
+// loadSavedLinks loads the saved proofs of epoch changes (Options.Known), and switches epochs if they prove a later
+// epoch.
 func (x *Replica) loadSavedLinks() {
 	if known := x.savedLinks(); len(known) > len(x.links) {
 		x.onLinks(x.env.Self(), &Links{Links: known})
@@ -67,7 +67,7 @@ func (x *Replica) requestLinks(peer protocols.NodeID) {
 	}
 }
 
-// contact holds when this replica last sent LINKS or ASK to a node, and the highest epoch whose proof it has sent to
+// contact holds the time of this replica's last LINKS or ASK to a node, and the highest epoch whose proof was sent to
 // that node.
 type contact struct {
 	at    protocols.Time

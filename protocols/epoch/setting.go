@@ -43,8 +43,8 @@ func (r *Record) Setting(name string) (value int64, ok bool) {
 	return 0, false
 }
 
-// options returns the settings that are for the protocol.
-func (r *Record) options() map[string]int64 {
+// protocolOptions returns the settings that are for the protocol.
+func (r *Record) protocolOptions() map[string]int64 {
 	set := make(map[string]int64, len(r.Settings))
 	for _, s := range r.Settings {
 		if r.Version < Seated || !strings.HasPrefix(s.Name, appPrefix) && !strings.HasPrefix(s.Name, memberPrefix) {

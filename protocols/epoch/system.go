@@ -15,11 +15,11 @@ import (
 
 // system is the state shared by the nodes of a simulated cluster or of a process.
 type system struct {
-	entry      *protocols.Entry // the wrapped protocol
-	founding   *Record
-	rosters    *rosters
-	linkCaches *linkCaches
-	opt        Options
+	entry          *protocols.Entry // the wrapped protocol
+	foundingRecord *Record
+	rosters        *rosters
+	linkCaches     *linkCaches
+	opt            Options
 }
 
 // Options holds the host's settings and callbacks.
@@ -38,8 +38,8 @@ type Options struct {
 	// MaxFaults is the largest f of any epoch, or 0 if unknown. In protocols whose number of lanes grows with f, setting
 	// MaxFaults avoids creating lanes that would never be used.
 	MaxFaults int
-	// Joins is true if members are going to join. The function [Of] then rejects a protocol whose replicas cannot start
-	// without a state.
+	// Joins is true if new members will join the cluster later. The function [Of] then rejects a protocol whose replicas
+	// cannot start without a state.
 	Joins bool
 	// Entered, if set, is called from a node's event loop when that node enters an epoch.
 	Entered func(r *Record, links []Link)
@@ -89,11 +89,11 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	if e.NewReplica == nil {
 		return nil, fmt.Errorf("%s: reconfiguration is not supported, because an external library runs the replicas", e.Name)
 	}
-	x := &system{entry: e, founding: founding, rosters: new(rosters), linkCaches: new(linkCaches), opt: opt}
+	x := &system{entry: e, foundingRecord: founding, rosters: new(rosters), linkCaches: new(linkCaches), opt: opt}
 	x.rosters.add(founding)
 	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
-	if err := x.checkMethods(&probe); err != nil {
+	if err := x.checkRequiredMethods(&probe); err != nil {
 		return nil, fmt.Errorf("%s: reconfiguration is not implemented for this protocol: %w", e.Name, err)
 	}
 	out := *e
@@ -114,9 +114,9 @@ func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, er
 	return &out, nil
 }
 
-// checkMethods returns an error if the protocol's nodes lack methods that reconfiguration needs. The error names those
-// methods.
-func (x *system) checkMethods(c *protocols.Config) error {
+// checkRequiredMethods returns an error if the protocol's nodes lack methods that reconfiguration needs. The error
+// names those methods.
+func (x *system) checkRequiredMethods(c *protocols.Config) error {
 	first, err := firstLane(x.entry.NewReplica(c))
 	if err != nil {
 		return err
@@ -156,12 +156,12 @@ type innerReplica interface {
 	Close()
 }
 
-// config returns the configuration that the wrapped protocol gets at a node, in the epoch that r describes.
-func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *protocols.Config {
+// innerConfig returns the configuration that the wrapped protocol gets at a node, in the epoch that r describes.
+func (x *system) innerConfig(c *protocols.Config, r *Record, self protocols.NodeID) *protocols.Config {
 	own := *c
 	own.Self, own.N, own.F = self, len(r.Members), int(r.F)
 	own.Replicas, own.ClusterVersion = protocols.Replicas(own.N), r.Version
-	if set := r.options(); len(set) > 0 {
+	if set := r.protocolOptions(); len(set) > 0 {
 		own.Options = c.Options.With(set)
 	}
 	if x.opt.Readers != nil && self.IsReplica() {
@@ -203,8 +203,9 @@ func currentPeers(r *Record) []protocols.Peer {
 	return list
 }
 
-// newPeers returns the members of r that are not in old. New keys of existing members apply only when r takes effect.
-func newPeers(r, old *Record) []protocols.Peer {
+// joiningPeers returns the members of r that are not in old. New keys of existing members apply only when r takes
+// effect.
+func joiningPeers(r, old *Record) []protocols.Peer {
 	return slices.DeleteFunc(peersOf(r), func(p protocols.Peer) bool { return old.rank(p.ID) >= 0 })
 }
 

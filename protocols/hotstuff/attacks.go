@@ -12,7 +12,7 @@ import (
 )
 
 // tactics selects the ways in which a byzantineReplica misbehaves.
-type tactics struct{ equivocate, voteForAll, hideQC, selective, dropVotes bool }
+type tactics struct{ equivocate, voteForAll, hideQC, sendSelectively, dropVotes bool }
 
 // attacks returns the protocol-specific attacks. All their messages carry valid signatures.
 func (k kind) attacks(table func() *protocols.MessageTable) (all []protocols.Attack) {
@@ -23,8 +23,8 @@ func (k kind) attacks(table func() *protocols.MessageTable) (all []protocols.Att
 	list := []attack{
 		{"two-faced", "proposes two blocks in one view and votes for every block that it receives", tactics{equivocate: true, voteForAll: true}},
 		{"tail-fork", "hides the highest QC: reports an older QC in TIMEOUT, lets the view before its own time out, and extends an older block", tactics{hideQC: true, voteForAll: true}},
-		{"favourites", "sends its proposals to just enough replicas for a quorum", tactics{selective: true}},
-		{"traitor", "combines two-faced, tail-fork and favourites", tactics{equivocate: true, voteForAll: true, hideQC: true, selective: true}},
+		{"favourites", "sends its proposals to just enough replicas for a quorum", tactics{sendSelectively: true}},
+		{"traitor", "combines two-faced, tail-fork and favourites", tactics{equivocate: true, voteForAll: true, hideQC: true, sendSelectively: true}},
 	}
 	if k == kauriTree {
 		list = append(list, attack{"lazy-inner", "drops the votes of its children as an inner node", tactics{dropVotes: true}})
@@ -32,7 +32,7 @@ func (k kind) attacks(table func() *protocols.MessageTable) (all []protocols.Att
 	for _, a := range list {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}, table,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &byzantineReplica{tactics: a.uses, rules: k.rules(c), rate: o.Int("rate"), usesAggregates: c.Options.Choice("votes") == votesBLS, timeouts: make([]Timeout, c.N)}
+				return &byzantineReplica{tactics: a.uses, rules: k.rules(c), ratePermille: o.Int("rate"), usesAggregates: c.Options.Choice("votes") == votesBLS, timeouts: make([]Timeout, c.N)}
 			}))
 	}
 	return all
@@ -43,11 +43,11 @@ type byzantineReplica struct {
 	adversary.Honest
 	tactics
 	*rules
-	rate           int
+	ratePermille   int
 	usesAggregates bool
 
 	recentCertified []certifiedBlock // the last blocks with their QCs
-	heights         []Block          // the heights of recent blocks; Parent is reused to hold each block's own ID
+	recentBlocks    []Block          // the heights of recent blocks; Parent is reused to hold each block's own ID
 	heldProposal    *Propose         // a proposal that is withheld until the previous view has a TC
 	timeouts        []Timeout
 }
@@ -81,10 +81,10 @@ func (t *byzantineReplica) Receive(a *adversary.Actor, e *protocols.Envelope, m 
 func (t *byzantineReplica) observe(a *adversary.Actor, env protocols.Env, m *Propose) {
 	b, auth := &m.Block, env.Auth()
 	id := t.nodeOfProposal(auth, m, b.id(auth, kit.BatchDigest(auth, b.Requests))).id
-	if at := slices.IndexFunc(t.heights, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
-		t.recentCertified = append(t.recentCertified[max(len(t.recentCertified)-maxHistoryLength, 0):], certifiedBlock{QC{b.Justify, m.Votes}, t.heights[at].Height})
+	if at := slices.IndexFunc(t.recentBlocks, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
+		t.recentCertified = append(t.recentCertified[max(len(t.recentCertified)-maxHistoryLength, 0):], certifiedBlock{QC{b.Justify, m.Votes}, t.recentBlocks[at].Height})
 	}
-	t.heights = append(t.heights[max(len(t.heights)-4*maxHistoryLength, 0):], Block{Height: b.Height, Parent: id})
+	t.recentBlocks = append(t.recentBlocks[max(len(t.recentBlocks)-4*maxHistoryLength, 0):], Block{Height: b.Height, Parent: id})
 	if !t.voteForAll {
 		return
 	}
@@ -94,10 +94,10 @@ func (t *byzantineReplica) observe(a *adversary.Actor, env protocols.Env, m *Pro
 	} else {
 		v.Signature = auth.Sign(TagVote, v.Block.subject(auth))
 	}
-	if t.reputation { // any replica may be the next leader
+	if t.reputationEnabled { // any replica may be the next leader
 		env.Multicast(a.Config().Replicas, v)
 	} else {
-		env.Send(t.leader(b.View+1), v)
+		env.Send(t.leaderOfView(b.View+1), v)
 	}
 }
 
@@ -117,7 +117,7 @@ func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocol
 			return
 		}
 	case *Aggregate:
-		if t.dropVotes && a.Chance(t.rate) {
+		if t.dropVotes && a.Chance(t.ratePermille) {
 			return
 		}
 	}
@@ -136,19 +136,19 @@ func (t *byzantineReplica) propose(a *adversary.Actor, e protocols.Env, to proto
 	t.heldProposal = nil
 	t.observe(a, e, m)
 	switch {
-	case t.hideQC && view > 1 && view == t.firstViewOfTurn(view) && a.Chance(t.rate):
+	case t.hideQC && view > 1 && view == t.firstViewOfTurn(view) && a.Chance(t.ratePermille):
 		if m.TC.View > 0 {
-			t.extendOld(a, e, m)
+			t.proposeOnOlderQC(a, e, m)
 		} else {
 			t.heldProposal = m
 		}
-	case t.equivocate && len(m.Block.Requests) > 0 && a.Chance(t.rate):
+	case t.equivocate && len(m.Block.Requests) > 0 && a.Chance(t.ratePermille):
 		second := *m
 		second.Block.Requests = slots.Shorter(m.Block.Requests)
 		one, other := a.Split(to, func(protocols.NodeID) bool { return a.Chance(500) })
 		a.Pass(e, one, m)
-		t.sign(a, e, other, &second)
-	case t.selective && a.Chance(t.rate):
+		t.signAndSend(a, e, other, &second)
+	case t.sendSelectively && a.Chance(t.ratePermille):
 		spare := t.n - protocols.Quorum(t.n, t.f)
 		_, served := a.Split(to, func(id protocols.NodeID) bool {
 			left := spare > 0 && a.Outsider(id) && a.Chance(500)
@@ -179,12 +179,13 @@ func (t *byzantineReplica) fork(a *adversary.Actor, e protocols.Env) {
 	}
 	if len(m.TC.Timeouts.Numbers) >= protocols.Quorum(t.n, t.f) {
 		t.heldProposal = nil
-		t.extendOld(a, e, &m)
+		t.proposeOnOlderQC(a, e, &m)
 	}
 }
 
-// extendOld proposes a block that is justified by an older QC: either the oldest QC that the TC allows, or a random QC.
-func (t *byzantineReplica) extendOld(a *adversary.Actor, e protocols.Env, m *Propose) {
+// proposeOnOlderQC proposes a block that is justified by an older QC: either the oldest QC that the TC allows, or a
+// random QC.
+func (t *byzantineReplica) proposeOnOlderQC(a *adversary.Actor, e protocols.Env, m *Propose) {
 	old := certifiedBlock{}
 	if at := slices.IndexFunc(t.recentCertified, func(c certifiedBlock) bool { return c.Block.View >= m.TC.Timeouts.Highest() }); at >= 0 && a.Chance(500) {
 		old = t.recentCertified[at]
@@ -193,10 +194,10 @@ func (t *byzantineReplica) extendOld(a *adversary.Actor, e protocols.Env, m *Pro
 	}
 	forked := *m
 	forked.Block.Parent, forked.Block.Justify, forked.Block.Height, forked.Votes = old.Block.ID, old.Block, old.height+1, old.Votes
-	t.sign(a, e, a.Config().Replicas, &forked)
+	t.signAndSend(a, e, a.Config().Replicas, &forked)
 }
 
-func (t *byzantineReplica) sign(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
+func (t *byzantineReplica) signAndSend(a *adversary.Actor, e protocols.Env, to protocols.Group, m *Propose) {
 	auth := e.Auth()
 	m.Signature = auth.Sign(TagPropose, m.Block.id(auth, kit.BatchDigest(auth, m.Block.Requests)))
 	a.Pass(e, to, m)

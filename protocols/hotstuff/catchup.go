@@ -17,8 +17,8 @@ type fetchState struct {
 	lastRetryPeer  protocols.NodeID // the target of the last retry
 	fetchTimer     *kit.Timer       // delays FETCH while the block may still be in transit
 
-	retries          backoff.Interval
-	askedAt, retryAt protocols.Time // the time of the first FETCH for the block, and the earliest time of the next
+	retryBackoff          backoff.Interval
+	firstFetchAt, retryAt protocols.Time // the time of the first FETCH for the block, and the earliest time of the next
 }
 
 // maxFetchBackoffFactor bounds the wait between two FETCHes for one block, in multiples of the first wait.
@@ -26,8 +26,8 @@ const maxFetchBackoffFactor = 8
 
 // Size limits of a BLOCKS message. A single block may exceed the byte limit.
 const (
-	maxBlocksPerMessage = 32
-	maxBlocksBytes      = 1 << 20
+	maxBlocksPerMessage   = 32
+	maxBlocksMessageBytes = 1 << 20
 )
 
 // retransmit sends a peer the certificates that it lacks, and then this replica's messages of the current view.
@@ -63,7 +63,7 @@ func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 		o.sendVote(o.lastVoted, to) // count this replica's own vote again, in case a restart lost it
 		o.sendVotesToRoot(o.lastVoted.View, true)
 	} else if len(o.layout.innerNodes) == 0 && o.collectors(o.lastVoted).Index(to) >= 0 {
-		o.Env.Send(to, o.vote(o.lastVoted))
+		o.Env.Send(to, o.signVote(o.lastVoted))
 	} else if o.layout.isInner(to) && o.layout.root != o.Self && !o.layout.isInner(o.Self) {
 		o.sendVote(o.lastVoted, to)
 	}
@@ -101,8 +101,8 @@ func (o *Orderer) nextReplica(id protocols.NodeID) protocols.NodeID {
 	return (id + 1) % protocols.NodeID(o.N)
 }
 
-// fetch requests the missing block. Retries back off, since each retry can bring another copy of the block. A retry is
-// not sent if the send queue to the chosen replica still holds data from before the first FETCH.
+// fetch requests the missing block. Retries back off, since each retry can cause another copy of the block to be sent.
+// A retry is not sent if the send queue to the chosen replica still holds data from before the first FETCH.
 func (o *Orderer) fetch() {
 	id, now := o.missingBlockID(), o.Env.Now()
 	repeated := id == o.requestedBlock
@@ -110,17 +110,17 @@ func (o *Orderer) fetch() {
 		return
 	}
 	if !repeated {
-		o.askedAt = now
-		o.retries.Reset()
+		o.firstFetchAt = now
+		o.retryBackoff.Reset()
 	}
 	if o.likelySource == o.Self {
 		o.likelySource = o.nextReplica(o.likelySource)
 	}
-	if repeated && now > o.askedAt && protocols.QueueDelay(o.Env, o.likelySource) >= now.Sub(o.askedAt) {
+	if repeated && now > o.firstFetchAt && protocols.QueueDelay(o.Env, o.likelySource) >= now.Sub(o.firstFetchAt) {
 		return
 	}
 	first := max(o.Resend/2, 2*o.kit.RoundTrip())
-	o.retryAt = now.Add(o.retries.Next(o.Env.Rand(), first, maxFetchBackoffFactor*first))
+	o.retryAt = now.Add(o.retryBackoff.Next(o.Env.Rand(), first, maxFetchBackoffFactor*first))
 	o.Env.Send(o.likelySource, &Fetch{ID: id, Above: o.root.Height})
 }
 
@@ -131,7 +131,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	}
 	answer, size, height := new(Blocks), 0, o.kit.Decided()
 	var credits []Credit
-	for id := m.ID; len(answer.Blocks) < maxBlocksPerMessage && size < maxBlocksBytes; {
+	for id := m.ID; len(answer.Blocks) < maxBlocksPerMessage && size < maxBlocksMessageBytes; {
 		var b *Block
 		var credit Credit
 		if n := o.blocks[id]; n != nil {
@@ -154,7 +154,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	}
 	switch {
 	case len(answer.Blocks) == 0:
-	case o.reputation:
+	case o.reputationEnabled:
 		o.Env.Send(from, &CreditedBlocks{*answer, credits})
 	default:
 		o.Env.Send(from, answer)

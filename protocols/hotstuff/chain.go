@@ -48,7 +48,7 @@ func (o *Orderer) nodeOf(b *Block, c Credit) *node {
 
 // toRecord returns the log record of a committed block.
 func (o *Orderer) toRecord(n *node) protocols.WireMessage {
-	if o.reputation {
+	if o.reputationEnabled {
 		return &CreditedBlock{*n.Block, n.credit}
 	}
 	return n.Block
@@ -84,9 +84,9 @@ func (o *Orderer) addBlock(n *node) *node {
 	return n
 }
 
-// path returns a block and its uncommitted ancestors, highest first. The second result reports whether they connect to
-// the last committed block. The third result is the ID of the first missing block, if any.
-func (o *Orderer) path(id protocols.Digest) (path []*node, whole bool, lacks protocols.Digest) {
+// uncommittedPath returns a block and its uncommitted ancestors, highest first. The second result reports whether they
+// connect to the last committed block. The third result is the ID of the first missing block, if any.
+func (o *Orderer) uncommittedPath(id protocols.Digest) (path []*node, whole bool, lacks protocols.Digest) {
 	for id != o.root.id {
 		n := o.blocks[id]
 		if n == nil {
@@ -106,7 +106,7 @@ func (o *Orderer) commit() {
 	if o.qc.Block.View <= o.root.View {
 		return
 	}
-	path, whole, lacks := o.path(o.qc.Block.ID)
+	path, whole, lacks := o.uncommittedPath(o.qc.Block.ID)
 	if o.missingForCommit = lacks; !whole {
 		return
 	}
@@ -135,7 +135,7 @@ func (o *Orderer) commit() {
 }
 
 func (o *Orderer) decide(n *node) {
-	if o.reputation && n.election == nil {
+	if o.reputationEnabled && n.election == nil {
 		n.election = o.elect(o.root, n)
 	}
 	o.root = n
@@ -153,10 +153,11 @@ func (o *Orderer) prune(height, view uint64) {
 	})
 }
 
-// restoreCheckpoint resumes from the committed block that the protocol's data in a checkpoint describes.
+// restoreCheckpoint resumes from the last committed block of a checkpoint. The argument is the protocol's data in that
+// checkpoint.
 func (o *Orderer) restoreCheckpoint(note []byte) {
 	s := decodeElectionState(note[min(checkpointHeaderBytes, len(note)):])
-	if len(note) < checkpointHeaderBytes || o.reputation != (s != nil) {
+	if len(note) < checkpointHeaderBytes || o.reputationEnabled != (s != nil) {
 		return
 	}
 	o.root = &node{Block: &Block{View: binary.BigEndian.Uint64(note), Height: o.kit.Decided()}, id: protocols.Digest(note[8:]), election: s}

@@ -71,14 +71,15 @@
 //  9. The turn number determines Kauri's topology, in a repeating cycle: one tree for each group of fanout+1 replicas,
 //     then f+1 stars. An inner node that has sent its aggregate resends it with each late vote. A leaf that sees QCs
 //     but receives no proposals asks another inner node to become its parent (ADOPT). A root is also replaced when one
-//     request has been the oldest for eight timeouts. An inner node does not wait for adopted leaves, nor for a child
-//     that has missed the vote deadline (option "gather"), until that child votes again and 16 times that deadline has
-//     passed. Waiting only saves messages, since late votes are passed on.
+//     request has been the oldest for eight timeouts. An inner node never waits for adopted leaves. If a child misses
+//     the vote deadline (option "gather"), the node stops waiting for it until the child has voted again and 16 times
+//     that deadline has passed. Waiting only saves messages, since late votes are passed on.
 //  10. A replica that lost its disk votes again when a block is committed whose view is higher than any in which it may
 //     have voted.
-//  11. Under HotStuff and Kauri a replica that has timed out with fewer than f+1 others votes again when a later QC of
-//     the turn arrives, unless a request is being censored. The safety of these two protocols rests on the lock and on
-//     one vote per view, never on a TIMEOUT. Jolteon's safety does depend on TIMEOUTs, so there a TIMEOUT is final.
+//  11. Under HotStuff and Kauri a replica that has timed out votes again when a later QC of the turn arrives, unless
+//     f+1 others have also timed out or a request is being censored. The safety of these two protocols rests on the
+//     lock and on one vote per view, never on a TIMEOUT. Jolteon's safety does depend on TIMEOUTs, so there a TIMEOUT
+//     is final.
 //  12. Kauri switches from a star to the next tree if the measured timeout has doubled since the last tree failed.
 //     Otherwise one early timeout on a low-bandwidth link would disable the tree permanently. The switch uses an
 //     ordinary TIMEOUT, which is always safe.

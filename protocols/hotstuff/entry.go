@@ -68,7 +68,7 @@ func Kauri() protocols.Entry {
 	)
 	e.NewClient = func(c *protocols.Config) protocols.Client {
 		r := kauriTree.rules(c)
-		return slots.NewClient(c, r.leaderOf)
+		return slots.NewClient(c, r.leaderOfTurn)
 	}
 	e.Throughput = protocols.ThroughputShare{
 		AfterGST: 35, Byzantine: 2,

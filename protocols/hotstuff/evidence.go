@@ -28,25 +28,25 @@ type ruleChecker struct {
 	minCorrectSigners int // the minimum number of correct signers in a quorum
 	// hashers are the hash functions that the run may use. The first vote for a known block reveals the actual
 	// function.
-	hashers []protocols.Hasher
-	batch   []protocols.Request // scratch copy of a batch, because hashing caches a digest in each request
+	hashers      []protocols.Hasher
+	scratchBatch []protocols.Request // scratch copy of a batch, because hashing caches a digest in each request
 
 	genesis      sentBlock
 	views        []*sentView // ascending
 	lowestView   uint64      // lower views are pruned, and are not checked
 	highestVotes []Ref       // the highest vote of each replica
-	locks        []uint64
+	lockedViews  []uint64
 	restarted    slots.Set
 	violations   []protocols.Violation
 }
 
 // sentView holds what was sent for one view.
 type sentView struct {
-	view     uint64
-	blocks   []*sentBlock
-	overflow bool                        // more blocks were proposed than are kept
-	timeouts map[protocols.NodeID]uint64 // the lowest QC view that each correct replica reported
-	ended    bool                        // a correct replica could have a QC or a TC of this view
+	view                 uint64
+	blocks               []*sentBlock
+	overflowed           bool                        // more blocks were proposed than are kept
+	lowestReportedQCView map[protocols.NodeID]uint64 // the lowest QC view that each correct replica reported
+	ended                bool                        // a correct replica could have a QC or a TC of this view
 }
 
 // sentBlock records a proposed block, but omits the block's requests.
@@ -55,13 +55,13 @@ type sentBlock struct {
 	hasher  protocols.Hasher
 	authors slots.Set
 	voters  slots.Set // correct voters only
-	hasTC   bool      // the block came with a TC of the previous view that permits the block's QC
+	hasTC   bool      // the block came with a TC of the previous view, and that TC permits its QC
 }
 
 // Limits on the observer's memory: the number of stored views, and the number of stored blocks per view.
 const (
-	maxSentViews  = 1024
-	maxSentBlocks = 32
+	maxRecordedViews  = 1024
+	maxRecordedBlocks = 32
 )
 
 // exposeToObservers makes the simulator pass messages of this type to observers. The simulator does so only if
@@ -88,8 +88,8 @@ func (r *rules) observers(correct func(protocols.NodeID) bool) []protocols.Obser
 	return []protocols.Observer{&ruleChecker{
 		schedule: r, isCorrect: correct, minCorrectSigners: protocols.Quorum(r.n, r.f) - faulty,
 		hashers:      []protocols.Hasher{auth.NewModelled(0, 0).Keys(0), sha256Hasher{}},
-		genesis:      sentBlock{node: node{Block: new(Block), election: &electionState{nextLeader: r.leader(1)}}},
-		highestVotes: make([]Ref, r.n), locks: make([]uint64, r.n),
+		genesis:      sentBlock{node: node{Block: new(Block), election: &electionState{nextLeader: r.leaderOfView(1)}}},
+		highestVotes: make([]Ref, r.n), lockedViews: make([]uint64, r.n),
 	}}
 }
 
@@ -113,7 +113,7 @@ func (e *ruleChecker) ensureView(view uint64) *sentView {
 // isIncomplete reports whether messages of a view may be missing from the record.
 func (e *ruleChecker) isIncomplete(view uint64) bool {
 	i, ok := e.findViewIndex(view)
-	return view < e.lowestView || ok && e.views[i].overflow
+	return view < e.lowestView || ok && e.views[i].overflowed
 }
 
 // block returns a proposed block, or nil.
@@ -144,7 +144,7 @@ func (e *ruleChecker) mayHaveQC(replica protocols.NodeID, ref Ref) bool {
 // mayHaveTC reports whether enough TIMEOUTs were sent that the given replica could hold a timeout certificate of the
 // view. Each TIMEOUT reports the view of its sender's highest QC, and counts only if that view is at most maxHigh.
 func (e *ruleChecker) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) bool {
-	count, timeouts := 0, e.ensureView(view).timeouts
+	count, timeouts := 0, e.ensureView(view).lowestReportedQCView
 	for id := range protocols.NodeID(e.schedule.n) {
 		if high, sent := timeouts[id]; sent && high <= maxHigh || !sent && id == replica {
 			count++
@@ -157,7 +157,7 @@ func (e *ruleChecker) mayHaveTC(replica protocols.NodeID, view, maxHigh uint64) 
 // ends with the view.
 func (e *ruleChecker) mayLeave(replica protocols.NodeID, view uint64) bool {
 	v := e.ensureView(view)
-	v.ended = v.ended || v.overflow || e.mayHaveTC(replica, view, math.MaxUint64) ||
+	v.ended = v.ended || v.overflowed || e.mayHaveTC(replica, view, math.MaxUint64) ||
 		slices.ContainsFunc(v.blocks, func(b *sentBlock) bool { return e.mayHaveQC(replica, b.ref()) })
 	return v.ended
 }
@@ -169,8 +169,8 @@ func (e *ruleChecker) Sent(
 	if !from.IsReplica() || int(from) >= e.schedule.n || e.violations != nil {
 		return
 	}
-	if len(e.views) >= maxSentViews {
-		e.views = slices.Delete(e.views, 0, maxSentViews/2)
+	if len(e.views) >= maxRecordedViews {
+		e.views = slices.Delete(e.views, 0, maxRecordedViews/2)
 		e.lowestView = max(e.lowestView, e.views[0].view)
 	}
 	correct := e.isCorrect(from)
@@ -221,12 +221,12 @@ func (e *ruleChecker) recordProposal(from protocols.NodeID, m *Propose) (ref Ref
 	v, header := e.ensureView(m.Block.View), m.Block
 	header.Requests = nil
 	for _, h := range e.hashers {
-		e.batch = append(e.batch[:0], m.Block.Requests...)
-		n := e.schedule.nodeOfProposal(h, m, header.id(h, slots.KnownDigest(h, e.batch)))
+		e.scratchBatch = append(e.scratchBatch[:0], m.Block.Requests...)
+		n := e.schedule.nodeOfProposal(h, m, header.id(h, slots.KnownDigest(h, e.scratchBatch)))
 		n.Block, n.credit.Signers, ref = &header, slices.Clone(n.credit.Signers), n.ref()
 		b := e.block(ref)
 		if b == nil {
-			if v.overflow = len(v.blocks) == maxSentBlocks; v.overflow {
+			if v.overflowed = len(v.blocks) == maxRecordedBlocks; v.overflowed {
 				break
 			}
 			b = &sentBlock{node: *n, hasher: h}
@@ -240,16 +240,16 @@ func (e *ruleChecker) recordProposal(from protocols.NodeID, m *Propose) (ref Ref
 
 func (e *ruleChecker) recordTimeout(from protocols.NodeID, view, high uint64) {
 	v := e.ensureView(view)
-	if v.timeouts == nil {
-		v.timeouts = make(map[protocols.NodeID]uint64)
+	if v.lowestReportedQCView == nil {
+		v.lowestReportedQCView = make(map[protocols.NodeID]uint64)
 	}
-	if old, ok := v.timeouts[from]; !ok || high < old {
-		v.timeouts[from] = high
+	if old, ok := v.lowestReportedQCView[from]; !ok || high < old {
+		v.lowestReportedQCView[from] = high
 	}
 }
 
-// checkCertificates checks the certificates that a correct replica sends, and records the signatures of that replica
-// that they contain.
+// checkCertificates checks the certificates that a correct replica sends, and records that replica's own signatures in
+// them.
 func (e *ruleChecker) checkCertificates(from protocols.NodeID, qc QC, tc *TC) error {
 	for i, id := range slots.Set(tc.Timeouts.Signers).All() {
 		if id == from && i < len(tc.Timeouts.Numbers) {
@@ -298,7 +298,7 @@ func (e *ruleChecker) checkJustification(voter protocols.NodeID, b *sentBlock) e
 		return errors.New("no quorum ended the previous turn")
 	case r.kind == twoChain && qc+1 != b.View && (!b.hasTC || !e.mayHaveTC(voter, b.View-1, qc)):
 		return errors.New("no TC allows that QC")
-	case b.View <= base || b.View > base+r.pipeline:
+	case b.View <= base || b.View > base+r.pipelineDepth:
 		return errors.New("that QC is outside the pipeline")
 	case b.View == base+1 && b.Parent != b.Justify.ID:
 		return errors.New("the parent is not that QC's block")
@@ -309,8 +309,8 @@ func (e *ruleChecker) checkJustification(voter protocols.NodeID, b *sentBlock) e
 // checkLeader checks that the leader of b's view proposed b, and computes the leader election state after b. The second
 // argument is the block whose QC is in b, or nil if that block is pruned.
 func (e *ruleChecker) checkLeader(b, certified *sentBlock) error {
-	leader := e.schedule.leader(b.View)
-	if e.schedule.reputation {
+	leader := e.schedule.leaderOfView(b.View)
+	if e.schedule.reputationEnabled {
 		if certified == nil || certified.election == nil {
 			return nil
 		}
@@ -334,11 +334,11 @@ func (e *ruleChecker) checkEarlierVotes(voter protocols.NodeID, b, certified *se
 	if e.schedule.kind == twoChain || b.View <= last.View {
 		return nil
 	}
-	if b.Justify.View < e.locks[voter] {
-		return fmt.Errorf("the voter is locked in view %d", e.locks[voter])
+	if b.Justify.View < e.lockedViews[voter] {
+		return fmt.Errorf("the voter is locked in view %d", e.lockedViews[voter])
 	}
 	if e.highestVotes[voter] = b.ref(); certified != nil {
-		e.locks[voter] = max(e.locks[voter], certified.Justify.View)
+		e.lockedViews[voter] = max(e.lockedViews[voter], certified.Justify.View)
 	}
 	if last.View <= b.Justify.View || last.View < e.schedule.firstViewOfTurn(b.View) {
 		return nil
@@ -360,7 +360,7 @@ func (e *ruleChecker) Observe(at protocols.Time, replica protocols.NodeID, ev *p
 	}
 	from, _ := e.findViewIndex(ev.View + 1)
 	for _, v := range e.views[from:] {
-		if v.overflow || slices.ContainsFunc(v.blocks, func(b *sentBlock) bool {
+		if v.overflowed || slices.ContainsFunc(v.blocks, func(b *sentBlock) bool {
 			head := e.committedBy(b)
 			return (head.View > ev.View || head == Ref{ev.View, ev.Digest}) && e.mayHaveQC(replica, b.ref())
 		}) {

@@ -46,7 +46,7 @@ func (x transcript) extend(view uint64, parent *Propose, voters ...protocols.Nod
 // certifyAfterTC lets some replicas time out, and certifies a block in the next turn of replica 0.
 func (x transcript) certifyAfterTC(parent *Propose, high uint64, senders ...protocols.NodeID) *Propose {
 	view := 4*x.o.viewsPerTurn + 1
-	for x.o.leader(view) != 0 {
+	for x.o.leaderOfView(view) != 0 {
 		view += x.o.viewsPerTurn
 	}
 	x.send(&Timeout{View: view - 1, High: high}, senders...)
@@ -146,15 +146,15 @@ func TestEvidenceFollowsReputation(t *testing.T) {
 
 func TestEvidenceIsBounded(t *testing.T) {
 	x := newTranscript(t, kauriTree, nil)
-	for i := range uint64(2 * maxSentBlocks) {
+	for i := range uint64(2 * maxRecordedBlocks) {
 		x.observer.Sent(0, 0, "", nil, &Propose{Block: Block{View: 1, Height: 2 + i}})
 	}
-	require.Len(t, x.observer.views[0].blocks, maxSentBlocks)
+	require.Len(t, x.observer.views[0].blocks, maxRecordedBlocks)
 	b1 := x.extend(1, nil, 1, 2)
-	for view := range uint64(2 * maxSentViews) {
+	for view := range uint64(2 * maxRecordedViews) {
 		x.observer.Sent(0, 0, "", nil, &Propose{Block: Block{View: view}})
 	}
-	require.LessOrEqual(t, len(x.observer.views), maxSentViews)
+	require.LessOrEqual(t, len(x.observer.views), maxRecordedViews)
 	x.commit(x.extend(2, b1, 1, 2))
 	requireViolation(t, x.observer, "")
 }

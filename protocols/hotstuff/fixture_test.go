@@ -114,7 +114,7 @@ func (f *fixture) tc(view, high uint64, signers ...protocols.NodeID) TC {
 // for the block in the parameter certified.
 func (f *fixture) proposal(view uint64, parent, certified *Propose) *Propose {
 	qc := f.qc(certified)
-	p := &Propose{Block: Block{View: view, Height: 1, Parent: f.ref(parent).ID, Justify: qc.Block}, Votes: qc.Votes, Leader: f.o.leader(view)}
+	p := &Propose{Block: Block{View: view, Height: 1, Parent: f.ref(parent).ID, Justify: qc.Block}, Votes: qc.Votes, Leader: f.o.leaderOfView(view)}
 	if parent != nil {
 		p.Block.Height += parent.Block.Height
 	}

@@ -196,7 +196,7 @@ func TestKillBetweenLogAndVote(t *testing.T) {
 				if to == 2 && orderer != nil && env.Now() > protocols.Time(at+cluster.Hop) {
 					second := &Propose{Block: Block{View: 1, Height: 1}}
 					signed := second.Block.id(orderer.Auth(), protocols.Digest{})
-					empty = Ref{1, (&rules{reputation: true}).nodeOfProposal(orderer.Auth(), second, signed).id}
+					empty = Ref{1, (&rules{reputationEnabled: true}).nodeOfProposal(orderer.Auth(), second, signed).id}
 					second.Signature = orderer.Auth().Sign(TagPropose, signed)
 					orderer.Send(to, second)
 				}
@@ -283,7 +283,7 @@ func TestLayouts(t *testing.T) {
 		require.Equal(t, fanout, r.fanout)
 		used, trees := map[protocols.NodeID]bool{}, n/(fanout+1)
 		for turn := range uint64(trees) {
-			root := r.layoutOf(turn, r.leaderOf(turn), all)
+			root := r.layoutOf(turn, r.leaderOfTurn(turn), all)
 			reached := 1
 			for _, id := range append(root.children, root.root) {
 				require.False(t, used[id])

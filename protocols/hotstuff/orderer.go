@@ -34,17 +34,17 @@ type Orderer struct {
 	votesByView         []*viewVotes      // the votes that this replica collects, by ascending view
 	timeouts            []receivedTimeout // the latest TIMEOUT of each replica
 	needsTimeoutRecount bool              // timeouts or the highest QC have changed
-	timer               *kit.Timer
+	roundTimer          *kit.Timer
 	turnStartedAt       protocols.Time // when the current turn started
 
 	// When this replica last left a leader turn that used a tree rather than a star, and the round timeout at that
 	// time.
-	leftTreeAt  protocols.Time
-	treeTimeout time.Duration
+	leftTreeAt          protocols.Time
+	timeoutWhenTreeLeft time.Duration
 
 	fetchState
 	// The number of QCs received since the last proposal, and the number of ADOPTs sent in this turn.
-	missedProposals, adoptions int
+	missedProposalCount, adoptsSent int
 }
 
 // timerGather is the kind of the timer with which an inner tree node waits for its children's votes. The offset of 2
@@ -66,13 +66,13 @@ func newProtocol(replica *kit.Replica, r *rules) kit.Protocol {
 	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
 	slots.Embed(replica, &o.Base, o)
 	o.NoteMax, o.Relay = checkpointHeaderBytes, r.kind == kauriTree
-	if r.reputation {
-		o.root.election = &electionState{nextLeader: r.leader(1)}
+	if r.reputationEnabled {
+		o.root.election = &electionState{nextLeader: r.leaderOfView(1)}
 		o.NoteMax += electionStateSize(c.F)
 	}
 	o.TurnSlots = int(min(r.viewsPerTurn, viewsPerMeasuredTurn))
-	o.Slack += 4 * r.pipeline
-	o.timer, o.fetchTimer, replica.OnTick = replica.NewTimer(o.abandonTurn), replica.NewTimer(o.fetch), o.tick
+	o.Slack += 4 * r.pipelineDepth
+	o.roundTimer, o.fetchTimer, replica.OnTick = replica.NewTimer(o.abandonTurn), replica.NewTimer(o.fetch), o.tick
 	return (*protocol)(o)
 }
 
@@ -94,7 +94,7 @@ func (p *protocol) Start(votes []protocols.Record) {
 		default:
 			continue
 		}
-		if o.reputation != (r.Message.Tag() == TagCreditedPromise) {
+		if o.reputationEnabled != (r.Message.Tag() == TagCreditedPromise) {
 			slots.Refuse(&o.Base, "the log was written with another value of option leaders; restore that value")
 			return
 		}
@@ -159,7 +159,7 @@ func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
 // flight.
 func (o *Orderer) Timeout(t protocols.Timer) {
 	if !o.Expire(t) && t.Kind == timerGather {
-		o.onDeadline(t.Arg)
+		o.onVoteDeadline(t.Arg)
 		o.Step()
 	}
 }
@@ -177,9 +177,9 @@ func (o *Orderer) step() {
 	}
 	o.scheduleFetch()
 	if o.timedOutView >= o.view || !o.kit.HasWork() && !o.needsMoreBlocks() {
-		o.timer.Stop()
-	} else if !o.timer.Running() {
-		o.timer.StartAdaptive(o.timeout)
+		o.roundTimer.Stop()
+	} else if !o.roundTimer.Running() {
+		o.roundTimer.StartAdaptive(o.currentTimeout)
 	}
 }
 
@@ -204,7 +204,7 @@ func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessa
 			n.logged, m.Promise.Blocks, m.Credits = true, append(m.Promise.Blocks, *n.Block), append(m.Credits, n.credit)
 		}
 	}
-	if o.reputation {
+	if o.reputationEnabled {
 		return m
 	}
 	return &m.Promise
@@ -234,7 +234,7 @@ func (o *Orderer) tryFinishRecovery() {
 	case o.turnOf(o.root.View) != o.turnOf(above):
 		above = o.lastViewOfTurn(above)
 	}
-	if o.root.View > above+2*o.pipeline && o.qc.Block.View >= o.root.View {
+	if o.root.View > above+2*o.pipelineDepth && o.qc.Block.View >= o.root.View {
 		o.lastVoted, o.lockedView = o.qc.Block, o.root.View
 		o.persist(nil)
 		o.kit.FinishRecovery()
@@ -243,9 +243,9 @@ func (o *Orderer) tryFinishRecovery() {
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
-	views := 2*int(o.pipeline) + viewSlack
+	views := 2*int(o.pipelineDepth) + viewSlack
 	proposals := views
-	if o.reputation { // while ancestors are missing, any replica may turn out to lead
+	if o.reputationEnabled { // while ancestors are missing, any replica may turn out to lead
 		proposals *= o.N
 	}
 	return append(o.Base.Bounds(dst), slots.Bound("proposals", len(o.proposals), proposals), slots.Bound("views with votes", len(o.votesByView), views))

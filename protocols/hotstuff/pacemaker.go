@@ -9,11 +9,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// graceViews is the number of views without a commit before the timeout grows. maxCensorshipInTimeouts is how long a
+// graceViews is the number of views without a commit before the timeout grows. censorshipTimeoutFactor is how long a
 // leader may ignore a request, as a multiple of the round timeout.
 const (
 	graceViews              = 6
-	maxCensorshipInTimeouts = 8
+	censorshipTimeoutFactor = 8
 )
 
 // viewsPerMeasuredTurn is the number of views that the round-trip estimator treats as one sample if the leader is
@@ -27,8 +27,9 @@ type receivedTimeout struct {
 	at protocols.Time
 }
 
-// timeout returns how long to wait for the next QC. The timeout adapts to the measured round trip; see package slots.
-func (o *Orderer) timeout() time.Duration {
+// currentTimeout returns how long to wait for the next QC. The timeout adapts to the measured round trip; see package
+// slots.
+func (o *Orderer) currentTimeout() time.Duration {
 	turns := o.layout.turn - min(o.layout.turn, o.turnOf(o.root.View))
 	return o.kit.RoundTimeout(turns - min(turns, graceViews/o.viewsPerTurn))
 }
@@ -40,19 +41,19 @@ func (o *Orderer) advanceView() {
 		return
 	}
 	o.view, o.needsTimeoutRecount = view, true
-	o.timer.Stop()
+	o.roundTimer.Stop()
 	o.proposals = slices.DeleteFunc(o.proposals, func(x *storedProposal) bool {
-		return x.View+o.pipeline+viewSlack < view
+		return x.View+o.pipelineDepth+viewSlack < view
 	})
 	o.votesByView = slices.DeleteFunc(o.votesByView, func(p *viewVotes) bool {
 		return p.view <= o.qc.Block.View || p.view+1 < view
 	})
 	if turn := o.turnOf(view); turn != o.layout.turn {
 		if len(o.layout.innerNodes) > 0 {
-			o.leftTreeAt, o.treeTimeout = o.Env.Now(), o.kit.RoundTimeout(0)
+			o.leftTreeAt, o.timeoutWhenTreeLeft = o.Env.Now(), o.kit.RoundTimeout(0)
 		}
 		o.layout, o.turnStartedAt, o.mustAnnounceQC = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
-		o.missedProposals, o.adoptions = 0, 0
+		o.missedProposalCount, o.adoptsSent = 0, 0
 	} else if o.kind != twoChain {
 		o.resumeTurn()
 	}
@@ -62,7 +63,7 @@ func (o *Orderer) advanceView() {
 // could otherwise add up to f+1 over several unrelated outages. It also lets this replica vote again even though it has
 // sent TIMEOUT, provided that at most f other replicas have timed out.
 func (o *Orderer) resumeTurn() {
-	last, others, oldest := o.lastViewOfTurn(o.view), 0, o.Env.Now().Add(-o.timeout())
+	last, others, oldest := o.lastViewOfTurn(o.view), 0, o.Env.Now().Add(-o.currentTimeout())
 	for i := range o.timeouts {
 		switch m := &o.timeouts[i]; {
 		case m.View < last || protocols.NodeID(i) == o.Self:
@@ -77,9 +78,9 @@ func (o *Orderer) resumeTurn() {
 	}
 }
 
-// isRequestCensored reports whether the leader has passed over one request for too long.
+// isRequestCensored reports whether the leader has ignored a request for too long.
 func (o *Orderer) isRequestCensored() bool {
-	return min(o.Starved(), o.Env.Now().Sub(o.turnStartedAt)) > maxCensorshipInTimeouts*o.timeout()
+	return min(o.Starved(), o.Env.Now().Sub(o.turnStartedAt)) > censorshipTimeoutFactor*o.currentTimeout()
 }
 
 // abandonTurn gives up on the current leader's turn, and sends TIMEOUT.
@@ -91,7 +92,7 @@ func (o *Orderer) abandonTurn() {
 	o.timedOutView, o.reportedQCView = o.lastViewOfTurn(o.view), o.qc.Block.View
 	o.persist(nil)
 	m := o.ownTimeout()
-	if next := o.leader(m.View + 1); next != o.Self && o.reportedQCView > 0 {
+	if next := o.leaderOfView(m.View + 1); next != o.Self && o.reportedQCView > 0 {
 		o.Env.Send(next, &Sync{QC: o.qc})
 	}
 	o.kit.Broadcast(m)
@@ -165,8 +166,8 @@ func (o *Orderer) enterViewAfterTC(tc TC) {
 	o.kit.ReportViewChange()
 }
 
-// tick retries a stuck fetch. It also abandons the leader's turn, even if blocks are being certified, if the leader
-// censors a request or if Kauri should switch from a star back to a tree.
+// tick retries a stuck fetch. It also abandons the leader's turn if the leader censors a request, or if Kauri should
+// switch from a star back to a tree. It does so even while blocks are being certified.
 func (o *Orderer) tick() {
 	if o.isRequestCensored() || o.shouldRetryTree() {
 		o.abandonTurn()

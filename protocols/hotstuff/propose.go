@@ -26,7 +26,7 @@ type storedProposal struct {
 // earlier blocks, and only if no block is in flight.
 func (o *Orderer) propose() bool {
 	view := max(o.view, o.lastVoted.View+1)
-	if o.layout.root != o.Self || o.kit.Recovering() || view >= o.view+o.pipeline || view > o.lastViewOfTurn(o.view) ||
+	if o.layout.root != o.Self || o.kit.Recovering() || view >= o.view+o.pipelineDepth || view > o.lastViewOfTurn(o.view) ||
 		view <= o.timedOutView || !o.kit.HasWork() && !o.hasUncommittedRequests && !o.mustAnnounceQC {
 		return false
 	}
@@ -34,7 +34,7 @@ func (o *Orderer) propose() bool {
 	if view > o.view {
 		parent = o.lastVoted
 	}
-	path, whole, _ := o.path(parent.ID)
+	path, whole, _ := o.uncommittedPath(parent.ID)
 	if !whole {
 		return false
 	}
@@ -82,7 +82,7 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	o.likelySource = from
 	o.onQC(QC{b.Justify, m.Votes})
 	tc := o.onTC(&m.TC)
-	if b.View >= o.view+o.pipeline || b.View+o.pipeline+viewSlack < o.view || o.hasProposalFromLeader(m) {
+	if b.View >= o.view+o.pipelineDepth || b.View+o.pipelineDepth+viewSlack < o.view || o.hasProposalFromLeader(m) {
 		return
 	}
 	admitted := o.kind == kauriTree && o.Admitted(b.Requests)
@@ -105,8 +105,8 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 }
 
 // acceptsProposalFrom reports whether this replica accepts a proposal from the given sender. The sender must be the
-// leader or, if this replica is a leaf, an inner node of the tree. Senders are restricted because they can corrupt the
-// TC and the clients' signatures, which the leader's signature does not cover.
+// leader or, if this replica is a leaf, an inner node of the tree. Senders are restricted because a sender can corrupt
+// the TC and the clients' signatures, which the leader's signature does not cover.
 func (o *Orderer) acceptsProposalFrom(from protocols.NodeID, m *Propose) bool {
 	_, first := o.groupOf(o.turnOf(m.Block.View))
 	inGroup := func(id protocols.NodeID) bool {
@@ -143,7 +143,7 @@ func (o *Orderer) tryVote() bool {
 		if x.refused || !o.mayVote(x.View) || !o.kit.InWindow(len(x.Requests) > 0) {
 			continue
 		}
-		path, whole, lacks := o.path(x.id)
+		path, whole, lacks := o.uncommittedPath(x.id)
 		switch {
 		case !o.extendsCertifiedBlock(x, path) || whole && !o.isSafeToVote(x, path) || !whole && lacks.IsZero():
 			x.refused = true
@@ -161,7 +161,7 @@ func (o *Orderer) tryVote() bool {
 // extendsCertifiedBlock checks the locally available blocks between a proposal and its QC. These blocks are
 // uncertified, so they must belong to the proposal's turn, have consecutive views, and lead to the certified block.
 func (o *Orderer) extendsCertifiedBlock(x *storedProposal, path []*node) bool {
-	if x.View > max(x.Justify.View, o.firstViewOfTurn(x.View)-1)+o.pipeline {
+	if x.View > max(x.Justify.View, o.firstViewOfTurn(x.View)-1)+o.pipelineDepth {
 		return false
 	}
 	view := x.View
@@ -186,7 +186,7 @@ func (o *Orderer) isSafeToVote(x *storedProposal, path []*node) bool {
 	if o.kind == twoChain && !x.justified || o.kind != twoChain && x.Justify.View < o.lockedView {
 		return false
 	}
-	if o.pipeline > 1 && o.lastVoted.View > o.root.View && o.lastVoted.View >= o.firstViewOfTurn(x.View) && !slices.ContainsFunc(path, func(n *node) bool { return n.id == o.lastVoted.ID }) {
+	if o.pipelineDepth > 1 && o.lastVoted.View > o.root.View && o.lastVoted.View >= o.firstViewOfTurn(x.View) && !slices.ContainsFunc(path, func(n *node) bool { return n.id == o.lastVoted.ID }) {
 		return false
 	}
 	for i, n := range path {

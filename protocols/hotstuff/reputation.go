@@ -14,12 +14,12 @@ import (
 type electionState struct {
 	// streak is the number of blocks in consecutive views that end with this block. It is capped at commitStreakLength.
 	streak uint8
-	// gaps counts how often the chain has skipped views since it last committed a block. It is capped at 2.
-	gaps uint8
-	// nextLeader leads the view after the block, if that view is entered by the block's QC.
+	// gapCount counts how often the chain has skipped views since it last committed a block. It is capped at 2.
+	gapCount uint8
+	// nextLeader is the leader of the next view, provided that the block's QC, rather than a TC, starts that view.
 	nextLeader protocols.NodeID
-	// authors are the last f distinct authors, the latest first.
-	authors protocols.Group
+	// recentAuthors are the last f distinct authors, the latest first.
+	recentAuthors protocols.Group
 }
 
 // commitStreakLength returns how many blocks must be proposed in consecutive views to commit the first of them.
@@ -33,30 +33,30 @@ func (r *rules) commitStreakLength() uint8 {
 // usesReputation reports whether the next leader is chosen by reputation rather than round-robin. There are two
 // conditions. The block's QC must be from the previous view, which shows that its signers are alive. And the chain must
 // have skipped views at most once since its last commit.
-func (s *electionState) usesReputation() bool { return s.streak > 1 && s.gaps < 2 }
+func (s *electionState) usesReputation() bool { return s.streak > 1 && s.gapCount < 2 }
 
 // elect returns the state of the leader election after block n. With reputation, the candidates are tried in ID order,
 // starting after the block's author. The first candidate that signed the block's QC and is not a recent author leads
 // the next turn. Such a candidate exists, because a quorum has more than f signers.
 func (r *rules) elect(parent, n *node) *electionState {
 	old := parent.election
-	s := &electionState{streak: min(old.streak+1, r.commitStreakLength()), gaps: old.gaps, nextLeader: r.leader(n.View + 1), authors: old.authors}
+	s := &electionState{streak: min(old.streak+1, r.commitStreakLength()), gapCount: old.gapCount, nextLeader: r.leaderOfView(n.View + 1), recentAuthors: old.recentAuthors}
 	if parent.View+1 != n.View {
-		s.streak, s.gaps = 1, min(old.gaps+1, 2)
+		s.streak, s.gapCount = 1, min(old.gapCount+1, 2)
 	} else if s.streak == r.commitStreakLength() {
-		s.gaps = 0
+		s.gapCount = 0
 	}
 	author := n.credit.Author
-	if len(s.authors) == 0 || s.authors[0] != author {
-		s.authors = append(protocols.Group{author}, s.authors.Without(author)...)
-		s.authors = s.authors[:min(len(s.authors), r.f)]
+	if len(s.recentAuthors) == 0 || s.recentAuthors[0] != author {
+		s.recentAuthors = append(protocols.Group{author}, s.recentAuthors.Without(author)...)
+		s.recentAuthors = s.recentAuthors[:min(len(s.recentAuthors), r.f)]
 	}
 	switch {
 	case n.View != r.lastViewOfTurn(n.View):
 		s.nextLeader = author
 	case s.usesReputation():
 		for i := 1; i <= r.n; i++ {
-			if id := protocols.NodeID((int(author) + i) % r.n); slots.Set(n.credit.Signers).Has(id) && !slices.Contains(s.authors, id) {
+			if id := protocols.NodeID((int(author) + i) % r.n); slots.Set(n.credit.Signers).Has(id) && !slices.Contains(s.recentAuthors, id) {
 				s.nextLeader = id
 				break
 			}
@@ -68,13 +68,13 @@ func (r *rules) elect(parent, n *node) *electionState {
 // electionStateAfter returns the state of the leader election after a block. It returns nil if leaders rotate
 // round-robin, or if the block or an ancestor is missing.
 func (o *Orderer) electionStateAfter(id protocols.Digest) *electionState {
-	if !o.reputation {
+	if !o.reputationEnabled {
 		return nil
 	}
 	if n := o.blocks[id]; n != nil && n.election != nil {
 		return n.election
 	}
-	path, whole, _ := o.path(id)
+	path, whole, _ := o.uncommittedPath(id)
 	if !whole {
 		return nil
 	}
@@ -91,13 +91,13 @@ func (o *Orderer) electionStateAfter(id protocols.Digest) *electionState {
 // leaderAfter returns the leader of a view, assuming that the view's proposal carries the QC of the given block. If the
 // election depends on missing blocks, it returns the round-robin leader and false.
 func (o *Orderer) leaderAfter(certified Ref, view uint64) (leader protocols.NodeID, known bool) {
-	if !o.reputation || certified.View+1 != view {
-		return o.leader(view), true
+	if !o.reputationEnabled || certified.View+1 != view {
+		return o.leaderOfView(view), true
 	}
 	if s := o.electionStateAfter(certified.ID); s != nil {
 		return s.nextLeader, true
 	}
-	return o.leader(view), false
+	return o.leaderOfView(view), false
 }
 
 // mayLead reports whether the author of a proposal is the leader of its view, or may turn out to be the leader once the
@@ -110,7 +110,7 @@ func (o *Orderer) mayLead(m *Propose) bool {
 // updateLeader sets the leader of the current view after the highest certificate or the known blocks have changed, and
 // drops the proposals whose senders turn out not to lead.
 func (o *Orderer) updateLeader() {
-	if !o.reputation {
+	if !o.reputationEnabled {
 		return
 	}
 	if leader, _ := o.leaderAfter(o.qc.Block, o.view); leader != o.layout.root {
@@ -124,7 +124,7 @@ func (o *Orderer) updateLeader() {
 // replicas, so that they are not lost and the crash costs one timeout instead of two.
 func (o *Orderer) collectors(block Ref) protocols.Group {
 	s := o.electionStateAfter(block.ID)
-	if s != nil && s.gaps > 0 && !s.usesReputation() && block.View == o.lastViewOfTurn(block.View) {
+	if s != nil && s.gapCount > 0 && !s.usesReputation() && block.View == o.lastViewOfTurn(block.View) {
 		return o.Replicas
 	}
 	next, _ := o.leaderAfter(block, block.View+1)
@@ -134,7 +134,7 @@ func (o *Orderer) collectors(block Ref) protocols.Group {
 // nodeOfProposal returns the block of a proposal, given the digest that its author signs.
 func (r *rules) nodeOfProposal(h protocols.Hasher, m *Propose, signed protocols.Digest) *node {
 	n := &node{Block: &m.Block}
-	if r.reputation {
+	if r.reputationEnabled {
 		n.credit = Credit{Author: m.Leader, Signers: m.Votes.Signers}
 	}
 	n.id = r.blockIDWithCredit(h, signed, n.credit)
@@ -144,7 +144,7 @@ func (r *rules) nodeOfProposal(h protocols.Hasher, m *Propose, signed protocols.
 // blockIDWithCredit returns the block ID that replicas vote for. Under round-robin this is the digest that the author
 // signs. With leader reputation the ID also covers c.
 func (r *rules) blockIDWithCredit(h protocols.Hasher, signed protocols.Digest, c Credit) protocols.Digest {
-	if !r.reputation {
+	if !r.reputationEnabled {
 		return signed
 	}
 	return h.Digest(slices.Concat(signed[:], binary.BigEndian.AppendUint32(nil, uint32(c.Author)), c.Signers))
@@ -158,8 +158,8 @@ func (s *electionState) appendTo(note []byte) []byte {
 	if s == nil {
 		return note
 	}
-	note = binary.BigEndian.AppendUint32(append(note, s.streak, s.gaps), uint32(s.nextLeader))
-	for _, id := range s.authors {
+	note = binary.BigEndian.AppendUint32(append(note, s.streak, s.gapCount), uint32(s.nextLeader))
+	for _, id := range s.recentAuthors {
 		note = binary.BigEndian.AppendUint32(note, uint32(id))
 	}
 	return note
@@ -171,9 +171,9 @@ func decodeElectionState(b []byte) *electionState {
 	if len(b) < electionStateSize(0) {
 		return nil
 	}
-	s := &electionState{streak: b[0], gaps: b[1], nextLeader: protocols.NodeID(binary.BigEndian.Uint32(b[2:]))}
+	s := &electionState{streak: b[0], gapCount: b[1], nextLeader: protocols.NodeID(binary.BigEndian.Uint32(b[2:]))}
 	for b = b[electionStateSize(0):]; len(b) >= 4; b = b[4:] {
-		s.authors = append(s.authors, protocols.NodeID(binary.BigEndian.Uint32(b)))
+		s.recentAuthors = append(s.recentAuthors, protocols.NodeID(binary.BigEndian.Uint32(b)))
 	}
 	return s
 }

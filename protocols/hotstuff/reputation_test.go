@@ -70,7 +70,7 @@ func TestReturningReplicaLeadsAgain(t *testing.T) {
 }
 
 func TestStandingSurvivesTheNote(t *testing.T) {
-	for _, s := range []*electionState{nil, {}, {streak: 3, gaps: 1, nextLeader: 300, authors: protocols.Group{7, 0, 299}}} {
+	for _, s := range []*electionState{nil, {}, {streak: 3, gapCount: 1, nextLeader: 300, recentAuthors: protocols.Group{7, 0, 299}}} {
 		require.Equal(t, s, decodeElectionState(s.appendTo(nil)))
 	}
 }
@@ -80,7 +80,7 @@ func TestStandingSurvivesTheNote(t *testing.T) {
 func TestByzantineAuthorsCannotKeepTheLead(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for f := 1; f <= 5; f++ {
-		r := &rules{kind: twoChain, n: 3*f + 1, f: f, viewsPerTurn: 1, reputation: true}
+		r := &rules{kind: twoChain, n: 3*f + 1, f: f, viewsPerTurn: 1, reputationEnabled: true}
 		parent := &node{Block: &Block{View: 9}, election: &electionState{streak: r.commitStreakLength()}}
 		var leaders protocols.Group
 		for range 300 {
@@ -99,7 +99,7 @@ func TestByzantineAuthorsCannotKeepTheLead(t *testing.T) {
 // Reputation could repeatedly elect replicas that vote but never propose. Once the chain has skipped views twice,
 // leaders therefore rotate round-robin until the next commit.
 func TestRoundRobinTakesOverWithoutCommits(t *testing.T) {
-	r := &rules{kind: threeChain, n: 4, f: 1, viewsPerTurn: 1, reputation: true}
+	r := &rules{kind: threeChain, n: 4, f: 1, viewsPerTurn: 1, reputationEnabled: true}
 	parent := &node{Block: &Block{View: 9}, election: &electionState{streak: r.commitStreakLength()}}
 	var elected []uint64
 	for _, view := range []uint64{10, 12, 13, 15, 16, 17, 19, 20, 21, 22, 23} {
@@ -108,7 +108,7 @@ func TestRoundRobinTakesOverWithoutCommits(t *testing.T) {
 		if n.election.usesReputation() {
 			elected = append(elected, view)
 		} else {
-			require.Equal(t, r.leader(view+1), n.election.nextLeader)
+			require.Equal(t, r.leaderOfView(view+1), n.election.nextLeader)
 		}
 	}
 	require.Equal(t, []uint64{10, 13, 22, 23}, elected)

@@ -11,28 +11,28 @@ import (
 
 // rules holds the parameters derived from the options: the leader schedule, and which blocks count as consecutive.
 type rules struct {
-	kind         kind
-	n, f         int
-	viewsPerTurn uint64 // a turn is a run of views with the same leader
-	pipeline     uint64 // the maximum number of blocks in flight
-	fanout       int    // inner nodes per tree; 0 if only stars are used
-	// reputation enables leader election by reputation. Round-robin (rules.leader, rules.leaderOf) is then only the
-	// fallback.
-	reputation bool
+	kind          kind
+	n, f          int
+	viewsPerTurn  uint64 // a turn is a run of views with the same leader
+	pipelineDepth uint64 // the maximum number of blocks in flight
+	fanout        int    // inner nodes per tree; 0 if only stars are used
+	// reputationEnabled is true if leaders are elected by reputation. Round-robin (rules.leaderOfView,
+	// rules.leaderOfTurn) is then only the fallback.
+	reputationEnabled bool
 	// areConsecutive reports whether a block's view and the view of its QC count as consecutive for the commit rule.
 	areConsecutive func(justify, view uint64) bool
 }
 
 func (k kind) rules(c *protocols.Config) *rules {
-	r := &rules{kind: k, n: c.N, f: c.F, viewsPerTurn: stableTurnViews, pipeline: 1}
+	r := &rules{kind: k, n: c.N, f: c.F, viewsPerTurn: stableTurnViews, pipelineDepth: 1}
 	r.areConsecutive = func(justify, view uint64) bool {
 		return view == justify+1 || justify > 0 && r.turnOf(justify) == r.turnOf(view)
 	}
 	if k != kauriTree {
-		r.viewsPerTurn, r.reputation = uint64(c.Options.Int("turn")), c.Options.Choice("leaders") == slots.Reputation
+		r.viewsPerTurn, r.reputationEnabled = uint64(c.Options.Int("turn")), c.Options.Choice("leaders") == slots.Reputation
 		return r
 	}
-	r.pipeline = uint64(c.Options.Int("pipeline"))
+	r.pipelineDepth = uint64(c.Options.Int("pipeline"))
 	if r.fanout = c.Options.Int("fanout"); r.fanout == 0 {
 		for r.fanout*(r.fanout+1) < c.N { // the integer nearest to the square root of n
 			r.fanout++
@@ -52,10 +52,10 @@ func (r *rules) turnOf(view uint64) uint64 { return (max(view, 1) - 1) / r.views
 func (r *rules) firstViewOfTurn(view uint64) uint64 { return r.turnOf(view)*r.viewsPerTurn + 1 }
 func (r *rules) lastViewOfTurn(view uint64) uint64  { return (r.turnOf(view) + 1) * r.viewsPerTurn }
 
-func (r *rules) leader(view uint64) protocols.NodeID { return r.leaderOf(r.turnOf(view)) }
+func (r *rules) leaderOfView(view uint64) protocols.NodeID { return r.leaderOfTurn(r.turnOf(view)) }
 
-// leaderOf returns the leader of a turn.
-func (r *rules) leaderOf(turn uint64) protocols.NodeID {
+// leaderOfTurn returns the leader of a turn.
+func (r *rules) leaderOfTurn(turn uint64) protocols.NodeID {
 	leader, _ := r.groupOf(turn)
 	return leader
 }

@@ -14,7 +14,7 @@ import (
 // expire fires the timer of the current view.
 func (f *fixture) expire() {
 	f.o.Submit(&requests(0)[0])
-	f.host.Advance(f.replica, f.o.timeout())
+	f.host.Advance(f.replica, f.o.currentTimeout())
 }
 
 // The replica is in view 3, and turns end with even views.

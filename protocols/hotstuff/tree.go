@@ -11,7 +11,7 @@ import (
 // forward relays a proposal from an inner tree node to that node's children. The node does so before it validates the
 // block.
 func (o *Orderer) forward(x *storedProposal) {
-	if o.missedProposals = 0; o.turnOf(x.View) == o.layout.turn && o.layout.isInner(o.Self) {
+	if o.missedProposalCount = 0; o.turnOf(x.View) == o.layout.turn && o.layout.isInner(o.Self) {
 		o.sendProposal(o.layout.children, x)
 	}
 }
@@ -52,8 +52,8 @@ func (o *Orderer) noteVote(from protocols.NodeID) {
 	}
 }
 
-// onDeadline ends the wait for the votes of a view, and stops waiting for the voters that missed it.
-func (o *Orderer) onDeadline(view uint64) {
+// onVoteDeadline ends the wait for the votes of a view, and stops waiting for the voters that missed it.
+func (o *Orderer) onVoteDeadline(view uint64) {
 	at := slices.IndexFunc(o.votesByView, func(p *viewVotes) bool { return p.view == view })
 	if at < 0 || o.votesByView[at].aggregateSent || o.turnOf(view) != o.layout.turn {
 		return
@@ -73,7 +73,7 @@ func (o *Orderer) sendAggregateOrWait(p *viewVotes, t *tally) {
 	switch {
 	case p.aggregateSent || !o.shouldAwaitVotes(t):
 		p.aggregateSent = true
-		if votes := o.certificate(t, o.N); len(votes.Signers) > 0 {
+		if votes := o.buildCertificate(t, o.N); len(votes.Signers) > 0 {
 			o.Env.Send(o.layout.root, &Aggregate{t.block, votes})
 		}
 	case !p.timerStarted:
@@ -90,32 +90,32 @@ func (o *Orderer) sendVotesToRoot(view uint64, again bool) {
 			continue
 		}
 		for _, t := range p.tallies {
-			if p.aggregateSent = true; t.signers > 0 {
+			if p.aggregateSent = true; t.signerCount > 0 {
 				o.sendAggregateOrWait(p, t)
 			}
 		}
 	}
 }
 
-// shouldRetryTree reports whether to switch from a star back to a tree. If the measured timeout has doubled since the
-// last tree failed and has stayed that high, the tree probably failed only because the links are slow. On slow links a
-// star is much slower than a tree. Each further retry needs another doubling, so a tree that is really broken is
-// retried only a few times.
+// shouldRetryTree reports whether to switch from a star back to a tree. If the measured timeout has doubled and stayed
+// that high since the last tree failed, that tree probably failed only because the links are slow. On slow links a star
+// is much slower than a tree. Each further retry needs another doubling, so a tree that is really broken is retried
+// only a few times.
 func (o *Orderer) shouldRetryTree() bool {
 	timeout := o.kit.RoundTimeout(0)
-	return len(o.layout.innerNodes) == 0 && o.treeTimeout > 0 && timeout >= 2*o.treeTimeout &&
+	return len(o.layout.innerNodes) == 0 && o.timeoutWhenTreeLeft > 0 && timeout >= 2*o.timeoutWhenTreeLeft &&
 		o.Env.Now().Sub(o.leftTreeAt) > 2*timeout
 }
 
 // noteMissedProposal records a QC that arrived without a proposal. After two such QCs, a leaf asks another inner node
 // to adopt it.
 func (o *Orderer) noteMissedProposal() {
-	if o.missedProposals++; o.missedProposals < 2 || !o.layout.isInner(o.layout.parent) {
+	if o.missedProposalCount++; o.missedProposalCount < 2 || !o.layout.isInner(o.layout.parent) {
 		return
 	}
-	o.missedProposals = 0
-	o.adoptions++
-	o.Env.Send(o.layout.innerNodes[(slices.Index(o.layout.innerNodes, o.layout.parent)+int(o.Self)+o.adoptions)%len(o.layout.innerNodes)], &Adopt{o.layout.turn})
+	o.missedProposalCount = 0
+	o.adoptsSent++
+	o.Env.Send(o.layout.innerNodes[(slices.Index(o.layout.innerNodes, o.layout.parent)+int(o.Self)+o.adoptsSent)%len(o.layout.innerNodes)], &Adopt{o.layout.turn})
 }
 
 // onAdopt handles ADOPT, with which a leaf asks this inner node to become its parent. An inner node serves at most

@@ -58,7 +58,7 @@ func TestRootCountsOnlyValidAggregates(t *testing.T) {
 		for range 2 {
 			f.deliver(1, &Aggregate{firstBlock, f.votes(firstBlock, 1, 3)})
 		}
-		require.Equal(t, 2, f.o.votesByView[0].tallies[0].signers, "duplicate aggregate")
+		require.Equal(t, 2, f.o.votesByView[0].tallies[0].signerCount, "duplicate aggregate")
 		f.deliver(2, &Aggregate{firstBlock, f.votes(firstBlock, 2)})
 		require.Equal(t, firstBlock, f.o.qc.Block)
 	})

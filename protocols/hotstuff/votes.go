@@ -23,11 +23,11 @@ type viewVotes struct {
 
 // tally holds the votes for one block: verified signatures, or parts of an aggregate signature.
 type tally struct {
-	block   Ref
-	ballot  slots.Ballot
-	parts   []partialSignature // with disjoint signers
-	signers int
-	voters  slots.Set // replicas whose own VOTE was counted
+	block       Ref
+	ballot      slots.Ballot
+	parts       []partialSignature // with disjoint signers
+	signerCount int
+	voters      slots.Set // replicas whose own VOTE was counted
 }
 
 // partialSignature is a signature share or a partial aggregate. A single replica's share is verified only if the whole
@@ -37,7 +37,7 @@ type partialSignature struct {
 	verified bool
 }
 
-func (o *Orderer) vote(block Ref) *Vote {
+func (o *Orderer) signVote(block Ref) *Vote {
 	subject := block.subject(o.Env.Auth())
 	if o.aggregator != nil {
 		return &Vote{block, o.aggregator.Share(TagVote, subject)}
@@ -48,7 +48,7 @@ func (o *Orderer) vote(block Ref) *Vote {
 // sendVote signs a vote for a block, and sends it to the replicas that collect the votes for that block. The second
 // argument is the replica from which the proposal came.
 func (o *Orderer) sendVote(block Ref, via protocols.NodeID) {
-	m := o.vote(block)
+	m := o.signVote(block)
 	switch to := o.collectors(block); {
 	case len(to) > 1:
 		o.Env.Multicast(to, m)
@@ -82,7 +82,7 @@ func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
 		return
 	default:
 		t.ballot.Add(from, m.Signature)
-		t.signers++
+		t.signerCount++
 	}
 	t.voters.Add(from)
 	o.countVotes(p, t)
@@ -112,7 +112,7 @@ func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
 				break
 			}
 			t.ballot.Add(id, m.Votes.At(i))
-			t.signers++
+			t.signerCount++
 		}
 	}
 	o.countVotes(p, t)
@@ -120,14 +120,16 @@ func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
 
 // isCollector reports whether this replica builds a QC from the votes of a view. With leader reputation it is always
 // true, because votes may arrive before the block that determines the next leader.
-func (o *Orderer) isCollector(view uint64) bool { return o.reputation || o.leader(view+1) == o.Self }
+func (o *Orderer) isCollector(view uint64) bool {
+	return o.reputationEnabled || o.leaderOfView(view+1) == o.Self
+}
 
 // tallyFor returns the votes of a block's view and the block's tally, creating them if necessary. It returns nil if
 // this replica has no use for the vote.
 func (o *Orderer) tallyFor(from protocols.NodeID, block Ref) (*viewVotes, *tally) {
 	view := block.View
 	inner := o.turnOf(view) == o.layout.turn && o.layout.isInner(o.Self)
-	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipeline+viewSlack ||
+	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipelineDepth+viewSlack ||
 		!inner && !o.isCollector(view) {
 		return nil, nil
 	}
@@ -157,18 +159,18 @@ func (o *Orderer) countVotes(p *viewVotes, t *tally) {
 		o.sendAggregateOrWait(p, t)
 		return
 	}
-	if t.signers < o.Quorum {
+	if t.signerCount < o.Quorum {
 		return
 	}
-	if votes := o.certificate(t, o.Quorum); o.Enough(&votes) {
+	if votes := o.buildCertificate(t, o.Quorum); o.Enough(&votes) {
 		o.onQC(QC{t.block, votes})
 	}
 }
 
-// certificate builds a certificate from the valid votes of a tally. The parameter limit caps the number of individual
-// signatures; an aggregate signature includes all shares. If the aggregate is invalid, the shares are verified one by
-// one.
-func (o *Orderer) certificate(t *tally, limit int) kit.Certificate {
+// buildCertificate builds a certificate from the valid votes of a tally. The parameter limit caps the number of
+// individual signatures; an aggregate signature includes all shares. If the aggregate is invalid, the shares are
+// verified one by one.
+func (o *Orderer) buildCertificate(t *tally, limit int) kit.Certificate {
 	if o.aggregator == nil {
 		return t.ballot.Signatures(limit)
 	}
@@ -182,7 +184,7 @@ func (o *Orderer) certificate(t *tally, limit int) kit.Certificate {
 	for i := range t.parts {
 		t.parts[i].verified = true
 	}
-	t.signers = slots.Set(sum.Signers).Len()
+	t.signerCount = slots.Set(sum.Signers).Len()
 	return sum
 }
 
@@ -215,8 +217,8 @@ func intersects(a, b slots.Set) bool {
 	return false
 }
 
-// addsSigners reports whether an aggregate has more signers than the partial signatures that overlap with it, which it
-// would replace.
+// addsSigners reports whether an aggregate has more signers than the partial signatures that it would replace, namely
+// those that share a signer with it.
 func (t *tally) addsSigners(signers slots.Set) bool {
 	left := signers.Len()
 	for _, p := range t.parts {
@@ -236,11 +238,11 @@ func (t *tally) addPart(p partialSignature) bool {
 	t.parts = append(slices.DeleteFunc(t.parts, func(old partialSignature) bool {
 		gone := intersects(old.Signers, p.Signers)
 		if gone {
-			t.signers -= slots.Set(old.Signers).Len()
+			t.signerCount -= slots.Set(old.Signers).Len()
 		}
 		return gone
 	}), p)
-	t.signers += slots.Set(p.Signers).Len()
+	t.signerCount += slots.Set(p.Signers).Len()
 	return true
 }
 
@@ -250,8 +252,8 @@ func (t *tally) addPart(p partialSignature) bool {
 func (o *Orderer) validQC(qc *QC, admitted bool) bool {
 	switch {
 	case qc.Block == Ref{}:
-		return !o.reputation || len(qc.Votes.Signers) == 0
-	case qc.Block == o.qc.Block && (!o.reputation || bytes.Equal(qc.Votes.Signers, o.qc.Votes.Signers)):
+		return !o.reputationEnabled || len(qc.Votes.Signers) == 0
+	case qc.Block == o.qc.Block && (!o.reputationEnabled || bytes.Equal(qc.Votes.Signers, o.qc.Votes.Signers)):
 		return true
 	case !o.Enough(&qc.Votes):
 		return false

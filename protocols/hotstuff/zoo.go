@@ -57,7 +57,8 @@ func Mistakes() []zoo.Mistake {
 }
 
 // withRoundRobin makes round-robin leaders the default of a protocol's registry entry, and keeps randomized tests from
-// changing that option. Several injected bugs, such as too short leader turns, show only with round-robin.
+// changing that option. Several injected bugs, such as leader turns that are too short, cause failures only with
+// round-robin.
 func withRoundRobin(e protocols.Entry) protocols.Entry {
 	o := &e.Options[slices.IndexFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" })]
 	o.Default, o.Legacy, o.Weakens = int64(slices.Index(o.Choices, slots.RoundRobin)), "", true

@@ -13,12 +13,11 @@ import (
 // Protocol holds the consensus rules of one replica. The kit calls its methods from a single goroutine. They must be
 // deterministic: no goroutines, no time or randomness except from [Replica.Env], and no dependence on map order.
 //
-// A Protocol that also implements [protocols.Bounded] has the sizes of its tables checked in simulations.
+// If a Protocol also implements [protocols.Bounded], simulations check the sizes of its tables.
 type Protocol interface {
-	// Start is called once, before the first Receive or Step. After a restart it follows the calls to Restore and Replay,
-	// and its argument holds the records that were passed to [Replica.Persist], oldest first. Decisions are logged
-	// lazily, so a logged vote may be for a slot beyond the next undecided slot. The replica must still never contradict
-	// that vote.
+	// Start is called once, before the first Receive or Step. After a restart it is called after Restore and Replay, and
+	// its argument holds the records that were passed to [Replica.Persist], oldest first. Decisions are logged lazily, so
+	// a logged vote may be for a slot beyond the next undecided slot. The replica must still never contradict that vote.
 	Start(votes []protocols.Record)
 	// Receive handles a message from another replica. The sender is authenticated, but may be Byzantine. Messages are
 	// shared and must not be modified. The host verifies the signatures and MACs that MessageType.Parts lists, and a
@@ -67,22 +66,22 @@ type Status struct {
 	Recovering bool
 }
 
-// callbacks adapts a Protocol to slots.Protocol.
-type callbacks struct {
+// protocolAdapter adapts a Protocol to slots.Protocol.
+type protocolAdapter struct {
 	Protocol
 	r *Replica
 }
 
-func (c *callbacks) Note() []byte                     { return c.Checkpoint() }
-func (c *callbacks) Skip(note []byte)                 { c.Restore(note) }
-func (c *callbacks) NewRecord() protocols.WireMessage { return c.NewDecision() }
-func (c *callbacks) Recall(m protocols.WireMessage)   { c.Replay(m) }
+func (c *protocolAdapter) Note() []byte                     { return c.Checkpoint() }
+func (c *protocolAdapter) Skip(note []byte)                 { c.Restore(note) }
+func (c *protocolAdapter) NewRecord() protocols.WireMessage { return c.NewDecision() }
+func (c *protocolAdapter) Recall(m protocols.WireMessage)   { c.Replay(m) }
 
-func (c *callbacks) Help(to protocols.NodeID, s *slots.Status) {
+func (c *protocolAdapter) Help(to protocols.NodeID, s *slots.Status) {
 	c.Retransmit(to, Status{Decided: s.Decided, Position: s.Position, Detail: s.Detail, Recovering: s.Learns})
 }
 
-func (c *callbacks) Tick() {
+func (c *protocolAdapter) Tick() {
 	if c.r.OnTick != nil {
 		c.r.OnTick()
 	}

@@ -4,8 +4,8 @@ package kit
 
 import "github.com/edgebft/edgebft/protocols"
 
-// CatchUp sends this replica's status to a peer that appears to be ahead, which answers through Protocol.Retransmit.
-// It is rate-limited, so it may be called for every message from a future slot.
+// CatchUp sends this replica's status to a peer that appears to be ahead. The peer answers through Protocol.Retransmit.
+// CatchUp is rate-limited, so it may be called for every message from a future slot.
 func (r *Replica) CatchUp(peer protocols.NodeID) { r.base().CatchUp(peer) }
 
 // SendDecisions sends a peer up to eight decisions, starting after the given slot. It suits decisions that carry a

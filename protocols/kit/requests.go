@@ -19,8 +19,8 @@ func (r *Replica) Backlog() int { return r.base().Backlog() }
 func (r *Replica) PeerWaiting() bool { return r.base().Urged() }
 
 // NextBatch returns the oldest queued requests, up to the limits of the options "batch_max" and "batch_bytes". It omits
-// the requests for which the callback, if not nil, returns true. Requests stay queued until they are decided, so an
-// abandoned proposal needs no cleanup. The batch is empty unless [Replica.InWindow] allows requests.
+// the requests for which the callback returns true. The callback may be nil. Requests stay queued until they are
+// decided, so an abandoned proposal needs no cleanup. The batch is empty unless [Replica.InWindow] allows requests.
 func (r *Replica) NextBatch(inFlight func(protocols.RequestKey) bool) []protocols.Request {
 	return r.base().Take(inFlight)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// maxCheckpointData bounds the result of Protocol.Checkpoint, in bytes.
-const maxCheckpointData = 64 << 10
+// maxCheckpointDataBytes bounds the result of Protocol.Checkpoint, in bytes.
+const maxCheckpointDataBytes = 64 << 10
 
 // Spec describes a protocol. Name, Messages and New are required.
 type Spec struct {
@@ -90,7 +90,7 @@ func (s Spec) validate(options []protocols.Option) error {
 // Protocol, so that tests can inspect or modify the Protocol.
 func (s Spec) NewNode(c *protocols.Config) (protocols.Node, Protocol) {
 	cfg := slots.Configure(c, 1)
-	cfg.NoteMax = maxCheckpointData
+	cfg.NoteMax = maxCheckpointDataBytes
 	if s.Quorum != nil {
 		cfg.Quorum = s.Quorum(c.N, c.F)
 	}
@@ -98,7 +98,7 @@ func (s Spec) NewNode(c *protocols.Config) (protocols.Node, Protocol) {
 	core := slots.CoreOf(r)
 	core.Base = &slots.Base{Config: cfg}
 	r.protocol = s.New(r)
-	core.Base.Init(core.Base.Config, &callbacks{r.protocol, r})
+	core.Base.Init(core.Base.Config, &protocolAdapter{r.protocol, r})
 	if core.Orderer == nil {
 		core.Orderer = &orderer{core.Base, r.protocol, s.Messages}
 	}

@@ -215,7 +215,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 	case name == feed.Minute:
 		return true
 	case s.isParty() && name != feed.Live:
-		return s.Device == device && a.framesRole(s, name) == auditorRole
+		return s.Device == device && a.cameraTopicRole(s, name) == auditorRole
 	case s.isParty():
 		part := a.readingsRole(s)
 		return s.Device == device && (part == auditorRole || part == providerRole)
@@ -273,7 +273,7 @@ func (a *Access) MayPublish(s Session, topic string) (may bool) {
 		if name == feed.Live || name == feed.Minute {
 			return a.readingsRole(s) == providerRole
 		}
-		return a.framesRole(s, name) == providerRole
+		return a.cameraTopicRole(s, name) == providerRole
 	}
 	a.viewTrusted(func(v *ledger.View) {
 		d, ok := v.Device(device)

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// devicesPerGeneration is the capacity of an activityGeneration. When the current generation is full, it replaces the
-// previous generation, so at most two are stored.
-const devicesPerGeneration = 1 << 16
+// activityDevicesPerGeneration is the capacity of an activityGeneration. When the current generation is full, it
+// replaces the previous generation, so at most two are stored.
+const activityDevicesPerGeneration = 1 << 16
 
 // activity records the time of each device's last live reading.
 type activity struct {
@@ -33,7 +33,7 @@ func newActivity(now time.Time) *activity {
 func (a *activity) recordReading(device market.ID, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.current.lastReadingAt) == devicesPerGeneration {
+	if len(a.current.lastReadingAt) == activityDevicesPerGeneration {
 		a.previous, a.current = a.current, activityGeneration{now, make(map[market.ID]time.Time)}
 	}
 	a.current.lastReadingAt[device] = now

@@ -30,12 +30,12 @@ func TestLastHeardCountsAuthorisedLiveReadings(t *testing.T) {
 func TestActivityEvictionAdvancesSince(t *testing.T) {
 	device := func(i int64) market.ID { return market.ID{byte(i), byte(i >> 8), byte(i >> 16)} }
 	a := newActivity(time.Unix(0, 0))
-	for i := range int64(2*devicesPerGeneration + 1) {
+	for i := range int64(2*activityDevicesPerGeneration + 1) {
 		a.recordReading(device(i), time.Unix(i, 0))
 	}
-	at, since := a.LastHeard(device(devicesPerGeneration - 1))
+	at, since := a.LastHeard(device(activityDevicesPerGeneration - 1))
 	require.Zero(t, at)
-	require.EqualValues(t, devicesPerGeneration, since.Unix())
-	at, _ = a.LastHeard(device(devicesPerGeneration))
+	require.EqualValues(t, activityDevicesPerGeneration, since.Unix())
+	at, _ = a.LastHeard(device(activityDevicesPerGeneration))
 	require.Equal(t, since, at)
 }

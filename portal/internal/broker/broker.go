@@ -55,9 +55,9 @@ type Config struct {
 	// Most is the maximum number of connections (default 4096). One address may have a quarter of them.
 	Most   int
 	Logger *slog.Logger
-	// Mosquitto, if set, is the URL of a Mosquitto that distributes the messages, such as mqtt://admin@127.0.0.1:1884.
-	// The URL's user is the administrator of the dynamic security plugin, and Password is that user's password. If
-	// Mosquitto is nil, the embedded broker is used.
+	// Mosquitto, if set, is the URL of a Mosquitto server that distributes the messages, such as
+	// mqtt://admin@127.0.0.1:1884. The URL's user is the administrator of the dynamic security plugin, and Password is
+	// that user's password. If Mosquitto is nil, the embedded broker is used.
 	Mosquitto *url.URL
 	Password  string
 }

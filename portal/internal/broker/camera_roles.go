@@ -38,8 +38,8 @@ func (a *Access) cameraRoles(s Session) map[string]serviceRole {
 	return roles
 }
 
-// framesRole returns the session's role in the camera service that has the given topic name.
-func (a *Access) framesRole(s Session, name string) (p serviceRole) {
+// cameraTopicRole returns the session's role in the camera service that has the given topic name.
+func (a *Access) cameraTopicRole(s Session, name string) (p serviceRole) {
 	if id, ok := feed.ParseFrames(name); ok {
 		a.viewTrusted(func(v *ledger.View) { p = cameraRole(v, s, id) })
 	}

@@ -20,11 +20,11 @@ import (
 type packetReader struct {
 	input *bufio.Reader
 	body  []byte
-	// version is the client's MQTT version, taken from its first packet.
-	version byte
+	// mqttVersion is the client's MQTT version, taken from its first packet.
+	mqttVersion byte
 	// onReading, if set, is called before a live reading is forwarded.
 	onReading func(device market.ID)
-	// onMean, if set, is called for each one-minute mean.
+	// onMean, if set, is called for each one-minute average of readings.
 	onMean func(device market.ID, message []byte)
 	// onFramePart, if set, is called for each message on the topic of a camera service.
 	onFramePart func(topic string, message []byte)
@@ -46,7 +46,7 @@ func (l *packetReader) readPacket() (first byte, body []byte, p *packets.Packet,
 	if _, err = io.ReadFull(l.input, l.body); err != nil {
 		return 0, nil, nil, err
 	}
-	p = &packets.Packet{ProtocolVersion: l.version}
+	p = &packets.Packet{ProtocolVersion: l.mqttVersion}
 	if err = p.FixedHeader.Decode(first); err != nil {
 		return 0, nil, nil, err
 	}
@@ -54,11 +54,11 @@ func (l *packetReader) readPacket() (first byte, body []byte, p *packets.Packet,
 	if err = decode(p, slices.Clone(l.body)); err != nil {
 		return 0, nil, nil, err
 	}
-	if l.version == 0 {
+	if l.mqttVersion == 0 {
 		if p.FixedHeader.Type != packets.Connect {
 			return 0, nil, nil, errors.New("the first packet is not CONNECT")
 		}
-		l.version = p.ProtocolVersion
+		l.mqttVersion = p.ProtocolVersion
 	}
 	return first, l.body, p, nil
 }

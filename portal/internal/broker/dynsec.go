@@ -32,8 +32,8 @@ const (
 	commandTimeout = 5 * time.Second
 )
 
-// errSetup means that Mosquitto is misconfigured, so a retry cannot succeed.
-var errSetup = errors.New("mosquitto is not set up for this portal: see edgebft portal serve --help for the required configuration")
+// errMisconfigured means that Mosquitto is misconfigured, so a retry cannot succeed.
+var errMisconfigured = errors.New("mosquitto is not set up for this portal: see edgebft portal serve --help for the required configuration")
 
 // The JSON messages of the plugin.
 type (
@@ -61,14 +61,14 @@ func dialDynsec(at *url.URL, password string) (*dynsecClient, error) {
 	}
 	if err := t.Error(); err != nil {
 		if errors.Is(err, packets.ErrorRefusedNotAuthorised) || errors.Is(err, packets.ErrorRefusedBadUsernameOrPassword) {
-			err = fmt.Errorf("%w (user %q or the password is wrong)", errSetup, at.User.Username())
+			err = fmt.Errorf("%w (user %q or the password is wrong)", errMisconfigured, at.User.Username())
 		}
 		return nil, err
 	}
 	t = d.client.Subscribe(controlTopic+"/response", 0, d.onResponse)
 	if !t.WaitTimeout(commandTimeout) || t.Error() != nil {
 		d.disconnect()
-		return nil, fmt.Errorf("%w (user %q may not send dynamic security commands)", errSetup, at.User.Username())
+		return nil, fmt.Errorf("%w (user %q may not send dynamic security commands)", errMisconfigured, at.User.Username())
 	}
 	return d, nil
 }
@@ -126,7 +126,7 @@ func (d *dynsecClient) send(list []pluginCommand) ([]pluginResponse, error) {
 	case <-d.connectionLost:
 		return nil, errUnreachable
 	case <-time.After(commandTimeout):
-		return nil, fmt.Errorf("%w (no response to commands on %s)", errSetup, controlTopic)
+		return nil, fmt.Errorf("%w (no response to commands on %s)", errMisconfigured, controlTopic)
 	}
 }
 

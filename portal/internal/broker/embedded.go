@@ -25,9 +25,9 @@ const (
 	maxQueuedMessages = 256
 	// maxSubscriptions limits the subscriptions of a client.
 	maxSubscriptions = 1024
-	// sysStatsInterval, in seconds, effectively disables the MQTT library's statistics. They are unused, and collecting
-	// them stops all goroutines.
-	sysStatsInterval = 1 << 30
+	// sysStatsIntervalSeconds is so long that it effectively disables the MQTT library's statistics. They are unused, and
+	// collecting them stops all goroutines.
+	sysStatsIntervalSeconds = 1 << 30
 )
 
 // embeddedBroker is a broker in this process.
@@ -52,12 +52,12 @@ func newEmbedded(c Config, limiter *limitListener, ln net.Listener) (Broker, err
 	limits.SharedSubAvailable = 0
 	b := &embeddedBroker{
 		// The library's log is discarded, because it contains passwords.
-		server:   mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: sysStatsInterval}),
+		server:   mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: sysStatsIntervalSeconds}),
 		limiter:  limiter,
 		access:   c.Access,
 		activity: newActivity(time.Now()),
 	}
-	c.Access.Ledger.View(func(v *ledger.View) { b.chain = v.Chain() })
+	c.Access.Ledger.View(func(v *ledger.View) { b.chainID = v.Chain() })
 	if err := b.server.AddHook(&accessHook{access: c.Access, server: b.server, onPublished: b.onPublished, log: c.Logger}, nil); err != nil {
 		return nil, err
 	}

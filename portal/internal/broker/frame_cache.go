@@ -15,8 +15,8 @@ import (
 // maxCachedStreams is the maximum number of streams in a frameCache. Each stream holds up to two frames.
 const maxCachedStreams = 64
 
-// frameCache stores the latest camera frame of each topic. Once the cache is full, it ignores frames on new topics.
-// Only a call of Frame can then add a topic. That call evicts the least recently requested topic.
+// frameCache stores the latest camera frame of each topic. Once the cache is full, it ignores frames on new topics. A
+// topic can then be added only by calling Frame, which evicts the least recently requested topic.
 type frameCache struct {
 	mu      sync.Mutex
 	streams map[string]*cachedStream

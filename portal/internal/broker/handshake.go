@@ -24,7 +24,7 @@ func (l *packetReader) readConnect() (*packets.Packet, error) {
 
 // rejectingConnack returns the CONNACK for a wrong user name or password.
 func (l *packetReader) rejectingConnack() []byte {
-	if l.version >= 5 {
+	if l.mqttVersion >= 5 {
 		return []byte{packets.Connack << 4, 3, 0, packets.ErrBadUsernameOrPassword.Code, 0}
 	}
 	return []byte{packets.Connack << 4, 2, 0, packets.Err3NotAuthorized.Code}
@@ -36,7 +36,7 @@ func (l *packetReader) rejectingConnack() []byte {
 func rewriteConnect(p *packets.Packet, g *proxyUser) []byte {
 	c := &p.Connect
 	id := g.name + " " + c.ClientIdentifier
-	if c.ClientIdentifier == "" || g.anonymous {
+	if c.ClientIdentifier == "" || g.isAnonymous {
 		id = g.name + " " + rand.Text()
 	}
 	q := *p

@@ -14,11 +14,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Size limits of a history. It stores two generations of up to historyDevices devices, and up to maxMeans means per
-// device. That takes at most about 35 MB.
+// Size limits of a history. It stores two generations of up to historyDevicesPerGeneration devices, and up to
+// maxMeansPerDevice means per device. That takes at most about 35 MB.
 const (
-	maxMeans       = 60
-	historyDevices = 1 << 14
+	maxMeansPerDevice           = 60
+	historyDevicesPerGeneration = 1 << 14
 )
 
 // history stores each device's latest one-minute means, which arrive on the topic feed.Minute. Anyone can read the
@@ -39,13 +39,13 @@ func (h *history) addMean(device market.ID, message []byte, now time.Time) {
 	means, ok := h.current[device]
 	if !ok {
 		means = h.previous[device]
-		if h.current == nil || len(h.current) == historyDevices {
+		if h.current == nil || len(h.current) == historyDevicesPerGeneration {
 			h.previous, h.current = h.current, make(map[market.ID][]feed.Mean)
 		}
 	}
 	// Times stay strictly ascending, even if the clock is set back.
 	means = slices.DeleteFunc(means, func(m feed.Mean) bool { return m.Time >= now.Unix() })
-	if len(means) == maxMeans {
+	if len(means) == maxMeansPerDevice {
 		means = slices.Delete(means, 0, 1)
 	}
 	h.current[device] = append(means, feed.Mean{Time: now.Unix(), Value: value})

@@ -34,13 +34,13 @@ func TestHistoryIsBoundedAndOrdered(t *testing.T) {
 	var h history
 	active, idle := market.ID{15: 1}, market.ID{15: 2}
 	h.addMean(idle, []byte("1"), time.Unix(0, 0))
-	for i := range int64(2 * historyDevices) {
+	for i := range int64(2 * historyDevicesPerGeneration) {
 		h.addMean(market.ID{byte(i), byte(i >> 8)}, []byte("1"), time.Unix(i, 0))
 		h.addMean(active, []byte("1"), time.Unix(i, 0))
 	}
 	require.Empty(t, h.Means(idle))
 	means := h.Means(active)
-	require.Len(t, means, maxMeans)
+	require.Len(t, means, maxMeansPerDevice)
 	h.addMean(active, []byte("2"), time.Unix(means[1].Time, 0))
 	require.Equal(t, []feed.Mean{means[0], {Time: means[1].Time, Value: 2}}, h.Means(active))
 }

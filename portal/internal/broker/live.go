@@ -17,7 +17,7 @@ type Live interface {
 
 // subscribers delivers published messages to the callers of Follow.
 type subscribers struct {
-	chain   uint32
+	chainID uint32
 	mu      sync.Mutex
 	byTopic map[market.ID]map[chan string]bool
 }
@@ -53,7 +53,7 @@ func (f *subscribers) deliver(topic string, message []byte) {
 	if !ok {
 		return
 	}
-	for c := range f.byTopic[feed.ID(f.chain, device, name)] {
+	for c := range f.byTopic[feed.ID(f.chainID, device, name)] {
 		select {
 		case c <- string(message):
 		default:

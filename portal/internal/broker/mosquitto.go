@@ -16,8 +16,8 @@ import (
 )
 
 // mosquitto is a proxy in front of Mosquitto. Like the embedded broker, it authenticates clients with Access. It then
-// connects each client to Mosquitto as a Mosquitto user that the proxy has created. Mosquitto distributes the messages,
-// and its dynamic security plugin enforces the rights of these users.
+// logs each client in to Mosquitto as a user that the proxy has created there. Mosquitto distributes the messages, and
+// its dynamic security plugin enforces the rights of these users.
 //
 // Only the proxy has the users' passwords, and it regenerates them whenever the portal or Mosquitto restarts. No client
 // can therefore log in as a leftover user, and no client can read beyond its access while the portal is down.
@@ -43,7 +43,7 @@ type mosquitto struct {
 // proxyUser is the Mosquitto user that represents a session.
 type proxyUser struct {
 	name, password string
-	anonymous      bool // the user is shared by all anonymous clients
+	isAnonymous    bool // the user is shared by all anonymous clients
 	rights         Rights
 	rightsExpiry   atomic.Uint64 // the latest value of rights.End, which may have passed
 	conns          map[net.Conn]struct{}
@@ -73,11 +73,11 @@ func newMosquitto(c Config, limiter *limitListener, ln net.Listener) *mosquitto 
 // Start implements Broker. It succeeds even if Mosquitto is not reachable yet.
 func (m *mosquitto) Start() error {
 	err := m.connect()
-	if errors.Is(err, errSetup) {
+	if errors.Is(err, errMisconfigured) {
 		return err
 	}
 	m.tasks.Go(func() { m.run(err) })
-	m.tasks.Go(m.accept)
+	m.tasks.Go(m.acceptLoop)
 	return nil
 }
 
@@ -130,7 +130,7 @@ func (m *mosquitto) connect() error {
 	if err != nil {
 		return err
 	}
-	anonymousUser := &proxyUser{name: m.namePrefix + "anybody", password: rand.Text(), anonymous: true, rights: m.Access.Public(), conns: make(map[net.Conn]struct{})}
+	anonymousUser := &proxyUser{name: m.namePrefix + "anybody", password: rand.Text(), isAnonymous: true, rights: m.Access.Public(), conns: make(map[net.Conn]struct{})}
 	if err = d.resetAccess(m.namePrefix); err == nil {
 		_, err = d.execute(roleCommand(anonymousUser.name, &anonymousUser.rights, nil, false), m.createUserCommand(anonymousUser))
 	}
@@ -149,7 +149,7 @@ func (m *mosquitto) connect() error {
 // of anonymous clients.
 func (m *mosquitto) createUserCommand(g *proxyUser) pluginCommand {
 	roles := []pluginCommand{{"rolename": g.name}}
-	if !g.anonymous {
+	if !g.isAnonymous {
 		roles = append(roles, pluginCommand{"rolename": m.namePrefix + "anybody"})
 	}
 	return pluginCommand{"command": "createClient", "username": g.name, "password": g.password, "roles": roles}
@@ -209,12 +209,12 @@ func (m *mosquitto) reconcile() (end uint64, err error) {
 	var list []pluginCommand
 	disconnected := 0
 	for s, g := range m.users {
-		if len(g.conns) == 0 && !g.anonymous {
+		if len(g.conns) == 0 && !g.isAnonymous {
 			if disconnected++; disconnected > maxDeletionsPerReconcile {
 				continue
 			}
 		}
-		list = append(list, m.updateCommands(s, g)...)
+		list = append(list, m.reconcileUser(s, g)...)
 		if at := g.rightsExpiry.Load(); at != 0 && m.users[s] == g && (end == 0 || at < end) {
 			end = at
 		}
@@ -234,10 +234,10 @@ func (m *mosquitto) requestReconcile() {
 	}
 }
 
-// updateCommands updates or deletes a user, and returns the commands that make the same change in Mosquitto.
-func (m *mosquitto) updateCommands(s Session, g *proxyUser) []pluginCommand {
+// reconcileUser updates or deletes a user, and returns the commands that make the same change in Mosquitto.
+func (m *mosquitto) reconcileUser(s Session, g *proxyUser) []pluginCommand {
 	r := Rights{}
-	if g.anonymous {
+	if g.isAnonymous {
 		r = m.Access.Public()
 	} else {
 		r = m.Access.Rights(s)
@@ -257,7 +257,7 @@ func (m *mosquitto) updateCommands(s Session, g *proxyUser) []pluginCommand {
 
 // refreshUser updates one user's rights in Mosquitto, so that they include a purchase that has just been made.
 func (m *mosquitto) refreshUser(s Session, g *proxyUser) error {
-	if g.anonymous {
+	if g.isAnonymous {
 		return nil
 	}
 	m.mu.Lock()
@@ -265,7 +265,7 @@ func (m *mosquitto) refreshUser(s Session, g *proxyUser) error {
 	if m.plugin == nil || m.users[s] != g {
 		return errNoAccess
 	}
-	_, err := m.plugin.execute(m.updateCommands(s, g)...)
+	_, err := m.plugin.execute(m.reconcileUser(s, g)...)
 	return err
 }
 

@@ -140,19 +140,19 @@ func TestMosquittoUpdatesRightsWithoutDisconnect(t *testing.T) {
 func TestMosquittoHasToBeSetUp(t *testing.T) {
 	x := startMosquitto(t)
 	_, err := dialDynsec(x.URL, "wrong")
-	require.ErrorIs(t, err, errSetup)
+	require.ErrorIs(t, err, errMisconfigured)
 	s := newFixture(t, []func(*Config){withMosquitto(x)})
 	c := s.broker.(*mosquitto).Config
 	c.Password = "wrong"
 	b, err := New(c)
 	require.NoError(t, err)
-	require.ErrorIs(t, b.Start(), errSetup)
+	require.ErrorIs(t, b.Start(), errMisconfigured)
 
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
 	_, err = dialDynsec(&url.URL{Scheme: "mqtt", User: url.User("admin"), Host: fmt.Sprintf("127.0.0.1:%d", free[0])}, "")
 	require.Error(t, err)
-	require.NotErrorIs(t, err, errSetup)
+	require.NotErrorIs(t, err, errMisconfigured)
 }
 
 func encodeConnect(p *packets.Packet) []byte {
@@ -198,9 +198,9 @@ func TestOnlyMeansAreRetained(t *testing.T) {
 		}
 		require.NoError(t, p.PublishEncode(&in))
 	}
-	l := &packetReader{input: bufio.NewReader(&in), version: 5}
+	l := &packetReader{input: bufio.NewReader(&in), mqttVersion: 5}
 	require.ErrorIs(t, l.forward(&out, nil), io.EOF)
-	l = &packetReader{input: bufio.NewReader(&out), version: 5}
+	l = &packetReader{input: bufio.NewReader(&out), mqttVersion: 5}
 	for i := range 5 {
 		_, _, p, err := l.readPacket()
 		require.NoError(t, err)
@@ -221,7 +221,7 @@ func TestOnlyUnsubscribingFromAHeldFilterFreesASubscription(t *testing.T) {
 			require.NoError(t, packet(packets.Subscribe, "held/").SubscribeEncode(&in))
 			require.NoError(t, packet(packets.Unsubscribe, prefix).UnsubscribeEncode(&in))
 		}
-		l := &packetReader{input: bufio.NewReader(&in), version: 5}
+		l := &packetReader{input: bufio.NewReader(&in), mqttVersion: 5}
 		require.ErrorIs(t, l.forward(io.Discard, func() error { return nil }), want, prefix)
 	}
 }

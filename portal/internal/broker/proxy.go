@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// accept proxies clients to Mosquitto until the listener is closed.
-func (m *mosquitto) accept() {
+// acceptLoop proxies clients to Mosquitto until the listener is closed.
+func (m *mosquitto) acceptLoop() {
 	for {
 		c, err := m.ln.Accept()
 		if err != nil { // limitListener fails only when it is closed
@@ -150,7 +150,7 @@ func (m *mosquitto) connectClient(s Session, c net.Conn, p *packets.Packet) (g *
 			}
 			m.detach(g, c)
 			if errors.Is(err, errUnknownUser) {
-				m.resetPlugin(s, g)
+				m.resetPluginConnection(s, g)
 			}
 		} else if !errors.Is(err, errUnreachable) {
 			return nil, nil, nil, err
@@ -163,9 +163,9 @@ func (m *mosquitto) connectClient(s Session, c net.Conn, p *packets.Packet) (g *
 	}
 }
 
-// resetPlugin forces a new connection to the dynamic security plugin. It is called when Mosquitto no longer recognises
-// a user that the proxy created.
-func (m *mosquitto) resetPlugin(s Session, g *proxyUser) {
+// resetPluginConnection forces a new connection to the dynamic security plugin. It is called when Mosquitto no longer
+// recognises a user that the proxy created.
+func (m *mosquitto) resetPluginConnection(s Session, g *proxyUser) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.plugin != nil && m.users[s] == g { // otherwise the connection has already been reset

@@ -99,8 +99,8 @@ func (a *Access) Rights(s Session) (r Rights) {
 // publicRights caches the result of [Access.Public]. The cache is valid until the ledger's index is replaced, or its
 // list of public topics changes (see ledger.Index.Freed).
 type publicRights struct {
-	index            *ledger.Index
-	freeTopicChanges uint64
+	index                  *ledger.Index
+	publicTopicChangeCount uint64
 	Rights
 }
 
@@ -116,11 +116,11 @@ func (a *Access) Public() Rights {
 	noWait := make(chan struct{})
 	close(noWait)
 	a.Ledger.ViewTrusted(noWait, func(v *ledger.View) {
-		if a.publicCache.index == v.Index && a.publicCache.freeTopicChanges == v.Freed {
+		if a.publicCache.index == v.Index && a.publicCache.publicTopicChangeCount == v.Freed {
 			return
 		}
 		a.publicCache = publicRights{
-			index: v.Index, freeTopicChanges: v.Freed, Rights: Rights{Read: []string{"+/" + feed.Minute}},
+			index: v.Index, publicTopicChangeCount: v.Freed, Rights: Rights{Read: []string{"+/" + feed.Minute}},
 		}
 		for _, id := range v.Free {
 			if t, _ := v.Topic(id); id == feed.ID(v.Chain(), t.Device, feed.Live) {

@@ -9,10 +9,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// ID is the ID of a device or channel. Its text is hexadecimal.
+// ID is the ID of a device or channel. Its text encoding is hexadecimal.
 type ID market.ID
 
-// Key is a public key or a hash. Its text is hexadecimal.
+// Key is a public key or a hash. Its text encoding is hexadecimal.
 type Key [32]byte
 
 // MarshalText implements encoding.TextMarshaler.

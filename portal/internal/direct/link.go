@@ -23,8 +23,8 @@ const (
 	// The timeouts include the TLS handshake.
 	directTimeout = 3 * time.Second
 	tunnelTimeout = 10 * time.Second
-	// MaxReply is the maximum size in bytes of a response that comes from the device itself, not from the HTTP service
-	// behind it (the upstream).
+	// MaxReply is the maximum size in bytes of a response that the device itself generates. It does not apply to the HTTP
+	// service behind the device (the upstream).
 	MaxReply = 128 << 10
 )
 

@@ -29,8 +29,8 @@ const (
 	MaxBody = 8 << 20
 	// MaxStored is the size of the largest response body that a retry can fetch again.
 	MaxStored = 64 << 10
-	// UpstreamTimeout is the time within which the upstream, the HTTP service that the device sells, must begin its
-	// response.
+	// UpstreamTimeout is the time within which the upstream, the HTTP service that the device sells, must start to
+	// respond.
 	UpstreamTimeout = time.Minute
 )
 
@@ -45,7 +45,7 @@ const (
 // HeaderPrefix.
 const (
 	HeaderPrefix = "Edgebft-"
-	// PromiseHeader has the wire form of a market.Promise in hexadecimal.
+	// PromiseHeader carries the wire encoding of a market.Promise in hexadecimal.
 	PromiseHeader = HeaderPrefix + "Promise"
 	// PriceHeader, in a request, is the price that the payer offers. In a response, it is the amount that the device
 	// charges if it sends the whole body.

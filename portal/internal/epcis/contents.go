@@ -49,8 +49,8 @@ func countAndHash(sorted []string) (uint16, market.Hash) {
 	return uint16(len(sorted)), sha256.Sum256([]byte(strings.Join(sorted, "\n")))
 }
 
-// Packed replays a parcel's packing and unpacking events up to the first shipping event, and returns the number and the
-// hash of the items that are in the parcel at that point. The events must belong to one parcel and be in time order.
+// Packed replays a parcel's packing and unpacking events up to the first shipping event. It returns the item count and
+// the hash of the parcel's contents at that point. The events must belong to one parcel and be in time order.
 func Packed(events []*Event) (count uint16, root market.Hash, _ error) {
 	inside := make(map[string]bool)
 	for _, e := range events {

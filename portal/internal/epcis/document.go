@@ -56,12 +56,12 @@ func Read(r io.Reader) ([]Event, error) {
 func Reconcile(events []Event) {
 	retracted := make(map[market.Hash]bool)
 	for i := range events {
-		if events[i].Skip == declarationSkipReason {
+		if events[i].Skip == errorDeclarationSkipReason {
 			retracted[events[i].retractionKey] = true
 		}
 	}
 	for i := range events {
-		if e := &events[i]; retracted[e.retractionKey] && e.Skip != declarationSkipReason {
+		if e := &events[i]; retracted[e.retractionKey] && e.Skip != errorDeclarationSkipReason {
 			*e = Event{Parcel: e.Parcel, BizStep: e.BizStep, Time: e.Time, Skip: "an errorDeclaration retracts the event"}
 		}
 	}

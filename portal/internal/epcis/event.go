@@ -40,7 +40,7 @@ type Event struct {
 	retractionKey market.Hash // equal for an event and its error declaration
 }
 
-const declarationSkipReason = "an errorDeclaration cannot retract an event that is already in the ledger"
+const errorDeclarationSkipReason = "an errorDeclaration cannot retract an event that is already in the ledger"
 
 // event is the JSON form of an EPCIS event.
 type event struct {
@@ -67,9 +67,9 @@ var (
 )
 
 var (
-	// cbvStepPrefix matches the URI prefixes of business steps in the Core Business Vocabulary (CBV).
-	cbvStepPrefix = regexp.MustCompile(`^(urn:epcglobal:cbv:bizstep:|(cbv:|https?://(ref|ns)\.gs1\.org/cbv/)BizStep-)`)
-	zonePattern   = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
+	// cbvStepPrefixPattern matches the URI prefixes of business steps in the Core Business Vocabulary (CBV).
+	cbvStepPrefixPattern = regexp.MustCompile(`^(urn:epcglobal:cbv:bizstep:|(cbv:|https?://(ref|ns)\.gs1\.org/cbv/)BizStep-)`)
+	timeZonePattern      = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
 )
 
 // readEvent parses an EPCIS event and returns one Event for each parcel in it. If the EPCIS event is to be skipped, the
@@ -79,7 +79,7 @@ func readEvent(text []byte) (_ []Event, err error) {
 	if err := decode(text, &e); err != nil {
 		return nil, err
 	}
-	x := Event{BizStep: cbvStepPrefix.ReplaceAllString(e.BizStep, "")}
+	x := Event{BizStep: cbvStepPrefixPattern.ReplaceAllString(e.BizStep, "")}
 	if point, ok := e.ReadPoint.(map[string]any); ok {
 		x.ReadPoint, _ = point["id"].(string)
 	}
@@ -148,7 +148,7 @@ func (e *event) skipReason(parcels []string) string {
 	case kind >= market.TransformationEvent, uriPattern.MatchString(e.Type): // extensions name their types by URI
 		return fmt.Sprintf("the ledger does not track events of type %.80s", e.Type)
 	case e.Error != nil:
-		return declarationSkipReason
+		return errorDeclarationSkipReason
 	case kind != 0 && len(parcels) == 0:
 		return "the event names no parcel"
 	}
@@ -197,7 +197,7 @@ func (e *event) parseTime(x *Event) (err error) {
 		return fmt.Errorf("eventTime is %.40q, but must have the form 2026-03-01T08:00:00+01:00 and not precede 1970", e.Time)
 	}
 	offset, err := time.Parse("-07:00", e.Zone)
-	if err != nil || !zonePattern.MatchString(e.Zone) {
+	if err != nil || !timeZonePattern.MatchString(e.Zone) {
 		return fmt.Errorf("eventTimeZoneOffset is %.40q, but must have the form +01:00", e.Zone)
 	}
 	_, seconds := offset.Zone()

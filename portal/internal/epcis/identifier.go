@@ -16,11 +16,11 @@ import (
 const digitalLinkPrefix = "https://id.gs1.org/"
 
 var (
-	uriPattern         = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:[!-~]{1,500}$`)
-	epcURN             = regexp.MustCompile(`^(?i:urn:epc):id:([a-z]+):(\d{6,12})\.(.+)$`)
-	linkPath           = regexp.MustCompile(`/(?:(00|401|402|8003|8004)/([^/]+)|01/(\d+)(?:/(?:22|10)/[^/]+)*/21/([^/]+))/?$`)
-	bracketedIDPattern = regexp.MustCompile(`\((\d{2,4})\)`)
-	scannedSSCCPattern = regexp.MustCompile(`^(?:\]C1)?00(\d{18})$`)
+	uriPattern             = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:[!-~]{1,500}$`)
+	epcURNPattern          = regexp.MustCompile(`^(?i:urn:epc):id:([a-z]+):(\d{6,12})\.(.+)$`)
+	digitalLinkPathPattern = regexp.MustCompile(`/(?:(00|401|402|8003|8004)/([^/]+)|01/(\d+)(?:/(?:22|10)/[^/]+)*/21/([^/]+))/?$`)
+	bracketedIDPattern     = regexp.MustCompile(`\((\d{2,4})\)`)
+	scannedSSCCPattern     = regexp.MustCompile(`^(?:\]C1)?00(\d{18})$`)
 )
 
 // keyFormats lists the GS1 keys that can identify a parcel, in order of precedence. Each entry has the key's
@@ -31,7 +31,7 @@ var keyFormats = []struct {
 	format *regexp.Regexp
 }{
 	{"00", regexp.MustCompile(`^(\d{18})$`)},               // SSCC
-	{"01", regexp.MustCompile(`^(\d{14})$`)},               // GTIN, with a serial number in 21
+	{"01", regexp.MustCompile(`^(\d{14})$`)},               // GTIN; application identifier 21 holds its serial number
 	{"8003", regexp.MustCompile(`^(0\d{13})[!-z]{1,16}$`)}, // GRAI
 	{"8004", regexp.MustCompile(`^\d{4}[!-z]{1,26}$`)},     // GIAI
 	{"402", regexp.MustCompile(`^(\d{17})$`)},              // GSIN
@@ -89,7 +89,7 @@ func canonicalName(name string) string {
 // parseElements parses an EPC URN, Digital Link or element string into a map from GS1 application identifier to value.
 // It does not validate the values.
 func parseElements(name string) map[string]string {
-	if m := epcURN.FindStringSubmatch(name); m != nil {
+	if m := epcURNPattern.FindStringSubmatch(name); m != nil {
 		return urnElements(m[1], m[2], unescape(m[3]))
 	}
 	if m := scannedSSCCPattern.FindStringSubmatch(name); m != nil {
@@ -107,7 +107,7 @@ func parseElements(name string) map[string]string {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return nil
 	}
-	switch m := linkPath.FindStringSubmatch(u.EscapedPath()); {
+	switch m := digitalLinkPathPattern.FindStringSubmatch(u.EscapedPath()); {
 	case m == nil:
 		return nil
 	case m[1] != "":

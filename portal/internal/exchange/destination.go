@@ -53,7 +53,7 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 	if chain != next.Chain {
 		sites = append(sites, chain)
 	}
-	d := u.lookUp(ctx, next.Chain, sites...)
+	d := u.lookUpSites(ctx, next.Chain, sites...)
 	if d.State == fedapi.DestinationUnchecked && !u.isSiteRegisteredAt(next) {
 		return refusedDestination("%s, and it is unknown whether the hub has opened this site; if it never does, "+
 			"the payment would be lost", d.Detail)
@@ -65,26 +65,26 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 // or acknowledged a packet, or has successfully answered a request from this portal.
 func (u *Uplink) isSiteRegisteredAt(hub *fedapi.Peer) bool {
 	return hub.Received > 0 || hub.Sent > hub.Backlog ||
-		slices.ContainsFunc(u.hubs, func(h *hubPortal) bool { return h.confirmedHubChain.Load() == hub.Chain })
+		slices.ContainsFunc(u.hubPortals, func(h *hubPortal) bool { return h.confirmedHubChainID.Load() == hub.Chain })
 }
 
-// lookUp asks all portals of the hub whether the given sites are registered there and not frozen. One positive answer
-// suffices, so that a hostile portal cannot block payments.
-func (u *Uplink) lookUp(ctx context.Context, hub uint32, sites ...uint32) fedapi.Destination {
+// lookUpSites asks all portals of the hub whether the given sites are registered there and not frozen. One positive
+// answer suffices, so that a hostile portal cannot block payments.
+func (u *Uplink) lookUpSites(ctx context.Context, hub uint32, sites ...uint32) fedapi.Destination {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	result := fedapi.Destination{State: fedapi.DestinationUnchecked, Detail: "the hub cannot be reached"}
-	if len(u.hubs) == 0 {
+	if len(u.hubPortals) == 0 {
 		result.Detail = u.Status().Problem
 	} else if u.lookupLimiter.Wait(ctx) != nil {
 		result.Detail = "too many destinations are being checked"
 		return result
 	}
-	answers := make(chan fedapi.Destination, len(u.hubs))
-	for _, h := range u.hubs {
+	answers := make(chan fedapi.Destination, len(u.hubPortals))
+	for _, h := range u.hubPortals {
 		go func() { answers <- h.lookUp(ctx, hub, sites) }()
 	}
-	for range u.hubs {
+	for range u.hubPortals {
 		switch answer := <-answers; answer.State {
 		case fedapi.DestinationOpen:
 			return answer

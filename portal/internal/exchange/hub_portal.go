@@ -27,10 +27,10 @@ var errSiteNotRegistered = errors.New("the hub has not opened chain")
 type hubPortal struct {
 	baseURL *url.URL
 	client  http.Client
-	// confirmedHubChain is the hub's chain ID, stored after each successful request to this portal. A successful request
-	// shows that the hub has registered this site. This is also true of a lookup of another site, because such a lookup
-	// first asks the hub about this site.
-	confirmedHubChain atomic.Uint32
+	// confirmedHubChainID is the hub's chain ID, stored after each successful request to this portal. A successful request
+	// shows that the hub has registered this site. Even a lookup of another site shows this, because the lookup first
+	// asks the hub about this site.
+	confirmedHubChainID atomic.Uint32
 }
 
 // newHubPortal returns a client for the portal at the URL base. The client uses HTTP/1.1, in which a timeout closes the
@@ -70,7 +70,7 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
-		h.confirmedHubChain.Store(r.Chain)
+		h.confirmedHubChainID.Store(r.Chain)
 		return relay.DecodeResponse(body)
 	}
 	problem := struct {

@@ -35,7 +35,7 @@ type Local struct {
 	// Submit sends an operation to the validators, like order.Cluster.Submit.
 	Submit func(ctx context.Context, op []byte) (result []byte, err error)
 
-	peerLocks sync.Map // for each opened peer, a semaphore that is held while one of its operations is in flight
+	peerLocks sync.Map // a semaphore per registered peer, held while one of its operations is in flight
 }
 
 // epochOnlySource returns a relay.Source that has the epoch history but no ledger state.
@@ -91,9 +91,9 @@ func (l *Local) sourceForPeer(peer uint32) (*relay.Source, error) {
 	return s, nil
 }
 
-// verifier returns a function that checks the signatures of one operation. After the first invalid signature, the
+// newVerifier returns a function that checks the signatures of one operation. After the first invalid signature, the
 // function rejects all further signatures without verifying them.
-func (l *Local) verifier() protocols.Verify {
+func (l *Local) newVerifier() protocols.Verify {
 	valid := true
 	return func(c protocols.SigCheck) bool {
 		valid = valid && l.Ledger.Verify(c)
@@ -118,7 +118,7 @@ func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Re
 	if r.Chain != s.Chain() {
 		return nil, false, fmt.Errorf("%w: chain %d instead of %d", ErrOtherChain, s.Chain(), r.Chain)
 	}
-	admitted, err := s.Admit(r, l.verifier())
+	admitted, err := s.Admit(r, l.newVerifier())
 	if err == nil && admitted.Op != nil {
 		advanced, err = l.execute(ctx, r.Peer, admitted.Op)
 	}
@@ -194,7 +194,7 @@ func (l *Local) submitAndAwait(peer uint32, op []byte) error {
 	}
 }
 
-// Identity returns a proof of which validators and which hub this ledger has.
+// Identity returns a proof of this ledger's validator set and hub.
 func (l *Local) Identity() (x fedapi.LedgerIdentity, err error) {
 	unavailable := l.withSource(func(s *relay.Source) { x, err = fedapi.NewIdentity(s) })
 	return x, errors.Join(unavailable, err)

@@ -36,16 +36,16 @@ type UplinkConfig struct {
 // Uplink relays between a site and the portals of its hub. It is idle until the ledger has joined a hub.
 type Uplink struct {
 	*Local
-	hubs          []*hubPortal
+	hubPortals    []*hubPortal
 	lookupLimiter *rate.Limiter
 	logger        *slog.Logger
 	startedAt     time.Time
 	stop          context.CancelFunc
 	relayTasks    sync.WaitGroup
 
-	mu          sync.Mutex
-	lastErrors  []error // the result of the last exchange, indexed like hubs
-	lastSuccess time.Time
+	mu            sync.Mutex
+	lastErrors    []error // the result of the last exchange, indexed like hubs
+	lastSuccessAt time.Time
 }
 
 var errNoExchange = errors.New("no exchange has ended yet")
@@ -55,12 +55,12 @@ func StartUplink(l *Local, c UplinkConfig) *Uplink {
 	ctx, stop := context.WithCancel(context.Background())
 	u := &Uplink{
 		Local: l, lookupLimiter: rate.NewLimiter(lookupsPerSecond, lookupsPerSecond), logger: c.Logger, stop: stop,
-		startedAt: time.Now(), lastSuccess: time.Now(),
+		startedAt: time.Now(), lastSuccessAt: time.Now(),
 	}
 	for _, base := range c.Hubs {
-		u.hubs, u.lastErrors = append(u.hubs, newHubPortal(base, c.Roots)), append(u.lastErrors, errNoExchange)
+		u.hubPortals, u.lastErrors = append(u.hubPortals, newHubPortal(base, c.Roots)), append(u.lastErrors, errNoExchange)
 	}
-	for i := range u.hubs {
+	for i := range u.hubPortals {
 		u.relayTasks.Go(func() { u.run(ctx, i, relay.New(relay.Rank(c.Portal, c.Portals, i, len(c.Hubs)))) })
 	}
 	return u
@@ -75,7 +75,7 @@ func (u *Uplink) Close() {
 func (u *Uplink) now() protocols.Time { return protocols.Time(time.Since(u.startedAt)) }
 
 func (u *Uplink) run(ctx context.Context, hub int, r *relay.Relay) {
-	defer u.hubs[hub].client.CloseIdleConnections()
+	defer u.hubPortals[hub].client.CloseIdleConnections()
 	for tick := time.Tick(relay.PollInterval); ; {
 		select {
 		case <-tick:
@@ -85,7 +85,7 @@ func (u *Uplink) run(ctx context.Context, hub int, r *relay.Relay) {
 		var request *relay.Request
 		err := u.withSource(func(s *relay.Source) { request = r.Poll(u.now(), s) })
 		if request != nil {
-			err = u.exchange(ctx, u.hubs[hub], r, request)
+			err = u.exchange(ctx, u.hubPortals[hub], r, request)
 			s, untrusted := u.sourceForPeer(request.Chain)
 			r.Finish(u.now(), s, errors.Join(err, untrusted))
 		}
@@ -104,7 +104,7 @@ func (u *Uplink) exchange(ctx context.Context, hub *hubPortal, r *relay.Relay, r
 	if err != nil {
 		return err
 	}
-	op, err := r.OnResponse(s, response, u.verifier())
+	op, err := r.OnResponse(s, response, u.newVerifier())
 	if op != nil {
 		_, err = u.execute(ctx, request.Chain, op)
 	}
@@ -116,14 +116,14 @@ func (u *Uplink) recordResult(hub int, err error) {
 	u.mu.Lock()
 	before := u.lastErrors[hub]
 	if u.lastErrors[hub] = err; err == nil {
-		u.lastSuccess = time.Now()
+		u.lastSuccessAt = time.Now()
 	}
 	u.mu.Unlock()
 	switch {
 	case err == nil && before != nil:
-		u.logger.Info("connected to the hub", "portal", u.hubs[hub].baseURL)
+		u.logger.Info("connected to the hub", "portal", u.hubPortals[hub].baseURL)
 	case err != nil && (before == nil || errors.Is(before, errNoExchange)):
-		u.logger.Warn("cannot exchange payments with the hub; retrying", "portal", u.hubs[hub].baseURL, "error", err)
+		u.logger.Warn("cannot exchange payments with the hub; retrying", "portal", u.hubPortals[hub].baseURL, "error", err)
 	}
 }
 
@@ -131,9 +131,9 @@ func (u *Uplink) recordResult(hub int, err error) {
 func (u *Uplink) Status() fedapi.Uplink {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	s := fedapi.Uplink{State: fedapi.UplinkUp, SilentMS: uint64(time.Since(u.lastSuccess).Milliseconds())}
+	s := fedapi.Uplink{State: fedapi.UplinkUp, SilentMS: uint64(time.Since(u.lastSuccessAt).Milliseconds())}
 	switch {
-	case len(u.hubs) == 0:
+	case len(u.hubPortals) == 0:
 		s.State, s.Problem = fedapi.UplinkUnconfigured, "this portal relays no payments, because it runs without --hub"
 	case !slices.Contains(u.lastErrors, nil):
 		words := strings.Fields(warn.WithoutControls(u.lastErrors[0].Error())) // a TLS error may quote untrusted text

@@ -12,6 +12,6 @@ import (
 
 func TestStatusBoundsAndCleansTheNamesInAHubsCertificate(t *testing.T) {
 	certificate := &x509.Certificate{DNSNames: []string{"\x1b[2J\nfingerprint  0", strings.Repeat("a", 10_000)}}
-	u := &Uplink{hubs: make([]*hubPortal, 1), lastErrors: []error{x509.HostnameError{Certificate: certificate, Host: "hub"}}}
+	u := &Uplink{hubPortals: make([]*hubPortal, 1), lastErrors: []error{x509.HostnameError{Certificate: certificate, Host: "hub"}}}
 	require.Regexp(t, `^x509: \PC{1,500}$`, u.Status().Problem)
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// A frame travels in parts, because brokers limit the size of a message. Each part has a header: the capture time in
+// A frame is split into parts, because brokers limit the size of a message. Each part has a header: the capture time in
 // ms of ledger time (big-endian u64), the part's index (u8) and the number of parts (u8).
 const (
 	frameHeaderSize = 10

@@ -3,7 +3,7 @@
 package feed
 
 // Mean is the average of a sensor's readings over the last minute. Devices publish it on the MQTT topic [Minute], which
-// is free of charge.
+// anyone may read free of charge.
 type Mean struct {
 	// Time is when the value arrived at the broker, in Unix seconds.
 	Time  int64

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	publicFieldsBytes = 8 + 8 + 4 + 8
-	secretSize        = 16
+	publicFieldsSize = 8 + 8 + 4 + 8
+	secretSize       = 16
 )
 
 // Invitation holds the public fields of an invitation code.
@@ -75,23 +75,23 @@ var errInvalidCode = errors.New("invalid invitation: copy the whole code or link
 // Show converts an invitation code into the credential that an applicant sends to the portal to enrol a new key.
 func Show(code string, chain uint32, key market.Key) (string, error) {
 	b, err := base64.RawURLEncoding.DecodeString(code)
-	if err != nil || len(b) != publicFieldsBytes+secretSize {
+	if err != nil || len(b) != publicFieldsSize+secretSize {
 		return "", errInvalidCode
 	}
-	return base64.RawURLEncoding.EncodeToString(append(b[:publicFieldsBytes:publicFieldsBytes], proof(b[publicFieldsBytes:], chain, key)...)), nil
+	return base64.RawURLEncoding.EncodeToString(append(b[:publicFieldsSize:publicFieldsSize], proof(b[publicFieldsSize:], chain, key)...)), nil
 }
 
 // Read decodes a credential from Show into the invitation and its proof, without verifying them.
 func Read(shown string) (v Invitation, proof []byte, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(shown)
-	if err != nil || len(b) != publicFieldsBytes+sha256.Size {
+	if err != nil || len(b) != publicFieldsSize+sha256.Size {
 		return v, nil, errInvalidCode
 	}
 	v.ID = [8]byte(b)
 	v.Registrar = binary.BigEndian.Uint64(b[8:])
 	v.End = time.Unix(int64(binary.BigEndian.Uint32(b[16:])), 0)
 	v.Tokens = binary.BigEndian.Uint64(b[20:])
-	return v, b[publicFieldsBytes:], nil
+	return v, b[publicFieldsSize:], nil
 }
 
 // Check verifies a credential from Show with the registrar's private key (seed), and returns the invitation. The error

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/relay"
 )
 
-// Self has the device's own records.
+// Self holds the device's own ledger records.
 type Self struct {
 	Chain          uint32
 	Device         direct.ID
@@ -37,7 +37,7 @@ type Caller struct {
 	Revoked bool
 }
 
-// Channel is a channel that names the device as its payee.
+// Channel is the record of a payment channel that names the device as its payee.
 type Channel struct {
 	Chain                    uint32
 	Open                     bool
@@ -51,9 +51,9 @@ type account struct {
 	Keys    struct{ First direct.Key }
 }
 
-// get reads a record from the portal. If the ledger lacks the record, get returns nil and leaves the destination
-// unchanged.
-func (v *View) get(ctx context.Context, into any, format string, args ...any) error {
+// readRecord reads a record from the portal. If the ledger lacks the record, readRecord returns nil and leaves the
+// destination unchanged.
+func (v *View) readRecord(ctx context.Context, into any, format string, args ...any) error {
 	err := v.client.Get(ctx, fmt.Sprintf(format, args...), into)
 	if p := (*client.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
 		return nil
@@ -79,7 +79,7 @@ type timedHeight struct {
 //
 // readStatus returns an error if the portal's height is below the greatest height seen so far, because an older state
 // could undo a revocation. A restore from a backup also lowers the height. A lower height is therefore accepted if the
-// state was up to date after the greatest height was seen.
+// portal's state was up to date at some time after the greatest height was seen.
 func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, err error) {
 	var s struct {
 		direct.Uplink
@@ -125,8 +125,8 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 			Shortest    uint64 `json:"s_min_ms,string"`
 		}
 	}
-	err = errors.Join(v.get(ctx, &own, "/v1/accounts?key=%x", d.Key), v.get(ctx, &owner, "/v1/accounts/%d", d.Owner),
-		v.get(ctx, &rules, "/v1/params"))
+	err = errors.Join(v.readRecord(ctx, &own, "/v1/accounts?key=%x", d.Key), v.readRecord(ctx, &owner, "/v1/accounts/%d", d.Owner),
+		v.readRecord(ctx, &rules, "/v1/params"))
 	const week = 7 * 24 * 3_600_000
 	maxSettle := max(week, rules.Params.Recommended, rules.Params.Shortest)
 	caller, failure := v.readKeyHolder(ctx, d.Owner, owner.Key)
@@ -136,7 +136,7 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 
 func (v *View) readCaller(ctx context.Context, key direct.Key) (c Caller, _ time.Time, err error) {
 	var a account
-	if err = v.get(ctx, &a, "/v1/accounts?key=%x", key); err == nil && a.Key == key {
+	if err = v.readRecord(ctx, &a, "/v1/accounts?key=%x", key); err == nil && a.Key == key {
 		c, err = v.readKeyHolder(ctx, a.Account, key)
 	}
 	if err == nil && c != v.callers.peek(key) { // before accepting a change, check that the portal does not lag
@@ -147,7 +147,7 @@ func (v *View) readCaller(ctx context.Context, key direct.Key) (c Caller, _ time
 
 func (v *View) readKeyHolder(ctx context.Context, account uint64, key direct.Key) (Caller, error) {
 	var d direct.Peer
-	err := v.get(ctx, &d, "/v1/device-keys/%x", key)
+	err := v.readRecord(ctx, &d, "/v1/device-keys/%x", key)
 	return Caller{account, d.Device, d.Revoked}, err
 }
 
@@ -161,18 +161,18 @@ func (v *View) readChannel(ctx context.Context, id direct.ID) (Channel, time.Tim
 		PayerKey direct.Key
 	}
 	self, _ := v.Self(ctx)
-	if err := v.get(ctx, &r, "/v1/channels/%x", id); err != nil || r.Payee == 0 || r.Payee != self.Account {
+	if err := v.readRecord(ctx, &r, "/v1/channels/%x", id); err != nil || r.Payee == 0 || r.Payee != self.Account {
 		return Channel{}, seen, err
 	}
 	var payer account
-	err = v.get(ctx, &payer, "/v1/accounts/%d", r.Payer)
+	err = v.readRecord(ctx, &payer, "/v1/accounts/%d", r.Payer)
 	key := cmp.Or(r.PayerKey, payer.Keys.First, payer.Key)
 	return Channel{chain, r.State == "open", key, r.Owner, r.Deposit, r.SettleMS}, seen, err
 }
 
 // Self returns the device's records, together with a Problem if the device must not trade.
 func (v *View) Self(ctx context.Context) (Self, error) {
-	r, err := v.self.get(ctx, v.device(), nil)
+	r, err := v.self.get(ctx, v.loadDeviceID(), nil)
 	switch {
 	case err != nil:
 	case r.Value.Revoked:
@@ -221,18 +221,18 @@ func (v *View) Channel(ctx context.Context, id direct.ID, payer direct.Key, cum 
 		return c, direct.PaymentRequired.With("the promise of %d exceeds the deposit that the device has seen, %d",
 			cum, c.Deposit)
 	default:
-		return c, cmp.Or(self.checkPeriod(c.SettleMS), checkAge(r.Seen, c.SettleMS))
+		return c, cmp.Or(self.checkSettlePeriod(c.SettleMS), checkAge(r.Seen, c.SettleMS))
 	}
 }
 
 // CheckPeriod returns a Problem if the device must not accept promises on a channel with the given settlement period.
 // It is meant for a channel that the portal has just reported as open.
 func (v *View) CheckPeriod(ctx context.Context, settleMS uint64) error {
-	r, err := v.self.get(ctx, v.device(), func(r record[Self]) bool { return checkAge(r.Seen, settleMS) == nil })
-	return cmp.Or(err, r.Value.checkPeriod(settleMS), checkAge(r.Seen, settleMS))
+	r, err := v.self.get(ctx, v.loadDeviceID(), func(r record[Self]) bool { return checkAge(r.Seen, settleMS) == nil })
+	return cmp.Or(err, r.Value.checkSettlePeriod(settleMS), checkAge(r.Seen, settleMS))
 }
 
-func (s Self) checkPeriod(settleMS uint64) error {
+func (s Self) checkSettlePeriod(settleMS uint64) error {
 	const format = "the settlement period is %d ms; open a channel with at %s %d"
 	switch shortest := uint64(relay.MinSettle.Milliseconds()); {
 	case settleMS < shortest:

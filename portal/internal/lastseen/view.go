@@ -85,7 +85,8 @@ func newTable[K, V comparable](v *View, read func(context.Context, K) (V, time.T
 	return table[K, V]{v, make(map[K]*record[V]), read, rate.NewLimiter(readsPerSecond, 2*readsPerSecond)}
 }
 
-// New returns an empty view for the device with the given public key. If dir exists, the view is stored there.
+// New returns an empty view for the device with the given public key. If the directory dir exists, the view is saved
+// there.
 func New(c Ledger, key direct.Key, dir string, log *slog.Logger) *View {
 	v := &View{client: c, key: key, dir: dir, log: log}
 	v.self, v.callers, v.channels = newTable(v, v.readSelf), newTable(v, v.readCaller), newTable(v, v.readChannel)
@@ -97,7 +98,7 @@ func (v *View) Start(ctx context.Context, device direct.ID) error {
 	v.mu.Lock()
 	v.deviceID = device
 	v.mu.Unlock()
-	if err := v.self.update(ctx, device, time.Minute); !errors.Is(err, errUnconfirmed) &&
+	if err := v.self.readAndStore(ctx, device, time.Minute); !errors.Is(err, errUnconfirmed) &&
 		!errors.Is(err, errPortalBehind) {
 		return err
 	}
@@ -117,7 +118,7 @@ func (t *table[K, V]) get(ctx context.Context, key K, sufficient func(record[V])
 	if t.limiter.Wait(wait) != nil {
 		return r, httpserver.Unavailable.With("the device is busy with new callers; retry later")
 	}
-	err := t.update(context.WithoutCancel(ctx), key, readTimeout)
+	err := t.readAndStore(context.WithoutCancel(ctx), key, readTimeout)
 	if r, known = t.getAndMarkUsed(key); known || err == nil {
 		return r, nil
 	}
@@ -162,15 +163,15 @@ func (t *table[K, V]) recheck(ctx context.Context, key K) {
 	}
 	r.recheckDone = make(chan struct{})
 	t.view.mu.Unlock()
-	_ = t.update(context.WithoutCancel(ctx), key, recheckTimeout) // on failure, the old record remains
+	_ = t.readAndStore(context.WithoutCancel(ctx), key, recheckTimeout) // on failure, the old record remains
 	t.view.mu.Lock()
 	defer t.view.mu.Unlock()
 	close(r.recheckDone)
 	r.recheckDone = nil
 }
 
-// update reads a record and stores it.
-func (t *table[K, V]) update(ctx context.Context, key K, timeout time.Duration) (err error) {
+// readAndStore reads a record and stores it.
+func (t *table[K, V]) readAndStore(ctx context.Context, key K, timeout time.Duration) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r := record[V]{readStartedAt: time.Now()}
@@ -211,7 +212,7 @@ func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 
 // Refresh rereads all records, so that they are current when an outage begins.
 func (v *View) Refresh(ctx context.Context) error {
-	if err := v.self.update(ctx, v.device(), readTimeout); err != nil {
+	if err := v.self.readAndStore(ctx, v.loadDeviceID(), readTimeout); err != nil {
 		return err
 	}
 	defer v.save()
@@ -232,14 +233,14 @@ func (t *table[K, V]) refresh(ctx context.Context) error {
 		if err := t.limiter.Wait(ctx); err != nil {
 			return err
 		}
-		if err := t.update(ctx, key, readTimeout); err != nil {
+		if err := t.readAndStore(ctx, key, readTimeout); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Evict removes a closed channel from the cache. Call Evict before deleting the total that the channel has paid;
+// Evict removes a closed channel from the cache. Call Evict before deleting the stored total of the channel's payments;
 // otherwise the payer could spend old promises again.
 func (v *View) Evict(channel direct.ID) {
 	v.mu.Lock()
@@ -250,7 +251,7 @@ func (v *View) Evict(channel direct.ID) {
 	}
 }
 
-func (v *View) device() direct.ID {
+func (v *View) loadDeviceID() direct.ID {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.deviceID

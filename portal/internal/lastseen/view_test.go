@@ -192,7 +192,7 @@ func TestViewIgnoresALaggingPortal(t *testing.T) {
 			f.Set("/v1/status", "behind", "60000")
 			require.True(f, f.restart(func(*storedView) {}))
 			require.NoError(f, f.view.Start(f.Context(), ledgertest.DeviceID))
-			_ = f.view.callers.update(f.Context(), ledgertest.Key(ledgertest.Payer), readTimeout)
+			_ = f.view.callers.readAndStore(f.Context(), ledgertest.Key(ledgertest.Payer), readTimeout)
 			_ = f.view.channels.refresh(f.Context())
 			require.ErrorContains(f, f.pay(), want)
 

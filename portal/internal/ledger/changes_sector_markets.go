@@ -156,7 +156,8 @@ func (h *eventRecorder) onOrderChange(slot market.ID, account uint64, before, no
 	}
 }
 
-// onParcelChange records a parcel's newest event. The buyer in the parcel's shipment is also a party to that event.
+// onParcelChange records a parcel's newest event. The buyer named in the parcel's shipment is also a party to that
+// event.
 func (h *eventRecorder) onParcelChange(v *View, id market.ID, before, now *market.Parcel) {
 	if h == nil || now == nil || before != nil && before.Events == now.Events {
 		return

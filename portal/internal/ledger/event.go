@@ -82,11 +82,11 @@ type Event struct {
 	Amount uint64
 	// Until is the deadline or the end time that the event announces, in ms of ledger time.
 	Until uint64
-	// Epoch is an epoch of a service, and Verdict is the verdict on it.
+	// Epoch is an epoch of a service, and Verdict is the verdict on that epoch.
 	Epoch   uint32
 	Verdict market.Verdict
 	// OfferEnd is the cause of an OfferWithdrawn event. Slashed is the stake that a provider has lost. In an event about
-	// a verdict, it is the loss from that verdict. In an event about an offer, it is the offer's total loss.
+	// a verdict, Slashed is the loss from that verdict. In an event about an offer, Slashed is the offer's total loss.
 	OfferEnd OfferEnd
 	Slashed  uint64
 	// Side and Wh describe traded energy. Temp is in tenths of °C. Number is a connector, version, feature or count.

@@ -20,12 +20,12 @@ import (
 // receipts, the incomes, and finally a snapshot of the market state.
 const fileMagic = "edgebft/portal/v2\n"
 
-// paymentsMagic replaces fileMagic in a file that has remote payments after the incomes. Files without such payments
-// keep fileMagic, so that earlier releases can still read them.
-const paymentsMagic = "edgebft/portal/v3\n"
+// fileMagicWithPayments replaces fileMagic in a file that has remote payments after the incomes. Files without such
+// payments keep fileMagic, so that earlier releases can still read them.
+const fileMagicWithPayments = "edgebft/portal/v3\n"
 
-// incomeSourcesByMagic is the number of amounts per day of income in each file version. Version 1 predates tier 2.
-var incomeSourcesByMagic = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: incomeSources, paymentsMagic: incomeSources}
+// numIncomeSourcesByMagic is the number of amounts per day of income in each file version. Version 1 predates tier 2.
+var numIncomeSourcesByMagic = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: numIncomeSources, fileMagicWithPayments: numIncomeSources}
 
 // maxCertificateBytes bounds an encoded certificate in bytes.
 const maxCertificateBytes = 1 << 20
@@ -38,15 +38,15 @@ const maxResultBytes = 2 * market.MaxBatch
 // during the write.
 func (l *Ledger) Save(w io.Writer) error {
 	var file view.Snapshot
-	if err := l.capture(&file); err != nil {
+	if err := l.captureSnapshot(&file); err != nil {
 		view.Discard(file.Encode)
 		return err
 	}
 	return file.Encode(w)
 }
 
-// capture takes an immutable snapshot of the data that Save writes.
-func (l *Ledger) capture(file *view.Snapshot) error {
+// captureSnapshot takes an immutable snapshot of the data that Save writes.
+func (l *Ledger) captureSnapshot(file *view.Snapshot) error {
 	l.mu.Lock() // exclusive, because this updates the Merkle tree
 	defer l.mu.Unlock()
 	if l.divergenceErr != nil {
@@ -58,7 +58,7 @@ func (l *Ledger) capture(file *view.Snapshot) error {
 	}
 	magic, remote := fileMagic, l.view.payments.unchangedSince(l.view.Version())
 	if len(remote) > 0 {
-		magic = paymentsMagic
+		magic = fileMagicWithPayments
 	}
 	head := append([]byte(magic), binary.BigEndian.AppendUint32(nil, uint32(len(cert)))...)
 	head = append(head, cert...)
@@ -73,8 +73,8 @@ func (l *Ledger) capture(file *view.Snapshot) error {
 		b := bufio.NewWriter(w)
 		b.Write(head) // Flush returns the error
 		writeReceipts(b, oldestFirst)
-		b.Write(earned.append(nil))
-		if magic == paymentsMagic {
+		b.Write(earned.appendEncoded(nil))
+		if magic == fileMagicWithPayments {
 			return errors.Join(writePayments(b, remote), b.Flush())
 		}
 		return b.Flush()
@@ -106,7 +106,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	var buf [61]byte
 	_, err = io.ReadFull(b, buf[:len(fileMagic)])
 	magic := string(buf[:len(fileMagic)])
-	sourceCount := incomeSourcesByMagic[magic]
+	sourceCount := numIncomeSourcesByMagic[magic]
 	if err != nil || sourceCount == 0 {
 		return nil, fmt.Errorf("this is not a saved copy of the ledger: it does not begin with %q", fileMagic)
 	}
@@ -150,12 +150,12 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		}
 		l.receipts.add(x)
 	}
-	l.receipts.currentBlockIDs = nil
+	l.receipts.currentBlockTxIDs = nil
 	if err := l.incomes.read(b, sourceCount); err != nil {
 		return nil, fmt.Errorf("saved copy: incomes: %w", err)
 	}
 	var remote []Payment
-	if magic == paymentsMagic {
+	if magic == fileMagicWithPayments {
 		if remote, err = readPayments(b); err != nil {
 			return nil, fmt.Errorf("saved copy: remote payments: %w", err)
 		}

@@ -34,11 +34,11 @@ type Income struct {
 	Features uint64
 }
 
-// incomeSources is the number of amounts in an Income.
-const incomeSources = 9
+// numIncomeSources is the number of amounts in an Income.
+const numIncomeSources = 9
 
 // Parts returns pointers to the amounts in field order, which is also their order in the saved file.
-func (i *Income) Parts() [incomeSources]*uint64 {
+func (i *Income) Parts() [numIncomeSources]*uint64 {
 	return [...]*uint64{&i.Access, &i.Auctions, &i.Services, &i.Channels, &i.Charging, &i.Energy, &i.Parcels, &i.Cover, &i.Features}
 }
 
@@ -116,7 +116,7 @@ func (l *Ledger) Income(account uint64) (days []Income, since uint64) {
 	return l.incomes.daysOf(account), l.incomes.completeSince
 }
 
-func (x *incomes) append(b []byte) []byte {
+func (x *incomes) appendEncoded(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, x.completeSince)
 	b = binary.BigEndian.AppendUint32(b, uint32(x.days.Len()))
 	for account, days := range x.days.Scan {
@@ -134,7 +134,7 @@ func (x *incomes) append(b []byte) []byte {
 
 // read decodes incomes that have the given number of amounts per day.
 func (x *incomes) read(r io.Reader, amounts int) error {
-	var b [4 + 8*incomeSources]byte
+	var b [4 + 8*numIncomeSources]byte
 	if _, err := io.ReadFull(r, b[:12]); err != nil {
 		return err
 	}

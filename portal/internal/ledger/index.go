@@ -16,7 +16,7 @@ type Index struct {
 	Models      []market.ID
 	Services    []market.ID
 	AllAuctions IDSet
-	// Described maps the hash of a Thing Description to the number of devices that use it.
+	// Described maps the hash of a Thing Description to the number of devices with that description.
 	Described map[market.Hash]int
 	// The field Free lists the public topics, and Freed counts the changes to that list.
 	Free  []market.ID
@@ -43,8 +43,8 @@ type Index struct {
 	// Verifiers are the auditors, voters and TEE brokers.
 	Verifiers []uint64
 	Tier2
-	byKey  map[market.Key]uint64
-	timers timerHeap
+	accountsByKey map[market.Key]uint64
+	timers        timerHeap
 }
 
 func newIndex() *Index {
@@ -54,13 +54,13 @@ func newIndex() *Index {
 		Requested: make(map[uint64][]market.ID), Posted: make(map[uint64][]market.ID), Channels: make(map[uint64][]market.ID),
 		Granted: make(map[market.ID][]uint64), Held: make(map[uint64][]market.ID), Bidders: make(map[market.ID][]uint64),
 		Wanted: make(map[market.Hash][]market.ID), Offered: make(map[market.ID][]OfferKey),
-		Providers: make(map[market.ID][]uint64), byKey: make(map[market.Key]uint64), Tier2: newTier2(),
+		Providers: make(map[market.ID][]uint64), accountsByKey: make(map[market.Key]uint64), Tier2: newTier2(),
 	}
 }
 
 // AccountOf returns the account that has a key.
 func (x *Index) AccountOf(key market.Key) (account uint64, ok bool) {
-	account, ok = x.byKey[key]
+	account, ok = x.accountsByKey[key]
 	return account, ok
 }
 
@@ -109,8 +109,8 @@ func keyOf[R, F any](r *R, field func(*R) F) *F {
 	return &f
 }
 
-// paidOwner returns the account of the device owner who receives a channel's payments, or nil if there is none.
-func paidOwner(c *market.Channel) *uint64 {
+// payeeOwner returns the account of the device owner who receives a channel's payments, or nil if there is none.
+func payeeOwner(c *market.Channel) *uint64 {
 	if c == nil || c.Owner == 0 {
 		return nil
 	}
@@ -132,10 +132,10 @@ func (v *View) newIndexWatcher(h *eventRecorder) *market.Watcher {
 	return v.watchTier2(&market.Watcher{
 		Account: func(id uint64, before, now *market.Account) {
 			if before != nil && (now == nil || now.Key != before.Key) {
-				delete(x.byKey, before.Key)
+				delete(x.accountsByKey, before.Key)
 			}
 			if now != nil {
-				x.byKey[now.Key] = id
+				x.accountsByKey[now.Key] = id
 				if now.Roles&(market.Auditor|market.Voter|market.TEEBroker) != 0 {
 					x.Verifiers = insert(x.Verifiers, id, cmp.Compare[uint64])
 				}
@@ -194,7 +194,8 @@ func (v *View) newIndexWatcher(h *eventRecorder) *market.Watcher {
 				return
 			}
 			x.timers.push(timer{dueAt: now.End, object: id, consumer: consumer})
-			// A sale of the device has shortened the grant. No event is needed here, because the timer fires at once.
+			// A sale of the device has shortened the grant. No event is needed here, because the timer that was just pushed
+			// fires at once.
 			if before != nil && now.End < before.End {
 				return
 			}
@@ -255,7 +256,7 @@ func (v *View) newIndexWatcher(h *eventRecorder) *market.Watcher {
 			case before.State != market.OfferLeaving && now.State == market.OfferLeaving:
 				h.add(Event{
 					Type: OfferWithdrawn, Account: provider, Object: id, Until: now.UnlockAt,
-					OfferEnd: v.offerEnd(id, provider, now), Slashed: now.Lost,
+					OfferEnd: v.offerEndReason(id, provider, now), Slashed: now.Lost,
 				})
 			}
 		},
@@ -273,7 +274,7 @@ func (v *View) newIndexWatcher(h *eventRecorder) *market.Watcher {
 			payee := func(c *market.Channel) uint64 { return c.Payee }
 			reindex(x.Channels, keyOf(before, payer), keyOf(now, payer), id, compareID)
 			reindex(x.Channels, keyOf(before, payee), keyOf(now, payee), id, compareID)
-			reindex(x.Channels, paidOwner(before), paidOwner(now), id, compareID)
+			reindex(x.Channels, payeeOwner(before), payeeOwner(now), id, compareID)
 			if now != nil {
 				h.onChannelChange(id, before, now)
 			}

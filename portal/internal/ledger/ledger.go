@@ -28,13 +28,13 @@ type Ledger struct {
 	// committee unchanged. Only the caller of Apply may access this field.
 	Committee func(applied uint64) *market.Committee
 
-	scheme           protocols.AppScheme
-	genesis          *market.Genesis
-	validSignatures  signatureCache
-	signatureBatches sharedBatches
-	clock            atomic.Pointer[market.Clock] // see publishClock
-	progress         atomic.Pointer[Progress]
-	tickArrived      atomic.Int64 // in Unix ns
+	scheme            protocols.AppScheme
+	genesis           *market.Genesis
+	validSignatures   signatureCache
+	signatureBatches  sharedBatches
+	clock             atomic.Pointer[market.Clock] // see publishClock
+	progress          atomic.Pointer[Progress]
+	lastTickUnixNanos atomic.Int64 // in Unix ns
 
 	mu                 sync.RWMutex
 	view               View
@@ -66,7 +66,7 @@ func New(g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 		return nil, err
 	}
 	l := &Ledger{scheme: scheme, genesis: g, changed: make(chan struct{})}
-	l.receipts.byID, l.receipts.waitersByID = make(map[market.Hash]int), make(map[market.Hash]*waiters)
+	l.receipts.indexByID, l.receipts.waitersByID = make(map[market.Hash]int), make(map[market.Hash]*waiters)
 	l.setState(s, nil)
 	return l, nil
 }
@@ -106,7 +106,7 @@ func (l *Ledger) Applied() uint64 {
 	return l.view.Version()
 }
 
-// Apply executes the transactions of a certified block, which must begin where the previous block ended.
+// Apply executes the transactions of a certified block. The block must begin where the previous block ended.
 func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	ops := make([][]byte, len(requests))
 	for i := range requests {
@@ -138,7 +138,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	l.view.Certificate = *c
 	l.lastBlockAt = time.Now()
 	l.receipts.wakeWaiters()
-	l.notify()
+	l.notifyChanged()
 	return nil
 }
 
@@ -210,7 +210,7 @@ func (l *Ledger) Certified() time.Time {
 	return l.lastBlockAt
 }
 
-func (l *Ledger) notify() {
+func (l *Ledger) notifyChanged() {
 	l.publishProgress()
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -274,10 +274,10 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	confirmed := c.Applied
 	if c.Applied == 0 {
 		l.divergenceErr, l.incomes = nil, incomes{}
-		l.receipts.truncate(0)
+		l.receipts.dropAbove(0)
 		l.trust.lastTrustedHeight = 0
 	} else if l.trust.suspended { // unlike a block, a state transfer does not confirm the earlier blocks
-		l.receipts.truncate(l.trust.lastTrustedHeight)
+		l.receipts.dropAbove(l.trust.lastTrustedHeight)
 		confirmed = l.trust.lastTrustedHeight
 	}
 	if l.divergenceErr != nil {
@@ -293,6 +293,6 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 		close(w.done)
 	}
 	clear(l.receipts.waitersByID)
-	l.notify()
+	l.notifyChanged()
 	return nil
 }

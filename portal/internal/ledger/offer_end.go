@@ -22,8 +22,8 @@ const (
 // FailedLast reports whether the latest verdict on an offer is Fail.
 func FailedLast(o *market.Offer) bool { return market.Verdict(o.Verdicts&3) == market.Fail }
 
-// offerEnd returns the reason why an offer has just entered the state OfferLeaving.
-func (v *View) offerEnd(service market.ID, provider uint64, o *market.Offer) OfferEnd {
+// offerEndReason returns the reason why an offer has just entered the state OfferLeaving.
+func (v *View) offerEndReason(service market.ID, provider uint64, o *market.Offer) OfferEnd {
 	d, _ := v.Device(o.Device)
 	switch s, _ := v.Service(service); {
 	case s.State == market.ServiceEnded:

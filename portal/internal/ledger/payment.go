@@ -16,14 +16,14 @@ type PaymentState uint8
 const (
 	Pending    PaymentState = iota // the next ledger on the route has not acknowledged the payment
 	Frozen                         // the next ledger was frozen before it acknowledged the payment
-	HandedOver                     // acknowledged by the next ledger; counts as credited unless returned
+	HandedOver                     // acknowledged by the next ledger; counts as credited unless it is sent back
 	Returned
 	Received
 )
 
-var paymentStates = [...]string{"pending", "frozen", "handedOver", "returned", "received"}
+var paymentStateNames = [...]string{"pending", "frozen", "handedOver", "returned", "received"}
 
-func (s PaymentState) String() string { return paymentStates[s] }
+func (s PaymentState) String() string { return paymentStateNames[s] }
 
 // Payment is an entry in an account's history of payments to and from other ledgers.
 type Payment struct {

@@ -34,18 +34,18 @@ type waiters struct {
 // receipts stores the receipts of the latest transactions. A client can resend a transaction, so it may be ordered more
 // than once. The first receipt is kept, unless it is a refusal that left the state unchanged.
 type receipts struct {
-	list            []Receipt // a ring buffer; once it is full, list[oldestIndex] is the oldest receipt
-	oldestIndex     int
-	byID            map[market.Hash]int
-	waitersByID     map[market.Hash]*waiters
-	currentBlockIDs []market.Hash // the IDs of the current block's receipts
+	list              []Receipt // a ring buffer; once it is full, list[oldestIndex] is the oldest receipt
+	oldestIndex       int
+	indexByID         map[market.Hash]int
+	waitersByID       map[market.Hash]*waiters
+	currentBlockTxIDs []market.Hash // the IDs of the current block's receipts
 }
 
 func (r *receipts) add(x Receipt) {
-	if i, ok := r.byID[x.ID]; ok {
+	if i, ok := r.indexByID[x.ID]; ok {
 		if r.list[i].Code.Refused() {
 			r.list[i] = x
-			r.currentBlockIDs = append(r.currentBlockIDs, x.ID)
+			r.currentBlockTxIDs = append(r.currentBlockTxIDs, x.ID)
 		}
 		return
 	}
@@ -55,13 +55,13 @@ func (r *receipts) add(x Receipt) {
 	} else {
 		at = r.oldestIndex
 		r.oldestIndex = (r.oldestIndex + 1) % receiptsKept
-		if old := r.list[at].ID; r.byID[old] == at {
-			delete(r.byID, old)
+		if old := r.list[at].ID; r.indexByID[old] == at {
+			delete(r.indexByID, old)
 		}
 		r.list[at] = x
 	}
-	r.byID[x.ID] = at
-	r.currentBlockIDs = append(r.currentBlockIDs, x.ID)
+	r.indexByID[x.ID] = at
+	r.currentBlockTxIDs = append(r.currentBlockTxIDs, x.ID)
 }
 
 // Refusals counts the recently rejected transactions by result code.
@@ -79,30 +79,30 @@ func (l *Ledger) Refusals() map[market.Code]int {
 
 // wakeWaiters wakes the callers of Await whose transactions are in the block that was just certified.
 func (r *receipts) wakeWaiters() {
-	for _, id := range r.currentBlockIDs {
+	for _, id := range r.currentBlockTxIDs {
 		if w := r.waitersByID[id]; w != nil {
 			close(w.done)
 			delete(r.waitersByID, id)
 		}
 	}
-	r.currentBlockIDs = r.currentBlockIDs[:0]
+	r.currentBlockTxIDs = r.currentBlockTxIDs[:0]
 }
 
 // dropDivergedBlock deletes the receipts of a block on which the copy and the cluster disagree.
 func (r *receipts) dropDivergedBlock(applied uint64) {
-	for _, id := range r.currentBlockIDs {
-		if i, ok := r.byID[id]; ok && r.list[i].Applied > applied {
-			delete(r.byID, id)
+	for _, id := range r.currentBlockTxIDs {
+		if i, ok := r.indexByID[id]; ok && r.list[i].Applied > applied {
+			delete(r.indexByID, id)
 		}
 	}
-	r.currentBlockIDs = r.currentBlockIDs[:0]
+	r.currentBlockTxIDs = r.currentBlockTxIDs[:0]
 }
 
 // Receipt returns a transaction's receipt. ok is false if the transaction was not ordered or the receipt was evicted.
 func (l *Ledger) Receipt(id market.Hash) (x Receipt, ok bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	i, ok := l.receipts.byID[id]
+	i, ok := l.receipts.indexByID[id]
 	if ok {
 		x = l.receipts.list[i]
 	}
@@ -118,7 +118,7 @@ func (l *Ledger) Await(ctx context.Context, id market.Hash, after uint64) (Recei
 	r := &l.receipts
 	for {
 		l.mu.Lock()
-		if i, ok := r.byID[id]; ok && r.list[i].Applied > after {
+		if i, ok := r.indexByID[id]; ok && r.list[i].Applied > after {
 			x := r.list[i]
 			l.mu.Unlock()
 			return x, nil

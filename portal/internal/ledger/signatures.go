@@ -16,8 +16,7 @@ import (
 // cofactoredRulesVersion is the first version of the rules that verifies signatures by ZIP-215.
 const cofactoredRulesVersion = 5
 
-// Signed reports whether g is a valid signature of a transaction, by the key that belongs to the role and the signer in
-// g.
+// Signed reports whether g is a valid signature of a transaction. The role and the signer named in g determine the key.
 func (l *Ledger) Signed(x *market.Tx, p market.Payload, g *market.Signature) bool {
 	l.mu.RLock()
 	key, ok := l.view.KeyOf(p, g.Role, g.Signer)

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// standingsKept is the maximum number of Standing entries per provider and service.
-const standingsKept = 64
+// maxStandings is the maximum number of Standing entries per provider and service.
+const maxStandings = 64
 
 // Standing records a provider's stake and reputation, and whether it is a service's active provider. The values apply
 // from Time until the provider's next Standing.
@@ -31,7 +31,7 @@ func (v *View) Standings(service market.ID) map[uint64][]Standing { return v.sta
 // recordStanding appends a provider's current [Standing] to its history if any value has changed.
 //
 // The stake in the history drops only for slashes and fines. When an offer's stake is unlocked, the history therefore
-// keeps the last amount. The history of such an offer is lost when the portal restarts.
+// keeps the last amount. The history of an unlocked offer is lost when the portal restarts.
 func (v *View) recordStanding(service market.ID, provider uint64) {
 	s, ok := v.Service(service)
 	if !ok {
@@ -63,7 +63,7 @@ func (v *View) recordStanding(service market.ID, provider uint64) {
 		return
 	}
 	list = append(list, now)
-	v.standings[service][provider] = slices.Delete(list, 0, max(0, len(list)-standingsKept))
+	v.standings[service][provider] = slices.Delete(list, 0, max(0, len(list)-maxStandings))
 }
 
 // rebuildStandings reconstructs the history of a provider's stake from the stored verdicts. It starts with the current

@@ -40,7 +40,7 @@ func (l *Ledger) Trust() {
 	defer l.mu.Unlock()
 	if l.divergenceErr == nil {
 		l.trust.suspended = false
-		l.notify()
+		l.notifyChanged()
 	}
 }
 
@@ -106,14 +106,14 @@ func (l *Ledger) ViewCertified(f func(*View)) bool {
 	return ok
 }
 
-// truncate drops the receipts above the given height.
-func (r *receipts) truncate(applied uint64) {
+// dropAbove drops the receipts above the given height.
+func (r *receipts) dropAbove(applied uint64) {
 	oldestFirst := slices.Concat(r.list[r.oldestIndex:], r.list[:r.oldestIndex])
-	*r = receipts{byID: make(map[market.Hash]int), waitersByID: r.waitersByID}
+	*r = receipts{indexByID: make(map[market.Hash]int), waitersByID: r.waitersByID}
 	for _, x := range oldestFirst {
 		if x.Applied <= applied {
 			r.add(x)
 		}
 	}
-	r.currentBlockIDs = nil
+	r.currentBlockTxIDs = nil
 }

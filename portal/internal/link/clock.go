@@ -15,15 +15,15 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// ClockConfig configures Clock. The fields that Config also has mean the same here.
+// ClockConfig configures Clock. Fields that it shares with Config are documented there.
 type ClockConfig struct {
 	Cluster *node.Cluster
 	Node    *node.Node
 	Portal  int
 	Dir     string
 	Logger  *slog.Logger
-	// Patience is how long ledger time may stand still before this process starts sending clock ticks. The callback in
-	// the field Works is called whenever the process starts or stops sending ticks.
+	// Patience is how long ledger time may stand still before this process starts sending clock ticks. The callback Works
+	// is called whenever the process starts or stops sending ticks.
 	Patience time.Duration
 	Works    func(bool)
 }

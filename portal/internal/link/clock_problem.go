@@ -11,10 +11,10 @@ import (
 // ClockProblem returns the likely cause of a lagging ledger time. It does not check whether the time actually lags. It
 // must not be used together with Config.Follow.
 func (l *Link) ClockProblem() monitor.ClockProblem {
-	// This duration is long enough for three requests to the validators to confirm that the state is current. It also
-	// covers twice the timeout after which a standby portal starts sending clock ticks.
+	// This duration covers three of the requests that ask the validators whether the state is current. It also covers
+	// twice the timeout after which a standby portal starts sending clock ticks.
 	const recent = 6 * time.Second
-	collector, pending := l.collector.Load(), l.ticks.pendingSince.Load()
+	collector, pending := l.collector.Load(), l.tickClient.pendingSince.Load()
 	age, proved := l.ProvedAge()
 	return monitor.ClockEvidence{
 		Collects:    collector != nil,

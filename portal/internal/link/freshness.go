@@ -70,7 +70,7 @@ func (l *Link) onFreshness(f follow.Freshness) {
 		return
 	}
 	select {
-	case l.needsConfirmation <- struct{}{}:
+	case l.confirmationWake <- struct{}{}:
 	default:
 	}
 }
@@ -81,7 +81,7 @@ func (l *Link) onFreshness(f follow.Freshness) {
 func (l *Link) requestBlocks() {
 	for {
 		select {
-		case <-l.needsConfirmation:
+		case <-l.confirmationWake:
 		case <-l.stopCtx.Done():
 			return
 		}

@@ -28,7 +28,7 @@ func TestLinkDistrustsRetiredKeysAndRequestsABlock(t *testing.T) {
 		cfg := follow.Config{Ledger: new(follow.Ledger)}
 		cfg.Founding = &epoch.Record{Epoch: 1}
 		l := &Link{
-			ledger: state, follower: follow.New(cfg), stopCtx: t.Context(), needsConfirmation: make(chan struct{}, 1),
+			ledger: state, follower: follow.New(cfg), stopCtx: t.Context(), confirmationWake: make(chan struct{}, 1),
 		}
 		trusted := func() bool { return state.IfTrusted(func() {}) }
 

@@ -55,29 +55,29 @@ type Config struct {
 
 // Link is a portal's connection to its cluster. It implements order.Cluster.
 type Link struct {
-	cluster   *node.Cluster
-	system    *node.System
-	node      *node.Node
-	logger    *slog.Logger
-	host      *nettcp.Host
-	readerID  protocols.NodeID
-	invoke    func(ctx context.Context, op []byte) ([]byte, error) // enqueue, except in tests
-	outbox    outbox
-	ticks     tickClient                       // idle unless the portal collects ledger time
-	collector atomic.Pointer[agents.Collector] // nil without Config.Clock
-	caughtUp  atomic.Bool
-	poller    *journalPoller // nil if blocks are certified
-	uplink    *uplink        // nil without Config.Follow
-	onFailure func(error)
-	onLatency func(time.Duration)
-	stopCtx   context.Context
-	cancel    context.CancelFunc
+	cluster    *node.Cluster
+	system     *node.System
+	node       *node.Node
+	logger     *slog.Logger
+	host       *nettcp.Host
+	readerID   protocols.NodeID
+	invoke     func(ctx context.Context, op []byte) ([]byte, error) // enqueue, except in tests
+	outbox     outbox
+	tickClient tickClient                       // idle unless the portal collects ledger time
+	collector  atomic.Pointer[agents.Collector] // nil without Config.Clock
+	caughtUp   atomic.Bool
+	poller     *journalPoller // nil if blocks are certified
+	uplink     *uplink        // nil without Config.Follow
+	onFailure  func(error)
+	onLatency  func(time.Duration)
+	stopCtx    context.Context
+	cancel     context.CancelFunc
 
-	ledger            *ledger.Ledger
-	follower          *follow.Follower // the portal's own; nil unless blocks are certified
-	freshness         freshness
-	needsConfirmation chan struct{} // wakes requestBlocks
-	waiters           followhost.Waiters
+	ledger           *ledger.Ledger
+	follower         *follow.Follower // the portal's own; nil unless blocks are certified
+	freshness        freshness
+	confirmationWake chan struct{} // wakes requestBlocks
+	waiters          followhost.Waiters
 }
 
 // ErrCertified is passed to Config.Failed when the validators switch from their journal to certified blocks. The caller
@@ -103,7 +103,7 @@ func New(c Config) (*Link, error) {
 		l.onLatency = func(time.Duration) {}
 	}
 	l.ledger, l.freshness.origin = c.Ledger, time.Now()
-	l.needsConfirmation, l.invoke = make(chan struct{}, 1), l.enqueue
+	l.confirmationWake, l.invoke = make(chan struct{}, 1), l.enqueue
 	l.stopCtx, l.cancel = context.WithCancel(context.Background())
 	if c.Follow != nil {
 		return l, l.setUpFollowerUplink(&c)
@@ -182,7 +182,7 @@ func (l *Link) Start() error {
 		return nil
 	}
 	go func() {
-		if err := l.poller.follow(l.stopCtx); err != nil {
+		if err := l.poller.pollLoop(l.stopCtx); err != nil {
 			l.onFailure(err)
 		}
 	}()
@@ -233,7 +233,7 @@ func (l *Link) N() int {
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	// Fail at once if the uplink is down. The operation could otherwise queue behind others that wait for the follower.
 	if l.uplink != nil {
-		if err := l.uplink.checkUp(); err != nil {
+		if err := l.uplink.checkIsUp(); err != nil {
 			return nil, err
 		}
 	}

@@ -26,8 +26,8 @@ func (l *Link) followerConfig(c *Config) follow.Config {
 	}
 }
 
-// recoverMachine returns the portal's ledger as a follow.Machine, after replaying the blocks that were logged since its
-// last snapshot.
+// recoverMachine returns the portal's ledger as a follow.Machine, after replaying the blocks that were logged since the
+// ledger's last snapshot.
 func (l *Link) recoverMachine(c *Config) (m follow.Machine) {
 	x := l.system
 	if m = (&ledgerMachine{ledger: c.Ledger, system: x, logger: c.Logger, beforeStateChange: l.beforeStateChange}); c.Store == nil {

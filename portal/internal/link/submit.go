@@ -44,12 +44,12 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	}
 	b := batcher.New(batcher.Config{Instances: l.system.Entry.BaseInstances, CanBundle: l.canBundle, OnCommit: c.OnCommit})
 	l.outbox.batcher, l.outbox.batcherClientID = b, first
-	l.ticks = tickClient{Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger}
+	l.tickClient = tickClient{Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger}
 	return l.host.AddClients(nettcp.ClientsSpec{First: first, Count: count, New: func(id protocols.NodeID) protocols.Client {
 		if id != grant.Collector() {
 			return b.AddClient(newClient(id))
 		}
-		collector := l.system.Load.Collector(&l.ticks).(*agents.Collector)
+		collector := l.system.Load.Collector(&l.tickClient).(*agents.Collector)
 		l.collector.Store(collector)
 		if l.poller == nil { // a portal that polls the journal sees ticks too late to act as a standby
 			collector.Standby(c.Portal, l.observeClock)
@@ -58,9 +58,9 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	}})
 }
 
-// bundlingVersion is the first cluster version whose replicas take the byte size of bundles into account when they
-// limit each of their logs.
-const bundlingVersion = 6
+// minBundlingClusterVersion is the first cluster version in which the limit on each of a replica's logs accounts for
+// the byte size of bundles.
+const minBundlingClusterVersion = 6
 
 // canBundle reports whether several transactions may be packed into one consensus operation, called a bundle.
 //
@@ -69,12 +69,12 @@ const bundlingVersion = 6
 // room for several operations would not fill up.
 func (l *Link) canBundle() bool {
 	record, _ := l.system.Epoch()
-	if l.uplink != nil { // with an uplink, this runs on the follower's event loop and may read its state
+	if l.uplink != nil { // with an uplink, this runs on the follower's event loop and may read that follower's state
 		record = l.follower.Trail().Record()
 	}
 	if o := &l.outbox; o.epochRecord != record {
 		o.epochRecord = record
-		o.recordAllowsBundles = l.poller == nil && record.Version >= bundlingVersion &&
+		o.recordAllowsBundles = l.poller == nil && record.Version >= minBundlingClusterVersion &&
 			cluster.OptionsAt(l.cluster, record).Int(scenario.BlockOption) == 1 &&
 			!l.cluster.Resolved().Gateways.Options().Unbundled
 	}

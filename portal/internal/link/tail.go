@@ -42,8 +42,8 @@ func (t *journalPoller) notifyOrdered() {
 	}
 }
 
-// follow polls until ctx ends. It returns an error if the local ledger copy cannot continue.
-func (t *journalPoller) follow(ctx context.Context) error {
+// pollLoop polls until ctx ends. It returns an error if the local ledger copy cannot continue.
+func (t *journalPoller) pollLoop(ctx context.Context) error {
 	timer := time.NewTimer(idlePollInterval)
 	defer timer.Stop()
 	for {

@@ -20,18 +20,18 @@ const releaseCheckInterval = 100 * time.Millisecond
 const maxTickWait = 10 * time.Second
 
 // tickClient submits the collector's clock ticks, one at a time, and reports their latency. To enforce minPeriod, it
-// withholds the result of the previous tick from the collector. Delaying the next tick itself would make that tick's
+// withholds the result of the previous tick from the collector. Delaying the next tick instead would make that tick's
 // clock readings stale.
 type tickClient struct {
 	protocols.Client
-	onLatency   func(time.Duration)
-	minPeriod   func() time.Duration // may be nil
-	ledger      *ledger.Ledger
-	env         protocols.Env
-	lastCheckAt protocols.Time // when the result was last withheld
-	withheldFor time.Duration  // how long the result has been withheld
-	invokedAt   protocols.Time
-	result      protocols.Completion
+	onLatency      func(time.Duration)
+	minPeriod      func() time.Duration // may be nil
+	ledger         *ledger.Ledger
+	env            protocols.Env
+	lastCheckAt    protocols.Time // when the result was last withheld
+	withheldFor    time.Duration  // how long the result has been withheld
+	invokedAt      protocols.Time
+	withheldResult protocols.Completion
 
 	pendingSince atomic.Pointer[time.Time] // nil unless a tick waits for its result
 }
@@ -40,7 +40,7 @@ type tickClient struct {
 // check also applies to a standby portal, because a standby starts sending ticks once no ticks arrive from other
 // portals.
 func (l *Link) CheckCommits() error {
-	if since := l.ticks.pendingSince.Load(); since != nil && time.Since(*since) > maxTickWait {
+	if since := l.tickClient.pendingSince.Load(); since != nil && time.Since(*since) > maxTickWait {
 		return fmt.Errorf("the validators did not commit a clock tick within %v; check edgebft cluster status", maxTickWait)
 	}
 	return nil
@@ -97,13 +97,13 @@ func (c *tickClient) releaseResultIfDue() {
 		c.lastCheckAt = c.env.Now()
 		c.env.SetTimer(releaseCheckInterval, 1, 0)
 	} else {
-		c.env.Complete(c.result)
+		c.env.Complete(c.withheldResult)
 	}
 }
 
 func (c *tickClient) onCompletion(now protocols.Time, r protocols.Completion) {
 	c.pendingSince.Store(nil)
 	c.onLatency(now.Sub(c.invokedAt))
-	c.result = r
+	c.withheldResult = r
 	c.releaseResultIfDue()
 }

@@ -80,13 +80,13 @@ func TestTickClientDeclaresIdleTime(t *testing.T) {
 
 func TestOverdueTickFailsReadiness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &Link{ticks: tickClient{Client: new(recordingClient), env: new(pacedEnv), onLatency: func(time.Duration) {}}}
-		l.ticks.Invoke(1, nil)
+		l := &Link{tickClient: tickClient{Client: new(recordingClient), env: new(pacedEnv), onLatency: func(time.Duration) {}}}
+		l.tickClient.Invoke(1, nil)
 		<-time.After(maxTickWait) // simulated time
 		require.NoError(t, l.CheckCommits())
 		<-time.After(time.Second)
 		require.ErrorContains(t, l.CheckCommits(), "did not commit")
-		l.ticks.onCompletion(0, protocols.Completion{})
+		l.tickClient.onCompletion(0, protocols.Completion{})
 		require.NoError(t, l.CheckCommits())
 	})
 }

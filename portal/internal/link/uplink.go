@@ -47,9 +47,9 @@ type uplink struct {
 	epochLinks                        atomic.Pointer[[]epoch.Link]
 	state                             atomic.Value          // monitor.Uplink
 	lastExchangeErr                   atomic.Pointer[error] // the error of the last exchange
-	// lastRejection is a copy of the local follower's status. It was taken at the first probe after the most recent time
-	// that the follower rejected data.
-	lastRejection follow.Status
+	// statusAtLastRejection is a copy of the local follower's status. The copy is taken at the first probe after that
+	// follower last rejected data.
+	statusAtLastRejection follow.Status
 }
 
 // setUpFollowerUplink finishes the setup of a Link that uses Config.Follow. Such a Link dials no validator, and its
@@ -192,8 +192,8 @@ func (u *uplink) addSenders() {
 	}
 }
 
-// checkUp returns an error unless the uplink is up.
-func (u *uplink) checkUp() error {
+// checkIsUp returns an error unless the uplink is up.
+func (u *uplink) checkIsUp() error {
 	if problem := u.link.Uplink().Problem(); problem != "" {
 		return fmt.Errorf("%w: %s", order.ErrNotSent, problem)
 	}
@@ -202,7 +202,7 @@ func (u *uplink) checkUp() error {
 
 // invoke passes an operation to the follower. The result is unverified; receipts come from certified blocks.
 func (u *uplink) invoke(ctx context.Context, op []byte) ([]byte, error) {
-	if err := u.checkUp(); err != nil {
+	if err := u.checkIsUp(); err != nil {
 		return nil, err
 	}
 	result, err := u.call(ctx, http.MethodPost, "/v1/invoke", op)
@@ -251,8 +251,8 @@ func (u *uplink) probe() (monitor.Uplink, error) {
 	defer cancel()
 	data, err := u.call(ctx, http.MethodGet, "/status", nil)
 	var own, theirs follow.Status
-	if u.runOnEventLoop(func() { own = u.link.follower.Status() }); own.Rejected > u.lastRejection.Rejected {
-		u.lastRejection = own
+	if u.runOnEventLoop(func() { own = u.link.follower.Status() }); own.Rejected > u.statusAtLastRejection.Rejected {
+		u.statusAtLastRejection = own
 	}
 	switch failure := *u.lastExchangeErr.Load(); {
 	case err != nil:
@@ -261,7 +261,7 @@ func (u *uplink) probe() (monitor.Uplink, error) {
 		return monitor.FollowerUnreachable, fmt.Errorf("/status is not a follower's status; %w", errNoFollower)
 	case failure != nil:
 		return monitor.FollowerUnreachable, failure
-	case own.Rejected > 0 && own.Applied == u.lastRejection.Applied:
+	case own.Rejected > 0 && own.Applied == u.statusAtLastRejection.Applied:
 		return monitor.FollowerInvalid, errors.New("the follower is faulty, or belongs to another cluster")
 	case theirs.Upstream == protocols.Nobody:
 		return monitor.UplinkDown, errors.New("the follower has no upstream")

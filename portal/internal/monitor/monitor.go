@@ -70,7 +70,7 @@ type Monitor struct {
 	lastAgreedPosition  *Position // the last agreed position, retained while the validators disagree
 	lastSampleAt        time.Time
 	appliedAtLastSample uint64
-	completedRequests   int
+	completedCount      int
 	totalLatency        time.Duration
 }
 
@@ -84,7 +84,7 @@ func New(protocol string, instances []string) *Monitor {
 func (m *Monitor) Complete(latency time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.completedRequests++
+	m.completedCount++
 	m.totalLatency += latency
 }
 
@@ -97,12 +97,12 @@ func (m *Monitor) Sample(now time.Time, applied uint64) {
 		s := Sample{
 			Time: unixSeconds(now), Throughput: float64(applied-m.appliedAtLastSample) / now.Sub(m.lastSampleAt).Seconds(),
 		}
-		if m.completedRequests > 0 {
-			s.Latency = new(float64(m.totalLatency) / float64(time.Millisecond) / float64(m.completedRequests))
+		if m.completedCount > 0 {
+			s.Latency = new(float64(m.totalLatency) / float64(time.Millisecond) / float64(m.completedCount))
 		}
 		m.state.Samples = appendBounded(m.state.Samples, s, maxSamples)
 	}
-	m.lastSampleAt, m.appliedAtLastSample, m.completedRequests, m.totalLatency = now, applied, 0, 0
+	m.lastSampleAt, m.appliedAtLastSample, m.completedCount, m.totalLatency = now, applied, 0, 0
 }
 
 // Observe records the validators' reports, which must not be modified afterwards.

@@ -36,8 +36,8 @@ const (
 // ErrSettings is returned if the settings of an endpoint are invalid.
 var ErrSettings = errors.New("invalid station settings")
 
-// identityPattern matches the name of a station.
-var identityPattern = regexp.MustCompile(`^[\w*=:+|@.~-]+$`)
+// stationNamePattern matches the name of a station.
+var stationNamePattern = regexp.MustCompile(`^[\w*=:+|@.~-]+$`)
 
 // Biller authorises tokens and stores the events that a station reports. Its methods are called one at a time.
 type Biller interface {
@@ -71,7 +71,7 @@ type Endpoint struct {
 
 // Listen opens a listener and returns the URL for the station. Serve closes the listener.
 func (e *Endpoint) Listen(address string) (string, error) {
-	if !identityPattern.MatchString(e.Name) || e.Name == "." || e.Name == ".." {
+	if !stationNamePattern.MatchString(e.Name) || e.Name == "." || e.Name == ".." {
 		return "", fmt.Errorf("%w: its name %q must consist of letters, digits and any of .*-_=:+|@", ErrSettings, e.Name)
 	}
 	if n := len(e.Password); n != 0 && (n < minPasswordLength || n > maxPasswordLength) {
@@ -125,9 +125,9 @@ func (e *Endpoint) Serve(ctx context.Context) (err error) {
 }
 
 // mayBeFromWebPage reports whether a web page may have made the request. An Origin header alone does not prove that,
-// because some websocket libraries send the server's own host as Origin. A page has that origin only if this machine
-// serves the page. Requests from such a page are recognised by the headers that the browser adds, which the page cannot
-// remove.
+// because some websocket libraries send the server's own host as Origin. A web page can send the same Origin, but only
+// if this machine serves the page. Such a page is recognised by the headers that the browser adds, which the page
+// cannot remove.
 func mayBeFromWebPage(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" {

@@ -20,8 +20,8 @@ const (
 	// error.
 	maxIDLength          = 36
 	maxDescriptionLength = 255
-	// noID is the ID in the response to a message whose own ID cannot be read.
-	noID = "-1"
+	// unknownMessageID is the ID in the response to a message whose own ID cannot be read.
+	unknownMessageID = "-1"
 )
 
 // Kinds of messages.
@@ -43,7 +43,7 @@ func newError(code, format string, args ...any) *Error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
-// frame is an OCPP message: a call, a result or an error. Only a call has an action, and an error has no payload.
+// frame is an OCPP message: a call, a result or an error. Only a call has an action. An error has no payload.
 type frame struct {
 	kind    int
 	id      string
@@ -57,7 +57,7 @@ func readFrame(text []byte) (f frame, _ *Error) {
 	var parts []json.RawMessage
 	if json.Unmarshal(text, &parts) != nil || len(parts) < 3 || json.Unmarshal(parts[0], &f.kind) != nil ||
 		json.Unmarshal(parts[1], &f.id) != nil || f.id == "" || len(f.id) > maxIDLength {
-		return frame{id: noID}, newError("RpcFrameworkError", `a message must have the form [2, "id", "Action", {}], with an id of %d characters at most`, maxIDLength)
+		return frame{id: unknownMessageID}, newError("RpcFrameworkError", `a message must have the form [2, "id", "Action", {}], with an id of %d characters at most`, maxIDLength)
 	}
 	complete := false
 	switch f.kind {

@@ -73,17 +73,17 @@ func (s *Sample) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// Location is an index into locations. The zero value is the outlet.
+// Location is an index into billableLocations. The zero value is the outlet.
 type Location int
 
-// locations lists the meters that can be billed, best first. The car's meter is not trusted, and the meter at the grid
-// inlet also counts other cars.
-var locations = []string{"Outlet", "Cable", "Body"}
+// billableLocations lists the meters that can be billed, best first. The car's meter is not trusted, and the meter at
+// the grid inlet also counts other cars.
+var billableLocations = []string{"Outlet", "Cable", "Body"}
 
 // meterAndPhase returns the meter that took a sample, and the electrical phase (0 for the sum of all phases). ok is
 // true only if the sample is an energy reading that can be billed.
 func (s *Sample) meterAndPhase() (at Location, phase int, ok bool) {
-	at = Location(slices.Index(locations, cmp.Or(s.Location, "Outlet")))
+	at = Location(slices.Index(billableLocations, cmp.Or(s.Location, "Outlet")))
 	phase = slices.Index([]string{"", "L1", "L2", "L3", "", "L1-N", "L2-N", "L3-N"}, s.Phase)
 	return at, phase % 4, at >= 0 && phase >= 0 && cmp.Or(s.Measurand, billedMeasurand) == billedMeasurand
 }
@@ -100,7 +100,7 @@ type Reading struct {
 // Readings returns the energy meter readings in an event, ordered by location and then from first to last. If a sample
 // cannot be read, Readings returns an error together with the remaining readings.
 func (e *TransactionEvent) Readings() (list []Reading, err error) {
-	for at := range Location(len(locations)) {
+	for at := range Location(len(billableLocations)) {
 		groups, wrong := e.groupSamples(at)
 		err = cmp.Or(err, wrong)
 		phases := 0
@@ -108,7 +108,7 @@ func (e *TransactionEvent) Readings() (list []Reading, err error) {
 			phases = max(phases, g.phaseCount())
 		}
 		slices.SortStableFunc(groups, func(a, b *sampleGroup) int {
-			return cmp.Or(cmp.Compare(contextOrder[a.context], contextOrder[b.context]), a.time.Compare(b.time))
+			return cmp.Or(cmp.Compare(rankByContext[a.context], rankByContext[b.context]), a.time.Compare(b.time))
 		})
 		for _, g := range groups {
 			if wh := g.totalWh(); g.phaseCount() == phases && !math.IsNaN(wh) { // a reading must cover all phases
@@ -119,10 +119,10 @@ func (e *TransactionEvent) Readings() (list []Reading, err error) {
 	return list, err
 }
 
-// contextOrder gives the sort rank of the OCPP field "context" of a sample: Begin comes first and End comes last. The
+// rankByContext gives the sort rank of the OCPP field "context" of a sample: Begin comes first and End comes last. The
 // rank takes precedence over timestamps, because stations repeat the first sample with the timestamp of the last
 // sample.
-var contextOrder = map[string]int{Begin: -1, End: 1}
+var rankByContext = map[string]int{Begin: -1, End: 1}
 
 // maxPhaseSkew is the longest time between the samples of one reading.
 const maxPhaseSkew = 2 * time.Second

@@ -58,7 +58,7 @@ func readAbridged(message io.Reader) (f frame) {
 	input := &io.LimitedReader{R: message, N: maxPartBytes}
 	p := partReader{input, json.NewDecoder(input)}
 	if !p.expect('[') || !p.decode(&f.kind) || !p.decode(&f.id) || f.id == "" || len(f.id) > maxIDLength {
-		return frame{id: noID}
+		return frame{id: unknownMessageID}
 	}
 	if f.kind == kindCall && p.decode(&f.action) && f.action == "TransactionEvent" && p.expect('{') {
 		f.payload = p.readAbridgedEvent()
@@ -72,7 +72,7 @@ func (p partReader) readAbridgedEvent() json.RawMessage {
 		token, _ := p.decoder.Token()
 		name, ok := token.(string)
 		if name == "meterValue" {
-			fields[name], ok = p.outerMeterValues()
+			fields[name], ok = p.readAbridgedMeterValues()
 		} else if ok {
 			fields[name] = new(json.RawMessage)
 			ok = p.decode(fields[name])
@@ -88,9 +88,9 @@ func (p partReader) readAbridgedEvent() json.RawMessage {
 	return payload
 }
 
-// outerMeterValues reads a list of meter values, and skips those without a billable sample. Of the rest, it returns the
-// values at both ends of the list, and the values marked Begin or End.
-func (p partReader) outerMeterValues() ([]MeterValue, bool) {
+// readAbridgedMeterValues reads a list of meter values, and skips those without a billable sample. Of the rest, it
+// returns the values at both ends of the list, and the values marked Begin or End.
+func (p partReader) readAbridgedMeterValues() ([]MeterValue, bool) {
 	if !p.expect('[') {
 		return nil, false
 	}
@@ -102,7 +102,7 @@ func (p partReader) outerMeterValues() ([]MeterValue, bool) {
 		}
 		v.Samples = slices.DeleteFunc(v.Samples, func(s Sample) bool { _, _, ok := s.meterAndPhase(); return !ok })
 		v.Samples = slices.Clone(v.Samples[:min(len(v.Samples), maxParts)])
-		marked := slices.ContainsFunc(v.Samples, func(s Sample) bool { return contextOrder[s.Context] != 0 })
+		marked := slices.ContainsFunc(v.Samples, func(s Sample) bool { return rankByContext[s.Context] != 0 })
 		switch {
 		case len(v.Samples) == 0:
 		case len(kept) < maxParts || marked && len(kept) < 2*maxParts:

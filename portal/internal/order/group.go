@@ -8,18 +8,19 @@ import (
 )
 
 // Group makes the transactions of one HTTP request reach the cluster's queue together, although each transaction has
-// its own goroutine. Otherwise the first transactions would be sent to the cluster as separate requests. The group
-// waits only for local checks: a transaction leaves the group if it is rejected or has to wait for another transaction.
+// its own goroutine. Otherwise the first transactions would be sent to the cluster as separate consensus requests. The
+// group waits only for local checks: a transaction leaves the group if it is rejected or has to wait for another
+// transaction.
 type Group struct {
-	mu             sync.Mutex
-	awaitedMembers int
-	postponedAdds  []func()
-	flush          func()
+	mu            sync.Mutex
+	awaitedCount  int
+	postponedAdds []func()
+	flush         func()
 }
 
 type member struct {
-	group   *Group
-	arrived bool // guarded by the group's lock
+	group *Group
+	ready bool // guarded by the group's lock
 }
 
 type memberKey struct{}
@@ -30,7 +31,7 @@ type memberKey struct{}
 func (g *Group) Join(ctx context.Context) context.Context {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.awaitedMembers++
+	g.awaitedCount++
 	return context.WithValue(ctx, memberKey{}, &member{group: g})
 }
 
@@ -57,14 +58,14 @@ func markMemberReady(ctx context.Context, add, flush func()) bool {
 	}
 	g := m.group
 	g.mu.Lock()
-	if m.arrived {
+	if m.ready {
 		g.mu.Unlock()
 		return false
 	}
-	if m.arrived, g.awaitedMembers = true, g.awaitedMembers-1; add != nil {
+	if m.ready, g.awaitedCount = true, g.awaitedCount-1; add != nil {
 		g.postponedAdds, g.flush = append(g.postponedAdds, add), flush
 	}
-	last := g.awaitedMembers == 0
+	last := g.awaitedCount == 0
 	g.mu.Unlock()
 	if last && len(g.postponedAdds) > 0 {
 		for _, add := range g.postponedAdds {

@@ -16,7 +16,7 @@ import (
 
 // Default timeouts for Options.
 const (
-	// DefaultHold is how long a transaction waits for its account's transactions with lower nonces.
+	// DefaultHold is how long a transaction waits for the transactions with lower nonces from the same account.
 	DefaultHold = 5 * time.Second
 	// DefaultPatience is how long the cluster may take to order a transaction. After that, the client must retry.
 	DefaultPatience = 30 * time.Second
@@ -124,7 +124,7 @@ func (q *Queue) runSubmission(ctx context.Context, f *submission, digest [sha256
 
 func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Receipt, error) {
 	if code := q.ledger.Try(op); code.Refused() && code != market.ErrNonceGap {
-		return q.refuse(x, code), nil
+		return q.refusalReceipt(x, code), nil
 	}
 	if x.Sender != 0 {
 		release, ok, err := q.awaitTurn(ctx, x)
@@ -132,7 +132,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 			return ledger.Receipt{}, err
 		}
 		if !ok {
-			return q.refuse(x, market.ErrNonceGap), nil
+			return q.refusalReceipt(x, market.ErrNonceGap), nil
 		}
 		defer release()
 	}
@@ -141,7 +141,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	before := q.ledger.Applied()
 	// Another client of this account may already have used the nonce.
 	if used, ok := q.ledger.Nonce(x.Sender); ok && x.Nonce <= used {
-		return q.refuse(x, market.ErrNonceReplay), nil
+		return q.refusalReceipt(x, market.ErrNonceReplay), nil
 	}
 	if up, need := q.cluster.Up(), q.options.Quorum(); up < need {
 		return ledger.Receipt{}, fmt.Errorf("%w: %d of the %d needed", ErrNoQuorum, up, need)
@@ -180,8 +180,8 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	return r, fmt.Errorf("%w (%w)", ErrPending, err)
 }
 
-// refuse returns the receipt of a transaction that is not submitted.
-func (q *Queue) refuse(x *market.Tx, code market.Code) ledger.Receipt {
+// refusalReceipt returns the receipt of a transaction that is not submitted.
+func (q *Queue) refusalReceipt(x *market.Tx, code market.Code) ledger.Receipt {
 	if code == market.ErrNonceReplay { // the same transaction may have been ordered a moment ago
 		r, ok := q.ledger.Receipt(x.ID())
 		if !ok {

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	maxListings = 1024 // limits the cached listings
+	maxCachedListings = 1024 // limits the cached listings
 	// A description may be hand-written, so the page enforces the same limits on routes as a device does.
 	maxListedRoutes    = 64
 	maxListedPathBytes = 200
-	// routesInSummary is the maximum number of routes that a list of devices shows for each device.
-	routesInSummary = 3
+	// maxRoutesInSummary is the maximum number of routes that a list of devices shows for each device.
+	maxRoutesInSummary = 3
 )
 
 // listingCache caches the validated address and price list of each Thing Description.
@@ -43,7 +43,7 @@ func (s *server) listingOf(hash market.Hash) direct.Listing {
 	if err != nil { // cache nothing, because the description may be uploaded later
 		return direct.Listing{}
 	}
-	if c.byHash == nil || len(c.byHash) >= maxListings {
+	if c.byHash == nil || len(c.byHash) >= maxCachedListings {
 		c.byHash = make(map[market.Hash]direct.Listing)
 	}
 	l := direct.ListingIn(description)
@@ -59,8 +59,8 @@ func isInvalidRoute(r direct.Route) bool {
 	return err != nil || len(r.Path) > maxListedPathBytes
 }
 
-// callPrices summarises the prices of the routes that anyone can call. It is empty without routes.
-func callPrices(routes direct.Routes) string {
+// formatCallPrices summarises the prices of the routes that anyone can call. It is empty without routes.
+func formatCallPrices(routes direct.Routes) string {
 	var prices []uint64
 	summary := ""
 	for _, r := range routes {
@@ -106,7 +106,7 @@ func (s *server) callOffer(v *ledger.View, r *http.Request, id market.ID, maxRou
 	}
 	for _, route := range l.Routes[:len(l.Routes)-o.Omitted] {
 		o.Routes = append(o.Routes,
-			callRoute{route.Method, escapePath(route.Path), callPrices(direct.Routes{route}), callCommand(r, id, route)})
+			callRoute{route.Method, escapePath(route.Path), formatCallPrices(direct.Routes{route}), callCommand(r, id, route)})
 	}
 	return o
 }

@@ -73,7 +73,7 @@ func (s *server) serveChannels(w http.ResponseWriter, r *http.Request) {
 		})
 		calls := slices.DeleteFunc(slices.Clone(offers), func(o relay.Offer) bool { return !o.Calls })
 		x.Calls = paginate(x.sectorPageContext, "calls", calls, nil, func(o relay.Offer) callOffer {
-			return s.callOffer(v, r, o.Device, routesInSummary)
+			return s.callOffer(v, r, o.Device, maxRoutesInSummary)
 		})
 		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool { return o.Price == 0 })
 		x.Offers = paginate(x.sectorPageContext, "offers", offers, nil, func(o relay.Offer) readingOffer {

@@ -15,7 +15,7 @@ import (
 // reservationPeriod is how long the page reserves a connector, unless the ledger's limit is lower.
 const reservationPeriod = 15 * time.Minute
 
-type station struct {
+type stationView struct {
 	titledDevice
 	market.Tariff
 	Place    string
@@ -27,7 +27,7 @@ type station struct {
 	NoShow   uint64 // the fee for an unused reservation
 }
 
-type session struct {
+type sessionRow struct {
 	market.Session
 	ID       market.ID
 	At       titledDevice
@@ -39,8 +39,8 @@ type session struct {
 // chargingPage is the template data of /charging.
 type chargingPage struct {
 	*sectorPageContext
-	Stations tablePage[station]
-	Sessions tablePage[session]
+	Stations tablePage[stationView]
+	Sessions tablePage[sessionRow]
 	HeldMS   uint64
 	Held     string
 }
@@ -55,10 +55,10 @@ func (s *server) fillChargingPage(v *ledger.View, in *sectorPageContext) (any, s
 		}
 		stations = []market.ID{in.Device.ID}
 	}
-	x.Stations = paginate(in, "stations", stations, nil, func(id market.ID) station {
+	x.Stations = paginate(in, "stations", stations, nil, func(id market.ID) stationView {
 		d, _ := v.Device(id)
 		t, _ := v.Tariff(id)
-		row := station{s.titledDevice(v, id), t, formatPosition(d.Lat, d.Lon), d.Owner, isForSale(&d), slices.Clone(v.Occupied[id]), 1, 0, 0}
+		row := stationView{s.titledDevice(v, id), t, formatPosition(d.Lat, d.Lon), d.Owner, isForSale(&d), slices.Clone(v.Occupied[id]), 1, 0, 0}
 		if in.Fair {
 			row.NoShow = max(costAtHourlyPrice(t.HourPrice, x.HeldMS), costAtHourlyPrice(1, x.HeldMS)*in.HoldPrice)
 		}
@@ -71,11 +71,11 @@ func (s *server) fillChargingPage(v *ledger.View, in *sectorPageContext) (any, s
 	x.Sessions = paginate(in, "sessions", in.selectIDs(v.Sessions, v.SessionsOf, v.SessionsAt), func(id market.ID) uint64 {
 		c, _ := v.Session(id)
 		return activeFirstRank(c.State < market.SessionClosed, c.Due)
-	}, func(id market.ID) session {
+	}, func(id market.ID) sessionRow {
 		c, _ := v.Session(id)
-		row := session{Session: c, ID: id, At: s.titledDevice(v, c.Station), Is: plain.Name(c.State), Back: c.MaxCost - c.Cost - c.NoShowFee}
+		row := sessionRow{Session: c, ID: id, At: s.titledDevice(v, c.Station), Is: plain.Name(c.State), Back: c.MaxCost - c.Cost - c.NoShowFee}
 		if c.State == market.SessionStopped || c.State == market.SessionClosed {
-			row.Wh, row.Took = c.StopWh-c.StartWh, hoursAndMinutes(c.StopTime-c.StartTime)
+			row.Wh, row.Took = c.StopWh-c.StartWh, formatHoursAndMinutes(c.StopTime-c.StartTime)
 		}
 		return row
 	})

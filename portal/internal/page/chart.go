@@ -15,8 +15,8 @@ type chart struct {
 	Low, High     string
 }
 
-// curveOf plots readings over time. It returns nil for fewer than two readings.
-func curveOf(readings []market.Reading) *chart {
+// chartOf plots readings over time. It returns nil for fewer than two readings.
+func chartOf(readings []market.Reading) *chart {
 	if len(readings) < 2 {
 		return nil
 	}

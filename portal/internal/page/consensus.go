@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 )
 
-// consensus is the template data for the upper part of the operator's page, which shows the state of consensus.
-type consensus struct {
+// consensusView is the template data for the upper part of the operator's page, which shows the state of consensus.
+type consensusView struct {
 	monitor.Snapshot
 	Throughput, Latency string
 	Changes             []consensusChange // the latest first
@@ -25,11 +25,11 @@ type consensus struct {
 
 type consensusChange struct{ Label, Age string }
 
-func (s *server) consensus() *consensus {
+func (s *server) consensusData() *consensusView {
 	if s.options.Consensus == nil {
 		return nil
 	}
-	x := &consensus{
+	x := &consensusView{
 		Snapshot: s.options.Consensus(), Throughput: "–", Latency: "–", Buttons: s.options.SetValidator != nil,
 	}
 	sum := 0.0
@@ -54,13 +54,13 @@ func (s *server) consensus() *consensus {
 	return x
 }
 
-func (s *server) addConsensus() {
+func (s *server) addConsensusRoutes() {
 	if s.options.Consensus != nil {
 		s.mux.HandleFunc("GET /operator/history", s.serveConsensusHistory)
 	}
 	if s.options.SetValidator != nil {
-		s.mux.Handle("POST /operator/validators/{id}/stop", protectDemoControl(s.setValidator(false)))
-		s.mux.Handle("POST /operator/validators/{id}/restart", protectDemoControl(s.setValidator(true)))
+		s.mux.Handle("POST /operator/validators/{id}/stop", protectDemoControl(s.setValidatorHandler(false)))
+		s.mux.Handle("POST /operator/validators/{id}/restart", protectDemoControl(s.setValidatorHandler(true)))
 	}
 }
 
@@ -71,7 +71,7 @@ func (s *server) serveConsensusHistory(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"samples": x.Samples, "events": x.Events}) // the client may have left
 }
 
-func (s *server) setValidator(running bool) http.HandlerFunc {
+func (s *server) setValidatorHandler(running bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.Atoi(r.PathValue("id"))
 		if err != nil {

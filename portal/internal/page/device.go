@@ -96,13 +96,13 @@ func (s *server) fillDevicePage(v *ledger.View, in *sectorPageContext, id market
 	for _, topicID := range v.Topics[id] {
 		if t, ok := v.Topic(topicID); ok && (t.Kind == market.Public || isOnOffer(&t)) {
 			x.Topics = append(x.Topics, topic{
-				hex.EncodeToString(topicID[:]), formatTokens(t.UnitPrice) + " " + perUnit(t.UnitMS), unitsLabel(t.UnitMS),
+				hex.EncodeToString(topicID[:]), formatTokens(t.UnitPrice) + " " + formatPerUnit(t.UnitMS), unitsLabel(t.UnitMS),
 				t.Kind == market.Public, t.UnitPrice, t.UnitMS, max(t.MinUnits, 1),
 			})
 		}
 	}
 	all := v.Readings(id)
-	x.Curve = curveOf(all)
+	x.Curve = chartOf(all)
 	for _, r := range slices.Backward(all[max(0, len(all)-readingsShown):]) {
 		x.Readings = append(x.Readings, reading{s.displayTime(r.Time), formatSigned(r.Value), nameOf(s.options.Vocabulary.Units, "unit", int64(r.Unit))})
 	}

@@ -20,7 +20,7 @@ type federationPage struct {
 	Payments tablePage[fedapi.RemotePayment]
 	// HubUplink returns the status of the connection to the hub. It is a function so that the template can call it after
 	// the ledger has been unlocked.
-	HubUplink func() *finding
+	HubUplink func() *healthFinding
 	// CanCut is true if visitors may cut the connection to the hub, as in the demo. IsCut is true while it is cut.
 	CanCut, IsCut bool
 }
@@ -37,11 +37,11 @@ var returnReasons = map[string]string{
 // Explain returns the text for a payment's reason.
 func (*federationPage) Explain(reason string) string { return returnReasons[reason] }
 
-func (s *server) addFederation() {
+func (s *server) addFederationRoutes() {
 	s.mux.Handle("GET /federation", s.sectorHandler(sectorPage{"federation", "Sites", ledger.FederationEvents, (*server).fillFederationPage}))
 	if s.options.UplinkCut != nil {
-		s.mux.Handle("POST /federation/uplink/cut", protectDemoControl(s.cutUplink(true)))
-		s.mux.Handle("POST /federation/uplink/restore", protectDemoControl(s.cutUplink(false)))
+		s.mux.Handle("POST /federation/uplink/cut", protectDemoControl(s.cutUplinkHandler(true)))
+		s.mux.Handle("POST /federation/uplink/restore", protectDemoControl(s.cutUplinkHandler(false)))
 	}
 }
 
@@ -64,7 +64,7 @@ func (s *server) fillFederationPage(v *ledger.View, in *sectorPageContext) (body
 }
 
 // hubUplinkFinding returns the health of the connection to the hub, or nil if the ledger is not a site.
-func (s *server) hubUplinkFinding() *finding {
+func (s *server) hubUplinkFinding() *healthFinding {
 	const name = "Uplink to the hub"
 	var f fedapi.Federation
 	s.ledger.View(func(v *ledger.View) { f = exchange.Describe(v.Federation()) })
@@ -73,17 +73,17 @@ func (s *server) hubUplinkFinding() *finding {
 	}
 	switch u := s.options.HubUplink(); {
 	case f.Hub() == nil:
-		return &finding{name, "frozen", "Payments to and from other ledgers have ended. Local trading continues.", false}
+		return &healthFinding{name, "frozen", "Payments to and from other ledgers have ended. Local trading continues.", false}
 	case u.State == fedapi.UplinkUp:
-		return &finding{name, "up", "This portal relays payments in both directions.", true}
+		return &healthFinding{name, "up", "This portal relays payments in both directions.", true}
 	case u.State == fedapi.UplinkDown:
-		return &finding{name, "down", fmt.Sprintf("No exchange for %s. Payments to and from other ledgers wait, and local "+
+		return &healthFinding{name, "down", fmt.Sprintf("No exchange for %s. Payments to and from other ledgers wait, and local "+
 			"trading continues. Last error: %s.", formatDuration(milliseconds(u.SilentMS)), u.Problem), false}
 	}
-	return &finding{name, "not configured", "This portal runs without --hub, so another must relay the payments.", false}
+	return &healthFinding{name, "not configured", "This portal runs without --hub, so another must relay the payments.", false}
 }
 
-func (s *server) cutUplink(cut bool) http.HandlerFunc {
+func (s *server) cutUplinkHandler(cut bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s.options.UplinkCut.Store(cut)
 		back := url.URL{Path: "/federation", RawQuery: r.URL.RawQuery}

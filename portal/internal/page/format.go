@@ -52,8 +52,8 @@ func formatDuration(d time.Duration) string {
 	return "less than a second"
 }
 
-// hoursAndMinutes formats a billed duration, for which formatDuration would round too coarsely.
-func hoursAndMinutes(ms uint64) string {
+// formatHoursAndMinutes formats a billed duration, for which formatDuration would round too coarsely.
+func formatHoursAndMinutes(ms uint64) string {
 	if ms < 60_000 {
 		return formatDuration(milliseconds(ms))
 	}
@@ -64,8 +64,8 @@ func hoursAndMinutes(ms uint64) string {
 	return fmt.Sprintf("%d\u00a0h %s", ms/3_600_000, minutes)
 }
 
-// perUnit returns the unit of time that follows a price, such as "an hour".
-func perUnit(ms uint64) string {
+// formatPerUnit returns the unit of time that follows a price, such as "an hour".
+func formatPerUnit(ms uint64) string {
 	switch ms {
 	case 60_000:
 		return "a minute"
@@ -79,7 +79,7 @@ func perUnit(ms uint64) string {
 
 // unitsLabel returns the label for a number of purchased time units, such as "hours".
 func unitsLabel(ms uint64) string {
-	if one, ok := strings.CutPrefix(perUnit(ms), "a"); ok { // a minute, an hour
+	if one, ok := strings.CutPrefix(formatPerUnit(ms), "a"); ok { // a minute, an hour
 		return strings.TrimPrefix(strings.TrimPrefix(one, "n"), " ") + "s"
 	}
 	return "times " + periodOf(ms).String()
@@ -104,8 +104,8 @@ func (s *server) displayTime(ms uint64) displayTime {
 // ISO returns the time in RFC 3339 format.
 func (m displayTime) ISO() string { return m.at.Format(time.RFC3339) }
 
-// NowISO returns the time at which the page was rendered, in RFC 3339 format. For times on that same day, the method
-// String omits the date.
+// NowISO returns the time at which the page was rendered, in RFC 3339 format. The method String omits the date from
+// times that fall on the day of rendering.
 func (m displayTime) NowISO() string { return m.now.UTC().Format(time.RFC3339) }
 
 // String returns the time in UTC, in the layouts that static/times.js converts to local time.

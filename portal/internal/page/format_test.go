@@ -20,9 +20,9 @@ func TestValueFormatting(t *testing.T) {
 		{"1,234,567 tokens", formatTokens(1234567)},
 		{"18,446,744,073,709,551,615 tokens", formatTokens(1<<64 - 1)},
 		{"−9,223,372,036,854,775,808", formatSigned(-1 << 63)},
-		{"a minute", perUnit(60_000)},
-		{"an hour", perUnit(3_600_000)},
-		{"for 10 seconds", perUnit(10_000)},
+		{"a minute", formatPerUnit(60_000)},
+		{"an hour", formatPerUnit(3_600_000)},
+		{"for 10 seconds", formatPerUnit(10_000)},
 		{"hours", unitsLabel(3_600_000)},
 		{"days", unitsLabel(86_400_000)},
 		{"times 10 seconds", unitsLabel(10_000)},
@@ -62,7 +62,7 @@ func TestPrintedDurationsParse(t *testing.T) {
 		require.Equal(t, d, parse(periodOf(ms).String()))
 		if d >= time.Second { // both formats are rounded
 			require.LessOrEqual(t, (parse(formatDuration(d)) - d).Abs(), min(d/3, 12*time.Hour))
-			require.LessOrEqual(t, (parse(hoursAndMinutes(ms)) - d).Abs(), min(d/2, time.Minute))
+			require.LessOrEqual(t, (parse(formatHoursAndMinutes(ms)) - d).Abs(), min(d/2, time.Minute))
 		}
 	})
 }

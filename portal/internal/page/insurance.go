@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-type cover struct {
+type policyRow struct {
 	market.Cover
 	ID     market.ID
 	On     titledDevice
@@ -18,7 +18,7 @@ type cover struct {
 // insurancePage is the template data of /cover.
 type insurancePage struct {
 	*sectorPageContext
-	Covers tablePage[cover]
+	Covers tablePage[policyRow]
 	Units  map[string]int64
 }
 
@@ -27,8 +27,8 @@ func (s *server) fillInsurancePage(v *ledger.View, in *sectorPageContext) (any, 
 	return &insurancePage{in, paginate(in, "covers", in.selectIDs(v.Covers, v.CoversOf, v.CoversOn), func(id market.ID) uint64 {
 		c, _ := v.Cover(id)
 		return activeFirstRank(c.State <= market.CoverClosing, c.Due)
-	}, func(id market.ID) cover {
+	}, func(id market.ID) policyRow {
 		c, _ := v.Cover(id)
-		return cover{c, id, s.titledDevice(v, c.Device), plain.Name(c.State), nameOf(units, "of unit", int64(c.Unit))}
+		return policyRow{c, id, s.titledDevice(v, c.Device), plain.Name(c.State), nameOf(units, "of unit", int64(c.Unit))}
 	}), units}, ""
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // maxNamesAge is the age at which the deviceAccounts snapshot is replaced. Until then, a device's new account is shown
-// without its name.
+// without the device's name.
 const maxNamesAge = 5 * time.Second
 
 // deviceAccounts maps accounts to the devices that have the same key. It is an immutable snapshot, so that
@@ -27,20 +27,20 @@ type deviceAccounts struct {
 
 // refreshNames replaces the deviceAccounts snapshot if it is older than maxNamesAge.
 func (s *server) refreshNames() {
-	old, now := s.names.Load(), s.options.Now()
+	old, now := s.deviceAccounts.Load(), s.options.Now()
 	if s.options.Description == nil || old != nil && now.Sub(old.takenAt).Abs() < maxNamesAge {
 		return
 	}
 	n := &deviceAccounts{now, make(map[uint64]*market.Device)}
 	s.ledger.View(func(v *ledger.View) {
-		for _, id := range v.Devices.After(market.ID{}, maxScanned) {
+		for _, id := range v.Devices.After(market.ID{}, maxScannedRecords) {
 			d, _ := v.Device(id)
 			if account := v.State.AccountOf(d.Key); account != 0 {
 				n.devices[account] = &market.Device{TDHash: d.TDHash, Class: d.Class}
 			}
 		}
 	})
-	s.names.Store(n)
+	s.deviceAccounts.Store(n)
 }
 
 // namedAccount is an account with its display name.
@@ -62,7 +62,7 @@ func (s *server) namedAccount(account uint64) namedAccount {
 	if s.options.ChosenName != nil {
 		name = s.options.ChosenName(account)
 	}
-	if n := s.names.Load(); name == "" && n != nil && n.devices[account] != nil {
+	if n := s.deviceAccounts.Load(); name == "" && n != nil && n.devices[account] != nil {
 		name = s.title(n.devices[account])
 	}
 	if name == "" {

@@ -24,28 +24,28 @@ type refusalCount struct {
 	Code  uint16
 	Cause string
 	Times string
-	times int
+	count int
 }
 
-// finding is the result of one health check, with an explanation for the operator.
-type finding struct {
+// healthFinding is the result of one health check, with an explanation for the operator.
+type healthFinding struct {
 	Name, Value, Meaning string
 	Good                 bool
 }
 
 // operatorPage is the template data of /operator.
 type operatorPage struct {
-	Consensus *consensus
+	Consensus *consensusView
 	Stall     *stallNotice
 	Verdict   string
 	Good      bool
-	Findings  []finding
+	Findings  []healthFinding
 	Refusals  []refusalCount // the most frequent first
 	News      []activityItem
 }
 
 func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
-	x := operatorPage{Consensus: s.consensus(), Stall: s.currentStall()}
+	x := operatorPage{Consensus: s.consensusData(), Stall: s.currentStall()}
 	offline := false
 	if s.options.Uplink != nil {
 		f := uplinkFinding(s.options.Uplink())
@@ -53,7 +53,7 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 	}
 	if s.options.Validators != nil {
 		up, need, all := s.options.Validators()
-		f := finding{"Validators", fmt.Sprintf("%d of %d", up, all), "All can be reached.", true}
+		f := healthFinding{"Validators", fmt.Sprintf("%d of %d", up, all), "All can be reached.", true}
 		switch {
 		case up < need:
 			f.Good, f.Meaning = false, fmt.Sprintf("No quorum: ordering needs %d validators. Committed transactions are safe and can still be read here.", need)
@@ -70,7 +70,7 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 		applied, now, devices, signers = v.Position(), v.Now(), v.Devices.Len(), len(v.Certificate.Signers)
 	})
 	wall := s.options.Now()
-	age := finding{"Last certificate", "none yet", "It comes with the first transaction.", true}
+	age := healthFinding{"Last certificate", "none yet", "It comes with the first transaction.", true}
 	ordered := "Total ordered and certified."
 	if s.options.Unproven != "" {
 		age.Name, ordered = "Last transaction", "Total ordered."
@@ -83,32 +83,32 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 	} else if signers > 0 {
 		age.Value, age.Meaning = "from disk", "No block has arrived since this portal started."
 	}
-	clock := finding{"Ledger clock", "right", "It is less than a second behind the clock of this portal.", true}
+	clock := healthFinding{"Ledger clock", "right", "It is less than a second behind the clock of this portal.", true}
 	switch behind := wall.Sub(s.displayTime(now).at); {
 	case offline && behind >= time.Second:
-		clock = finding{"Ledger clock", formatDuration(behind) + " behind", "It catches up when the uplink is back.", false}
+		clock = healthFinding{"Ledger clock", formatDuration(behind) + " behind", "It catches up when the uplink is back.", false}
 	case now == 0 && (x.Stall == nil || !x.Stall.Silent):
-		clock = finding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
+		clock = healthFinding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
 	case x.Stall != nil:
-		clock = finding{"Ledger clock", x.Stall.Behind + " behind", x.Stall.Cause + " " + x.Stall.Remedy, false}
+		clock = healthFinding{"Ledger clock", x.Stall.Behind + " behind", x.Stall.Cause + " " + x.Stall.Remedy, false}
 	case behind > maxClockLag && s.options.ClockProblem == nil:
-		clock = finding{"Ledger clock", formatDuration(behind) + " behind", `"edgebft cluster status" shows why.`, false}
+		clock = healthFinding{"Ledger clock", formatDuration(behind) + " behind", `"edgebft cluster status" shows why.`, false}
 	case behind >= time.Second:
 		clock.Value, clock.Meaning = formatDuration(behind)+" behind", "This is normal: it advances about once a second."
 	case behind < -maxClockLag:
-		clock = finding{"Ledger clock", formatDuration(-behind) + " ahead", "Set the clock of this machine, or those of the validators.", false}
+		clock = healthFinding{"Ledger clock", formatDuration(-behind) + " ahead", "Set the clock of this machine, or those of the validators.", false}
 	}
 	if paused := milliseconds(s.ledger.Wall(now) - now); paused >= time.Second {
 		clock.Meaning += " Outages have stopped it, and all deadlines, for " + formatDuration(paused) + " in total."
 	}
 	x.Findings = append(x.Findings,
-		finding{"Transactions", groupDigits(applied), ordered, true}, age, clock,
-		finding{"Devices", groupDigits(uint64(devices)), "", true})
+		healthFinding{"Transactions", groupDigits(applied), ordered, true}, age, clock,
+		healthFinding{"Devices", groupDigits(uint64(devices)), "", true})
 	if f := s.hubUplinkFinding(); f != nil {
 		x.Findings = append(x.Findings, *f)
 	}
 	if s.options.Clients != nil {
-		x.Findings = append(x.Findings, finding{"Broker clients", groupDigits(uint64(s.options.Clients())), "Devices and readers that are connected now.", true})
+		x.Findings = append(x.Findings, healthFinding{"Broker clients", groupDigits(uint64(s.options.Clients())), "Devices and readers that are connected now.", true})
 	}
 	if s.options.Certificates != nil {
 		x.Findings = append(x.Findings, expiryFindings(s.options.Certificates(), wall)...)
@@ -117,7 +117,7 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 		_, cause, _ := strings.Cut(c.String(), " ")
 		x.Refusals = append(x.Refusals, refusalCount{uint16(c), cause, pluralize(n, "time", "times"), n})
 	}
-	slices.SortFunc(x.Refusals, func(a, b refusalCount) int { return cmp.Or(b.times-a.times, int(a.Code)-int(b.Code)) })
+	slices.SortFunc(x.Refusals, func(a, b refusalCount) int { return cmp.Or(b.count-a.count, int(a.Code)-int(b.Code)) })
 	x.Good, x.Verdict = true, "All is well."
 	for _, f := range x.Findings {
 		if !f.Good {
@@ -130,12 +130,12 @@ func (s *server) serveOperator(w http.ResponseWriter, r *http.Request) {
 }
 
 // expiryFindings returns a finding for the certificate that expires first.
-func expiryFindings(list []Certificate, now time.Time) []finding {
+func expiryFindings(list []Certificate, now time.Time) []healthFinding {
 	if len(list) == 0 {
 		return nil
 	}
 	first := slices.MinFunc(list, func(a, b Certificate) int { return a.End.Compare(b.End) })
-	f := finding{"Certificates expire in", formatDuration(first.End.Sub(now)), fmt.Sprintf("The certificate of %s expires first, on %s.", first.Name, first.End.UTC().Format("2 Jan 2006")), true}
+	f := healthFinding{"Certificates expire in", formatDuration(first.End.Sub(now)), fmt.Sprintf("The certificate of %s expires first, on %s.", first.Name, first.End.UTC().Format("2 Jan 2006")), true}
 	switch left := first.End.Sub(now); {
 	case left <= 0:
 		f.Name, f.Value, f.Good = "Certificates", "over", false
@@ -143,5 +143,5 @@ func expiryFindings(list []Certificate, now time.Time) []finding {
 	case left < expiryWarningPeriod:
 		f.Good, f.Meaning = false, f.Meaning+" Renew it before then."
 	}
-	return []finding{f}
+	return []healthFinding{f}
 }

@@ -34,9 +34,9 @@ type monthlyIncome struct {
 
 type incomePart struct{ Source, Amount string }
 
-// incomeSources holds the display names of the amounts in a ledger.Income. The first four amounts get a table column
-// even if they are zero.
-var incomeSources = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Insurance", "Features"}
+// incomeSourceNames holds the display names of the amounts in a ledger.Income. The first four amounts get a table
+// column even if they are zero.
+var incomeSourceNames = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Insurance", "Features"}
 
 type ownerSummary struct {
 	namedAccount
@@ -53,7 +53,7 @@ type ownerPage struct {
 	Devices              []device
 	Visitors             []grantRow
 	Months               []monthlyIncome // the latest first
-	Since                displayTime     // the time since which the income is complete
+	Since                displayTime     // all income since this time is recorded
 	Owners               []ownerSummary
 	News                 []activityItem
 	// Details maps a device ID to the values of that device's form. The key "" holds the values for a new device.
@@ -170,7 +170,7 @@ func (s *server) incomeByMonth(days []ledger.Income) (list []monthlyIncome) {
 		row, total := monthlyIncome{Month: month}, uint64(0)
 		for i, amount := range sum[month].Parts() {
 			if total += *amount; i < 4 || *all.Parts()[i] > 0 {
-				row.Parts = append(row.Parts, incomePart{incomeSources[i], groupDigits(*amount)})
+				row.Parts = append(row.Parts, incomePart{incomeSourceNames[i], groupDigits(*amount)})
 			}
 		}
 		row.Sum = formatTokens(total)

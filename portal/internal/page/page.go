@@ -58,9 +58,9 @@ type Options struct {
 	SetValidator func(ctx context.Context, id int, running bool) error
 	// HubUplink, if set, returns the state of a site's connection to its hub.
 	HubUplink func() fedapi.Uplink
-	// UplinkCut cuts the site's connection to its hub while it is true. It is nil outside the demo.
+	// While UplinkCut is true, the site's connection to its hub is cut. UplinkCut is nil outside the demo.
 	UplinkCut *atomic.Bool
-	// Unproven is the name of the protocol if it produces no certificates. Otherwise it is empty.
+	// Unproven is empty if the protocol produces certificates. Otherwise it is the protocol's name.
 	Unproven string
 	// Clients returns the number of the broker's clients; nil without a broker.
 	Clients func() int
@@ -111,7 +111,7 @@ type server struct {
 	listings        listingCache
 	sensors         sensorCache
 	serviceSubjects serviceSubjects
-	names           atomic.Pointer[deviceAccounts]
+	deviceAccounts  atomic.Pointer[deviceAccounts]
 }
 
 // New returns the handler for / and all pages and assets linked from it.
@@ -152,19 +152,20 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	s.mux.HandleFunc("GET /owner/description", s.serveSensorDescription)
 	s.mux.HandleFunc("GET /owner/sample", s.serveSampleDevice)
 	s.mux.HandleFunc("GET /operator", s.serveOperator)
-	s.addConsensus()
-	s.addFederation()
+	s.addConsensusRoutes()
+	s.addFederationRoutes()
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {
 		s.render(w, r, http.StatusOK, "wallet", "My account", "", nil)
 	})
 	s.mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		s.notFound(w, r, fmt.Sprintf("There is no page %s here.", r.URL.Path))
 	})
-	return s, s.addFiles()
+	return s, s.addStaticRoutes()
 }
 
-// addFiles serves the static assets. A file's ETag is its hash, so browsers cache the file until its content changes.
-func (s *server) addFiles() error {
+// addStaticRoutes serves the static assets. A file's ETag is its hash, so browsers cache the file until its content
+// changes.
+func (s *server) addStaticRoutes() error {
 	return fs.WalkDir(staticFiles, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

@@ -14,19 +14,20 @@ import (
 // tablePage is one page of a table.
 type tablePage[R any] struct {
 	Rows []R
-	// Before and Next are the URLs of the adjacent pages. Note is a message that the table is incomplete.
+	// Before and Next are the URLs of the adjacent pages. The field Note holds the message that is shown if the table is
+	// incomplete.
 	Before, Next, Note string
 }
 
 // paginate returns one page of a table. The argument "name" is the query parameter that selects the page. If rank is
-// set, paginate considers only the first maxScanned keys, and sorts them by descending rank. Otherwise it keeps the
-// order of the keys.
+// set, paginate considers only the first maxScannedRecords keys, and sorts them by descending rank. Otherwise it keeps
+// the order of the keys.
 func paginate[K, R any](x *sectorPageContext, name string, keys []K, rank func(K) uint64, row func(K) R) (p tablePage[R]) {
 	if rank != nil {
-		if len(keys) > maxScanned {
-			p.Note = fmt.Sprintf("Only %s of %s were searched. Choose an account to see fewer.", groupDigits(maxScanned), groupDigits(uint64(len(keys))))
+		if len(keys) > maxScannedRecords {
+			p.Note = fmt.Sprintf("Only %s of %s were searched. Choose an account to see fewer.", groupDigits(maxScannedRecords), groupDigits(uint64(len(keys))))
 		}
-		keys = sortedByRank(keys[:min(len(keys), maxScanned)], rank)
+		keys = sortedByRank(keys[:min(len(keys), maxScannedRecords)], rank)
 	}
 	number, _ := strconv.Atoi(x.query.Get(name))
 	last := max(1, (len(keys)+maxRows-1)/maxRows)

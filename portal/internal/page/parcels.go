@@ -87,9 +87,9 @@ func (s *server) fillParcelsPage(v *ledger.View, in *sectorPageContext) (any, st
 	return x, ""
 }
 
-// parcelSteps returns a page of a parcel's last maxScanned events, newest first.
+// parcelSteps returns a page of a parcel's last maxScannedRecords events, newest first.
 func parcelSteps(v *ledger.View, in *sectorPageContext, id market.ID, p *market.Parcel) tablePage[parcelStep] {
-	numbers := ledger.EventsOf(p, p.Events-min(p.Events, maxScanned), maxScanned)
+	numbers := ledger.EventsOf(p, p.Events-min(p.Events, maxScannedRecords), maxScannedRecords)
 	slices.Reverse(numbers)
 	x := paginate(in, "events", numbers, nil, func(n uint64) parcelStep {
 		e, _ := v.ParcelEvent(id, n)

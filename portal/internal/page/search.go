@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// A page has at most maxCards cards or maxRows rows per table, chosen among maxScanned records.
-	maxCards   = 24
-	maxRows    = 100
-	maxScanned = 1 << 14
+	// A page has at most maxCards cards or maxRows rows per table, chosen among maxScannedRecords records.
+	maxCards          = 24
+	maxRows           = 100
+	maxScannedRecords = 1 << 14
 )
 
 // searchForm holds the values of the search form.
@@ -35,7 +35,7 @@ type searchForm struct {
 	caps                      uint32
 	class                     int64 // -1 for any
 	maxPrice                  uint64
-	lat, lon, km              float64
+	lat, lon, radiusKm        float64
 }
 
 // attributeFilter is the requested range of one device attribute.
@@ -77,8 +77,8 @@ func (l *attributeFilter) matches(d *market.Device) bool {
 	return i >= 0 && d.Attrs[i].Value >= l.AttrRange.Min && d.Attrs[i].Value <= l.AttrRange.Max
 }
 
-// option is a choice in a form.
-type option struct {
+// formOption is a choice in a form.
+type formOption struct {
 	Value, Text string
 	Chosen      bool
 }
@@ -125,7 +125,7 @@ func (s *server) parseSearchForm(q url.Values) (f searchForm, err error) {
 			return f, fmt.Errorf("the place %q is not a latitude and a longitude in degrees, such as 47.37, 8.54", f.Near)
 		}
 	}
-	if f.km, err = strconv.ParseFloat(f.Km, 64); err != nil || !(f.km > 0) {
+	if f.radiusKm, err = strconv.ParseFloat(f.Km, 64); err != nil || !(f.radiusKm > 0) {
 		return f, fmt.Errorf("the distance %q is not a number of kilometres", f.Km)
 	}
 	return f, nil
@@ -142,9 +142,9 @@ func (f *searchForm) distanceKm(d *market.Device) float64 {
 
 func (f *searchForm) matches(v *ledger.View, d *market.Device) bool {
 	return (f.class < 0 || int64(d.Class) == f.class) && d.Caps&f.caps == f.caps &&
-		(f.MaxPrice == "" || isForSale(d) && reserveOf(v, d) <= f.maxPrice) &&
+		(f.MaxPrice == "" || isForSale(d) && reservePriceOf(v, d) <= f.maxPrice) &&
 		(!f.Sale || isForSale(d)) && !slices.ContainsFunc(f.Attributes, func(l attributeFilter) bool { return !l.matches(d) }) &&
-		(f.Near == "" || hasPosition(d.Lat, d.Lon) && f.distanceKm(d) <= f.km)
+		(f.Near == "" || hasPosition(d.Lat, d.Lon) && f.distanceKm(d) <= f.radiusKm)
 }
 
 func isForSale(d *market.Device) bool { return d.CheckedIn && !d.Revoked }
@@ -162,8 +162,8 @@ type device struct {
 	// hourly price of live data, or 0 if that data is not sold by the hour.
 	Least, Rate uint64
 	lat, lon    int32
-	// CallPrices is empty unless the device sells calls. CallsOnly is set if the device sells calls, and neither sells
-	// readings nor lists any in its Thing Description.
+	// CallPrices is empty unless the device sells calls. CallsOnly is set if the device sells calls, but neither sells
+	// readings nor lists any readings in its Thing Description.
 	CallPrices string
 	CallsOnly  bool
 }
@@ -184,13 +184,13 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 		x.Live = &end
 	}
 	if t, ok := cheapestTopic(v, id); ok && !d.Revoked {
-		x.Hour = formatTokens(t.UnitPrice) + " " + perUnit(t.UnitMS)
+		x.Hour = formatTokens(t.UnitPrice) + " " + formatPerUnit(t.UnitMS)
 		if milliseconds(t.UnitMS) == time.Hour {
 			x.Rate = t.UnitPrice
 		}
 	}
 	if !d.Revoked {
-		x.CallPrices = callPrices(s.listingOf(d.TDHash).Routes)
+		x.CallPrices = formatCallPrices(s.listingOf(d.TDHash).Routes)
 	}
 	if x.CallsOnly = x.CallPrices != "" && !x.Sale && x.Hour == "" && s.sensorOf(d.TDHash).Broker == ""; x.CallsOnly {
 		x.Heard, x.Silent = "", false
@@ -213,8 +213,8 @@ func cheapestTopic(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
 	return best, ok
 }
 
-// isChargingOnly reports whether a device is a charging station that sells no live data. For such a station, being
-// checked in means that it accepts reservations, not that it is offered at auction.
+// isChargingOnly reports whether a device is a charging station that sells no live data. For such a station, the state
+// "checked in" means that it accepts reservations, not that it is offered at auction.
 func isChargingOnly(v *ledger.View, id market.ID) bool {
 	if _, ok := v.Tariff(id); !ok {
 		return false
@@ -236,8 +236,8 @@ type searchPage struct {
 	Problem         string
 	query           url.Values
 	HoldPrice       uint64
-	Classes         []option
-	Capabilities    []option
+	Classes         []formOption
+	Capabilities    []formOption
 	Goods           []deviceCard
 	Found, Stations string
 	Next            string // the URL of the next page
@@ -248,8 +248,8 @@ func (s *server) serveSearch(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	f, err := s.parseSearchForm(q)
 	x := searchPage{
-		searchForm: f, query: q, Classes: options(s.options.Vocabulary.Classes, []string{f.Class}),
-		Capabilities: options(s.options.Vocabulary.Capabilities, q["caps"]),
+		searchForm: f, query: q, Classes: formOptions(s.options.Vocabulary.Classes, []string{f.Class}),
+		Capabilities: formOptions(s.options.Vocabulary.Capabilities, q["caps"]),
 	}
 	if err != nil {
 		x.Problem = err.Error()
@@ -274,9 +274,9 @@ func (s *server) serveSearch(w http.ResponseWriter, r *http.Request) {
 	s.render(w, r, http.StatusOK, "search", "Find data", "5s", &x)
 }
 
-// findDevices returns the devices of one page, and sets x.Found and x.Next. It searches the maxScanned devices whose
-// IDs follow the ID in the query parameter "after". Unless the results are sorted by ID, the query parameter "skip" is
-// the number of matches on earlier pages.
+// findDevices returns the devices of one page, and sets x.Found and x.Next. It searches the maxScannedRecords devices
+// whose IDs follow the ID in the query parameter "after". Unless the results are sorted by ID, the query parameter
+// "skip" is the number of matches on earlier pages.
 func (s *server) findDevices(x *searchPage) []deviceMatch {
 	cursor, more := market.ID{}, ""
 	if from, ok := parseID(x.query.Get("after")); ok {
@@ -284,10 +284,10 @@ func (s *server) findDevices(x *searchPage) []deviceMatch {
 	}
 	var matches []deviceMatch
 	s.ledger.View(func(v *ledger.View) {
-		all := v.Devices.After(cursor, maxScanned+1)
-		if len(all) > maxScanned {
-			all = all[:maxScanned]
-			x.Next, x.Found = x.link("after", hex.EncodeToString(all[maxScanned-1][:]), "skip"), "At least "
+		all := v.Devices.After(cursor, maxScannedRecords+1)
+		if len(all) > maxScannedRecords {
+			all = all[:maxScannedRecords]
+			x.Next, x.Found = x.link("after", hex.EncodeToString(all[maxScannedRecords-1][:]), "skip"), "At least "
 		}
 		for _, id := range all {
 			if d, ok := v.Device(id); ok && x.matches(v, &d) && !isChargingOnly(v, id) {
@@ -344,10 +344,10 @@ func (s *server) deviceCardOf(v *ledger.View, id market.ID, d market.Device) dev
 	return g
 }
 
-// options converts vocabulary names into the choices of a form.
-func options(names map[string]int64, chosen []string) (list []option) {
+// formOptions converts vocabulary names into the choices of a form.
+func formOptions(names map[string]int64, chosen []string) (list []formOption) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		list = append(list, option{name, humanize(name), slices.Contains(chosen, name)})
+		list = append(list, formOption{name, humanize(name), slices.Contains(chosen, name)})
 	}
 	return list
 }

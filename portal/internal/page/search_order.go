@@ -18,14 +18,14 @@ import (
 
 const (
 	maxSearchTextRunes = 200
-	// minIDPrefix is the minimum length of a search word that can match the start of a device ID. It keeps short words,
-	// such as "bed" or "12", from matching IDs.
-	minIDPrefix = 6
+	// minIDPrefixLength is the minimum length of a search word that can match the start of a device ID. It prevents short
+	// words, such as "bed" or "12", from matching hexadecimal IDs.
+	minIDPrefixLength = 6
 )
 
 // Orders returns the sort orders from which the user can choose.
-func (f *searchForm) Orders() []option {
-	list := []option{
+func (f *searchForm) Orders() []formOption {
+	list := []formOption{
 		{Text: "Sort by ID"},
 		{Value: "name", Text: "Sort by name"},
 		{Value: "hour", Text: "Lowest hourly price"},
@@ -42,7 +42,7 @@ func (f *searchForm) checkOrder() error {
 	switch n := utf8.RuneCountInString(f.Text); {
 	case n > maxSearchTextRunes:
 		return fmt.Errorf("the search text has %d characters; the maximum is %d", n, maxSearchTextRunes)
-	case !slices.ContainsFunc(f.Orders(), func(o option) bool { return o.Chosen }):
+	case !slices.ContainsFunc(f.Orders(), func(o formOption) bool { return o.Chosen }):
 		return fmt.Errorf("%q is not a valid order; use name, hour, bid or distance", f.Sort)
 	case f.Sort == "distance" && f.Near == "":
 		return errors.New("to sort by distance, enter a place under “Near”")
@@ -52,12 +52,12 @@ func (f *searchForm) checkOrder() error {
 
 // deviceMatch is a device that passed the filters.
 type deviceMatch struct {
-	id          market.ID
-	description market.Hash
-	owner       uint64
-	caps        uint32
-	class       uint16
-	isForSale   bool
+	id              market.ID
+	descriptionHash market.Hash
+	owner           uint64
+	caps            uint32
+	class           uint16
+	isForSale       bool
 	// Matches are sorted by rank, then by their title in lower case. A device without a price has an infinite rank.
 	rank  float64
 	title string
@@ -65,14 +65,14 @@ type deviceMatch struct {
 
 func (f *searchForm) matchOf(v *ledger.View, id market.ID, d *market.Device) deviceMatch {
 	m := deviceMatch{
-		id: id, description: d.TDHash, owner: d.Owner, caps: d.Caps, class: d.Class, isForSale: isForSale(d),
+		id: id, descriptionHash: d.TDHash, owner: d.Owner, caps: d.Caps, class: d.Class, isForSale: isForSale(d),
 		rank: math.Inf(1),
 	}
 	switch {
 	case f.Sort == "distance":
 		m.rank = f.distanceKm(d)
 	case f.Sort == "bid" && m.isForSale:
-		m.rank = float64(reserveOf(v, d))
+		m.rank = float64(reservePriceOf(v, d))
 	case f.Sort == "hour" && !d.Revoked:
 		if t, ok := cheapestTopic(v, id); ok {
 			m.rank = float64(t.UnitPrice) / float64(t.UnitMS)
@@ -90,8 +90,8 @@ func (s *server) narrowAndSort(f *searchForm, matches []deviceMatch) []deviceMat
 	}
 	kept := matches[:0]
 	for _, m := range matches {
-		m.title = strings.ToLower(s.title(&market.Device{TDHash: m.description, Class: m.class}))
-		if len(wanted) == 0 || s.containsAll(&m, wanted) {
+		m.title = strings.ToLower(s.title(&market.Device{TDHash: m.descriptionHash, Class: m.class}))
+		if len(wanted) == 0 || s.matchesAllWords(&m, wanted) {
 			kept = append(kept, m)
 		}
 	}
@@ -103,12 +103,12 @@ func (s *server) narrowAndSort(f *searchForm, matches []deviceMatch) []deviceMat
 	return kept
 }
 
-func (s *server) containsAll(m *deviceMatch, wanted []string) bool {
+func (s *server) matchesAllWords(m *deviceMatch, wanted []string) bool {
 	parts := append(s.capabilityNames(m.caps),
-		m.title, s.className(m.class), s.namedAccount(m.owner).Name, s.sensorOf(m.description).Quantity)
+		m.title, s.className(m.class), s.namedAccount(m.owner).Name, s.sensorOf(m.descriptionHash).Quantity)
 	text, id := strings.ToLower(strings.Join(parts, " ")), hex.EncodeToString(m.id[:])
 	for _, word := range wanted {
-		if !strings.Contains(text, word) && (len(word) < minIDPrefix || !strings.HasPrefix(id, word)) {
+		if !strings.Contains(text, word) && (len(word) < minIDPrefixLength || !strings.HasPrefix(id, word)) {
 			return false
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// providersCharted is the maximum number of providers in a service's charts.
-const providersCharted = 12
+// maxChartedProviders is the maximum number of providers in a service's charts.
+const maxChartedProviders = 12
 
 // standingCharts is the input of standings.js. Times are Unix milliseconds.
 type standingCharts struct {
@@ -48,7 +48,7 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 		served[e.Provider] = max(served[e.Provider], uint64(e.Number)+1)
 	}
 	charted := sortedByRank(slices.Sorted(maps.Keys(v.Standings(service.ID))), func(n uint64) uint64 { return served[n] })
-	charted = charted[:min(len(charted), providersCharted)]
+	charted = charted[:min(len(charted), maxChartedProviders)]
 	c.Omitted = len(providers) - len(charted)
 	slices.Sort(charted) // so that a change of provider does not change the colours
 	unix := func(ms uint64) int64 { return s.displayTime(ms).at.UnixMilli() }

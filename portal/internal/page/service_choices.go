@@ -64,7 +64,7 @@ func (s *server) serveServiceChoices(w http.ResponseWriter, r *http.Request) {
 			}
 			x.Attested = x.Attested || a.Has(market.TEEBroker) && hasVersion5Rules(v)
 		}
-		x.Voters, x.Cameras = len(voters), s.camerasForHire(v)
+		x.Voters, x.Cameras = len(voters), s.hireableCameraPositions(v)
 	})
 	writeJSON(w, x)
 }
@@ -74,9 +74,9 @@ func (s *server) isCamera(d *market.Device) bool {
 	return ok && int64(d.Class) == class
 }
 
-// camerasForHire returns the latitude and longitude of the cameras that providers own.
-func (s *server) camerasForHire(v *ledger.View) (places [][2]int32) {
-	for _, id := range v.Devices.After(market.ID{}, maxScanned) {
+// hireableCameraPositions returns the latitude and longitude of the cameras that providers own.
+func (s *server) hireableCameraPositions(v *ledger.View) (places [][2]int32) {
+	for _, id := range v.Devices.After(market.ID{}, maxScannedRecords) {
 		if d, _ := v.Device(id); s.isCamera(&d) && !d.Revoked {
 			if owner, _ := v.Account(d.Owner); owner.Has(market.Provider) {
 				places = append(places, [2]int32{d.Lat, d.Lon})

@@ -2,12 +2,12 @@
 
 package page
 
-// The suggested stake is finesPerStake times the fine, but at most maxPricesPerStake times the service's maximum price.
-// The command "portal provide" has the same defaults.
-const finesPerStake, maxPricesPerStake = 5, 10
+// The suggested stake is stakeFineFactor times the fine, but at most maxStakePriceFactor times the service's maximum
+// price. The command "portal provide" has the same defaults.
+const stakeFineFactor, maxStakePriceFactor = 5, 10
 
 // holdCostRulesVersion is the rules version from which a client pays an hourly cost for keeping a service posted. The
-// same version adds fines, and services that request another owner's device.
+// same version adds fines, and allows a service to request another owner's device.
 const holdCostRulesVersion = 7
 
 // saturatingMul multiplies by a small factor, and saturates on overflow.
@@ -23,5 +23,5 @@ func (c serviceCard) Fine() uint64 {
 
 // SuggestedStake returns the stake that the form for a new offer shows by default.
 func (c serviceCard) SuggestedStake() uint64 {
-	return max(c.MinStake, min(saturatingMul(c.Fine(), finesPerStake), saturatingMul(c.PriceMax, maxPricesPerStake)))
+	return max(c.MinStake, min(saturatingMul(c.Fine(), stakeFineFactor), saturatingMul(c.PriceMax, maxStakePriceFactor)))
 }

@@ -18,8 +18,8 @@ type serviceSubject struct {
 	Known   bool
 }
 
-// serviceSubjects maps a Service.SpecHash back to its device and resolution. To do so, it caches every possible hash
-// for the devices of the services' clients.
+// serviceSubjects maps a Service.SpecHash back to its device and resolution. To do so, it caches every possible
+// SpecHash of each device that a service's client owns.
 type serviceSubjects struct {
 	mu            sync.Mutex
 	hashedDevices map[market.ID]bool

@@ -79,9 +79,9 @@ type terms struct {
 	Silent bool
 }
 
-// reserveOf returns the minimum bid of the device's running auction. If none is running, it returns the minimum bid of
-// the next auction.
-func reserveOf(v *ledger.View, d *market.Device) uint64 {
+// reservePriceOf returns the minimum bid of the device's running auction. If none is running, it returns the minimum
+// bid of the next auction.
+func reservePriceOf(v *ledger.View, d *market.Device) uint64 {
 	if a, ok := v.Auction(d.LiveAuction); ok {
 		return a.Reserve
 	}
@@ -94,7 +94,7 @@ func reserveOf(v *ledger.View, d *market.Device) uint64 {
 func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
 	term := periodOf(cmp.Or(d.Term, v.Param(market.GrantTerm)))
 	t := terms{
-		Reserve: reserveOf(v, d), Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
+		Reserve: reservePriceOf(v, d), Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
 		Gateway: d.Gateway, HourlyReserve: d.HourPrice, Fair: hasVersion5Rules(v),
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok {

@@ -14,7 +14,7 @@ import (
 
 // Limits on the number of cached titles and on the length of each.
 const (
-	maxCachedTitles = 2 * maxScanned // a text search reads the titles of all devices that it scans
+	maxCachedTitles = 2 * maxScannedRecords // a text search reads the titles of all devices that it scans
 	maxTitleRunes   = 80
 )
 

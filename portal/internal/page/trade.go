@@ -51,7 +51,7 @@ func (s *server) titledDevice(v *ledger.View, id market.ID) titledDevice {
 // body, or else the message for a 404 page.
 type sectorPage struct {
 	name, title string
-	events      []string
+	eventTypes  []string
 	fill        func(*server, *ledger.View, *sectorPageContext) (body any, missing string)
 }
 
@@ -76,7 +76,7 @@ func (s *server) sectorHandler(f sectorPage) http.HandlerFunc {
 			s.notFound(w, r, missing)
 			return
 		}
-		x.News = s.recentActivity(func(e *ledger.Event) bool { return x.includes(e) && slices.Contains(f.events, e.Type) })
+		x.News = s.recentActivity(func(e *ledger.Event) bool { return x.includes(e) && slices.Contains(f.eventTypes, e.Type) })
 		s.render(w, r, http.StatusOK, f.name, f.title, "2s", body)
 	}
 }

@@ -146,7 +146,7 @@ func TestSectorPageURLParameters(t *testing.T) {
 
 // A table shows each row once, active rows first, and has a note if it did not scan all rows.
 func TestPaginate(t *testing.T) {
-	keys := make([]uint64, maxScanned+1)
+	keys := make([]uint64, maxScannedRecords+1)
 	for i := range keys {
 		keys[i] = uint64(i)
 	}

@@ -19,12 +19,12 @@ func (s *server) freshness() *freshnessNotice {
 	return &freshnessNotice{Age: formatDuration(age), Problem: problem, Stale: problem != "" || age > maxClockLag}
 }
 
-func uplinkFinding(u monitor.Uplink) finding {
+func uplinkFinding(u monitor.Uplink) healthFinding {
 	meaning := map[monitor.Uplink]string{
 		monitor.UplinkUp:            "Blocks and transactions pass through a follower.",
 		monitor.UplinkDown:          "The follower has no upstream. Check this site's network and the relays.",
 		monitor.FollowerUnreachable: "The follower does not answer. Check that it runs at the address given to --follow.",
 		monitor.FollowerInvalid:     "The follower's data fails verification. Check that it belongs to this cluster.",
 	}
-	return finding{"Uplink", string(u), meaning[u], u == monitor.UplinkUp}
+	return healthFinding{"Uplink", string(u), meaning[u], u == monitor.UplinkUp}
 }

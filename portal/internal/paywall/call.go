@@ -58,10 +58,10 @@ func (c *call) serve() (err error) {
 			return err
 		}
 	}
-	return c.serveOnce()
+	return c.serveAtMostOnce()
 }
 
-func (c *call) serveOnce() (err error) {
+func (c *call) serveAtMostOnce() (err error) {
 	key := c.r.Header.Get(direct.KeyHeader)
 	if key == "" || c.caller.Account == 0 {
 		return c.admitAndExecute()
@@ -103,7 +103,7 @@ func (c *call) authorize() (err error) {
 	if c.route, err = c.Terms.Routes.Match(c.r.Method, c.r.URL); err != nil {
 		return err
 	}
-	c.caller, err = c.identify(c.r)
+	c.caller, err = c.identifyCaller(c.r)
 	switch retry := c.r.Header.Get(direct.RetryHeader) != ""; {
 	case c.isPublic() && direct.Is(err, httpserver.Unavailable):
 		if c.caller = (callerIdentity{}); retry { // an anonymous call has no journal
@@ -241,7 +241,7 @@ func (c *call) admit(interrupt func()) (release func(), err error) {
 	case p.Cum-total < c.route.Price:
 		err = direct.PaymentRequired.With("the call costs %d, but the promise adds only %d", c.route.Price, p.Cum-total)
 	default:
-		if _, err = c.identify(c.r); err == nil {
+		if _, err = c.identifyCaller(c.r); err == nil {
 			_, err = c.View.Channel(ctx, direct.ID(p.Channel), c.caller.key, p.Cum)
 		}
 	}

@@ -19,9 +19,9 @@ import (
 const (
 	// writeTimeout limits how long the write of one part of a response to the caller may take.
 	writeTimeout = 30 * time.Second
-	// retryGrace is how long the device keeps reading the upstream's response after the caller has disconnected, so that
-	// it can store the response for a retry.
-	retryGrace = time.Second
+	// retryGracePeriod is how long the device keeps reading the upstream's response after the caller has disconnected, so
+	// that it can store the response for a retry.
+	retryGracePeriod = time.Second
 )
 
 // errAbandoned ends a call whose caller has disconnected or closed the payment channel. If the response has already
@@ -73,10 +73,10 @@ func (c *call) execute(abandoned context.Context) error {
 	b := responseBufferPool.Get().(*responseBuffer)
 	defer responseBufferPool.Put(b)
 	if response.ContentLength >= 0 && response.ContentLength <= direct.MaxStored || response.Body == http.NoBody {
-		return c.respond(response, b)
+		return c.respondWhole(response, b)
 	}
 	timeout.Stop()
-	defer context.AfterFunc(abandoned, func() { time.AfterFunc(retryGrace, func() { cancel(errAbandoned) }) })()
+	defer context.AfterFunc(abandoned, func() { time.AfterFunc(retryGracePeriod, func() { cancel(errAbandoned) }) })()
 	if !c.stream(ctx, response, b) {
 		panic(http.ErrAbortHandler) // breaks the connection, so that the response does not look complete
 	}
@@ -84,7 +84,7 @@ func (c *call) execute(abandoned context.Context) error {
 }
 
 func (c *call) handleUpstreamError(err error) error {
-	c.upstreamWarnings.Do(func() { c.Logger.Warn("the upstream failed", "error", err) })
+	c.upstreamWarningLimiter.Do(func() { c.Logger.Warn("the upstream failed", "error", err) })
 	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial" {
 		c.entry.Key = digest{} // the upstream never received the call, so a retry may execute it
 		return errors.Join(direct.UpstreamDown.With("the device cannot reach its upstream; nothing was charged"), c.writeJournalEntry())
@@ -99,8 +99,8 @@ func (c *call) writeHeader(response *http.Response) {
 	c.w.WriteHeader(response.StatusCode)
 }
 
-// respond forwards a short response as a whole.
-func (c *call) respond(response *http.Response, b *responseBuffer) error {
+// respondWhole forwards a short response as a whole.
+func (c *call) respondWhole(response *http.Response, b *responseBuffer) error {
 	body := b[:0]
 	if response.Body != http.NoBody {
 		body = b[:response.ContentLength]

@@ -58,9 +58,9 @@ type journal struct {
 
 type journals struct {
 	dir string
-	// processStart is the time at which this process started. Journals count as complete only from then on, because a
+	// processStartedAt is the time at which this process started. Journals count as complete only from then on, because a
 	// power cut may have lost earlier entries.
-	processStart time.Time
+	processStartedAt time.Time
 
 	mu            sync.Mutex
 	openByAccount map[uint64]*journal
@@ -70,7 +70,7 @@ func (all *journals) acquire(account uint64) (j *journal, err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if j = all.openByAccount[account]; j == nil {
-		if j, err = openJournal(filepath.Join(all.dir, fmt.Sprintf(journalNameFormat, account)), all.processStart); err != nil {
+		if j, err = openJournal(filepath.Join(all.dir, fmt.Sprintf(journalNameFormat, account)), all.processStartedAt); err != nil {
 			return nil, err
 		}
 		all.closeIdle(maxIdleJournals - 1)

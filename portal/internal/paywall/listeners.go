@@ -26,9 +26,9 @@ const (
 	maxConnectionsPerAddress = maxConnections / 4
 )
 
-// limitAddresses returns a callback for http.Server.ConnState. The callback closes a new connection if its remote
+// limitConnsPerAddress returns a callback for http.Server.ConnState. The callback closes a new connection if its remote
 // address already has maxConnectionsPerAddress connections.
-func limitAddresses() func(net.Conn, http.ConnState) {
+func limitConnsPerAddress() func(net.Conn, http.ConnState) {
 	var mu sync.Mutex
 	open := make(map[netip.Addr]int)
 	return func(c net.Conn, state http.ConnState) {
@@ -57,7 +57,7 @@ func (s *Server) Serve(seed [32]byte, listeners ...net.Listener) error {
 	defer s.closeIdle()
 	server, config := httpserver.New(s), direct.ServerTLS(seed)
 	server.ErrorLog = slog.NewLogLogger(s.Logger.Handler(), slog.LevelDebug) // anyone can cause handshake errors
-	server.ConnState = limitAddresses()
+	server.ConnState = limitConnsPerAddress()
 	group, ctx := errgroup.WithContext(s.ctx)
 	for _, l := range listeners {
 		group.Go(func() error { return server.Serve(tls.NewListener(netutil.LimitListener(l, maxConnections), config)) })

@@ -7,11 +7,11 @@
 //
 //  1. authorize checks the caller and the route.
 //  2. replay answers a call that the journal already has.
-//  3. admit verifies the promise, and holds its channel until the call ends. Promises are cumulative, so a failed call
-//     could not be left out of the total if a later call overtook it.
-//  4. execute records the call, and then sends it to the upstream. After a crash, its outcome is unknown.
-//  5. finish records the outcome, and then stores the promise. A crash in between costs the owner this call.
-//  6. The last byte of the response leaves, so a complete response was always charged.
+//  3. admit verifies the promise, and locks its payment channel until the call ends. Promises are cumulative: without
+//     the lock, the promise of a later call could include the price of an earlier call that then fails.
+//  4. execute records the call, and then sends it to the upstream. After a crash, the call's outcome is unknown.
+//  5. finish records the outcome, and then stores the promise. A crash in between leaves this call unpaid.
+//  6. Only now is the last byte of the response sent, so a complete response has always been charged.
 package paywall
 
 import (
@@ -66,12 +66,12 @@ type Config struct {
 // Server is a device's HTTP handler.
 type Server struct {
 	Config
-	ctx              context.Context // used for upstream calls, which continue if the caller disconnects
-	scheme           protocols.AppScheme
-	reservedMux      http.ServeMux
-	journals         journals
-	shutdownMu       sync.RWMutex // read-locked by each handler, and locked after the shutdown
-	upstreamWarnings rate.Sometimes
+	ctx                    context.Context // used for upstream calls, which continue if the caller disconnects
+	scheme                 protocols.AppScheme
+	reservedMux            http.ServeMux
+	journals               journals
+	shutdownMu             sync.RWMutex // read-locked by each handler, and locked after the shutdown
+	upstreamWarningLimiter rate.Sometimes
 	// lastUnrecordedCallAt is the time of the last free call that was served without a journal entry. That happens when
 	// the caller cannot be identified because the ledger is unreachable.
 	lastUnrecordedCallAt atomic.Pointer[time.Time]
@@ -80,11 +80,11 @@ type Server struct {
 	bodyBudget, unpaidBodyBudget *semaphore.Weighted
 }
 
-// New returns a server whose calls are abandoned, without a charge, when ctx ends.
+// New returns a server. When ctx ends, the calls in progress are abandoned without a charge.
 func New(ctx context.Context, c Config) *Server {
 	s := &Server{
-		Config: c, ctx: ctx, scheme: auth.RealApp(), upstreamWarnings: rate.Sometimes{Interval: time.Minute},
-		journals:   journals{dir: c.Dir, processStart: time.Now(), openByAccount: make(map[uint64]*journal)},
+		Config: c, ctx: ctx, scheme: auth.RealApp(), upstreamWarningLimiter: rate.Sometimes{Interval: time.Minute},
+		journals:   journals{dir: c.Dir, processStartedAt: time.Now(), openByAccount: make(map[uint64]*journal)},
 		bodyBudget: semaphore.NewWeighted(4 * direct.MaxBody), unpaidBodyBudget: semaphore.NewWeighted(2 * direct.MaxBody),
 	}
 	s.handle("GET "+direct.TermsPath, func(*http.Request) (any, error) { return s.Terms, nil })
@@ -149,14 +149,14 @@ func (s *Server) handle(pattern string, handler func(*http.Request) (any, error)
 // ChannelHandler serves a caller whose key belongs to an account. The handler's result is encoded as JSON.
 type ChannelHandler func(r *http.Request, channel direct.ID, caller direct.Key) (any, error)
 
-// HandleChannel adds a route below the URL path that the device reserves for each payment channel.
+// HandleChannel adds a route under the URL path that the device reserves for each payment channel.
 func (s *Server) HandleChannel(method, suffix string, handler ChannelHandler) {
 	s.handle(method+" "+direct.ChannelsPath+"{channel}"+suffix, func(r *http.Request) (any, error) {
 		var id direct.ID
 		if err := id.UnmarshalText([]byte(r.PathValue("channel"))); err != nil {
 			return nil, httpserver.BadRequest.With("channel: %v", err)
 		}
-		who, err := s.identify(r)
+		who, err := s.identifyCaller(r)
 		if err != nil {
 			return nil, err
 		}
@@ -176,7 +176,7 @@ type callerIdentity struct {
 	isOwner bool
 }
 
-func (s *Server) identify(r *http.Request) (callerIdentity, error) {
+func (s *Server) identifyCaller(r *http.Request) (callerIdentity, error) {
 	self, err := s.View.Self(r.Context())
 	key, ok := direct.PeerKey(r.TLS)
 	if err != nil || !ok {

@@ -161,7 +161,7 @@ func (c *hostConn) Close() error {
 }
 
 func TestOneAddressCannotTakeAllConnections(t *testing.T) {
-	report := limitAddresses()
+	report := limitConnsPerAddress()
 	admits := func(host byte) bool {
 		c := &hostConn{host: host}
 		if report(c, http.StateNew); c.closed {

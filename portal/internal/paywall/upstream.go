@@ -74,8 +74,8 @@ func (u *Upstream) forward(ctx context.Context, in *http.Request, body []byte, c
 	return response, nil
 }
 
-// These headers are not forwarded: the headers of the payment protocol, hop-by-hop headers, and headers that a server
-// behind a proxy trusts to identify the caller, the method or the path.
+// These headers are not forwarded: the headers of the payment protocol, hop-by-hop headers, and headers from which a
+// server behind a proxy would take the caller's identity, the method or the path.
 var (
 	strippedHeaders = []string{
 		"idempotency-key", "connection", "expect", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade",

@@ -24,7 +24,7 @@ func TestDocumentedEnumNames(t *testing.T) {
 	for _, typ := range market.Types() {
 		for f := range reflect.TypeOf(market.NewPayload(typ)).Elem().Fields() {
 			e := enums[f.Type]
-			if e == nil || e == params || seen[f.Type] {
+			if e == nil || e == paramEnum || seen[f.Type] {
 				continue
 			}
 			seen[f.Type] = true

@@ -20,17 +20,17 @@ type fieldKey struct {
 
 // customEncoding is a custom encoding for a field, which then appears in JSON as a value of the type encodedAs.
 type customEncoding struct {
-	encodedAs   reflect.Type
-	wholeStruct bool // if true, the functions below receive the enclosing struct instead of the field
-	write       func(dst []byte, v reflect.Value) []byte
-	read        func(data []byte, v reflect.Value) error
+	encodedAs        reflect.Type
+	takesWholeStruct bool // if true, the functions below receive the enclosing struct instead of the field
+	write            func(dst []byte, v reflect.Value) []byte
+	read             func(data []byte, v reflect.Value) error
 }
 
 // newCustomEncoding builds a customEncoding from two conversion functions. The type parameter T is the field or its
 // struct, and the type parameter "As" is the type that appears in JSON.
 func newCustomEncoding[T, As any](wholeStruct bool, out func(*T) As, in func(As, *T) error) *customEncoding {
 	return &customEncoding{
-		encodedAs: reflect.TypeFor[As](), wholeStruct: wholeStruct,
+		encodedAs: reflect.TypeFor[As](), takesWholeStruct: wholeStruct,
 		write: func(dst []byte, v reflect.Value) []byte {
 			x := v.Interface().(T)
 			return Append(dst, out(&x))
@@ -50,7 +50,7 @@ var customEncodings map[fieldKey]*customEncoding
 
 func init() { // avoids an initialization cycle between customEncodings and shapeOf
 	bits := newCustomEncoding(false, roleNames, parseRoles)
-	scheme := &customEncoding{encodedAs: reflect.TypeFor[string](), write: enumShape(schemes).write, read: enumShape(schemes).read}
+	scheme := &customEncoding{encodedAs: reflect.TypeFor[string](), write: enumShape(schemeEnum).write, read: enumShape(schemeEnum).read}
 	sealed := newCustomEncoding(false, func(s *string) []byte { return []byte(*s) }, func(b []byte, s *string) error { *s = string(b); return nil })
 	customEncodings = map[fieldKey]*customEncoding{
 		{reflect.TypeFor[market.Account](), "Roles"}:       bits,

@@ -51,11 +51,11 @@ func (e *enum) value(name string, bits int) (uint64, error) {
 }
 
 var (
-	schemes      = newEnum(market.SchemeEd25519, "ed25519")
+	schemeEnum   = newEnum(market.SchemeEd25519, "ed25519")
 	accountRoles = []string{
 		"registrar", "oem", "gateway", "provider", "auditor", "teeBroker", "replica", "admin", "cpo", "marketOp", "meter", "device", "voter",
 	}
-	types, params = func() (t, p *enum) {
+	txTypeEnum, paramEnum = func() (t, p *enum) {
 		t, p = newEnum(0), newEnum(0)
 		for _, v := range market.Types() {
 			t.add(uint64(v), lowerCamelCase(v.String()))
@@ -68,8 +68,8 @@ var (
 )
 
 var enums = map[reflect.Type]*enum{
-	reflect.TypeFor[market.Type]():           types,
-	reflect.TypeFor[market.Param]():          params,
+	reflect.TypeFor[market.Type]():           txTypeEnum,
+	reflect.TypeFor[market.Param]():          paramEnum,
 	reflect.TypeFor[market.Role]():           newEnum(0, "sender", "newKey", "owner", "device", "counterparty", "admin"),
 	reflect.TypeFor[market.AuctionKind]():    newEnum(1, "firstPrice", "secondPrice", "english"),
 	reflect.TypeFor[market.AuctionMode]():    newEnum(1, "full", "bond"),
@@ -107,8 +107,8 @@ func Named[T ~uint8 | ~uint16](name string) (T, error) {
 // Names returns the names of a type, in the order of its values.
 func Names[T ~uint8 | ~uint16]() []string { return enums[reflect.TypeFor[T]()].names }
 
-// lowerCamelCase turns the Go name of a field or type into its name in JSON: words after the first begin with a capital, and
-// abbreviations count as words.
+// lowerCamelCase turns the Go name of a field or type into its name in JSON. Each word after the first begins with a
+// capital letter, and an abbreviation counts as a word.
 func lowerCamelCase(name string) string {
 	var b strings.Builder
 	upper := func(i int) bool { return i < len(name) && name[i] >= 'A' && name[i] <= 'Z' }

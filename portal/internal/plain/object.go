@@ -113,7 +113,7 @@ func fieldsOf(t reflect.Type, at []int) []field {
 			continue
 		case special:
 			x.customEncoding, x.goType = e, e.encodedAs
-			if e.wholeStruct {
+			if e.takesWholeStruct {
 				x.index = at
 			}
 		}

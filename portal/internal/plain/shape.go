@@ -85,13 +85,13 @@ func Unmarshal(data []byte, into any) error {
 // Hex is a variable-length, non-secret byte string that is encoded as hexadecimal in JSON.
 type Hex []byte
 
-var shapes sync.Map // reflect.Type to *shape
+var shapeCache sync.Map // reflect.Type to *shape
 
 func shapeOf(t reflect.Type) *shape {
-	if s, ok := shapes.Load(t); ok {
+	if s, ok := shapeCache.Load(t); ok {
 		return s.(*shape)
 	}
-	s, _ := shapes.LoadOrStore(t, makeShape(t))
+	s, _ := shapeCache.LoadOrStore(t, makeShape(t))
 	return s.(*shape)
 }
 
@@ -121,12 +121,12 @@ func makeShape(t reflect.Type) *shape {
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int:
 		return numberShape(t, func(dst []byte, v reflect.Value) []byte { return strconv.AppendInt(dst, v.Int(), 10) })
 	case reflect.Bool:
-		return &shape{kind: kindBool, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return strconv.AppendBool(dst, v.Bool()) }}
+		return &shape{kind: kindBool, read: readWithStdlib, write: func(dst []byte, v reflect.Value) []byte { return strconv.AppendBool(dst, v.Bool()) }}
 	case reflect.String:
-		return &shape{kind: kindText, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, v.String()) }}
+		return &shape{kind: kindText, read: readWithStdlib, write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, v.String()) }}
 	case reflect.Array, reflect.Slice:
 		if t == reflect.TypeFor[json.RawMessage]() {
-			return &shape{kind: kindRaw, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return append(dst, v.Bytes()...) }}
+			return &shape{kind: kindRaw, read: readWithStdlib, write: func(dst []byte, v reflect.Value) []byte { return append(dst, v.Bytes()...) }}
 		}
 		if t.Elem().Kind() == reflect.Uint8 && enums[t.Elem()] == nil {
 			return bytesShape(t)
@@ -168,8 +168,8 @@ func makeShape(t reflect.Type) *shape {
 	panic(fmt.Sprintf("plain: no JSON for %s", t))
 }
 
-// readStandard decodes a value with encoding/json.
-func readStandard(data []byte, v reflect.Value) error {
+// readWithStdlib decodes a value with encoding/json.
+func readWithStdlib(data []byte, v reflect.Value) error {
 	return json.Unmarshal(data, v.Addr().Interface())
 }
 
@@ -232,7 +232,7 @@ func int64Shape(digits func([]byte, reflect.Value) []byte, parse func(string, re
 
 func numberShape(t reflect.Type, digits func([]byte, reflect.Value) []byte) *shape {
 	return &shape{kind: kindNumber, write: digits, read: func(data []byte, v reflect.Value) error {
-		if err := readStandard(data, v); err != nil {
+		if err := readWithStdlib(data, v); err != nil {
 			return fmt.Errorf("%s is not a number that fits into %s", data, t.Kind())
 		}
 		return nil

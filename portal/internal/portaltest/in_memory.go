@@ -15,8 +15,8 @@ import (
 
 // memoryTransport serves the URL scheme "memory" for http.DefaultTransport.
 type memoryTransport struct {
-	hosts sync.Map
-	count atomic.Uint64
+	handlersByHost sync.Map
+	hostCount      atomic.Uint64
 }
 
 var sharedMemoryTransport memoryTransport
@@ -27,15 +27,15 @@ func init() {
 
 // InMemory returns a URL at which clients reach a handler without a socket, so that they can run in testing/synctest.
 func InMemory(t testing.TB, h http.Handler) string {
-	host := fmt.Sprint("portal", sharedMemoryTransport.count.Add(1))
-	sharedMemoryTransport.hosts.Store(host, h)
-	t.Cleanup(func() { sharedMemoryTransport.hosts.Delete(host) })
+	host := fmt.Sprint("portal", sharedMemoryTransport.hostCount.Add(1))
+	sharedMemoryTransport.handlersByHost.Store(host, h)
+	t.Cleanup(func() { sharedMemoryTransport.handlersByHost.Delete(host) })
 	return "memory://" + host
 }
 
 // RoundTrip implements http.RoundTripper.
 func (m *memoryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	h, ok := m.hosts.Load(r.URL.Host)
+	h, ok := m.handlersByHost.Load(r.URL.Host)
 	if !ok || r.Context().Err() != nil {
 		return nil, fmt.Errorf("%s is down, or the request was cancelled", r.URL.Host)
 	}

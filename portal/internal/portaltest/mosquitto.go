@@ -68,7 +68,8 @@ func NewMosquitto(t testing.TB, port int) *Mosquitto {
 }
 
 // Start starts the broker and waits until it accepts clients. The administrator is then the only user. This matches the
-// documented setup, in which Mosquitto cannot write its permissions file because a crash could truncate it.
+// documented setup, which denies Mosquitto write access to its permissions file, because a crash could truncate that
+// file.
 func (m *Mosquitto) Start() {
 	m.t.Helper()
 	if err := os.WriteFile(m.aclFile, m.initialACL, 0o600); err != nil { // reset the file, which root can always write

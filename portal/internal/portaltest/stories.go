@@ -32,10 +32,10 @@ func Restore(site Site, seed [32]byte) string {
 		return $('number').textContent`, seed))
 }
 
-// bid enters bids in the device table and stays on the page, whose scripts manage the bids. It then runs the JavaScript
-// in the argument "steps", which can call all(state) to wait until every bid has the given state. It returns the page's
-// first message and the bids' final states.
-func bid(site Site, bids map[market.ID]uint64, steps string) (message, states string) {
+// placeBids enters bids in the device table and stays on the page, whose scripts manage the bids. It then runs the
+// JavaScript in the argument "steps", which can call all(state) to wait until every bid has the given state. It returns
+// the page's first message and the bids' final states.
+func placeBids(site Site, bids map[market.ID]uint64, steps string) (message, states string) {
 	var all strings.Builder
 	for device, amount := range bids {
 		fmt.Fprintf(&all, `(await until(() => document.querySelector('input[data-device="%x"]'))).value = %d;`, device, amount)
@@ -61,7 +61,7 @@ func bid(site Site, bids map[market.ID]uint64, steps string) (message, states st
 //   - /test/keys returns when the owners have sent their keys
 func WinTwo(t *testing.T, site Site, plug, saw, freezer market.ID) []string {
 	t.Helper()
-	message, states := bid(site, map[market.ID]uint64{plug: 800, saw: 950, freezer: 1000}, `
+	message, states := placeBids(site, map[market.ID]uint64{plug: 800, saw: 950, freezer: 1000}, `
 		await fetch('/test/rival');
 		await all('revealed|won');
 		await fetch('/test/close');
@@ -85,7 +85,7 @@ func WinTwo(t *testing.T, site Site, plug, saw, freezer market.ID) []string {
 //   - /test/late returns when the key is overdue
 func LoseKey(t *testing.T, site Site, plug market.ID) {
 	t.Helper()
-	message, page := bid(site, map[market.ID]uint64{plug: 800}, fmt.Sprintf(`
+	message, page := placeBids(site, map[market.ID]uint64{plug: 800}, fmt.Sprintf(`
 		await fetch('/test/reveal');
 		await all('revealed|won|the owner');
 		await fetch('/test/close');

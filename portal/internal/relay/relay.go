@@ -32,11 +32,11 @@ type Seller struct {
 	key            market.Key
 	conn           *conn
 	done           <-chan struct{}
-	loginConfirmed chan struct{} // closed once the login has its reply, which must precede all requests
+	loginConfirmed chan struct{} // closed once the reply to the login is sent; no request may precede that reply
 	tunnelCount    atomic.Int32
 
 	mu             sync.Mutex
-	lastID         uint64
+	lastRequestID  uint64
 	pendingReplies map[uint64]chan *Reply
 }
 
@@ -128,8 +128,8 @@ func (r *Relay) Offers() (list []Offer) {
 func (s *Seller) Call(ctx context.Context, q *Request) *Reply {
 	waiter := make(chan *Reply, 1)
 	s.mu.Lock()
-	s.lastID++
-	q.ID, s.pendingReplies[s.lastID] = s.lastID, waiter
+	s.lastRequestID++
+	q.ID, s.pendingReplies[s.lastRequestID] = s.lastRequestID, waiter
 	full := len(s.pendingReplies) > maxPendingRequests
 	s.mu.Unlock()
 	defer s.takePendingReply(q.ID)

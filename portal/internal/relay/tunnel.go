@@ -21,9 +21,9 @@ import (
 // portal, the portal sends the device a token, and the device uses that token to open a second connection to the
 // portal.
 const (
-	maxTunnels  = 256 // per device
-	maxIdleTime = 5 * time.Minute
-	chunkSize   = 20 << 10 // holds a TLS record
+	maxTunnelsPerDevice = 256
+	maxIdleTime         = 5 * time.Minute
+	chunkSize           = 20 << 10 // holds a TLS record
 )
 
 // Tunnel connects a payer's WebSocket request to a device, and forwards data until either side disconnects. If Tunnel
@@ -33,8 +33,8 @@ func (r *Relay) Tunnel(w http.ResponseWriter, request *http.Request, s *Seller) 
 		return Refuse(http.StatusBadRequest, "a tunnel is a WebSocket; a reverse proxy must pass the Upgrade header")
 	}
 	defer s.tunnelCount.Add(-1)
-	if s.tunnelCount.Add(1) > maxTunnels {
-		return Refuse(http.StatusTooManyRequests, "the device already has %d tunnels; retry later", maxTunnels)
+	if s.tunnelCount.Add(1) > maxTunnelsPerDevice {
+		return Refuse(http.StatusTooManyRequests, "the device already has %d tunnels; retry later", maxTunnelsPerDevice)
 	}
 	payerEnd, deviceEnd := net.Pipe()
 	defer payerEnd.Close()

@@ -70,7 +70,7 @@ func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
 		require.ErrorContains(t, err, "no payer is waiting")
 	}
 	testenv.Eventually(t, "the end of both tunnels", func() bool { return r.Seller(2).tunnelCount.Load() == 0 })
-	r.Seller(2).tunnelCount.Store(maxTunnels)
+	r.Seller(2).tunnelCount.Store(maxTunnelsPerDevice)
 	_, err = DialTunnel(ctx, server.URL, market.ID{})
 	require.ErrorContains(t, err, "already has")
 }

@@ -49,7 +49,7 @@ type Seller struct {
 	// has promised.
 	Total  uint64 `json:"total,string"`
 	Signed uint64 `json:"signed,string"`
-	// Pending is the payment for a call whose outcome is still unknown: the device may or may not have charged for that
+	// Pending is the payment for a call whose outcome is still unknown. The device may or may not have charged for the
 	// call.
 	Pending *Payment `json:"pending,omitempty"`
 }

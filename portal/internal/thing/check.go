@@ -28,7 +28,7 @@ var tdSchemaJSON []byte
 // MaxSize bounds a description in bytes.
 const MaxSize = 64 << 10
 
-var schema = sync.OnceValue(func() *jsonschema.Schema {
+var tdSchema = sync.OnceValue(func() *jsonschema.Schema {
 	const name = "urn:edgebft:td-1.1" // replaces the schema's $id, a URL that must never be fetched
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(tdSchemaJSON))
 	if err == nil {
@@ -56,7 +56,7 @@ func Check(b []byte, chain uint32) (device market.ID, err error) {
 	if err != nil {
 		return device, fmt.Errorf("this is not JSON: %w", err)
 	}
-	if err := schema().Validate(doc); err != nil {
+	if err := tdSchema().Validate(doc); err != nil {
 		return device, fmt.Errorf("this is not a valid Thing Description 1.1: %s", summariseViolations(err))
 	}
 	var t description

@@ -15,13 +15,13 @@ import (
 
 // CheckSchema validates the schema of a model.
 func CheckSchema(b []byte) error {
-	_, err := modelSchema(b)
+	_, err := compileModelSchema(b)
 	return err
 }
 
 // CheckModel validates a description against the schema of its device's model. The description must have passed Check.
 func CheckModel(schema, description []byte) error {
-	s, err := modelSchema(schema)
+	s, err := compileModelSchema(schema)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func CheckModel(schema, description []byte) error {
 	return err
 }
 
-func modelSchema(b []byte) (*jsonschema.Schema, error) {
+func compileModelSchema(b []byte) (*jsonschema.Schema, error) {
 	if len(b) > MaxSize {
 		return nil, fmt.Errorf("a schema may have at most %d bytes, got %d", MaxSize, len(b))
 	}
@@ -58,8 +58,8 @@ func modelSchema(b []byte) (*jsonschema.Schema, error) {
 	return s, nil
 }
 
-// firstReferenceKeyword returns the first reference keyword in a schema, or "". References are forbidden because a
-// chain of definitions that each refer twice to the next takes exponential time to validate.
+// firstReferenceKeyword returns the first reference keyword in a schema, or "". References are forbidden because they
+// can make validation take exponential time, for example if each definition refers twice to the next.
 func firstReferenceKeyword(v any) string {
 	switch v := v.(type) {
 	case map[string]any:

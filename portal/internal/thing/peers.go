@@ -18,14 +18,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// OnlyStored is the Cache-Control value of a request that a portal must not forward to its own peers.
+// OnlyStored is the Cache-Control value that stops the receiving portal from forwarding a request to its own peers.
 const OnlyStored = "only-if-cached"
 
 const (
-	peerTimeout     = 5 * time.Second
-	maxFetches      = 8 // concurrent
-	maxCachedMisses = 4096
-	missTTL         = 30 * time.Second
+	peerTimeout          = 5 * time.Second
+	maxConcurrentFetches = 8
+	maxCachedMisses      = 4096
+	missTTL              = 30 * time.Second
 )
 
 // Peers fetches descriptions from the portals that the operator configured. It does not follow redirects, so neither a
@@ -48,7 +48,7 @@ type Peers struct {
 // NewPeers returns a client of the portals at the given base URLs. The caller must close it.
 func NewPeers(urls []*url.URL, log *slog.Logger) *Peers {
 	p := &Peers{
-		urls: urls, log: log, fetchSemaphore: make(chan struct{}, maxFetches),
+		urls: urls, log: log, fetchSemaphore: make(chan struct{}, maxConcurrentFetches),
 		lastMissAt: make(map[market.Hash]time.Time), lastWarningAt: make(map[*url.URL]time.Time),
 	}
 	p.client.Timeout = peerTimeout
@@ -116,7 +116,7 @@ func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) err
 }
 
 // fetchFromAny returns the first valid description that a peer delivers. It asks all peers concurrently, so that an
-// unreachable peer causes no delay to another peer's answer.
+// unreachable peer does not delay the result.
 func (p *Peers) fetchFromAny(ctx context.Context, h market.Hash) (description []byte, from *url.URL) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

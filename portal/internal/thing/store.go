@@ -23,8 +23,8 @@ import (
 // fileSuffix follows the content hash in the name of each stored file.
 const fileSuffix = ".td.json"
 
-// blockSize is the minimum disk space that a file occupies, in bytes.
-const blockSize = 4096
+// diskBlockSize is the minimum disk space that a file occupies, in bytes.
+const diskBlockSize = 4096
 
 // Store keeps descriptions in a directory of its own.
 type Store struct {
@@ -69,7 +69,7 @@ func Open(dir string, limit int64) (*Store, error) {
 	return s, nil
 }
 
-func diskUsage(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
+func diskUsage(size int64) int64 { return (size + diskBlockSize - 1) / diskBlockSize * diskBlockSize }
 
 func (s *Store) add(h market.Hash, e entry) {
 	s.files[h] = e

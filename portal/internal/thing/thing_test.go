@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 
 func TestStore(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(dir, 4*blockSize)
+	s, err := Open(dir, 4*diskBlockSize)
 	require.NoError(t, err)
 	used := map[market.Hash]bool{}
 	in := func() map[market.Hash]bool { return used }
@@ -75,13 +75,13 @@ func TestStore(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "1", string(b))
 
-	again, err := Open(dir, 4*blockSize)
+	again, err := Open(dir, 4*diskBlockSize)
 	require.NoError(t, err)
 	require.Equal(t, s.usedBytes, again.usedBytes)
 	for h := range s.files {
 		used[h] = true
 	}
-	_, err = again.Put([]byte(strings.Repeat("6", 3*blockSize)), now, in)
+	_, err = again.Put([]byte(strings.Repeat("6", 3*diskBlockSize)), now, in)
 	require.ErrorIs(t, err, ErrFull)
 	require.NoError(t, os.WriteFile(again.path(first), []byte("x"), 0o644))
 	_, err = again.Get(first)

@@ -13,9 +13,9 @@ import (
 // sent. Only votes of correct replicas are recorded: a faulty replica may sign without sending, so it counts as a voter
 // for everything.
 type Audit struct {
-	correct           slots.Set
-	quorum, f, faulty int
-	violations        []protocols.Violation
+	correct                slots.Set
+	quorum, f, faultyCount int
+	violations             []protocols.Violation
 }
 
 // NewAudit returns an Audit for the replicas of c.
@@ -25,7 +25,7 @@ func NewAudit(c *protocols.Config, correct func(protocols.NodeID) bool) Audit {
 		if correct(id) {
 			a.correct.Add(id)
 		} else {
-			a.faulty++
+			a.faultyCount++
 		}
 	}
 	return a
@@ -34,8 +34,8 @@ func NewAudit(c *protocols.Config, correct func(protocols.NodeID) bool) Audit {
 // Correct reports whether a node is a correct replica.
 func (a *Audit) Correct(node protocols.NodeID) bool { return a.correct.Has(node) }
 
-// Supports reports whether the given correct replica can hold a quorum of the votes v, judging by the votes that were
-// sent. It returns true if v is nil, which means that the votes are unknown.
+// Supports reports whether enough of the votes v were sent that the given correct replica could hold a quorum of them.
+// It returns true if v is nil, which means that the votes are unknown.
 //
 // The replica's own vote counts even if it was not sent. That vote may be waiting for the disk, or the replica may have
 // crashed after logging it. Once one replica can hold a quorum, all replicas can, because certificates can be
@@ -44,7 +44,7 @@ func (a *Audit) Supports(v *Votes, node protocols.NodeID) bool {
 	if v == nil || v.certified {
 		return true
 	}
-	count := v.count + a.faulty
+	count := v.count + a.faultyCount
 	if !v.voters.Has(node) {
 		count++
 	}
@@ -55,7 +55,7 @@ func (a *Audit) Supports(v *Votes, node protocols.NodeID) bool {
 // Plausible is like [Audit.Supports], but for use when it is unknown which replica collected the votes. It assumes f
 // unobserved votes even if fewer replicas are faulty.
 func (a *Audit) Plausible(v *Votes) bool {
-	return v.certified || v.count+max(a.f, a.faulty) >= a.quorum
+	return v.certified || v.count+max(a.f, a.faultyCount) >= a.quorum
 }
 
 // Require records a violation if a correct replica took an action without a quorum of the votes v. The last argument
@@ -63,7 +63,7 @@ func (a *Audit) Plausible(v *Votes) bool {
 func (a *Audit) Require(at protocols.Time, node protocols.NodeID, action string, v *Votes, name string) {
 	if !a.Supports(v, node) {
 		a.Violate(at, node, "%s in round %d of slot %d, but only %d correct replicas sent a matching %s (quorum %d, faulty %d)",
-			action, v.Round, v.Slot, v.count, name, a.quorum, a.faulty)
+			action, v.Round, v.Slot, v.count, name, a.quorum, a.faultyCount)
 	}
 }
 

@@ -13,7 +13,7 @@
 // # Decisions
 //
 //  1. Votes are signed. A MERGE (the equivalent of PBFT's VIEW-CHANGE) has to show what was prepared, which MACs cannot
-//     prove to a third replica; with MACs a Byzantine replica could have a decided batch replaced. Signed COMMITs let
+//     prove to a third replica; with MACs a Byzantine replica could overturn a decided batch. Signed COMMITs let
 //     one replica bring all others up to date.
 //  2. Rounds count from 0 in each slot. A value records the round in which it was first proposed, so all replicas agree
 //     on which primaries have failed, although they may decide in different rounds.

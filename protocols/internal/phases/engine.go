@@ -58,13 +58,13 @@ type Engine struct {
 	rules Rules
 	// state holds the current slot and round, and the messages that this replica has signed in that round. The field
 	// state.Prepared is always empty.
-	state          Promise
-	recoveredVotes Promise         // logged before a restart, for a slot that this incarnation has not reached
-	lastPrepared   *certifiedValue // the value that this replica prepared last
-	loggedPrepared *certifiedValue
-	mergeProof     *certifiedValue // the latest prepared value whose proof came in a MERGE
-	current, next  *slotState
-	timer          *kit.Timer
+	state                 Promise
+	recoveredVotes        Promise         // logged before a restart, for a slot that this incarnation has not reached
+	lastPrepared          *certifiedValue // the value that this replica prepared last
+	loggedPrepared        *certifiedValue
+	mergeProof            *certifiedValue // the latest prepared value whose proof came in a MERGE
+	currentSlot, nextSlot *slotState
+	roundTimer            *kit.Timer
 }
 
 type certifiedValue struct {
@@ -72,8 +72,7 @@ type certifiedValue struct {
 	id protocols.Digest
 }
 
-// reportedRound returns the number that a MERGE reports for this value in Merge.Prepared: the value's round plus 1, or
-// 0 if c is nil.
+// reportedRound returns the Merge.Prepared field for this value: the value's round plus 1, or 0 if c is nil.
 func (c *certifiedValue) reportedRound() uint64 {
 	if c == nil {
 		return 0
@@ -91,7 +90,7 @@ type Orderer interface {
 func New(r *kit.Replica, x *Engine, o Orderer) kit.Protocol {
 	slots.Embed(r, &x.Base, o)
 	x.Prepare(x.Config, o)
-	x.kit, x.timer, r.OnTick = r, r.NewTimer(func() { x.Leave("no decision in time") }), o.Period
+	x.kit, x.roundTimer, r.OnTick = r, r.NewTimer(func() { x.Leave("no decision in time") }), o.Period
 	return (*protocol)(x)
 }
 
@@ -104,7 +103,7 @@ func NewOrderer[O Orderer](c *protocols.Config, build func(*kit.Replica) kit.Pro
 
 // Prepare sets the rules and the first slot.
 func (x *Engine) Prepare(c slots.Config, r Rules) {
-	x.rules, x.state, x.current, x.next = r, Promise{Slot: 1}, newSlot(c.N), newSlot(c.N)
+	x.rules, x.state, x.currentSlot, x.nextSlot = r, Promise{Slot: 1}, newSlot(c.N), newSlot(c.N)
 }
 
 // Begun replays the Engine's log records at startup. The embedding protocol must then replay its own records, and call
@@ -194,7 +193,7 @@ func (x *Engine) mustNotVote() bool {
 
 // slotStarted reports whether this replica or another correct replica has started work on the current slot.
 func (x *Engine) slotStarted() bool {
-	return x.state.Round > 0 || !x.state.Voted.IsZero() || x.current.participants > x.F || x.next.participants > x.F ||
+	return x.state.Round > 0 || !x.state.Voted.IsZero() || x.currentSlot.participantCount > x.F || x.nextSlot.participantCount > x.F ||
 		x.recoveredVotes.Slot > x.state.Slot
 }
 
@@ -231,7 +230,7 @@ func (x *Engine) tryFinishRecovery() {
 
 // Bounds implements protocols.Bounded.
 func (x *Engine) Bounds(dst []protocols.Bound) []protocols.Bound {
-	return append(x.Base.Bounds(dst), slots.Bound("rounds with votes", len(x.current.rounds)+len(x.next.rounds), roundsKept+3))
+	return append(x.Base.Bounds(dst), slots.Bound("rounds with votes", len(x.currentSlot.rounds)+len(x.nextSlot.rounds), roundsKept+3))
 }
 
 // protocol adapts an Engine to the interface kit.Protocol.
@@ -251,7 +250,7 @@ func (p *protocol) View() (uint64, protocols.NodeID) {
 
 func (p *protocol) Position() (uint64, [2]uint64) {
 	proposed := uint64(0)
-	if r := p.current.round(p.state.Round); r != nil && r.proposal != nil {
+	if r := p.currentSlot.round(p.state.Round); r != nil && r.proposal != nil {
 		proposed = 1
 	}
 	return p.state.Slot, [2]uint64{p.state.Round, proposed}
@@ -267,7 +266,7 @@ func (*protocol) NewDecision() protocols.WireMessage { return new(Decision) }
 
 func (p *protocol) Restore(note []byte) {
 	p.rules.Load(note)
-	p.next = newSlot(p.N)
+	p.nextSlot = newSlot(p.N)
 	(*Engine)(p).beginSlot(p.kit.Decided() + 1)
 }
 

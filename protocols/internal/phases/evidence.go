@@ -57,9 +57,9 @@ func (e *ruleChecker) Sent(
 // earlier round. The rule rests on quorum intersection, so it is checked only with at most f faulty replicas.
 func (e *ruleChecker) checkAgainstEarlierCommits(at protocols.Time, node protocols.NodeID, path string, v *Vote) {
 	conflicts := func(c *Votes) bool {
-		return c.Tag == TagCommit && c.Round < v.Round && c.ID != v.ID && c.count+e.faulty >= e.quorum
+		return c.Tag == TagCommit && c.Round < v.Round && c.ID != v.ID && c.count+e.faultyCount >= e.quorum
 	}
-	if e.faulty <= e.f && e.tally.Any(path, v.Slot, conflicts) {
+	if e.faultyCount <= e.f && e.tally.Any(path, v.Slot, conflicts) {
 		e.Violate(at, node, "sends PREPARE for %s in round %d of slot %d, but another value may have been decided earlier",
 			v.ID, v.Round, v.Slot)
 	}

@@ -17,7 +17,7 @@ func (x *Engine) step() {
 		x.tryFinishRecovery()
 		x.rules.Act()
 		r := x.roundFor(x.state.Slot, x.state.Round)
-		for _, each := range x.current.rounds {
+		for _, each := range x.currentSlot.rounds {
 			x.validateProposal(each)
 		}
 		if !x.tryDecide() && (x.mustNotVote() || !x.propose(r) && !x.prepare(r) && !x.commit(r)) {
@@ -27,16 +27,17 @@ func (x *Engine) step() {
 	}
 }
 
-// updateTimer starts or stops the round timer. In round 0 the timer runs while this replica expects a proposal or its
-// decision. In later rounds it starts once a quorum has entered the round, or the round's proposal has arrived.
+// updateTimer starts or stops the round timer. In round 0 the timer runs while this replica waits for a proposal to
+// arrive or to be decided. In later rounds it starts once a quorum has entered the round, or the round's proposal has
+// arrived.
 func (x *Engine) updateTimer(r *round) {
-	x.current.peerRounds[x.Self] = x.state.Round + 1
+	x.currentSlot.peerRounds[x.Self] = x.state.Round + 1
 	switch {
 	case x.mustNotVote() || r.number == 0 && !x.rules.Due() && !x.kit.PeerWaiting() && !x.slotStarted():
-		x.timer.Stop()
-	case x.timer.Running():
-	case r.number == 0 || r.proposal != nil || kit.KthHighest(x.current.peerRounds, x.Quorum) > r.number:
-		x.timer.StartAdaptive(x.timeout)
+		x.roundTimer.Stop()
+	case x.roundTimer.Running():
+	case r.number == 0 || r.proposal != nil || kit.KthHighest(x.currentSlot.peerRounds, x.Quorum) > r.number:
+		x.roundTimer.StartAdaptive(x.timeout)
 	}
 }
 
@@ -45,13 +46,13 @@ func (x *Engine) timeout() time.Duration { return x.kit.RoundTimeout(x.state.Rou
 // beginSlot starts the slot with the given number.
 func (x *Engine) beginSlot(number uint64) {
 	x.state, x.lastPrepared, x.loggedPrepared, x.mergeProof = Promise{Slot: number}, nil, nil, nil
-	x.current, x.next = x.next, newSlot(x.N)
-	x.timer.Stop()
+	x.currentSlot, x.nextSlot = x.nextSlot, newSlot(x.N)
+	x.roundTimer.Stop()
 	x.restoreVotes()
-	for _, e := range x.current.earlyProposals {
+	for _, e := range x.currentSlot.earlyProposals {
 		x.onPrePrepare(e.from, e.m)
 	}
-	if x.current.earlyProposals = nil; x.current.participants > x.F {
+	if x.currentSlot.earlyProposals = nil; x.currentSlot.participantCount > x.F {
 		x.joinLaterRound()
 	}
 }
@@ -59,8 +60,8 @@ func (x *Engine) beginSlot(number uint64) {
 // enterRound moves to a later round of the current slot.
 func (x *Engine) enterRound(in uint64) {
 	x.state = Promise{Slot: x.state.Slot, Round: in}
-	x.current.rounds = slices.DeleteFunc(x.current.rounds, func(r *round) bool { return r.number+roundsKept <= in })
-	x.timer.Stop()
+	x.currentSlot.rounds = slices.DeleteFunc(x.currentSlot.rounds, func(r *round) bool { return r.number+roundsKept <= in })
+	x.roundTimer.Stop()
 }
 
 // Leave suspects the primary of the current round, and moves to the next round.
@@ -82,11 +83,11 @@ func (x *Engine) enterRoundWithMerge(in uint64) {
 func (x *Engine) signMerge() {
 	m := &Merge{Slot: x.state.Slot, Round: x.state.Round, Prepared: x.state.Reported}
 	m.Signature = x.kit.Sign(TagMerge, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared))
-	x.current.merges[x.Self] = m
+	x.currentSlot.merges[x.Self] = m
 }
 
 func (x *Engine) sendMerge(to protocols.Group) {
-	m, primary := x.current.merges[x.Self], x.Primary()
+	m, primary := x.currentSlot.merges[x.Self], x.Primary()
 	if x.lastPrepared != nil && primary != x.Self && to.Index(primary) >= 0 {
 		with := *m
 		with.Proof = []Certified{x.lastPrepared.Certified}
@@ -104,7 +105,7 @@ func (x *Engine) justification() (merges slots.Reports, carried *certifiedValue,
 		x.mergeProof.Round < x.state.Round {
 		carried = x.mergeProof
 	}
-	for i, m := range x.current.merges {
+	for i, m := range x.currentSlot.merges {
 		if m != nil && m.Round == x.state.Round && m.Prepared <= carried.reportedRound() && len(merges.Numbers) < x.Quorum {
 			merges.Add(protocols.NodeID(i), m.Prepared, m.Signature)
 		}
@@ -179,7 +180,7 @@ func (x *Engine) castVote(t protocols.Tag, id protocols.Digest) *Vote {
 
 // tryDecide decides a value that a quorum has committed in any round.
 func (x *Engine) tryDecide() bool {
-	for _, r := range x.current.rounds {
+	for _, r := range x.currentSlot.rounds {
 		id, won := r.commits.Winner(x.Quorum)
 		var v Value
 		switch {

@@ -150,7 +150,7 @@ func TestVotesAreResentOnlyToReplicasThatNeedThem(t *testing.T) {
 func TestRestartKeepsVotes(t *testing.T) {
 	t.Run("PRE-PREPARE", func(t *testing.T) {
 		r := newReplica(t, 0)
-		r.current.participants = r.F + 1
+		r.currentSlot.participantCount = r.F + 1
 		require.True(t, r.propose(r.roundFor(1, 0))) // the primary crashes before it logs its own PREPARE
 		r.restart()
 		r.Submit(&requests(2)[0])

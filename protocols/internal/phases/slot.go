@@ -12,11 +12,11 @@ import (
 
 // slotState holds the messages that a replica has received for one slot.
 type slotState struct {
-	rounds         []*round        // unordered
-	peerRounds     []uint64        // per replica: its highest known round plus 1
-	participants   int             // the number of replicas that have started the slot
-	merges         []*Merge        // the latest MERGE of each replica
-	earlyProposals []earlyProposal // proposals received before the primary was known, at most one per replica
+	rounds           []*round        // unordered
+	peerRounds       []uint64        // per replica: its highest known round plus 1
+	participantCount int             // the number of replicas that have started the slot
+	merges           []*Merge        // the latest MERGE of each replica
+	earlyProposals   []earlyProposal // proposals received before the primary was known, at most one per replica
 }
 
 type earlyProposal struct {
@@ -62,9 +62,9 @@ func (r *round) votesOf(t protocols.Tag) *kit.Votes {
 // roundFor returns the state of a round in a slot, creating it if necessary. It returns nil if messages for that round
 // are not kept.
 func (x *Engine) roundFor(number, in uint64) *round {
-	s, currentRound := x.current, x.state.Round
+	s, currentRound := x.currentSlot, x.state.Round
 	if number == x.state.Slot+1 {
-		s, currentRound = x.next, 0
+		s, currentRound = x.nextSlot, 0
 	} else if number != x.state.Slot {
 		return nil
 	}
@@ -82,21 +82,21 @@ func (x *Engine) roundFor(number, in uint64) *round {
 // notePeerRound records that a replica has reached a round. It returns the slot's state, or nil if messages for that
 // slot are not kept.
 func (x *Engine) notePeerRound(from protocols.NodeID, number, in uint64) *slotState {
-	s := x.current
+	s := x.currentSlot
 	switch {
 	case number > x.state.Slot+1:
 		x.kit.CatchUp(from)
 		return nil
 	case number > x.state.Slot:
-		s = x.next
+		s = x.nextSlot
 	case number < x.state.Slot:
 		return nil
 	}
 	if in+1 > s.peerRounds[from] {
 		if s.peerRounds[from] == 0 {
-			s.participants++
+			s.participantCount++
 		}
-		if s.peerRounds[from] = in + 1; s == x.current && in > x.state.Round {
+		if s.peerRounds[from] = in + 1; s == x.currentSlot && in > x.state.Round {
 			x.joinLaterRound()
 		}
 	}
@@ -105,7 +105,7 @@ func (x *Engine) notePeerRound(from protocols.NodeID, number, in uint64) *slotSt
 
 // joinLaterRound advances to a later round if f+1 replicas have reached it.
 func (x *Engine) joinLaterRound() {
-	if in := kit.KthHighest(x.current.peerRounds, x.F+1); in > x.state.Round+1 {
+	if in := kit.KthHighest(x.currentSlot.peerRounds, x.F+1); in > x.state.Round+1 {
 		x.enterRoundWithMerge(in - 1)
 	}
 }
@@ -115,13 +115,13 @@ func (x *Engine) onPrePrepare(from protocols.NodeID, m *PrePrepare) {
 	switch s := x.notePeerRound(from, m.Slot, m.Round); {
 	case s == nil:
 		return
-	case s == x.next:
+	case s == x.nextSlot:
 		if !slices.ContainsFunc(s.earlyProposals, func(e earlyProposal) bool { return e.from == from }) {
 			s.earlyProposals = append(s.earlyProposals, earlyProposal{from, m})
 		}
 		return
 	}
-	if r := x.current.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) ||
+	if r := x.currentSlot.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) ||
 		!x.Plain(m.Value.Requests) || !x.isJustified(m) {
 		return
 	}
@@ -190,11 +190,11 @@ func (x *Engine) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
 // onMerge handles MERGE. Only the primary of the new round needs its content; the others just record the sender's
 // round.
 func (x *Engine) onMerge(from protocols.NodeID, m *Merge) {
-	if x.notePeerRound(from, m.Slot, m.Round) != x.current || m.Round < x.state.Round || m.Prepared > m.Round || x.rules.Leader(m.Round) != x.Self {
+	if x.notePeerRound(from, m.Slot, m.Round) != x.currentSlot || m.Round < x.state.Round || m.Prepared > m.Round || x.rules.Leader(m.Round) != x.Self {
 		return
 	}
-	if old := x.current.merges[from]; (old == nil || old.Round < m.Round) && x.kit.Verify(TagMerge, from, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared), m.Signature) {
-		x.current.merges[from] = m
+	if old := x.currentSlot.merges[from]; (old == nil || old.Round < m.Round) && x.kit.Verify(TagMerge, from, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared), m.Signature) {
+		x.currentSlot.merges[from] = m
 	}
 	if len(m.Proof) == 1 && m.Proof[0].Round >= x.mergeProof.reportedRound() && x.kit.AllowQuery(from) {
 		if c := x.verifyCertified(TagPrepare, &m.Proof[0]); c != nil {
@@ -222,7 +222,7 @@ func (x *Engine) retransmit(to protocols.NodeID, s kit.Status) {
 	if s.Detail[0] > 0 {
 		x.notePeerRound(to, s.Position, s.Detail[0])
 	}
-	r := x.current.round(x.state.Round)
+	r := x.currentSlot.round(x.state.Round)
 	if r == nil || s.Detail[0] > r.number {
 		return
 	}

@@ -48,19 +48,19 @@ type Base struct {
 	Env protocols.Env
 	// Budget limits the bytes that this replica sends to each peer on request. Every answer to a query must be charged
 	// to it.
-	Budget   *budget.Budget
-	protocol Protocol
-	shell    smr.Shell
-	log      protocols.Env // logs decisions and checkpoints
+	Budget      *budget.Budget
+	protocol    Protocol
+	shell       smr.Shell
+	decisionLog protocols.Env // logs decisions and checkpoints
 
 	queue
 	journal
 	checkpoints
 	catchUpState
 	roundTrips
-	voteRecords  int      // the number of vote records since the last compaction
-	onExpiry     []func() // timer handlers, indexed by kind minus FirstTimer
-	refusedToRun bool
+	voteRecordCount int      // the number of vote records since the last compaction
+	timerHandlers   []func() // timer handlers, indexed by kind minus FirstTimer
+	refusedToRun    bool
 }
 
 // Timer kinds. A protocol's own kinds start at FirstTimer.
@@ -70,8 +70,8 @@ const (
 	FirstTimer
 )
 
-// logPath is the log path under which decisions are stored, separately from votes.
-const logPath = "d"
+// decisionLogPath is the log path under which decisions are stored, separately from votes.
+const decisionLogPath = "d"
 
 // Init initialises b with a configuration, and with the protocol whose rules b calls.
 func (b *Base) Init(c Config, p Protocol) {
@@ -89,14 +89,14 @@ func (b *Base) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
 // Open starts an incarnation: it replays the logged decisions, and returns the vote records of earlier incarnations.
 // The caller completes the startup with Started.
 func (b *Base) Open(env protocols.Env, boot protocols.Boot) []protocols.Record {
-	b.Env, b.log, b.incarnation = env, env.Sub(logPath), boot.Incarnation
+	b.Env, b.decisionLog, b.incarnation = env, env.Sub(decisionLogPath), boot.Incarnation
 	b.Budget = budget.New(env, b.N, b.Resend)
 	if boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !b.Log {
 		b.recovering = true
 		b.compact()
 		return nil
 	}
-	b.replay(boot.For(b.log.Path()).Records)
+	b.replay(boot.For(b.decisionLog.Path()).Records)
 	return boot.For(env.Path()).Records
 }
 
@@ -110,7 +110,7 @@ func (b *Base) Started(boot protocols.Boot, view uint64, leader protocols.NodeID
 	}
 	if boot.Kind != protocols.Fresh {
 		b.startResync()
-		b.askAll()
+		b.broadcastStatus()
 	}
 	b.Step()
 }
@@ -170,10 +170,10 @@ func (b *Base) Expire(t protocols.Timer) bool {
 	case timerDeferredDelivery:
 		b.deliver()
 	default:
-		if t.Kind-FirstTimer >= uint32(len(b.onExpiry)) {
+		if t.Kind-FirstTimer >= uint32(len(b.timerHandlers)) {
 			return false
 		}
-		b.onExpiry[t.Kind-FirstTimer]()
+		b.timerHandlers[t.Kind-FirstTimer]()
 	}
 	b.Step()
 	return true
@@ -186,17 +186,17 @@ func (b *Base) Member(id protocols.NodeID) bool { return id >= 0 && int(id) < b.
 const maxRecordsBeforeCompaction = 256
 
 // Promise logs a vote record, which becomes durable before any later message is sent. Periodically, Promise compacts
-// the log instead of appending, by replacing this record and all earlier records with the summary that the callback
-// returns.
+// the log instead of appending. The summary that the callback returns then replaces this record and all earlier
+// records.
 func (b *Base) Promise(record protocols.WireMessage, whole func() protocols.WireMessage) {
 	if !b.Log {
 		return
 	}
-	if b.voteRecords++; b.voteRecords < min(maxRecordsBeforeCompaction, 4*int(b.Interval)) {
+	if b.voteRecordCount++; b.voteRecordCount < min(maxRecordsBeforeCompaction, 4*int(b.Interval)) {
 		b.Env.Log(record)
 		return
 	}
-	b.voteRecords = 0
+	b.voteRecordCount = 0
 	b.Env.Compact(whole())
 }
 

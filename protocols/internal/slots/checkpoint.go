@@ -30,8 +30,8 @@ type tally struct {
 	refCount int // the number of peers whose recent checkpoints include this checkpoint
 }
 
-// maxVouchedCheckpoints limits the stored checkpoints that f+1 replicas have sent and that are ahead of the local
-// state. The limit is high because a state transfer may outlast many checkpoints, and needs the data of its target
+// maxVouchedCheckpoints limits how many checkpoints ahead of the local state are stored once f+1 replicas have sent
+// them. The limit is high because a state transfer may outlast many checkpoints, and needs the data of its target
 // checkpoint when it completes.
 const maxVouchedCheckpoints = 256
 
@@ -75,7 +75,7 @@ func (b *Base) onMark(from protocols.NodeID, m *Mark) {
 	if known || at == 0 && len(p.checkpoints) == b.checkpointsKeptPerPeer() {
 		return
 	}
-	if len(b.ownCheckpoints) > 0 && p.latestCheckpoint() < b.ownCheckpoints[0].Slot &&
+	if len(b.ownCheckpoints) > 0 && p.latestCheckpointSlot() < b.ownCheckpoints[0].Slot &&
 		m.Slot >= b.ownCheckpoints[0].Slot {
 		b.peersAtNextCheckpoint++
 	}
@@ -153,7 +153,7 @@ func (b *Base) fetchState() {
 func (b *Base) countPeersAtNextCheckpoint() {
 	b.peersAtNextCheckpoint = 0
 	for i := range b.peers {
-		if len(b.ownCheckpoints) > 0 && b.peers[i].latestCheckpoint() >= b.ownCheckpoints[0].Slot {
+		if len(b.ownCheckpoints) > 0 && b.peers[i].latestCheckpointSlot() >= b.ownCheckpoints[0].Slot {
 			b.peersAtNextCheckpoint++
 		}
 	}
@@ -165,7 +165,7 @@ func (b *Base) stabilise() {
 		m := b.ownCheckpoints[0]
 		b.Env.Emit(protocols.Event{Kind: protocols.EventCheckpoint, Seq: m.Slot, Digest: m.Digest})
 		if b.Log {
-			b.log.LogLazily(&Stable{m})
+			b.decisionLog.LogLazily(&Stable{m})
 		}
 		// The log window is full and is about to advance. Resume delivery from a timer, because this function may have been
 		// called during the execution of a slot.
@@ -241,12 +241,12 @@ func (b *Base) Jump(slot uint64, digest protocols.Digest) {
 		b.adoptCheckpoint(own)
 		b.Env.Multicast(b.Replicas, &own)
 	}
-	b.pruneDone(true)
+	b.pruneOrdered(true)
 	b.deliver()
 	if b.Lost() {
 		b.fetchState()
 	}
 	b.startResync()
-	b.askAll()
+	b.broadcastStatus()
 	b.Step()
 }

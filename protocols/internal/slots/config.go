@@ -21,8 +21,8 @@ const (
 
 // Values of the option "replier", which selects the replica that replies to a client.
 const (
-	leaderReplies = "leader"
-	spreadReplies = "spread"
+	replierLeader = "leader"
+	replierSpread = "spread"
 )
 
 // Options returns the options common to all protocols built on this package, followed by the given extra options. The
@@ -36,7 +36,7 @@ func Options(timeout string, more ...protocols.Option) []protocols.Option {
 			Doc: "request authentication; with macs a Byzantine client can invalidate proposals; unchecked matches published prototypes: requests are not verified and one replica replies",
 		},
 		{
-			Name: "replier", Kind: protocols.OptionChoice, Choices: []string{leaderReplies, spreadReplies}, Weakens: true,
+			Name: "replier", Kind: protocols.OptionChoice, Choices: []string{replierLeader, replierSpread}, Weakens: true,
 			Doc: "which replica replies to unchecked requests: the leader, or each replica to its share of the clients, which relieves the leader's uplink but makes the clients of a crashed replica wait for client_timeout",
 		},
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 4096, Doc: "checkpoint interval in blocks, heights or rounds"},
@@ -68,8 +68,8 @@ type Config struct {
 	SlotMax  int
 	Requests string
 	// Interval is the number of slots between checkpoints. Window is the maximum number of slots delivered above the
-	// stable checkpoint. The field Slack is the number of empty slots that may be decided beyond the window, so that a
-	// protocol that needs later slots to commit does not stall.
+	// stable checkpoint. The field Slack is the number of empty slots that may be decided beyond the window. Without
+	// them, a protocol that commits a slot only through later slots would stall.
 	Interval, Window, Slack uint64
 	// TurnSlots is how many slots are decided in the turn of one leader.
 	TurnSlots int
@@ -106,7 +106,7 @@ func (c *Config) Doubled(times uint64) time.Duration {
 func (c *Config) Replica(o smr.Orderer) *smr.Replica {
 	return smr.NewReplica(c.Config, o, smr.ReplicaOptions{
 		Window: 1, TransferTimeout: c.Resend, RelayAfter: c.Resend, NoRelay: !c.Relay,
-		Trusting: c.Requests == Unchecked, Spread: c.Options.Choice("replier") == spreadReplies,
+		Trusting: c.Requests == Unchecked, Spread: c.Options.Choice("replier") == replierSpread,
 		SnapshotEvery: uint64(c.Options.Int("snapshot_every")), Block: uint64(c.Options.Int("block")), Certificates: c.Options.Int("certificates"),
 		Ahead: int(c.Window), BatchMax: c.SlotMax, Recent: 8 << 20,
 	})

@@ -17,8 +17,9 @@
 //
 // # Decisions
 //
-//   - Requests are signed, since every replica leads and one authenticator that is invalid at other replicas would
-//     block a whole batch. The option "requests" offers the cheaper schemes of published prototypes, for comparisons.
+//   - Requests are signed. Every replica takes turns as leader, and one request whose MACs are invalid at the other
+//     replicas would block a leader's whole batch. The option "requests" offers the cheaper schemes of published
+//     prototypes, for comparisons.
 //   - A request stays queued until it is decided, so the requests of an abandoned proposal need not be requeued. A
 //     request that has waited long is sent to all replicas, because its client may have contacted only one.
 //   - A cluster without requests is silent. A replica that is stuck reports this in STATUS, and the others then work
@@ -46,7 +47,7 @@
 // been stuck for a round trip. None of this affects safety, since only local timers change.
 //
 //   - Byzantine replicas cannot raise the round trip above a correct peer's round trip. Slot duration is unsuitable
-//     as a measure, because a leader or a client can make a slot wait for the very timers that it would then lengthen.
+//     as a measure, because a leader or a client could delay a slot until a timer expires, and so lengthen that timer.
 //   - The duration of slots does lower the estimates, by half every n-f turns. The f longest turns are ignored, so a
 //     slow leader cannot keep the timeout high after an outage has raised it.
 //   - On a fast network no estimate is raised, so a crashed leader is replaced after round_timeout.

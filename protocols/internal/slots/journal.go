@@ -80,7 +80,7 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 	if !b.replaying {
 		b.Env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: view, Seq: b.decided, Digest: digest})
 		if b.Log {
-			b.log.LogLazily(record) // no sync is needed: a quorum has already logged its votes
+			b.decisionLog.LogLazily(record) // no sync is needed: a quorum has already logged its votes
 		}
 		b.Budget.Ordered(batch...)
 		b.recordSlotDuration()
@@ -116,7 +116,7 @@ func (b *Base) AwaitState() { b.awaitingState = true }
 // Settle makes all decisions durable before any further message is sent.
 func (b *Base) Settle() {
 	if b.Log && !b.replaying {
-		b.log.Log(&Standing{Learns: b.recovering})
+		b.decisionLog.Log(&Standing{Learns: b.recovering})
 	}
 }
 
@@ -148,7 +148,7 @@ func (b *Base) compact() {
 		record, _ := b.entryAt(slot).record.MarshalMsg(nil) // generated codecs do not fail
 		s.Decided = append(s.Decided, Encoded{record})
 	}
-	b.log.Compact(s)
+	b.decisionLog.Compact(s)
 }
 
 // replay restores the decisions that earlier incarnations have logged.

@@ -38,8 +38,8 @@ func Embed(r kitReplica, b *Base, o smr.Orderer) {
 
 // AddTimer registers the handler of a timer and returns its kind. Kinds count up from FirstTimer.
 func AddTimer(b *Base, onExpiry func()) uint32 {
-	b.onExpiry = append(b.onExpiry, onExpiry)
-	return FirstTimer + uint32(len(b.onExpiry)-1)
+	b.timerHandlers = append(b.timerHandlers, onExpiry)
+	return FirstTimer + uint32(len(b.timerHandlers)-1)
 }
 
 // Refuse asks the host to stop the replica, which cannot run as it is configured.

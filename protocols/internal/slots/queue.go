@@ -16,8 +16,8 @@ import (
 // queue holds the undecided requests.
 type queue struct {
 	pending *smr.Pending
-	// The oldest request at the last tick, the time at which it became the oldest, and how long after that time the next
-	// REMINDER is due.
+	// The oldest request at the last tick, the time at which it became the oldest, and the delay from then until the next
+	// REMINDER.
 	oldestRequest protocols.RequestKey
 	oldestSince   protocols.Time
 	reminderDelay time.Duration
@@ -174,9 +174,9 @@ func batchDigest(h protocols.Hasher, batch []protocols.Request, of func(*protoco
 	return h.Digest(all)
 }
 
-// pruneDone drops the queued requests that no longer need ordering. Unless its argument is true, it stops at the first
-// request that still needs ordering.
-func (b *Base) pruneDone(all bool) {
+// pruneOrdered drops the queued requests that no longer need ordering. Unless its argument is true, it stops at the
+// first request that still needs ordering.
+func (b *Base) pruneOrdered(all bool) {
 	b.pending.Each(func(r *protocols.Request) bool {
 		done := b.shell.Done(r.Key())
 		if done {
@@ -190,7 +190,7 @@ func (b *Base) pruneDone(all bool) {
 // and repeats the broadcast with exponential backoff. An unsigned request is dropped instead, because its MACs may not
 // verify at other replicas. The client then resends it with a signature.
 func (b *Base) sendReminderIfDue() {
-	b.pruneDone(false)
+	b.pruneOrdered(false)
 	r := b.pending.Oldest()
 	switch {
 	case r == nil:

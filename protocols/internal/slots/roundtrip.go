@@ -33,16 +33,16 @@ type roundTrips struct {
 }
 
 // probe measures the round trip to one replica by timing STATUS queries. An answer does not identify its query, so a
-// lost query would look like a long delay. The delay of the first answer therefore counts as a sample only after all
+// lost query would look like a long delay. The delay of the first answer is therefore used as a sample only once all
 // queries have been answered.
 type probe struct {
-	estimate         time.Duration
-	firstAt, lastAt  protocols.Time
-	firstAnswerDelay time.Duration
-	sent, answered   int
-	retransmittedAt  protocols.Time // the time of the last retransmission to the replica
-	reportedSlot     uint64         // the decided slot that the replica has been reporting since stuckSince
-	stuckSince       protocols.Time
+	estimate                  time.Duration
+	firstQueryAt, lastQueryAt protocols.Time
+	firstAnswerDelay          time.Duration
+	sentCount, answeredCount  int
+	retransmittedAt           protocols.Time // the time of the last retransmission to the replica
+	reportedSlot              uint64         // the decided slot that the replica has been reporting since stuckSince
+	stuckSince                protocols.Time
 }
 
 // RoundTrip returns a recent round-trip time to a correct replica, or 0 before the first measurement.
@@ -74,30 +74,30 @@ func (b *Base) measureQueues() {
 	}
 }
 
-// mayProbe reports whether a STATUS may be sent to a replica, and if so counts it as sent. It returns false while the
-// previous STATUS is still queued.
-func (b *Base) mayProbe(to protocols.NodeID) bool {
+// tryStartProbe reports whether a STATUS may be sent to a replica, and if so counts it as sent. It returns false while
+// the previous STATUS is still queued.
+func (b *Base) tryStartProbe(to protocols.NodeID) bool {
 	p, now := &b.probes[to], b.Env.Now()
-	if p.sent > p.answered && b.isStillQueued(to, p.lastAt) {
+	if p.sentCount > p.answeredCount && b.isStillQueued(to, p.lastQueryAt) {
 		return false
 	}
-	if p.sent == 0 || p.answered > 0 {
-		p.firstAt, p.sent, p.answered = now, 0, 0
+	if p.sentCount == 0 || p.answeredCount > 0 {
+		p.firstQueryAt, p.sentCount, p.answeredCount = now, 0, 0
 	}
-	p.sent, p.lastAt = p.sent+1, now
+	p.sentCount, p.lastQueryAt = p.sentCount+1, now
 	return true
 }
 
 // recordProbeAnswer counts an answer to STATUS.
 func (b *Base) recordProbeAnswer(from protocols.NodeID) {
 	p := &b.probes[from]
-	if p.answered == p.sent {
+	if p.answeredCount == p.sentCount {
 		return
 	}
-	if p.answered++; p.answered == 1 {
-		p.firstAnswerDelay = b.Env.Now().Sub(p.firstAt)
+	if p.answeredCount++; p.answeredCount == 1 {
+		p.firstAnswerDelay = b.Env.Now().Sub(p.firstQueryAt)
 	}
-	if p.answered == p.sent {
+	if p.answeredCount == p.sentCount {
 		b.Measured(from, p.firstAnswerDelay)
 	}
 }
@@ -189,8 +189,8 @@ func (b *Base) Extend(t *Timer, kind uint32, duration func() time.Duration) bool
 }
 
 // isProbablyInFlight reports whether the messages that a peer lacks are probably still in transit, so that
-// retransmitting them would be wasteful. On a slow network this is assumed until the peer has kept reporting the same
-// decided slot for as long as a round trip to that peer takes.
+// retransmitting them would be wasteful. On a slow network this is assumed until the peer has reported the same decided
+// slot for one round trip to that peer.
 //
 // Every replica could send missing decisions, so the replicas take turns. The replica with the next ID after the peer
 // sends first, and the following replicas send only if the peer is still behind.

@@ -57,7 +57,7 @@ func TestProbeDistinguishesDelayFromLoss(t *testing.T) {
 	for answers, want := range []time.Duration{0, 0, 2 * time.Second} {
 		b, c := newBaseWithClock(t, nil)
 		for range 2 {
-			require.True(t, b.mayProbe(1))
+			require.True(t, b.tryStartProbe(1))
 			c.advance(time.Second)
 		}
 		for range answers {
@@ -69,13 +69,13 @@ func TestProbeDistinguishesDelayFromLoss(t *testing.T) {
 
 func TestNothingIsRepeatedWhileQueued(t *testing.T) {
 	b, c := newBaseWithClock(t, nil)
-	require.True(t, b.mayProbe(1))
+	require.True(t, b.tryStartProbe(1))
 	c.advance(time.Second)
 	c.queueDelay = time.Second
-	require.False(t, b.mayProbe(1))
+	require.False(t, b.tryStartProbe(1))
 	require.True(t, b.isProbablyInFlight(1, new(Status)))
 	c.queueDelay = 0
-	require.True(t, b.mayProbe(1))
+	require.True(t, b.tryStartProbe(1))
 	require.False(t, b.isProbablyInFlight(1, new(Status)))
 }
 

@@ -22,7 +22,7 @@ type catchUpState struct {
 	resyncing  bool       // messages were lost, or this replica was down
 	responders smr.Bitset // replicas that have answered since the resync started
 
-	nextCatchUp protocols.Time // the earliest time at which CatchUp may send its next query
+	nextCatchUpAt protocols.Time // the earliest time at which CatchUp may send its next query
 
 	tickTimer      Timer
 	stalledPeriods uint // periods without progress
@@ -45,7 +45,7 @@ type peer struct {
 	intervalStart protocols.Time
 }
 
-func (p *peer) latestCheckpoint() uint64 {
+func (p *peer) latestCheckpointSlot() uint64 {
 	if len(p.checkpoints) == 0 {
 		return 0
 	}
@@ -134,7 +134,7 @@ func (b *Base) onTick() {
 	stuck := at == b.prevPosition && b.decided == b.prevDecided || b.delivered == b.prevDelivered && (!b.Room(true) || b.delivered != b.decided)
 	if b.resyncing || b.recovering || stuck &&
 		(b.awaitsDecision() || len(b.ownCheckpoints) > 0 || b.delivered != b.decided || b.Ahead().Slot > b.delivered) {
-		b.askAll()
+		b.broadcastStatus()
 	}
 	if stuck {
 		b.stalledPeriods = min(b.stalledPeriods+1, maxPeriodFactor)
@@ -149,19 +149,19 @@ func (b *Base) currentStatus() *Status {
 	return s
 }
 
-func (b *Base) askAll() {
+func (b *Base) broadcastStatus() {
 	s := b.currentStatus()
 	s.Urges = b.awaitsDecision()
 	b.Env.Multicast(slices.DeleteFunc(slices.Clone(b.Replicas), func(to protocols.NodeID) bool {
-		return to != b.Self && !b.mayProbe(to)
+		return to != b.Self && !b.tryStartProbe(to)
 	}), s)
 }
 
-// Ask sends STATUS to a peer that seems to be ahead: at most once per retransmission period, unless this replica has
-// since decided a slot.
+// Ask sends STATUS to a peer that seems to be ahead. It does so at most once per retransmission period, unless this
+// replica has since decided a slot.
 func (b *Base) Ask(of protocols.NodeID) {
 	p, now := &b.peers[of], b.Env.Now()
-	if p.asked && p.decidedWhenAsked == b.decided && now.Sub(p.askedAt) < b.basePeriod() || !b.mayProbe(of) {
+	if p.asked && p.decidedWhenAsked == b.decided && now.Sub(p.askedAt) < b.basePeriod() || !b.tryStartProbe(of) {
 		return
 	}
 	p.asked, p.askedAt, p.decidedWhenAsked = true, now, b.decided
@@ -171,8 +171,8 @@ func (b *Base) Ask(of protocols.NodeID) {
 // CatchUp sends STATUS to a peer that seems to be ahead. It sends at most four such queries per retransmission period,
 // summed over all peers.
 func (b *Base) CatchUp(with protocols.NodeID) {
-	if now := b.Env.Now(); now >= b.nextCatchUp {
-		b.nextCatchUp = now.Add(b.basePeriod() / 4)
+	if now := b.Env.Now(); now >= b.nextCatchUpAt {
+		b.nextCatchUpAt = now.Add(b.basePeriod() / 4)
 		b.Ask(with)
 	}
 }
@@ -224,8 +224,8 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	b.peerWaiting = b.peerWaiting || m.Urges
 	answer := b.currentStatus()
 	answer.Life, answer.Answer = m.Life, true
-	// A peer that lost its disk ignores the position in an answer that has the flag Status.Learns. Set that flag for such
-	// a peer also once the epoch has ended, so that the peer cannot finish its recovery in this epoch.
+	// A peer that lost its disk ignores the position in an answer that has the flag Status.Learns. Once the epoch has
+	// ended, also set that flag in answers to such a peer, so that the peer cannot finish its recovery in this epoch.
 	answer.Learns = b.recovering || b.epochEnded && m.Learns
 	if b.stable.Slot > m.Stable && b.stable.Slot <= b.delivered {
 		answer.Marks = append(answer.Marks, b.stable)

@@ -34,8 +34,8 @@ func Asking[P protocols.WireMessage](
 	return types
 }
 
-// SlotQuestions returns two queries: for the decisions before a slot, and for the proposal and votes in the slot. It is
-// for protocols whose position is the slot number.
+// SlotQuestions returns two queries: one for the decisions before a slot, and one for the proposal and votes in that
+// slot. It is meant for protocols whose Status.Position is the slot number.
 func SlotQuestions(slot uint64) []protocols.Question {
 	return []protocols.Question{
 		{Message: &Status{Decided: (max(slot, Burst+1) - Burst - 1) / Burst * Burst}},
