@@ -24,7 +24,7 @@ type CalibrateOptions struct {
 	Name, Dir, Out string
 	Rounds         int
 	Force          bool
-	// Real measures under the conditions of real replicas: TLS between processes, AES-CMAC.
+	// Real, if set, measures under the conditions of real replicas, which use TLS between processes and AES-CMAC.
 	Real bool
 }
 
@@ -100,7 +100,8 @@ func Calibrate(w IO, o CalibrateOptions) error {
 		p, err = doubt.Measure(profile.Measure, opt)
 	}
 	if err == nil {
-		// The result must be loadable. Measure does not check that, to keep the parser out of the daemon.
+		// Parse the profile to check that it can be loaded. Measure omits this check, so that the daemon does not have to
+		// link the parser.
 		p, err = profile.Parse(p.Name, doubt.Mark(p.Encode(), doubts...))
 	}
 	if err != nil {

@@ -69,7 +69,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 		}
 	}()
 	o.Out = cmp.Or(o.Out, o.Name, defaultCalibrationName)
-	if err := o.checkForMachines(); err != nil {
+	if err := o.validateForRemoteMachines(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
 	cluster, err := machines.openCluster(ctx, w)
@@ -83,7 +83,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 	if err := checkMachineCount(count); err != nil {
 		return err
 	}
-	b, err := remote.OpenBench(ctx, cluster, count, w.sshOptions(machines.Options))
+	b, err := remote.OpenBench(ctx, cluster, count, w.completeSSHOptions(machines.Options))
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 	return err
 }
 
-func (o *CalibrateOptions) checkForMachines() error {
+func (o *CalibrateOptions) validateForRemoteMachines() error {
 	if o.Dir != "" {
 		return errors.New("--dir applies only to this host; remote machines are measured " +
 			"where experiments keep their data")

@@ -94,14 +94,14 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 	if !o.IntervalGiven {
 		o.Interval = cmp.Or(s.Interval.Std(), o.Interval)
 	}
-	if !o.asksForDevices() && !isSiteScenario(c, s) {
+	if !o.hasDeviceCount() && !isSiteScenario(c, s) {
 		return o.reportRateCapacity(ctx, w, c, s, "no devices were simulated; to size a marketplace site, add --devices")
 	}
 	site, err := capacity.NewSite(c, s, capacity.NewRule(o.Percentile, o.Limit), o.Interval)
 	switch {
 	case err == nil:
 		return o.reportSiteCapacity(ctx, w, c, site)
-	case o.asksForDevices():
+	case o.hasDeviceCount():
 		return exit.Errorf(exit.Usage, "cannot simulate the devices: %v", err)
 	}
 	return o.reportRateCapacity(ctx, w, c, s, "no devices were simulated: "+err.Error())

@@ -23,8 +23,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// asksForDevices reports whether the command line states a number of devices.
-func (o *CapacityOptions) asksForDevices() bool {
+// hasDeviceCount reports whether the command line states a number of devices.
+func (o *CapacityOptions) hasDeviceCount() bool {
 	return slices.ContainsFunc(o.Sim.Set, func(set string) bool { return strings.HasPrefix(set, "devices=") })
 }
 

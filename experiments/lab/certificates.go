@@ -151,7 +151,7 @@ func (w IO) distributeCertificates(
 	if err := s.Tell(ctx); err != nil || !usesSSH(o.SSH) {
 		return s, err
 	}
-	if err := w.deployStep(ctx, o.Dir, *o.SSH); err != nil {
+	if err := w.deployIfSSH(ctx, o.Dir, *o.SSH); err != nil {
 		return nil, fmt.Errorf("edgebft cluster deploy must still copy any changed certificates from %s: %w", o.Dir, err)
 	}
 	return openCertificates(ctx, w, o.Dir)
@@ -201,8 +201,8 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 	return nil
 }
 
-// warnOfCertificates prints the certificates of a cluster that expire soon.
-func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
+// warnOfExpiringCertificates prints the certificates of a cluster that expire soon.
+func warnOfExpiringCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 	out := w.textWriter()
 	now := time.Now()
 	s, err := c.Certificates(ctx, now, deploy.Lifetimes{})

@@ -31,7 +31,8 @@ type CheckOptions struct {
 	NoPoints bool
 	// Benign omits Byzantine replicas, and faults in which a replica loses its log.
 	Benign bool
-	// Harm checks only user-visible behaviour (order, replies, progress), not the messages between replicas.
+	// Harm, if set, restricts the checks to user-visible behaviour (order, replies, progress), not the messages between
+	// replicas.
 	Harm bool
 	// Options sets protocol options to the same values in all schedules. Each entry has the form name=value.
 	Options []string
@@ -44,7 +45,7 @@ type CheckOptions struct {
 	// Twins, if not 0, enumerates the Twins schedules with this number of rounds. A seed is then the index of a schedule,
 	// and Seeds = 0 runs all schedules.
 	Twins int
-	// Zoo searches for the injected bugs named in Mistakes, or for all injected bugs if Mistakes is empty.
+	// Zoo, if set, searches for the injected bugs named in Mistakes, or for all injected bugs if Mistakes is empty.
 	Zoo      bool
 	Mistakes []string
 	// Workload is the name of a custom application that the program adds. If it is set, all schedules run that
@@ -78,7 +79,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 			return exit.Errorf(exit.Usage, "--workload: %v", err)
 		}
 	} else if one == nil {
-		w.printOwnApplicationHint()
+		w.printCustomApplicationHint()
 	}
 	if o.NoPoints {
 		sp.WithoutPoints()
@@ -170,7 +171,7 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	} else if err := printSummary(w, sum, coverage(&sum)); err != nil {
 		return err
 	}
-	found := campaignVerdict(runner, sp, &sum, o.Shrink)
+	found := findingsToError(runner, sp, &sum, o.Shrink)
 	if err == nil {
 		return found
 	}
@@ -181,10 +182,10 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	return err
 }
 
-// campaignVerdict converts the findings of a campaign to an error that lists each finding with its replay command. The
+// findingsToError converts the findings of a campaign to an error that lists each finding with its replay command. The
 // worst finding determines the exit code. The first finding is minimized, and the parameter shrink limits the number of
 // runs spent on that.
-func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, shrink int) error {
+func findingsToError(r explore.Runner, sp *explore.Space, sum *explore.Summary, shrink int) error {
 	var codes []int
 	var lines []string
 	var rev string

@@ -115,7 +115,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		_, err := w.Out.Write(text)
 		return err
 	}
-	x := &openedSuite{catalog: catalog, env: environment(catalog)}
+	x := &openedSuite{catalog: catalog, env: discoverEnvironment(catalog)}
 	if x.suite, err = suite.Parse(need.Name, text, ""); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
@@ -180,7 +180,7 @@ func (x *openedSuite) announceChooseDuration(ctx context.Context, w IO, o SweepO
 	if need.Devices == 0 || w.Quiet {
 		return x.announceCPUTime(ctx, w, o, suite.Shard{N: 1}, nil)
 	}
-	due, _, _, err := x.dueCells(suite.Shard{N: 1}, nil)
+	due, _, _, err := x.cellsToRun(suite.Shard{N: 1}, nil)
 	if err != nil {
 		return err
 	}

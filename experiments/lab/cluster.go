@@ -63,12 +63,12 @@ type ClusterOptions struct {
 	ClusterVersion int
 }
 
-// clusterScenario is the default scenario of a cluster.
-var clusterScenario = []string{"mode=" + scenario.Local, "workload.app=market"}
+// defaultClusterScenario is the default scenario of a cluster.
+var defaultClusterScenario = []string{"mode=" + scenario.Local, "workload.app=market"}
 
-// defaultServiceEpochs is the default number of epochs in which the marketplace votes on services: ten minutes at the
+// defaultServiceEpochCount is the default number of epochs in which the marketplace votes on services: ten minutes at the
 // default epoch length. A load that starts after the last epoch finds nothing to vote on.
-const defaultServiceEpochs = "600"
+const defaultServiceEpochCount = "600"
 
 // ClusterInit creates the files of a cluster.
 func ClusterInit(w IO, o ClusterOptions) error {
@@ -84,14 +84,14 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	c := w.catalog()
 	set := o.Set
 	if o.File == "" {
-		set = append(slices.Clone(clusterScenario), set...)
+		set = append(slices.Clone(defaultClusterScenario), set...)
 	}
 	s, err := rejectFederation(loadScenario(c, o.File, set))
 	if err != nil {
 		return err
 	}
 	if s.Gateways.Options().Portals {
-		set = slices.Concat(set, testSiteDefaults(s))
+		set = slices.Concat(set, portalTestClusterDefaults(s))
 		if s, err = loadScenario(c, o.File, set); err != nil {
 			return err
 		}
@@ -111,12 +111,12 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		}
 	}
 	if s.Spec().Own == nil {
-		w.printOwnApplicationHint()
+		w.printCustomApplicationHint()
 	}
 	// Use a fixed default for the number of epochs in which the marketplace votes on services. The genesis state contains
 	// the voting panels of all these epochs, so the number must cover the cluster's lifetime and not just one load.
 	if app, e := s.Application(); e == nil && slices.ContainsFunc(app.Options, func(d protocols.Option) bool { return d.Name == "epochs" }) && s.Workload.Options.Values["epochs"] == 0 {
-		if s, err = loadScenario(c, o.File, append(set, "workload.options.epochs="+defaultServiceEpochs)); err != nil {
+		if s, err = loadScenario(c, o.File, append(set, "workload.options.epochs="+defaultServiceEpochCount)); err != nil {
 			return err
 		}
 	}
@@ -151,7 +151,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updatePrometheusTargets(o.Dir)
-	w.warnNoFaultTolerance(s, o.ClusterVersion)
+	w.warnOfWeakFaultTolerance(s, o.ClusterVersion)
 	w.warnOfDerivablePrivateKeys(s)
 	if w.JSON {
 		return w.printJSON(struct {
@@ -167,9 +167,9 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// warnNoFaultTolerance warns if a new cluster has f = 0, which is easy to miss because too small an n is not an error.
+// warnOfWeakFaultTolerance warns if a new cluster has f = 0, which is easy to miss because too small an n is not an error.
 // It also warns if the cluster version is too old for fast failover.
-func (w IO) warnNoFaultTolerance(s *scenario.Scenario, version int) {
+func (w IO) warnOfWeakFaultTolerance(s *scenario.Scenario, version int) {
 	const fastFailoverVersion = 5
 	if s.F == 0 {
 		fmt.Fprintf(w.Err, "warning: this cluster tolerates no faults (f = 0); %s needs %d replicas for f = 1\n",
@@ -403,8 +403,8 @@ type LoadOptions struct {
 	Results string
 }
 
-// loadProgress returns a callback that prints the progress of a load, or nil if w is quiet.
-func loadProgress(w IO) func(elapsed, total time.Duration, answered int64) {
+// newLoadProgressPrinter returns a callback that prints the progress of a load, or nil if w is quiet.
+func newLoadProgressPrinter(w IO) func(elapsed, total time.Duration, answered int64) {
 	if w.Quiet {
 		return nil
 	}
@@ -426,7 +426,7 @@ func Load(ctx context.Context, w IO, o LoadOptions) error {
 	if err != nil {
 		return err
 	}
-	opt := deploy.LoadOptions{Set: o.Set, Logger: warningLogger(w.Err), Progress: loadProgress(w)}
+	opt := deploy.LoadOptions{Set: o.Set, Logger: warningLogger(w.Err), Progress: newLoadProgressPrinter(w)}
 	env := store.Discover("")
 	start := time.Now()
 	s, out, err := c.Load(ctx, catalog, opt)

@@ -32,7 +32,7 @@ type BackupOptions struct {
 	TrustReplica bool
 	// SSHConfig is a file for ssh -F, to fetch the files of deployed portals.
 	SSHConfig string
-	// NoPortals leaves out the files of portals.
+	// NoPortals omits the files of portals.
 	NoPortals bool
 }
 
@@ -52,7 +52,7 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 	defer stop()
 	complete := o.Offline == ""
 	opt := deploy.BackupOptions{NoPortals: o.NoPortals, Logger: warningLogger(w.Err), Offline: o.Offline, Prepare: func() {
-		if err := remote.FetchPortalFiles(ctx, c.Cluster, w.sshOptions(remote.Options{SSHConfig: o.SSHConfig})); err != nil {
+		if err := remote.FetchPortalFiles(ctx, c.Cluster, w.completeSSHOptions(remote.Options{SSHConfig: o.SSHConfig})); err != nil {
 			complete = false
 			fmt.Fprintf(w.Err, "warning: the backup has only the portal files that are already in %s: %v\n", o.Dir, err)
 		}
@@ -81,7 +81,7 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 
 // BackupVerify verifies a backup against the certificate that it contains.
 func BackupVerify(w IO, o BackupOptions) error {
-	anchor, trustNote, err := o.anchor(w)
+	anchor, trustNote, err := o.trustAnchor(w)
 	if err != nil {
 		return err
 	}
@@ -92,9 +92,9 @@ func BackupVerify(w IO, o BackupOptions) error {
 	return printBackup(w, b, trustNote)
 }
 
-// anchor returns the trust anchor of the cluster that the backup must belong to, and a note that tells the user which
+// trustAnchor returns the trust anchor of the cluster that the backup must belong to, and a note that tells the user which
 // keys the verification trusts.
-func (o *BackupOptions) anchor(w IO) (anchor, trustNote string, err error) {
+func (o *BackupOptions) trustAnchor(w IO) (anchor, trustNote string, err error) {
 	switch {
 	case o.Cluster != "":
 		c, _, err := openCluster(w, o.Cluster)
@@ -151,7 +151,7 @@ type RestoreOptions struct {
 
 // ClusterRestore creates a cluster that resumes from a backup.
 func ClusterRestore(w IO, o RestoreOptions) error {
-	anchor, trustNote, err := o.anchor(w)
+	anchor, trustNote, err := o.trustAnchor(w)
 	if err != nil {
 		return err
 	}

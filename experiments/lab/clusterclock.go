@@ -26,7 +26,7 @@ func describeStoppedClock(list []deploy.Status, h clusterHealth) string {
 			}
 		}
 	}
-	if len(overdue) < max(1, min(h.quorum, h.available)) {
+	if len(overdue) < max(1, min(h.quorum, h.availableCount)) {
 		return ""
 	}
 	delay := time.Duration(slices.Min(overdue)/1000) * time.Second

@@ -19,7 +19,7 @@ func TestStatusNamesTheCauseOfAStoppedClock(t *testing.T) {
 		for i, c := range clocks {
 			list[i].State, list[i].Said.LedgerTime = "up", c
 		}
-		return describeStoppedClock(list, clusterHealth{members: 4, f: 1, quorum: 3, available: len(clocks)})
+		return describeStoppedClock(list, clusterHealth{memberCount: 4, f: 1, quorum: 3, availableCount: len(clocks)})
 	}
 	require.Empty(t, describe())
 	require.Empty(t, describe(idle, nil, nil, nil))

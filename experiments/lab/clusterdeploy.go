@@ -80,7 +80,7 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 // deploy updates all machines. Replicas come first, so that an unreachable portal, HTTP gateway or follower cannot
 // delay them.
 func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
-	o = w.sshOptions(o)
+	o = w.completeSSHOptions(o)
 	if list, err := remote.CheckServices(ctx, c.Cluster, o); err != nil {
 		return list, err
 	}
@@ -109,11 +109,11 @@ func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]
 func usesSSH(o *remote.Options) bool { return o.User != "" || o.SSHConfig != "" || len(o.Machines) > 0 }
 
 // deployTimeout is how long a replica may take to catch up when the deployment is a step of another command (see
-// deployStep).
+// deployIfSSH).
 const deployTimeout = 5 * time.Minute
 
-// deployStep deploys the cluster as a step of another command. It does nothing without SSH options.
-func (w IO) deployStep(ctx context.Context, dir string, o remote.Options) error {
+// deployIfSSH deploys the cluster as a step of another command. It does nothing without SSH options.
+func (w IO) deployIfSSH(ctx context.Context, dir string, o remote.Options) error {
 	if !usesSSH(&o) {
 		return nil
 	}
@@ -125,11 +125,11 @@ func (w IO) deployStep(ctx context.Context, dir string, o remote.Options) error 
 	return err
 }
 
-// shareMembership copies the current membership to the remote machines after a change. The machines need that copy only
+// copyMembershipToMachines copies the current membership to the remote machines after a change. The machines need that copy only
 // after a disk loss, so a failure only prints a warning.
-func (w IO) shareMembership(ctx context.Context, c *deploy.Cluster, o remote.Options) {
+func (w IO) copyMembershipToMachines(ctx context.Context, c *deploy.Cluster, o remote.Options) {
 	if usesSSH(&o) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
-		if err := remote.ShareMembership(ctx, c.Cluster, w.sshOptions(o)); err != nil {
+		if err := remote.ShareMembership(ctx, c.Cluster, w.completeSSHOptions(o)); err != nil {
 			fmt.Fprintf(w.Err, "warning: the change is complete, but some machines lack its files; run edgebft cluster deploy %s later: %v\n", c.Dir, err)
 		}
 	}

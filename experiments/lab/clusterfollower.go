@@ -39,7 +39,7 @@ type FollowerOptions struct {
 	// If Force is set, the change is attempted even if no quorum answers, or if a relay's machine cannot reach the
 	// relay's address. DryRun only checks and prints the change.
 	Force, DryRun bool
-	// KeepBlocks leaves certified blocks enabled when the last relay is removed.
+	// KeepBlocks keeps certified blocks enabled when the last relay is removed.
 	KeepBlocks bool
 }
 
@@ -95,7 +95,7 @@ func (o *FollowerOptions) checkHosts() error {
 	return nil
 }
 
-// FollowerAdd enrols relays, or writes the files with which leaves join.
+// FollowerAdd enrols relays, or writes the files that leaf followers need in order to join.
 func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
 	if err := o.resolve(); err != nil {
 		return err
@@ -128,7 +128,7 @@ func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
 	}
 	if usesSSH(&o.SSH) {
 		o.SSH.Wait = cmp.Or(o.SSH.Wait, deployTimeout)
-		if _, err := remote.DeployFollowers(ctx, c.Cluster, w.sshOptions(o.SSH), o.Names...); err != nil {
+		if _, err := remote.DeployFollowers(ctx, c.Cluster, w.completeSSHOptions(o.SSH), o.Names...); err != nil {
 			return fmt.Errorf("the followers are added, but not installed: %w", err)
 		}
 	} else if len(o.Hosts) > 0 || isRelay(o.Names[0]) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
@@ -201,8 +201,8 @@ func summarizeNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// longBlocksVersion is the cluster version from which replicas can enable blocks of more than one operation.
-const longBlocksVersion = 5
+// multiOpBlocksVersion is the cluster version from which replicas can enable blocks of more than one operation.
+const multiOpBlocksVersion = 5
 
 // minVersionForBlockLength returns the version that a cluster must have before it can adopt the given block length, or
 // 0 if any version suffices.
@@ -213,7 +213,7 @@ func minVersionForBlockLength(c *deploy.Cluster, length int) uint32 {
 	case c.CertifiesBlocks(c.Record()):
 		return cluster.OptionsVersion
 	case length > 1:
-		return longBlocksVersion
+		return multiOpBlocksVersion
 	}
 	return 0
 }
@@ -253,9 +253,9 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 	return changeFollowers(ctx, w, c, o, plan, "enrol")
 }
 
-// isStateMachine reports whether a cluster runs a custom application with the simple three-method state machine
+// runsCustomStateMachine reports whether a cluster runs a custom application with the simple three-method state machine
 // interface. It tests for the method AnswersQueries, which only the adapter for that interface has.
-func isStateMachine(c *deploy.Cluster) bool {
+func runsCustomStateMachine(c *deploy.Cluster) bool {
 	if c.Resolved().Spec().Own == nil {
 		return false
 	}
@@ -273,7 +273,7 @@ func explainBlockLengthCost(w IO, c *deploy.Cluster, before, block int) {
 	if before != block {
 		fmt.Fprintf(w.Err, "relays need certified blocks: every replica will compute and sign a state root for each block "+
 			"of length %d\n", block)
-		if isStateMachine(c) {
+		if runsCustomStateMachine(c) {
 			fmt.Fprintln(w.Err, "warning: for a three-method application, each root is a snapshot of the whole state")
 		}
 		if before == 0 && followerdir.OptionalBlocks(c.Cluster) {
@@ -290,7 +290,7 @@ func explainBlockLengthCost(w IO, c *deploy.Cluster, before, block int) {
 	}
 }
 
-// FollowerRemove revokes relays and leaves through a reconfiguration.
+// FollowerRemove revokes followers (relays and leaves) through a reconfiguration.
 func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 	c, _, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {

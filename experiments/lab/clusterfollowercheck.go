@@ -90,7 +90,7 @@ func checkFollowerMachines(
 		}
 	}
 	if usesSSH(&o.SSH) {
-		return placed, remote.CheckFollowerHosts(ctx, c.Cluster, w.sshOptions(o.SSH), hosts)
+		return placed, remote.CheckFollowerHosts(ctx, c.Cluster, w.completeSSHOptions(o.SSH), hosts)
 	}
 	if len(placed) > 0 {
 		fmt.Fprintf(w.Err, "warning: without --user, the machines of %s are not checked; to correct an address before "+

@@ -21,7 +21,7 @@ import (
 // initFromGenesis creates the files of a cluster for a production marketplace with the genesis file o.Genesis.
 func initFromGenesis(w IO, o ClusterOptions) error {
 	if o.File != "" {
-		set, err := o.adoptScenario(w.catalog())
+		set, err := o.overridesFromScenarioFile(w.catalog())
 		if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func initFromGenesis(w IO, o ClusterOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updatePrometheusTargets(o.Dir)
-	w.warnNoFaultTolerance(s, o.ClusterVersion)
+	w.warnOfWeakFaultTolerance(s, o.ClusterVersion)
 	missing := missingKeyFiles(o.Dir, s.N)
 	hash := fmt.Sprintf("%x", f.Hash())
 	if w.JSON {
@@ -70,9 +70,9 @@ func initFromGenesis(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// adoptScenario returns overrides that select the protocol and options of the scenario o.File, including derived
+// overridesFromScenarioFile returns overrides that select the protocol and options of the scenario o.File, including derived
 // timeouts. With o.AdoptPortals, it also raises o.Portals to the scenario's number of portals.
-func (o *ClusterOptions) adoptScenario(catalog *scenario.Catalog) ([]string, error) {
+func (o *ClusterOptions) overridesFromScenarioFile(catalog *scenario.Catalog) ([]string, error) {
 	file := o.File
 	s, err := rejectFederation(loadScenario(catalog, file, nil))
 	if err != nil {

@@ -74,10 +74,10 @@ func checkReplicasRunFromThisDir(ctx context.Context, c *deploy.Cluster, list []
 	return nil
 }
 
-// healthAfter predicts the health after a change. The parameter join is the number of new replicas, and absent is how
-// many of them are not running.
+// healthAfter predicts the health after a change. The parameter join is the number of new replicas, and the parameter
+// absent is how many of them are not running.
 func (g *toleranceGuard) healthAfter(join, absent int, leave []int) clusterHealth {
-	members := g.healthBefore.members + join - len(leave)
+	members := g.healthBefore.memberCount + join - len(leave)
 	f := g.c.Most(members)
 	if g.o.F >= 0 {
 		f = min(f, g.o.F)
@@ -99,7 +99,7 @@ func (g *toleranceGuard) allows(after clusterHealth) bool {
 func (g *toleranceGuard) checkChange(join int, leave []int) error {
 	switch after := g.healthAfter(join, 0, leave); {
 	case g.o.F > after.f:
-		return exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; nothing was changed", after.members, after.f, g.o.F)
+		return exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; nothing was changed", after.memberCount, after.f, g.o.F)
 	case g.allows(after):
 		return nil
 	case after.spareFaults() == after.f:
@@ -125,7 +125,7 @@ If the address is wrong, rerun it with the right one, or cancel: edgebft cluster
 
 // checkRestart checks that the given members can restart in turn without stopping the cluster.
 func (g *toleranceGuard) checkRestart(ids []int) error {
-	stops := g.healthBefore.spareFaults() == 0 && g.healthBefore.available < g.healthBefore.members
+	stops := g.healthBefore.spareFaults() == 0 && g.healthBefore.availableCount < g.healthBefore.memberCount
 	if stops && !g.o.Force && slices.ContainsFunc(ids, func(id int) bool { return slices.Contains(g.runningIDs, id) }) {
 		return exit.Errorf(exit.Usage, "a new key needs a restart, but only %s. Nothing was changed; restart or replace the missing members first, or add --force", g.healthBefore)
 	}
@@ -153,7 +153,7 @@ func (g *toleranceGuard) awaitReady(ctx context.Context, w IO, members int) erro
 	for deadline := time.Now().Add(g.o.Wait); ; time.Sleep(50 * time.Millisecond) {
 		list, err := g.c.Status(ctx)
 		h := healthOf(g.c, list)
-		if err = cmp.Or(err, ctx.Err()); err != nil || h.available >= members || g.statusUnknown {
+		if err = cmp.Or(err, ctx.Err()); err != nil || h.availableCount >= members || g.statusUnknown {
 			return err
 		}
 		if time.Now().After(deadline) {
@@ -173,7 +173,7 @@ func (g *toleranceGuard) printPlan(w IO, join int, leave []int) error {
 			N     int   `json:"n"`
 			F     int   `json:"f"`
 			Spare int   `json:"spare"`
-		}{join, append([]int{}, leave...), after.members, after.f, after.spareFaults()})
+		}{join, append([]int{}, leave...), after.memberCount, after.f, after.spareFaults()})
 	}
 	_, err := fmt.Fprintf(w.Out, "now: %s\nchange: add %d, remove %d %v\nonce all new replicas run: %s\nnothing was changed\n", g.healthBefore, join, len(leave), leave, after)
 	return err

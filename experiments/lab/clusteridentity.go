@@ -101,7 +101,7 @@ func IdentityChange(ctx context.Context, w IO, o MemberOptions, name string, rev
 	case portal && slices.ContainsFunc(c.Present(), c.Elsewhere) && !usesSSH(&o.SSH):
 		fmt.Fprintf(w.Err, "to install the portal: edgebft cluster deploy %s --portals HOST,...\n", o.Dir)
 	}
-	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+	if err := w.deployIfSSH(ctx, o.Dir, o.SSH); err != nil {
 		return fmt.Errorf("the identity has changed, but edgebft cluster deploy must still copy the files: %w", err)
 	}
 	return printIdentities(w, c)

@@ -45,7 +45,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 	if err := guard.checkRestart(ids); err != nil {
 		return err
 	}
-	if o.DryRun && needsVersionToRotate(c) {
+	if o.DryRun && keyRotationNeedsUpgrade(c) {
 		return w.printDryRun("raise the cluster version to %d, and give the replicas %v new keys one at a time", epoch.Cofactored, ids)
 	} else if o.DryRun {
 		return w.printDryRun("give the replicas %v new keys, and restart them one at a time", ids)
@@ -61,7 +61,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		fmt.Fprintf(w.Err, "the keys of replicas %v were rotated before this command paused for approvals; resuming with replica %d\n", ids[:done], ids[done])
 	}
 	for _, id := range ids[done:] {
-		m, remoteCert, err := w.newKey(ctx, c, id, o)
+		m, remoteCert, err := w.generateNextKey(ctx, c, id, o)
 		if err != nil {
 			return err
 		}
@@ -105,12 +105,12 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 			fmt.Fprintf(w.Err, "replica %d has a new key\n", id)
 		}
 	}
-	w.shareMembership(ctx, c, o.SSH)
+	w.copyMembershipToMachines(ctx, c, o.SSH)
 	_, err = c.IntendRotation(nil)
 	return err
 }
 
-func needsVersionToRotate(c *deploy.Cluster) bool {
+func keyRotationNeedsUpgrade(c *deploy.Cluster) bool {
 	r := c.Record()
 	return c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Version < epoch.Cofactored
 }
@@ -123,7 +123,7 @@ func needsVersionToRotate(c *deploy.Cluster) bool {
 func (w IO) enableKeyRotation(ctx context.Context, c *deploy.Cluster) error {
 	r := c.Record()
 	needsAddresses := c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Epoch == 0
-	if !needsVersionToRotate(c) && !needsAddresses {
+	if !keyRotationNeedsUpgrade(c) && !needsAddresses {
 		return nil
 	}
 	plan, _, err := c.Step(nil, nil, int(r.F))
@@ -137,16 +137,16 @@ func (w IO) enableKeyRotation(ctx context.Context, c *deploy.Cluster) error {
 	return w.reconfigure(ctx, c, plan)
 }
 
-// newKey generates the next key of a replica on the replica's machine, and returns the member with that key. For a
+// generateNextKey generates the next key of a replica on the replica's machine, and returns the member with that key. For a
 // remote replica it also returns the new certificate.
-func (w IO) newKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptions) (epoch.Member, []byte, error) {
+func (w IO) generateNextKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptions) (epoch.Member, []byte, error) {
 	if !c.Elsewhere(id) {
 		m, err := c.NewKey(id, time.Now())
 		return m, nil, err
 	}
 	m := c.Member(id)
 	var certificate []byte
-	err := remote.NextKeys(ctx, c.Cluster, id, w.sshOptions(o.SSH), func(k node.Keys) (_ []byte, err error) {
+	err := remote.NextKeys(ctx, c.Cluster, id, w.completeSSHOptions(o.SSH), func(k node.Keys) (_ []byte, err error) {
 		m.TLS, m.Verify, m.Agree = protocols.Digest(k.TLS), protocols.Digest(k.Verify), protocols.Digest(k.Agree)
 		certificate, err = c.CertifyNext(id, k, time.Now())
 		return certificate, err

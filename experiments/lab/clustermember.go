@@ -153,7 +153,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	var accounts []int64
 	for _, s := range incoming {
 		if asked = append(asked, s.host); !o.Replace || !c.Gone(s.replacedID) {
-			hosts, accounts = append(hosts, s.host), append(accounts, s.account)
+			hosts, accounts = append(hosts, s.host), append(accounts, s.feeAccount)
 		} else if !s.mayHaveJoined(c) {
 			return exit.Errorf(exit.Usage, "replica %d has already left, and no member runs at %s; see edgebft cluster member list", s.replacedID, s.host)
 		}
@@ -232,7 +232,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for i := range min(len(join), len(accounts)) {
 		feeAccounts[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
 	}
-	steps := memberSteps{guard, join, leave, feeAccounts, len(absent) == 0}
+	steps := membershipChange{guard, join, leave, feeAccounts, len(absent) == 0}
 	if err := steps.run(ctx, w); err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.IntendTurnover(nil, nil, nil); err != nil {
 		return err
 	}
-	if err := guard.awaitReady(ctx, w, expected.available); err != nil {
+	if err := guard.awaitReady(ctx, w, expected.availableCount); err != nil {
 		return err
 	}
 	for _, st := range absent {
@@ -257,7 +257,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	// Do not copy the membership to the remote machines if Machines is set, because that list has only the new members'
 	// machines.
 	if len(o.SSH.Machines) == 0 {
-		w.shareMembership(ctx, c, o.SSH)
+		w.copyMembershipToMachines(ctx, c, o.SSH)
 	}
 	if err := w.reinstallServices(ctx, c, &o); err != nil {
 		return err
@@ -287,7 +287,7 @@ func cancelJoin(ctx context.Context, w IO, c *deploy.Cluster, dryRun bool) error
 // newMember holds the command-line arguments for one joining member.
 type newMember struct {
 	host       string // "" is this machine
-	account    int64
+	feeAccount int64
 	replacedID int
 }
 
@@ -321,7 +321,7 @@ func (o *MemberOptions) newMembers(c *deploy.Cluster) (list []newMember, err err
 func (o *MemberOptions) zipNewMemberArgs(accounts []int64) []newMember {
 	list := make([]newMember, len(accounts))
 	for i := range list {
-		if list[i].account = accounts[i]; i < len(o.Hosts) {
+		if list[i].feeAccount = accounts[i]; i < len(o.Hosts) {
 			list[i].host = o.Hosts[i]
 		}
 		if o.Replace && i < len(o.Remove) {
@@ -404,7 +404,7 @@ func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
 	if slices.ContainsFunc(c.Present(), c.Elsewhere) && !usesSSH(&o.SSH) {
 		fmt.Fprintf(w.textWriter(), "next: edgebft cluster deploy %s, for the replicas on other machines\n", o.Dir)
 	}
-	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+	if err := w.deployIfSSH(ctx, o.Dir, o.SSH); err != nil {
 		return err
 	}
 	return w.printJSONSummary(map[string]any{"cluster": o.Dir, "administrators": len(c.Administrators), "approvals": c.Approvals})

@@ -36,7 +36,7 @@ func MemberMove(ctx context.Context, w IO, o MemberOptions) error {
 	if err := move.Save(); err != nil {
 		return err
 	}
-	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+	if err := w.deployIfSSH(ctx, o.Dir, o.SSH); err != nil {
 		return err
 	}
 	if !usesSSH(&o.SSH) {
@@ -46,10 +46,10 @@ func MemberMove(ctx context.Context, w IO, o MemberOptions) error {
 }
 
 // checkMove guards against a typo in the new addresses. With SSH access, it checks that the replicas are installed on
-// their new hosts. Without SSH access, it checks that they no longer answer at their old addresses.
+// their new hosts. Without SSH access, it checks that the replicas no longer answer at their old addresses.
 func (w IO) checkMove(ctx context.Context, old, moved *deploy.Cluster, o *MemberOptions) error {
 	if usesSSH(&o.SSH) {
-		look := w.sshOptions(o.SSH)
+		look := w.completeSSHOptions(o.SSH)
 		look.Look, look.Installed = true, !o.Force
 		_, err := remote.Deploy(ctx, moved.Cluster, look)
 		return err

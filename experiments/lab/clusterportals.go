@@ -16,8 +16,8 @@ import (
 
 // This file administers the portals of a cluster that was created from a scenario with gateways.mode: portal.
 
-// testSiteDefaults returns the overrides that let a test cluster with portals serve repeated loads and real devices.
-func testSiteDefaults(s *scenario.Scenario) []string {
+// portalTestClusterDefaults returns the overrides that let a test cluster with portals serve repeated loads and real devices.
+func portalTestClusterDefaults(s *scenario.Scenario) []string {
 	// Pin client_hosts to its current value, because its default depends on the topology.
 	set := []string{fmt.Sprint("client_hosts=", s.ClientHosts)}
 	app, err := s.Application()
@@ -32,7 +32,7 @@ func testSiteDefaults(s *scenario.Scenario) []string {
 	}
 	add("persistent", "true")
 	add("start", "cold")
-	add("epochs", defaultServiceEpochs)
+	add("epochs", defaultServiceEpochCount)
 	if s.Workload.Kind == workloads.Open {
 		add("tick", "1s") // as in a production marketplace
 	}

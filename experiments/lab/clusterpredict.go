@@ -34,7 +34,8 @@ type PredictOptions struct {
 // simulation, connecting to the cluster, and reading the state that earlier loads left.
 const predictionOverhead = 20 * time.Second
 
-// ClusterPredict simulates the load of a running test cluster, then applies it, and compares the results.
+// ClusterPredict simulates a running test cluster under load, then sends the same load to the real cluster, and
+// compares the two results.
 func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	if o.Duration < 0 {
 		return exit.Errorf(exit.Usage, "--duration: %v is not a valid duration; it must be positive", o.Duration)
@@ -62,7 +63,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	if err != nil {
 		return err
 	}
-	load := deploy.LoadOptions{Set: []string{window}, Logger: warningLogger(w.Err), Progress: loadProgress(w)}
+	load := deploy.LoadOptions{Set: []string{window}, Logger: warningLogger(w.Err), Progress: newLoadProgressPrinter(w)}
 	loaded, measured, err := c.Load(ctx, catalog, load)
 	if w.Terminal && !w.Quiet {
 		fmt.Fprintln(w.Err)
@@ -74,7 +75,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 		return err
 	}
 	p := comparePrediction(simulated.Result, measured.Result, faults)
-	p.advise(c, s)
+	p.setAdvice(c, s)
 	if err := p.printComparison(w); err != nil {
 		return err
 	}

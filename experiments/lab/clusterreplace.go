@@ -50,7 +50,7 @@ func (o *MemberOptions) successors(c *deploy.Cluster) (ids []int) {
 	return ids
 }
 
-// membersWithReusableAddress returns the leaving members whose addresses their replacements may reuse.
+// membersWithReusableAddress returns the leaving members whose addresses may be reused by a replacement.
 func (g *toleranceGuard) membersWithReusableAddress(leave []int) []int {
 	return slices.DeleteFunc(slices.Clone(leave), func(id int) bool {
 		checkedOverSSH := g.statusUnknown && usesSSH(&g.o.SSH)
@@ -58,8 +58,8 @@ func (g *toleranceGuard) membersWithReusableAddress(leave []int) []int {
 	})
 }
 
-// checkSuccessors returns an error if the command names a replica that was already replaced, and its successor on the
-// same machine is down.
+// checkSuccessors returns an error if the command names a replica that was already replaced, and that replica's
+// successor on the same machine is down.
 func (g *toleranceGuard) checkSuccessors() error {
 	for _, id := range g.o.successors(g.c) {
 		if slices.Contains(g.stoppedIDs, id) && !slices.Contains(g.o.Remove, id) {
@@ -72,7 +72,7 @@ func (g *toleranceGuard) checkSuccessors() error {
 
 // sshOptionsFor returns the options of a deployment to some of the replicas.
 func (w IO) sshOptionsFor(c *deploy.Cluster, ids []int, o *MemberOptions) remote.Options {
-	ssh := w.sshOptions(o.SSH)
+	ssh := w.completeSSHOptions(o.SSH)
 	ssh.Wait = o.Wait
 	for id := range c.Replicas {
 		if !slices.Contains(ids, id) || !c.Elsewhere(id) {

@@ -31,7 +31,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	defer warnOfCertificates(ctx, w, c)
+	defer warnOfExpiringCertificates(ctx, w, c)
 	if err := c.CheckEdge(list); err != nil {
 		fmt.Fprintln(w.Err, "warning:", err)
 	}
@@ -172,7 +172,7 @@ func describeReleases(list []deploy.Status) string {
 }
 
 // clusterHealth counts the members of an epoch that are available.
-type clusterHealth struct{ members, f, quorum, available int }
+type clusterHealth struct{ memberCount, f, quorum, availableCount int }
 
 func newClusterHealth(c *deploy.Cluster, members, f, available int) clusterHealth {
 	return clusterHealth{members, f, node.Quorum(c.Resolved().Entry(), members, f), available}
@@ -185,17 +185,17 @@ func healthOf(c *deploy.Cluster, list []deploy.Status) clusterHealth {
 	for _, st := range list {
 		if st.State == "up" && !st.Said.Learns && !st.Said.Unready && st.Said.DivergedAt == 0 &&
 			slices.Contains(c.Present(), st.Replica) {
-			h.available++
+			h.availableCount++
 		}
 	}
 	return h
 }
 
 // spareFaults returns the number of further faults that the cluster tolerates. It is negative without a quorum.
-func (h clusterHealth) spareFaults() int { return min(h.f, h.available-h.quorum) }
+func (h clusterHealth) spareFaults() int { return min(h.f, h.availableCount-h.quorum) }
 
 func (h clusterHealth) String() string {
-	ready := fmt.Sprintf("%d of %d members are ready", h.available, h.members)
+	ready := fmt.Sprintf("%d of %d members are ready", h.availableCount, h.memberCount)
 	switch spare := h.spareFaults(); {
 	case spare < 0:
 		return fmt.Sprintf("no quorum: %s, and %d are needed", ready, h.quorum)

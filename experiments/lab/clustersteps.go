@@ -14,17 +14,17 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// memberSteps divides a membership change into a sequence of reconfigurations, each small enough for the members to
+// membershipChange divides a membership change into a sequence of reconfigurations, each small enough for the members to
 // accept.
-type memberSteps struct {
+type membershipChange struct {
 	*toleranceGuard
-	join, leave    []int // replicas that have yet to join or leave
-	accounts       map[int]int64
-	joinersRunning bool // all new replicas are running
+	joiningIDs, leavingIDs []int // replicas that have yet to join or leave
+	accountByReplica       map[int]int64
+	joinersRunning         bool // all new replicas are running
 }
 
-func (s *memberSteps) run(ctx context.Context, w IO) error {
-	for len(s.join) > 0 || len(s.leave) > 0 || s.c.More(s.o.F) {
+func (s *membershipChange) run(ctx context.Context, w IO) error {
+	for len(s.joiningIDs) > 0 || len(s.leavingIDs) > 0 || s.c.More(s.o.F) {
 		plan, err := s.planNextStep()
 		if err != nil {
 			return err
@@ -34,30 +34,30 @@ func (s *memberSteps) run(ctx context.Context, w IO) error {
 				return err
 			}
 		}
-		s.chooseLeader(plan, s.leave...)
+		s.chooseLeader(plan, s.leavingIDs...)
 		if err := w.reconfigure(ctx, s.c, plan); err != nil {
 			return err
 		}
-		s.join = slices.DeleteFunc(s.join, func(id int) bool { return slices.Contains(s.c.Present(), id) })
-		s.leave = slices.DeleteFunc(s.leave, s.c.Gone)
+		s.joiningIDs = slices.DeleteFunc(s.joiningIDs, func(id int) bool { return slices.Contains(s.c.Present(), id) })
+		s.leavingIDs = slices.DeleteFunc(s.leavingIDs, s.c.Gone)
 	}
 	return nil
 }
 
 // planNextStep plans the next reconfiguration. Replacing a running member takes two reconfigurations, so that the old
 // member leaves only after its successor has caught up.
-func (s *memberSteps) planNextStep() (*epoch.Plan, error) {
+func (s *membershipChange) planNextStep() (*epoch.Plan, error) {
 	if !s.o.Replace {
-		return s.plan(s.join, s.leave, s.o.F)
+		return s.plan(s.joiningIDs, s.leavingIDs, s.o.F)
 	}
 	_, f := s.c.Size()
-	if surplus := len(s.leave) - len(s.join); surplus > 0 { // remove the members whose successors have joined
-		return s.plan(nil, s.leave[:surplus], s.o.F)
+	if surplus := len(s.leavingIDs) - len(s.joiningIDs); surplus > 0 { // remove the members whose successors have joined
+		return s.plan(nil, s.leavingIDs[:surplus], s.o.F)
 	}
-	count := min(len(s.leave), s.c.Turns())
-	join := s.join[:min(max(count, 1), len(s.join))]
-	plan, err := s.plan(join, s.leave[:count], s.o.F)
-	if err != nil || len(s.leave) == 0 {
+	count := min(len(s.leavingIDs), s.c.Turns())
+	join := s.joiningIDs[:min(max(count, 1), len(s.joiningIDs))]
+	plan, err := s.plan(join, s.leavingIDs[:count], s.o.F)
+	if err != nil || len(s.leavingIDs) == 0 {
 		return plan, err
 	}
 	first, err := s.plan(join, nil, f)
@@ -76,31 +76,31 @@ func (s *memberSteps) planNextStep() (*epoch.Plan, error) {
 		return plan, nil
 	}
 	then := &epoch.Plan{F: plan.F, Lead: protocols.Nobody}
-	for _, id := range s.leave[:min(len(join), len(s.leave))] {
+	for _, id := range s.leavingIDs[:min(len(join), len(s.leavingIDs))] {
 		then.Remove = append(then.Remove, protocols.NodeID(id))
 	}
 	return first, s.c.ApproveBoth(first, then)
 }
 
-func (s *memberSteps) plan(join, leave []int, f int) (*epoch.Plan, error) {
+func (s *membershipChange) plan(join, leave []int, f int) (*epoch.Plan, error) {
 	plan, _, err := s.c.Step(join, leave, f)
 	if err != nil {
 		return nil, err
 	}
 	for _, id := range join {
-		deploy.Pay(plan, id, s.accounts[id])
+		deploy.Pay(plan, id, s.accountByReplica[id])
 	}
 	return plan, nil
 }
 
-func (s *memberSteps) removesRunningMember(plan *epoch.Plan) bool {
+func (s *membershipChange) removesRunningMember(plan *epoch.Plan) bool {
 	return slices.ContainsFunc(plan.Remove, func(id protocols.NodeID) bool { return slices.Contains(s.runningIDs, int(id)) })
 }
 
 // awaitSuccessors waits until the replacements of the leaving members have completed their state transfer.
-func (s *memberSteps) awaitSuccessors(ctx context.Context) error {
+func (s *membershipChange) awaitSuccessors(ctx context.Context) error {
 	members := s.c.Present()
-	successors := members[len(members)-max(len(s.leave)-len(s.join), 0):]
+	successors := members[len(members)-max(len(s.leavingIDs)-len(s.joiningIDs), 0):]
 	for deadline := time.Now().Add(s.o.Wait); len(successors) > 0 && !s.o.Force && !s.statusUnknown; time.Sleep(50 * time.Millisecond) {
 		list, err := s.c.Status(ctx)
 		i := slices.IndexFunc(list, func(st deploy.Status) bool {

@@ -31,7 +31,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	defer unlock()
 	if len(o.Set) > 0 {
-		return setOptions(ctx, w, c, &o)
+		return changeProtocolOptions(ctx, w, c, &o)
 	}
 	if o.Rules != 0 {
 		if err := c.MayRaise(o.Rules); err != nil {
@@ -47,7 +47,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		o.Rules = c.Rules()
 	}
 	o.SSH.Look = o.DryRun
-	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
+	if err := w.deployIfSSH(ctx, o.Dir, o.SSH); err != nil {
 		return err
 	}
 	if o.DryRun {
@@ -128,8 +128,8 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	return w.printUpgradeResult(c, true)
 }
 
-// setOptions changes protocol options in one reconfiguration.
-func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) error {
+// changeProtocolOptions changes protocol options in one reconfiguration.
+func changeProtocolOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) error {
 	if o.Rules != 0 || usesSSH(&o.SSH) {
 		return exit.Errorf(exit.Usage, "--set changes only options, and needs no SSH; use a separate command for --rules, "+
 			"--user or --ssh-config")
@@ -191,9 +191,9 @@ func checkRulesSupported(ctx context.Context, c *deploy.Cluster, rules int) erro
 	return err
 }
 
-// missingSwitchingSetting returns the setting that enables the default switching rule for a composition of the Abstract
-// framework that was created by an older release. It returns nil if the scenario or the membership record has chosen a
-// rule.
+// missingSwitchingSetting returns the setting that enables the default switching rule. It is for clusters that were
+// created by an older release and run a composition of the Abstract framework. The function returns nil if the scenario
+// or the membership record has chosen a rule.
 func missingSwitchingSetting(c *deploy.Cluster) []epoch.Setting {
 	const name = "switching"
 	s := c.Resolved()

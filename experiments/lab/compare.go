@@ -39,11 +39,11 @@ func DefaultCompared() []string {
 
 // comparedSide is one of the two sets of results that edgebft compare reads.
 type comparedSide struct {
-	path    string
-	records []*store.Record
-	groups  []*stats.Group
-	suite   string // name of the suite, if the side is a whole results directory
-	claims  []stats.ClaimVerdict
+	path      string
+	records   []*store.Record
+	groups    []*stats.Group
+	suiteName string // name of the suite, if the side is a whole results directory
+	claims    []stats.ClaimVerdict
 }
 
 // readComparedSide reads the results of a suite, or one cell.
@@ -83,7 +83,7 @@ func readComparedSide(w IO, path string) (*comparedSide, error) {
 	if s.records, s.groups, err = x.readGroups(); err != nil {
 		return nil, err
 	}
-	s.suite = x.suite.Name
+	s.suiteName = x.suite.Name
 	s.claims, _, err = stats.Evaluate(x.suite, s.groups)
 	stats.ReopenClaims(s.claims, stats.Absences(x.cells, s.records, s.groups))
 	s.groups = stats.Distinct(s.groups)
@@ -103,7 +103,7 @@ type comparedSideSummary struct {
 func (s *comparedSide) summary() comparedSideSummary {
 	out := comparedSideSummary{
 		Path: s.path, Cells: len(s.records), States: map[string]int{},
-		Revisions: revisions(s.records),
+		Revisions: distinctRevisions(s.records),
 	}
 	out.ModelVersion = newestModelVersion(s.records)
 	for _, r := range s.records {
@@ -144,11 +144,11 @@ func keyDifferences(list []stats.Difference) []keyDifference {
 
 // comparedRow is one metric of one configuration.
 type comparedRow struct {
-	Configuration string       `json:"configuration"`
-	Metric        string       `json:"metric"`
-	Unit          string       `json:"unit"`
-	A             comparedRuns `json:"a"`
-	B             comparedRuns `json:"b"`
+	Configuration string             `json:"configuration"`
+	Metric        string             `json:"metric"`
+	Unit          string             `json:"unit"`
+	A             medianWithInterval `json:"a"`
+	B             medianWithInterval `json:"b"`
 	// Change is "~" if the difference is not statistically significant.
 	Change string  `json:"change"`
 	P      float64 `json:"p"`
@@ -158,16 +158,16 @@ type comparedRow struct {
 	exceedsTolerance bool
 }
 
-// comparedRuns is a median with its confidence interval. The interval is nil for fewer than six runs.
-type comparedRuns struct {
+// medianWithInterval is a median with its confidence interval. The interval is nil for fewer than six runs.
+type medianWithInterval struct {
 	Runs   int      `json:"runs"`
 	Median float64  `json:"median"`
 	Lo     *float64 `json:"lo"`
 	Hi     *float64 `json:"hi"`
 }
 
-func runsOf(s stats.Summary) comparedRuns {
-	r := comparedRuns{Runs: s.N, Median: s.Median}
+func newMedianWithInterval(s stats.Summary) medianWithInterval {
+	r := medianWithInterval{Runs: s.N, Median: s.Median}
 	if s.HasCI {
 		r.Lo, r.Hi = &s.Lo, &s.Hi
 	}
@@ -176,8 +176,8 @@ func runsOf(s stats.Summary) comparedRuns {
 
 // Verdicts for one row of the comparison.
 const (
-	better, worse, different      = "better", "worse", "different"
-	noDifferenceShown, tooFewRuns = "no difference shown", "too few runs"
+	verdictBetter, verdictWorse, verdictDifferent = "better", "worse", "different"
+	verdictNoDifference, verdictTooFewRuns        = "no difference shown", "too few runs"
 )
 
 // comparison is the output of edgebft compare --json.
@@ -277,7 +277,7 @@ func compare(a, b *comparedSide, match stats.Matching, metrics []stats.Metric, t
 		if p.SameTraces() {
 			c.Identical++
 		}
-		c.Regressions = append(c.Regressions, newFailures(p, p.Label(match.Apart))...)
+		c.Regressions = append(c.Regressions, listNewlyFailingRuns(p, p.Label(match.Apart))...)
 	}
 	missing := map[string][]string{} // metric names, keyed by the configurations that lack a value
 	var gaps []string                // the keys of the map "missing", in metric order
@@ -312,7 +312,7 @@ func compare(a, b *comparedSide, match stats.Matching, metrics []stats.Metric, t
 		}
 		c.tables = append(c.tables, table)
 		var parts []string
-		for _, verdict := range []string{worse, better, different, noDifferenceShown, tooFewRuns} {
+		for _, verdict := range []string{verdictWorse, verdictBetter, verdictDifferent, verdictNoDifference, verdictTooFewRuns} {
 			if n := counts[verdict]; n > 0 {
 				parts = append(parts, fmt.Sprintf("%s in %d", verdict, n))
 			}
@@ -322,7 +322,7 @@ func compare(a, b *comparedSide, match stats.Matching, metrics []stats.Metric, t
 	for _, where := range gaps {
 		c.LeftOut = append(c.LeftOut, fmt.Sprintf("omitted because no request was answered or the metric was not measured: %s of %s", strings.Join(missing[where], ", "), where))
 	}
-	verdicts, failed := compareClaims(a.claims, b.claims, a.suite == b.suite)
+	verdicts, failed := compareClaims(a.claims, b.claims, a.suiteName == b.suiteName)
 	c.Verdicts, c.Regressions = append(c.Verdicts, verdicts...), append(c.Regressions, failed...)
 	return c
 }
@@ -348,20 +348,20 @@ func groupLabels(groups []*stats.Group) []string {
 }
 
 func newComparedRow(m stats.Metric, s stats.Comparison, tolerance float64) comparedRow {
-	row := comparedRow{Metric: m.Name, Unit: m.Unit, A: runsOf(s.A), B: runsOf(s.B), Change: s.Delta, P: s.P, Verdict: noDifferenceShown}
+	row := comparedRow{Metric: m.Name, Unit: m.Unit, A: newMedianWithInterval(s.A), B: newMedianWithInterval(s.B), Change: s.Delta, P: s.P, Verdict: verdictNoDifference}
 	up := s.B.Median > s.A.Median
 	switch {
 	case s.TooFew:
-		row.Verdict = tooFewRuns
+		row.Verdict = verdictTooFewRuns
 	case !s.Differs:
 	case s.B.Median == s.A.Median:
-		row.Verdict = different
+		row.Verdict = verdictDifferent
 	case up == m.Lower:
-		row.Verdict = worse
+		row.Verdict = verdictWorse
 		change := s.B.Median - s.A.Median
 		row.exceedsTolerance = max(change, -change) > tolerance*s.A.Median
 	default:
-		row.Verdict = better
+		row.Verdict = verdictBetter
 	}
 	return row
 }
@@ -370,9 +370,9 @@ func newComparedRow(m stats.Metric, s stats.Comparison, tolerance float64) compa
 func (r comparedRow) formatCells(a, b stats.Summary) []string {
 	p, runs, verdict := fmt.Sprintf("%.3f", r.P), fmt.Sprint(a.N), r.Verdict
 	switch verdict {
-	case tooFewRuns:
+	case verdictTooFewRuns:
 		p = "-"
-	case noDifferenceShown:
+	case verdictNoDifference:
 		verdict = "" // the change column already shows "~"
 	}
 	if a.N != b.N {
@@ -381,8 +381,8 @@ func (r comparedRow) formatCells(a, b stats.Summary) []string {
 	return []string{r.Configuration, stats.Cell(a), stats.Cell(b), r.Change, p, runs, verdict}
 }
 
-// newFailures lists the runs that passed on side A of the comparison, but not on side B.
-func newFailures(p stats.Pair, label string) (out []string) {
+// listNewlyFailingRuns lists the runs that passed on side A of the comparison, but not on side B.
+func listNewlyFailingRuns(p stats.Pair, label string) (out []string) {
 	passed := map[int64]bool{}
 	for _, r := range p.A.Records {
 		passed[r.Manifest.Seed] = r.State() == result.OK
@@ -396,8 +396,8 @@ func newFailures(p stats.Pair, label string) (out []string) {
 }
 
 // compareClaims returns one sentence for each claim, and the sentences of the claims that no longer hold. Within one
-// suite, the id and metric identify a claim, so its text can be reworded. Different suites may reuse an id, so their
-// texts must match too.
+// suite, the id and metric identify a claim, so the claim's text can be reworded. Different suites may reuse an id, so
+// across suites the texts of the claims must match too.
 func compareClaims(a, b []stats.ClaimVerdict, sameSuite bool) (sentences, failed []string) {
 	find := func(list []stats.ClaimVerdict, wanted stats.ClaimVerdict) *stats.ClaimVerdict {
 		for i := range list {

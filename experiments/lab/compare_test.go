@@ -70,25 +70,25 @@ func TestCompare(t *testing.T) {
 		verdict    string // expected verdict for the latency with 2 clients
 		wantOutput string
 	}{
-		{name: "same", change: func(*store.Manifest, *result.Result) bool { return true }, verdict: noDifferenceShown, wantOutput: "2 of 2 configurations ran the same traces"},
-		{name: "slower", change: slower(50), code: exit.Liveness, verdict: worse, wantOutput: "latency_p50: worse in 2 of 2 configurations"},
-		{name: "tolerated", change: slower(50), tolerance: "60%", verdict: worse, wantOutput: "claim C1 (quick) holds in both"},
-		{name: "faster", change: slower(-50), verdict: better, wantOutput: "latency_p50: better in 2 of 2"},
-		{name: "claim", change: slower(900), tolerance: "2000%", code: exit.Liveness, verdict: worse, wantOutput: "claim C1 (quick) holds in A and fails in B"},
-		{name: "few", change: func(m *store.Manifest, r *result.Result) bool { return slower(100)(m, r) && m.Seed <= 2 }, verdict: tooFewRuns, wantOutput: "too few runs"},
+		{name: "same", change: func(*store.Manifest, *result.Result) bool { return true }, verdict: verdictNoDifference, wantOutput: "2 of 2 configurations ran the same traces"},
+		{name: "slower", change: slower(50), code: exit.Liveness, verdict: verdictWorse, wantOutput: "latency_p50: worse in 2 of 2 configurations"},
+		{name: "tolerated", change: slower(50), tolerance: "60%", verdict: verdictWorse, wantOutput: "claim C1 (quick) holds in both"},
+		{name: "faster", change: slower(-50), verdict: verdictBetter, wantOutput: "latency_p50: better in 2 of 2"},
+		{name: "claim", change: slower(900), tolerance: "2000%", code: exit.Liveness, verdict: verdictWorse, wantOutput: "claim C1 (quick) holds in A and fails in B"},
+		{name: "few", change: func(m *store.Manifest, r *result.Result) bool { return slower(100)(m, r) && m.Seed <= 2 }, verdict: verdictTooFewRuns, wantOutput: "too few runs"},
 		{name: "silent", change: func(_ *store.Manifest, r *result.Result) bool {
 			if r.Clients == 4 {
 				r.LatencyMS = result.Latency{}
 			}
 			return true
-		}, verdict: noDifferenceShown, wantOutput: "omitted because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
-		{name: "lacking", change: func(_ *store.Manifest, r *result.Result) bool { return r.Clients == 2 }, code: exit.Incomplete, verdict: noDifferenceShown, wantOutput: "only in A: clients=4"},
+		}, verdict: verdictNoDifference, wantOutput: "omitted because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
+		{name: "lacking", change: func(_ *store.Manifest, r *result.Result) bool { return r.Clients == 2 }, code: exit.Incomplete, verdict: verdictNoDifference, wantOutput: "only in A: clients=4"},
 		{name: "unsafe", change: func(m *store.Manifest, r *result.Result) bool {
 			if m.Seed == 3 {
 				r.Safety.Agreement = result.Fail
 			}
 			return true
-		}, code: exit.Liveness, verdict: noDifferenceShown, wantOutput: "12 cells, 2 violation"},
+		}, code: exit.Liveness, verdict: verdictNoDifference, wantOutput: "12 cells, 2 violation"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := copyStoreWithChange(t, a, c.name, c.change)
@@ -108,7 +108,7 @@ func TestCompare(t *testing.T) {
 			require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 			require.Equal(t, "clients=2", got.Rows[0].Configuration)
 			require.Equal(t, c.verdict, got.Rows[0].Verdict)
-			require.Equal(t, c.verdict == noDifferenceShown || c.verdict == tooFewRuns, got.Rows[0].Change == "~")
+			require.Equal(t, c.verdict == verdictNoDifference || c.verdict == verdictTooFewRuns, got.Rows[0].Change == "~")
 			require.Equal(t, c.code == exit.Liveness, len(got.Regressions) > 0)
 			require.Empty(t, got.Differ)
 		})

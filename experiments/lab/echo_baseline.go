@@ -19,9 +19,9 @@ import (
 
 // Parameters of the echo baseline: the message size, the number of round trips, and the number of one-way messages.
 const (
-	echoBytes    = 128
-	echoRounds   = 5000
-	echoMessages = 2_000_000
+	echoBytes          = 128
+	echoRoundTrips     = 5000
+	echoOneWayMessages = 2_000_000
 )
 
 // baselineRow is one row of the table that Floor prints.
@@ -68,18 +68,18 @@ func baselineRows(ctx context.Context, w IO, o ValidateOptions) (rows []baseline
 	defer func() { err = errors.Join(err, stop()) }()
 	for _, k := range []floor.Kind{floor.TCP, floor.TLS, floor.Direct, floor.Woken} {
 		for _, n := range o.N {
-			took, err := floor.Echoes(servers[:n], k, echoBytes, echoRounds)
+			took, err := floor.Echoes(servers[:n], k, echoBytes, echoRoundTrips)
 			if err != nil {
 				return nil, err
 			}
 			r := baselineRow{What: "echo, " + k.String(), Servers: n, P50: result.Millis(took[len(took)/2]), P99: result.Millis(took[len(took)*99/100])}
 			// Skip the streaming measurement for floor.Woken, because a one-way stream involves no wake-ups.
 			if n == o.N[0] && k != floor.Woken {
-				d, err := floor.Pipelined(servers[0], k, echoBytes, echoMessages)
+				d, err := floor.Pipelined(servers[0], k, echoBytes, echoOneWayMessages)
 				if err != nil {
 					return nil, err
 				}
-				r.PerS = int64(echoMessages * time.Second / max(d, 1))
+				r.PerS = int64(echoOneWayMessages * time.Second / max(d, 1))
 			}
 			rows = append(rows, r)
 		}
@@ -100,11 +100,11 @@ func pbftBaselineRow(ctx context.Context, w IO, o ValidateOptions, n int) (*base
 	if err != nil {
 		return nil, err
 	}
-	s, err := v.scenario(append(v.settings(n, 1, 0), "mode=local", "fsync=off"))
+	s, err := v.scenario(append(v.rowOverrides(n, 1, 0), "mode=local", "fsync=off"))
 	if err != nil {
 		return nil, err
 	}
-	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(w.Err)})
+	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemonPath, Logger: warningLogger(w.Err)})
 	if err != nil {
 		return nil, err
 	}

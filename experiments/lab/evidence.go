@@ -19,7 +19,8 @@ import (
 type evidenceResult struct {
 	File   string `json:"file"`
 	Proved bool   `json:"proved"`
-	// Node committed the Offence in Round. Cheating is false for omissions, which the node's monitors attest.
+	// Node is the offender, and Round is the round in which it committed the Offence. Cheating is false for omissions,
+	// which the node's monitors attest.
 	Node     int64  `json:"node"`
 	Offence  string `json:"offence"`
 	Round    uint64 `json:"round"`

@@ -173,13 +173,13 @@ func TestAllFindingsOfACampaignCount(t *testing.T) {
 		}
 		return s
 	}
-	err = campaignVerdict(explore.NewSimulator(c), sp, sum(1, explore.NoProgress, explore.Violation), 0)
+	err = findingsToError(explore.NewSimulator(c), sp, sum(1, explore.NoProgress, explore.Violation), 0)
 	require.Equal(t, exit.Safety, exit.Code(err))
 	require.ErrorContains(t, err, "--first-seed 0 --seeds 1")
 	require.ErrorContains(t, err, "--first-seed 1 --seeds 1")
-	require.Equal(t, exit.Liveness, exit.Code(campaignVerdict(explore.NewSimulator(c), sp, sum(1, explore.NoProgress), 0)))
-	require.Equal(t, exit.Undecided, exit.Code(campaignVerdict(explore.NewSimulator(c), sp, sum(9), 0)))
-	require.NoError(t, campaignVerdict(explore.NewSimulator(c), sp, sum(0), 0))
+	require.Equal(t, exit.Liveness, exit.Code(findingsToError(explore.NewSimulator(c), sp, sum(1, explore.NoProgress), 0)))
+	require.Equal(t, exit.Undecided, exit.Code(findingsToError(explore.NewSimulator(c), sp, sum(9), 0)))
+	require.NoError(t, findingsToError(explore.NewSimulator(c), sp, sum(0), 0))
 }
 
 // Usage errors, including an existing output file, are reported before the measurement starts.

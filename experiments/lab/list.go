@@ -318,9 +318,9 @@ func UnknownFlag(err error, name string, known []string) error {
 func Schema(w IO, what string) error {
 	switch what {
 	case "scenario":
-		return w.printJSON(w.withOwnInstances(scenario.JSONSchema()))
+		return w.printJSON(w.withCustomInstances(scenario.JSONSchema()))
 	case "suite":
-		return w.printJSON(w.withOwnInstances(suite.JSONSchema()))
+		return w.printJSON(w.withCustomInstances(suite.JSONSchema()))
 	case "result":
 		return w.printJSON(result.JSONSchema())
 	case "choose":
@@ -341,9 +341,9 @@ func Schema(w IO, what string) error {
 	return exit.Errorf(exit.Usage, "unknown schema %q%s", what, protocols.Suggest(what, []string{"scenario", "suite", "result", "topology", "choose", "cluster", "node", "genesis", "founders", "entry"}))
 }
 
-// withOwnInstances adds the custom protocol instances of the program to each enum in a JSON Schema that lists the
+// withCustomInstances adds the custom protocol instances of the program to each enum in a JSON Schema that lists the
 // instances available to a composition.
-func (w IO) withOwnInstances(schema map[string]any) map[string]any {
+func (w IO) withCustomInstances(schema map[string]any) map[string]any {
 	if w.Own == nil {
 		return schema
 	}

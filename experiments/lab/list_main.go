@@ -22,15 +22,15 @@ func mainEntries(category string, all []listEntry, own *catalog.Own) []listEntry
 	if briefListNames[category] == nil {
 		return all
 	}
-	names := slices.Concat(ownNames(own)[category], briefListNames[category])
+	names := slices.Concat(customNamesByCategory(own)[category], briefListNames[category])
 	rank := func(l listEntry) int { return slices.Index(names, l.Name) }
 	main := slices.DeleteFunc(slices.Clone(all), func(l listEntry) bool { return rank(l) < 0 })
 	slices.SortFunc(main, func(a, b listEntry) int { return rank(a) - rank(b) })
 	return main
 }
 
-// ownNames returns the names that the program adds, by category.
-func ownNames(own *catalog.Own) map[string][]string {
+// customNamesByCategory returns the names that the program adds, by category.
+func customNamesByCategory(own *catalog.Own) map[string][]string {
 	if own == nil {
 		return nil
 	}

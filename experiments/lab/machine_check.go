@@ -25,7 +25,7 @@ func (w IO) sshOptionsForCells(o remote.Options, cells []*suite.Cell) remote.Opt
 	if slices.ContainsFunc(cells, func(c *suite.Cell) bool { return c.Scenario.Gateways.Options().Count > 0 }) {
 		o.Ports = 4
 	}
-	return w.sshOptions(o)
+	return w.completeSSHOptions(o)
 }
 
 // checkMachinesOrWarn checks the machines during a dry run that prints a plan. Problems only cause a warning, so that
@@ -61,12 +61,12 @@ func (w IO) checkNewHostsForDryRun(ctx context.Context, c *deploy.Cluster, o rem
 		return nil
 	}
 	return w.checkMachinesOrWarn(ctx, func(ctx context.Context) error {
-		return remote.CheckNewHosts(ctx, c.Cluster, w.sshOptions(o), hosts)
+		return remote.CheckNewHosts(ctx, c.Cluster, w.completeSSHOptions(o), hosts)
 	})
 }
 
 // unusedStoreCleanup returns a function that removes the results directory and its parents if they were created after
-// this call and are still empty. A sweep whose machines fail their checks thus leaves nothing behind.
+// this call and are still empty. Thus a sweep leaves nothing behind if its machines fail their checks.
 func (x *openedSuite) unusedStoreCleanup() func() {
 	var missing []string
 	for dir := x.store.Dir; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -78,7 +78,7 @@ func (x *openedSuite) unusedStoreCleanup() func() {
 		if missing == nil {
 			return
 		}
-		if x.lock != nil {
+		if x.machineLock != nil {
 			_ = os.Remove(filepath.Join(x.store.Dir, machinesLockFile))
 		}
 		for _, dir := range slices.Insert(missing, 0, x.store.CellDir("")) {

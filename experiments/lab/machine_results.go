@@ -70,12 +70,12 @@ func (x *openedSuite) selectStore(ctx context.Context, w IO, o SweepOptions) err
 		}
 	}
 	first := x.store.Dir
-	other, unknown := machineDifference(x.store, machines)
+	other, unknown := describeMachineDifference(x.store, machines)
 	for i := 2; other != ""; i++ {
 		next := store.At(fmt.Sprintf("%s.%d", first, i))
 		fmt.Fprintf(w.Err, "%s has results of other machines (%s); continuing in %s\n", x.store.Dir, other, next.Dir)
 		x.store = next
-		other, unknown = machineDifference(x.store, machines)
+		other, unknown = describeMachineDifference(x.store, machines)
 	}
 	if unknown {
 		fmt.Fprintf(w.Err, "%s has results that do not record their machines; if these machines are different, "+
@@ -84,9 +84,9 @@ func (x *openedSuite) selectStore(ctx context.Context, w IO, o SweepOptions) err
 	return nil
 }
 
-// machineDifference describes how the given machines differ from the machines recorded in a store, or returns "".
-// unknown is set if some cells do not record their machines.
-func machineDifference(s *store.Store, machines []result.Machine) (difference string, unknown bool) {
+// describeMachineDifference describes how the given machines differ from the machines recorded in a store, or returns "". The
+// result "unknown" is true if some cells do not record their machines.
+func describeMachineDifference(s *store.Store, machines []result.Machine) (difference string, unknown bool) {
 	if n := len(calibratedMachines(s)); n > 0 && n != len(machines) {
 		return fmt.Sprintf("%d were calibrated, not %d", n, len(machines)), false
 	}
@@ -120,11 +120,11 @@ func recordedMachines(s *store.Store) (list []result.Machine, unknown bool) {
 	return list, unknown
 }
 
-// mergeMachines refuses to merge the results of different machines or calibrations, and copies a calibration that dst
+// mergeCalibration refuses to merge the results of different machines or calibrations, and copies a calibration that dst
 // lacks.
-func mergeMachines(dst, src *store.Store) error {
+func mergeCalibration(dst, src *store.Store) error {
 	machines, _ := recordedMachines(src)
-	if other, _ := machineDifference(dst, machines); other != "" && len(machines) > 0 {
+	if other, _ := describeMachineDifference(dst, machines); other != "" && len(machines) > 0 {
 		return exit.Errorf(exit.Usage, "%s has results of other machines than %s (%s); edgebft compare shows their "+
 			"difference", dst.Dir, src.Dir, other)
 	}

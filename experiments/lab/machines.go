@@ -68,8 +68,8 @@ func (o *MachineOptions) openCluster(ctx context.Context, w IO) (*node.Cluster, 
 	return o.cachedCluster, nil
 }
 
-// sshOptions adds this program's binaries and progress output to o.
-func (w IO) sshOptions(o remote.Options) remote.Options {
+// completeSSHOptions adds this program's binaries and progress output to o.
+func (w IO) completeSSHOptions(o remote.Options) remote.Options {
 	o.Programs = remote.Programs(o.Programs, w.Own.Program() != "")
 	o.Say = func(format string, args ...any) {
 		if !w.Quiet {

@@ -39,7 +39,7 @@ func SweepMerge(w IO, into string, from []string) error {
 		if err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		if err := mergeMachines(dst, src); err != nil {
+		if err := mergeCalibration(dst, src); err != nil {
 			return err
 		}
 		if p.MergeReport, err = dst.Merge(src); err != nil {

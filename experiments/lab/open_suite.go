@@ -37,8 +37,8 @@ type openedSuite struct {
 	// expandErr is set if this program cannot expand a recorded suite. The results can still be plotted.
 	expandErr error
 	// bench is the connection to the machines for mode "cluster", or nil if no connection is open.
-	bench *remote.Bench
-	lock  *os.File // see lockMachines
+	bench       *remote.Bench
+	machineLock *os.File // see lockMachines
 	// cellLimitFlag is SweepOptions.CellLimit.
 	cellLimitFlag *time.Duration
 }
@@ -56,7 +56,7 @@ func openSuite(w IO, o SweepOptions) (*openedSuite, error) {
 	if o.suiteIsResultsDir() {
 		return openForRerun(w, o)
 	}
-	x := &openedSuite{catalog: w.catalog(), env: environment(w.catalog())}
+	x := &openedSuite{catalog: w.catalog(), env: discoverEnvironment(w.catalog())}
 	var err error
 	if x.suite, err = loadSuite(w, o); err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func openResults(w IO, o SweepOptions) (*openedSuite, error) {
 	if len(o.Set) > 0 {
 		return nil, exit.Errorf(exit.Usage, "%s holds results, which are repeated unchanged; name the suite to change it", o.Suite)
 	}
-	x, err := openRecorded(w.catalog(), environment(w.catalog()), o.Suite)
+	x, err := openRecorded(w.catalog(), discoverEnvironment(w.catalog()), o.Suite)
 	if err == nil {
 		err = x.expandErr
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// staleWarning returns the warning for n results that were not recorded by the current binary. The warning calls the
-// results stale only if the code that they depend on is known to have changed. Such a change cannot be detected for
-// results of a different program, such as a user's build with a custom protocol.
+// staleWarning returns the warning for n results that were not recorded by the current binary. The warning describes
+// the results as stale only if the code that they depend on is known to have changed. Such a change cannot be detected
+// for results of a different program, such as a user's build with a custom protocol.
 func (x *openedSuite) staleWarning(records []*store.Record, n int) string {
 	changed := func(r *store.Record) bool {
 		m := r.Manifest

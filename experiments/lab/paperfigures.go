@@ -32,7 +32,7 @@ func (p *paperSuite) draw(x *paperOutcome, data *figure.Data, dir string) error 
 	write := func(r *figure.Rendered, name string) error {
 		r.Figure.Name = name
 		files, err := r.Write(dir, store.Replace)
-		x.figures = append(x.figures, files...)
+		x.figureFiles = append(x.figureFiles, files...)
 		return err
 	}
 	byID := map[string][]stats.Beside{}

@@ -22,7 +22,7 @@ type paperTarget struct {
 	Quick float64 `json:"quick_minutes"`
 	Full  float64 `json:"full_minutes"`
 
-	quick, full time.Duration
+	quickDuration, fullDuration time.Duration
 }
 
 func paperTargets(ids []string) ([]paperTarget, error) {
@@ -45,16 +45,16 @@ func paperTargets(ids []string) ([]paperTarget, error) {
 					out = append(out, paperTarget{ID: p.name + ":" + id, Text: text, Source: source})
 				}
 				if profile == quickProfile {
-					out[i].quick, out[i].Quick = d, d.Minutes()
+					out[i].quickDuration, out[i].Quick = d, d.Minutes()
 				} else {
-					out[i].full, out[i].Full = d, d.Minutes()
+					out[i].fullDuration, out[i].Full = d, d.Minutes()
 				}
 			}
 			for _, t := range p.calculatedTargets {
 				add(t.id, t.text, t.source, 0)
 			}
 			for _, t := range p.targets {
-				add(t.ID, t.Text, t.Source, p.duration(t))
+				add(t.ID, t.Text, t.Source, p.estimateTargetDuration(t))
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func listPapers(w IO, ids []string) error {
 	}
 	rows := make([][]string, len(list))
 	for i, t := range list {
-		rows[i] = []string{t.ID, t.Text, t.Source, formatMinutes(t.quick), formatMinutes(t.full)}
+		rows[i] = []string{t.ID, t.Text, t.Source, formatMinutes(t.quickDuration), formatMinutes(t.fullDuration)}
 	}
 	return sweep.WriteTable(w.Out, []string{"id", "description", "source", "quick, minutes", "full, minutes"}, rows)
 }
@@ -94,7 +94,7 @@ func checkPapers(w IO, ids []string) error {
 				problems = append(problems, fmt.Sprintf("%s has no profile %s", p.name, profile))
 			}
 			for _, t := range p.targets {
-				found, n := p.check(&t)
+				found, n := p.checkReproducible(&t)
 				checked += n
 				for _, f := range found {
 					problems = append(problems, fmt.Sprintf("%s:%s, profile %s: %s", p.name, t.ID, profile, f))
@@ -118,9 +118,9 @@ func checkPapers(w IO, ids []string) error {
 	return nil
 }
 
-// check returns the reasons why a target cannot be reproduced. It also returns the target's number of published values
+// checkReproducible returns the reasons why a target cannot be reproduced. It also returns the target's number of published values
 // and claims.
-func (p *paperSuite) check(t *suite.Target) (problems []string, n int) {
+func (p *paperSuite) checkReproducible(t *suite.Target) (problems []string, n int) {
 	if t.Source == "" {
 		problems = append(problems, "no source")
 	}
@@ -129,7 +129,8 @@ func (p *paperSuite) check(t *suite.Target) (problems []string, n int) {
 	}
 	parts := t.Parts()
 	for _, part := range parts {
-		// A target without claims needs no figure from the suite, because published numbers get a comparison figure.
+		// A target without claims needs no figure from the suite, because its published numbers are shown in a generated
+		// comparison figure.
 		shown := len(t.Claims) == 0
 		for _, m := range part.Matches {
 			cells := slices.DeleteFunc(slices.Clone(p.cells), func(c *suite.Cell) bool { return !m.Selects(c) })

@@ -135,16 +135,16 @@ func estimateWork(cells []*suite.Cell) (sum, longest float64) {
 	return sum, longest
 }
 
-// duration estimates how long it takes to reproduce the given targets. It assumes that each cell runs on one core.
-func (p *paperSuite) duration(targets ...suite.Target) time.Duration {
+// estimateTargetDuration estimates how long it takes to reproduce the given targets. It assumes that each cell runs on one core.
+func (p *paperSuite) estimateTargetDuration(targets ...suite.Target) time.Duration {
 	if len(targets) == 0 {
 		return 0
 	}
-	return p.estimateDuration(p.neededCells(targets))
+	return p.estimateCellDuration(p.neededCells(targets))
 }
 
-// estimateDuration estimates the time needed to run the given cells, including the tuning of the suite.
-func (p *paperSuite) estimateDuration(cells []*suite.Cell) time.Duration {
+// estimateCellDuration estimates the time needed to run the given cells, including the tuning of the suite.
+func (p *paperSuite) estimateCellDuration(cells []*suite.Cell) time.Duration {
 	sum, longest := estimateWork(slices.Concat(cells, p.tuningCells))
 	return time.Duration(math.Max(sum/assumedCores, longest) / p.workPerCoreSecond * float64(time.Second))
 }
@@ -168,7 +168,7 @@ func announceDuration(w IO, total time.Duration, results string) {
 	}
 }
 
-// selectPapers keeps only the suites and targets that ids names. If ids is empty, it keeps all of them.
+// selectPapers keeps only the suites and targets that are listed in ids. If ids is empty, it keeps all of them.
 func selectPapers(all []paperSuite, ids []string) ([]paperSuite, error) {
 	if len(ids) == 0 {
 		return all, nil
@@ -226,7 +226,7 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 	}
 	var total time.Duration
 	for _, p := range chosen {
-		total += p.duration(p.targets...)
+		total += p.estimateTargetDuration(p.targets...)
 	}
 	announceDuration(w, total, o.Results)
 	out := reproduceOutput{
@@ -243,7 +243,7 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 		codes, noProgress = append(codes, one.exitCodes...), noProgress || one.noProgress
 		out.Compared = append(out.Compared, publishedComparisons(one.comparisons)...)
 		out.Claims = append(out.Claims, claimsForJSON(one.claims)...)
-		out.Figures = append(out.Figures, one.figures...)
+		out.Figures = append(out.Figures, one.figureFiles...)
 		if !w.JSON {
 			if err := one.write(w); err != nil {
 				return err
@@ -299,7 +299,7 @@ func (r *reproduceOutput) describeFailures() string {
 type paperOutcome struct {
 	comparisons []stats.Beside
 	claims      []stats.ClaimVerdict
-	figures     []string
+	figureFiles []string
 	exitCodes   []int
 	// noProgress is set if a cell failed for lack of progress.
 	noProgress bool
@@ -330,7 +330,7 @@ func (x *paperOutcome) write(w IO) error {
 	for _, c := range x.claims {
 		fmt.Fprintf(w.Out, "claim %s %s: %s (%s)\n", c.Claim.ID, c.Verdict, c.Claim.Text, c.Sentence)
 	}
-	for _, f := range x.figures {
+	for _, f := range x.figureFiles {
 		fmt.Fprintln(w.Out, f)
 	}
 	fmt.Fprintln(w.Out)
@@ -393,7 +393,7 @@ func (p *paperSuite) reproduce(ctx context.Context, w IO, o PapersOptions, profi
 
 // sweep runs the cells that are missing.
 func (p *paperSuite) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[store.Status]bool) (*sweep.Report, *openedSuite, error) {
-	x := &openedSuite{catalog: w.catalog(), suite: p.suite, cells: p.cells, env: environment(w.catalog())}
+	x := &openedSuite{catalog: w.catalog(), suite: p.suite, cells: p.cells, env: discoverEnvironment(w.catalog())}
 	x.store = store.At(filepath.Join(o.Results, p.name))
 	x.cellFilter = func(c *suite.Cell) bool {
 		return slices.ContainsFunc(p.targets, func(t suite.Target) bool { return t.Needs(c) })
@@ -410,7 +410,7 @@ func (p *paperSuite) sweep(ctx context.Context, w IO, o PapersOptions, rerun map
 	return rep, x, err
 }
 
-// compare evaluates the published numbers and claims of the targets, and stores the results in x.
+// compare evaluates the published numbers and the claims of the targets, and stores the results in x.
 func (x *paperOutcome) compare(p *paperSuite, groups []*stats.Group) error {
 	all, err := stats.Compared(p.suite, groups)
 	if err != nil {

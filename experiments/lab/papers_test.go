@@ -52,7 +52,7 @@ func TestSweepOfAllSuitesPrintsEstimate(t *testing.T) {
 		p, err := readPaper(name, quickProfile)
 		require.NoError(t, err)
 		require.Positive(t, p.suite.QuickCPU, "quick_cpu of %s is missing; measure it with: time edgebft sweep %s --profile quick --jobs 1", name, name)
-		total += p.estimateDuration(p.cells)
+		total += p.estimateCellDuration(p.cells)
 	}
 	page, err := os.ReadFile("../../docs/research/suites.md")
 	require.NoError(t, err)

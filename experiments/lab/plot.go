@@ -38,7 +38,7 @@ type DrawOptions struct {
 
 // openResultsDir opens a directory of results with the suite that is recorded there.
 func openResultsDir(w IO, path string) (*openedSuite, error) {
-	x, err := openRecorded(w.catalog(), environment(w.catalog()), path)
+	x, err := openRecorded(w.catalog(), discoverEnvironment(w.catalog()), path)
 	if err == nil {
 		warnOfOtherModelVersions(w, x.store)
 	}
@@ -90,9 +90,9 @@ func (x *openedSuite) readGroups() ([]*store.Record, []*stats.Group, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// Select the cells that were actually run, because a later release may expand the suite to different cells. Some
-	// cells search for the peak load. If the id of such a cell has changed, its trial runs cannot be identified. In that
-	// case all records are included.
+	// Select the cells that were actually run, because a later release may expand the suite to different cells. As an
+	// exception, include all records if the id of a cell that searches for the peak load has changed, because the trial
+	// runs of that cell can then not be identified.
 	mine := map[string]bool{}
 	for _, id := range x.recordedIDs {
 		mine[id] = true
@@ -112,7 +112,7 @@ func (x *openedSuite) readGroups() ([]*store.Record, []*stats.Group, error) {
 	return records, groups, err
 }
 
-func revisions(records []*store.Record) []string {
+func distinctRevisions(records []*store.Record) []string {
 	var seen []string
 	for _, r := range records {
 		s := r.Manifest.Revision.String()
@@ -177,8 +177,9 @@ func checkFigureOverwrite(dir string, r *figure.Rendered) error {
 	return nil
 }
 
-// environment describes this program and host. Its Same function detects results that later code changes do not affect.
-func environment(c *scenario.Catalog) *store.Environment {
+// discoverEnvironment describes this program and host. The function in its field Same detects results that are unaffected by
+// later code changes.
+func discoverEnvironment(c *scenario.Catalog) *store.Environment {
 	env := store.Discover("")
 	env.Same = codediff.New(env.Revision, c).Same
 	return env
@@ -232,7 +233,7 @@ func renderFigures(
 	if old > 0 {
 		warnings = append(warnings, x.staleWarning(records, old))
 	}
-	if revs := revisions(records); len(revs) > 1 && old > 0 {
+	if revs := distinctRevisions(records); len(revs) > 1 && old > 0 {
 		if !o.Mixed {
 			return nil, exit.Errorf(exit.Usage, "the results were made by %d revisions (%s); run sweep --rerun stale, or draw with --mixed-revisions", len(revs), strings.Join(revs, ", "))
 		}

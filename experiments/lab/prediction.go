@@ -98,8 +98,8 @@ func (p *prediction) addOverloadNotes(side string, r *result.Result) {
 	}
 }
 
-// advise sets p.Next to advice for the operator, unless the prediction was correct.
-func (p *prediction) advise(c *deploy.Cluster, simulated *scenario.Scenario) {
+// setAdvice sets p.Next to advice for the operator, unless the prediction was correct.
+func (p *prediction) setAdvice(c *deploy.Cluster, simulated *scenario.Scenario) {
 	calibrate := fmt.Sprintf("\n  edgebft calibrate --cluster %[1]s -o NEW\n"+
 		"  edgebft cluster predict %[1]s --topology NEW/%s --costs NEW/%s", c.Dir, topologyFile, profileFile)
 	switch {

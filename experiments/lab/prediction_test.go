@@ -69,7 +69,7 @@ func TestClusterKeepsTheModelOfItsSite(t *testing.T) {
 	s, err := c.Simulation(catalog, "window={warmup: 0s, measure: 3s}")
 	require.NoError(t, err)
 	require.Equal(t, "pi4", s.Costs)
-	require.Equal(t, defaultServiceEpochs, s.Workload.Options.Set["epochs"])
+	require.Equal(t, defaultServiceEpochCount, s.Workload.Options.Set["epochs"])
 	out, err := run.Sim(t.Context(), catalog, s, run.Options{})
 	require.NoError(t, err)
 	require.Equal(t, "300 devices on 300 radios, through 2 portals", out.Result.Shape.String())

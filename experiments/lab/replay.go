@@ -113,7 +113,7 @@ func locateDivergence(ctx context.Context, c *scenario.Catalog, s *scenario.Scen
 		return exit.Errorf(exit.Invalid, "the replay differs after the last common checkpoint of every node")
 	}
 	// Run once more, to record the full trace of that window.
-	first := &firstRecordsSink{node: d.Node, remaining: 20}
+	first := &firstRecordsSink{node: d.Node, remainingRecords: 20}
 	if _, err := run.Sim(ctx, c, s, run.Options{Sink: first, SinkFrom: time.Duration(d.From), SinkTo: time.Duration(d.Until) + 1}); err != nil {
 		return err
 	}
@@ -123,15 +123,15 @@ func locateDivergence(ctx context.Context, c *scenario.Catalog, s *scenario.Scen
 
 // firstRecordsSink keeps the first records of one node.
 type firstRecordsSink struct {
-	node      protocols.NodeID
-	lines     []string
-	remaining int
+	node             protocols.NodeID
+	lines            []string
+	remainingRecords int
 }
 
 // Record implements netsim.TraceSink.
 func (f *firstRecordsSink) Record(r *netsim.Record) {
-	if r.Node == f.node && r.Kind != netsim.RecordReceive && f.remaining > 0 {
-		f.remaining--
+	if r.Node == f.node && r.Kind != netsim.RecordReceive && f.remainingRecords > 0 {
+		f.remainingRecords--
 		f.lines = append(f.lines, r.String())
 	}
 }

@@ -79,7 +79,7 @@ func printResult(w IO, r *result.Result) error {
 			fsync += " (" + x.LogFS + ")"
 		}
 		rows = append(rows, []string{"fsync, MACs", fsync + ", " + x.MAC},
-			[]string{"machine busy, by others", fmt.Sprintf("%s, %s of %d cores; %d threads per replica", formatPercent(x.HostPermille), formatPercent(x.OthersPermille), x.Cores, x.Threads)},
+			[]string{"machine busy, by others", fmt.Sprintf("%s, %s of %d cores; %d threads per replica", formatPermilleAsPercent(x.HostPermille), formatPermilleAsPercent(x.OthersPermille), x.Cores, x.Threads)},
 			[]string{"executions compared", fmt.Sprintf("%d of %d positions", x.Compared, x.Positions)})
 		if r.Cost.CPUMSPerReq != nil {
 			rows = append(rows, []string{"CPU time of replicas per request", formatShort(r.Cost.CPUMSPerReq) + " ms"})
@@ -248,8 +248,8 @@ func instanceRows(r *result.Result) [][]string {
 	return rows
 }
 
-// formatPercent formats a value in thousandths as a percentage. A negative value gives "unknown".
-func formatPercent(permille int) string {
+// formatPermilleAsPercent formats a value in thousandths as a percentage. A negative value gives "unknown".
+func formatPermilleAsPercent(permille int) string {
 	if permille < 0 {
 		return "unknown"
 	}

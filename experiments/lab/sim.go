@@ -44,8 +44,8 @@ type IO struct {
 // catalog returns the catalog that scenarios are resolved against.
 func (w IO) catalog() *scenario.Catalog { return run.CatalogOf(w.Own) }
 
-// printOwnApplicationHint reminds the user that the program's custom application is not selected by default.
-func (w IO) printOwnApplicationHint() {
+// printCustomApplicationHint reminds the user that the program's custom application is not selected by default.
+func (w IO) printCustomApplicationHint() {
 	if w.Own != nil && len(w.Own.Applications) > 0 {
 		fmt.Fprintf(w.Err, "note: using a built-in workload; select this program's application with --workload %s\n",
 			w.Own.Applications[0].Name)
@@ -111,7 +111,7 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 		return w.printJSON(s)
 	}
 	if !s.Document().HasKey("workload.app") {
-		w.printOwnApplicationHint()
+		w.printCustomApplicationHint()
 	}
 	defer heap.Floor()()
 	if s.Federation != nil { // a federation's ledgers can occupy gigabytes
@@ -158,7 +158,7 @@ func runOnProcesses(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.
 	}
 	// Use the working directory: the temporary directory may be a RAM disk, where a sync costs nothing.
 	options := runOptions(w, ".", bench)
-	options.Progress = loadProgress(w)
+	options.Progress = newLoadProgressPrinter(w)
 	measure := withMachineInfo(bench, runner.New(c, options))
 	if bench == nil {
 		return measure(ctx, cell[0])

@@ -27,7 +27,7 @@ func explanationRows(r *result.Result) [][]string {
 		rows = append(rows, []string{"note", fmt.Sprintf("queueing includes the timeouts of %d unanswered requests", n)})
 	}
 	if v := &r.Validity; v.Bottleneck != "" {
-		rows = append(rows, []string{"busiest", v.Bottleneck + ", " + formatPercent(v.BottleneckPermille)})
+		rows = append(rows, []string{"busiest", v.Bottleneck + ", " + formatPermilleAsPercent(v.BottleneckPermille)})
 	}
 	return append(rows, bottleneckRows(r.Bottleneck)...)
 }

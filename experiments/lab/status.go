@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// printDueCells prints the cells that a sweep would run.
-func printDueCells(w IO, x *openedSuite, shard suite.Shard, rerun map[store.Status]bool) error {
-	due, why, total, err := x.dueCells(shard, rerun)
+// printCellsToRun prints the cells that a sweep would run.
+func printCellsToRun(w IO, x *openedSuite, shard suite.Shard, rerun map[store.Status]bool) error {
+	due, why, total, err := x.cellsToRun(shard, rerun)
 	if err != nil {
 		return err
 	}
@@ -33,8 +33,8 @@ func printDueCells(w IO, x *openedSuite, shard suite.Shard, rerun map[store.Stat
 	return sweep.WriteStatuses(w.Out, due, why)
 }
 
-// dueCells returns the cells that a sweep would run, their statuses, and the total number of selected cells.
-func (x *openedSuite) dueCells(shard suite.Shard, rerun map[store.Status]bool) (due []*suite.Cell, why []store.CellStatus, total int, err error) {
+// cellsToRun returns the cells that a sweep would run, their statuses, and the total number of selected cells.
+func (x *openedSuite) cellsToRun(shard suite.Shard, rerun map[store.Status]bool) (due []*suite.Cell, why []store.CellStatus, total int, err error) {
 	var cells []*suite.Cell
 	for _, c := range x.cells {
 		if shard.Has(c.ID) && (x.cellFilter == nil || x.cellFilter(c)) {
@@ -43,14 +43,14 @@ func (x *openedSuite) dueCells(shard suite.Shard, rerun map[store.Status]bool) (
 	}
 	list, err := sweep.Statuses(cells, x.store, x.env)
 	for i, st := range list {
-		if isDue(st, rerun) || st.Record.StoppedBelow(x.cellLimit()) {
+		if needsRun(st, rerun) || st.Record.StoppedBelow(x.cellLimit()) {
 			due, why = append(due, cells[i]), append(why, st)
 		}
 	}
 	return due, why, len(list), err
 }
 
-func isDue(st store.CellStatus, rerun map[store.Status]bool) bool {
+func needsRun(st store.CellStatus, rerun map[store.Status]bool) bool {
 	return st.Status == store.Missing || rerun[st.Status] || st.Stale && rerun[store.Stale]
 }
 

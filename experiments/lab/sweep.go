@@ -36,7 +36,7 @@ type SweepOptions struct {
 	// Suite is the name of an embedded suite, a suite file, or a results directory. For a results directory, the recorded
 	// suite is run again, and the new results are stored elsewhere. Profile selects one of the suite's profiles.
 	Suite, Profile string
-	// The field Only restricts the sweep to the cells that are needed for the listed claims, figures and published
+	// The field "Only" restricts the sweep to the cells that are needed for the listed claims, figures and published
 	// tables.
 	Only []string
 	// Where holds conditions of the form key=value[,value...]; cells that do not meet all of them are left out.
@@ -99,9 +99,9 @@ func warningLogger(w io.Writer) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-// parallelJobs returns how many cells may run at once. Cells on real processes run one at a time, because their
+// parallelJobCount returns how many cells may run at once. Cells on real processes run one at a time, because their
 // measurement needs the whole machine.
-func parallelJobs(cells []*suite.Cell, jobs int) (int, error) {
+func parallelJobCount(cells []*suite.Cell, jobs int) (int, error) {
 	real := slices.IndexFunc(cells, func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim })
 	if real < 0 {
 		return jobs, nil
@@ -166,12 +166,12 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		if twin != nil {
 			fmt.Fprintf(w.Err, "the same cells are also simulated, into %s, unless they are recorded\n", twin.store.Dir)
 		}
-		if due, _, _, err := x.dueCells(shard, rerun); err != nil {
+		if due, _, _, err := x.cellsToRun(shard, rerun); err != nil {
 			return err
 		} else if err := w.checkMachinesForDryRun(ctx, &o.Machines, due...); err != nil {
 			return err
 		}
-		return printDueCells(w, x, shard, rerun)
+		return printCellsToRun(w, x, shard, rerun)
 	}
 	rep, err := runSuite(ctx, w, x, o, shard, rerun)
 	if err != nil {
@@ -270,7 +270,7 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 		if err != nil {
 			return err
 		}
-		all, total = append(all, p), total+p.estimateDuration(p.cells)
+		all, total = append(all, p), total+p.estimateCellDuration(p.cells)
 	}
 	announceDuration(w, total, o.Results)
 	o.estimatePrinted = true
@@ -302,7 +302,7 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 
 // runSuite runs a suite's cells that have no recorded result yet.
 func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (rep *sweep.Report, err error) {
-	jobs, err := parallelJobs(x.cells, o.Jobs)
+	jobs, err := parallelJobCount(x.cells, o.Jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -320,7 +320,7 @@ func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard s
 			return nil, err
 		}
 	}
-	due, why, _, err := x.dueCells(shard, rerun)
+	due, why, _, err := x.cellsToRun(shard, rerun)
 	if err == nil {
 		err = x.explainReruns(w, due, why)
 	}

@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// A forecast lists the most expensive cells: up to maxNamedCells of those that need at least minNamedCPU.
-const maxNamedCells, minNamedCPU = 3, time.Second
+// A forecast lists the most expensive cells: up to maxListedCells of those that need at least minListedCellCPUTime.
+const maxListedCells, minListedCellCPUTime = 3, time.Second
 
 // announceCPUTime prints the estimated CPU time of the pending cells and tuning runs of a simulated suite.
 func (x *openedSuite) announceCPUTime(
@@ -37,7 +37,7 @@ func (x *openedSuite) announceCPUTime(
 	if err != nil {
 		return err
 	}
-	due, _, _, err := tuned.dueCells(shard, rerun)
+	due, _, _, err := tuned.cellsToRun(shard, rerun)
 	if err != nil {
 		return err
 	}
@@ -73,10 +73,10 @@ func printForecast(w io.Writer, total time.Duration, cells []forecast.Cell, tuni
 	fmt.Fprintln(w, line)
 	adapts := func(c forecast.Cell) bool { return c.Auto != nil || c.Limit == 0 && c.Scenario.Window.Precision > 0 }
 	slices.SortStableFunc(cells, func(a, b forecast.Cell) int { return cmp.Compare(b.CPU, a.CPU) })
-	for _, c := range cells[:min(len(cells), maxNamedCells)] {
+	for _, c := range cells[:min(len(cells), maxListedCells)] {
 		if c.Limited {
 			fmt.Fprintf(w, "%9s  %s (may reach the limit)\n", simwatch.Rough(c.CPU), c.Label())
-		} else if c.CPU >= minNamedCPU {
+		} else if c.CPU >= minListedCellCPUTime {
 			fmt.Fprintf(w, "%9s  %s\n", simwatch.Rough(c.CPU), c.Label())
 		}
 	}

@@ -24,8 +24,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// A results directory stores the calibration of its machines. The cells' ids depend on the calibration, so a resumed
-// sweep must reuse it.
+// The calibration of the machines is stored in the results directory. The cells' ids depend on the calibration, so a
+// resumed sweep must reuse it.
 const (
 	calibrationDir   = "calibration"
 	machinesFile     = "machines.json"
@@ -91,7 +91,7 @@ func (x *openedSuite) adaptToMachines(ctx context.Context, w IO, o SweepOptions,
 	if err := fit(recorded != nil); err != nil {
 		return err
 	}
-	if _, err := parallelJobs(x.cells, o.Jobs); err != nil || !o.Machines.hasMachines() {
+	if _, err := parallelJobCount(x.cells, o.Jobs); err != nil || !o.Machines.hasMachines() {
 		return err
 	}
 	if err := checkOverridesAgainstCalibration(o.Set, all[0].Scenario); err != nil {
@@ -102,7 +102,7 @@ func (x *openedSuite) adaptToMachines(ctx context.Context, w IO, o SweepOptions,
 		fmt.Fprintf(w.Err, "warning: the machines are not calibrated, because %s; timeouts and the simulation assume "+
 			"servers on a LAN unless --topology and --costs name the files of edgebft calibrate --machines\n", why)
 	}
-	due, _, _, err := x.dueCells(shard, rerun)
+	due, _, _, err := x.cellsToRun(shard, rerun)
 	if err != nil {
 		return err
 	}
@@ -137,14 +137,14 @@ func (x *openedSuite) lockMachines() (err error) {
 	if err := os.MkdirAll(x.store.Dir, 0o755); err != nil {
 		return err
 	}
-	if x.lock, err = disk.Lock(filepath.Join(x.store.Dir, machinesLockFile)); errors.Is(err, disk.ErrLocked) {
+	if x.machineLock, err = disk.Lock(filepath.Join(x.store.Dir, machinesLockFile)); errors.Is(err, disk.ErrLocked) {
 		return fmt.Errorf("another sweep is measuring the machines of %s; wait until it has ended", x.store.Dir)
 	}
 	return nil // some file systems have no locks
 }
 
-// checkOverridesAgainstCalibration rejects overrides of scenario keys that the calibration of the machines would
-// replace. The keys topology and costs may be overridden only together, with the two files of an earlier calibration.
+// checkOverridesAgainstCalibration rejects overrides of those scenario keys that are set by the calibration of the
+// machines. The keys topology and costs may be overridden only together, with the two files of an earlier calibration.
 func checkOverridesAgainstCalibration(overrides []string, s *scenario.Scenario) error {
 	for _, o := range overrides {
 		switch key, _, _ := strings.Cut(o, "="); {
@@ -208,11 +208,11 @@ func announceMachineTime(w IO, due []*suite.Cell, onlySimulated int, calibrates 
 
 // closeBench cleans up the remote machines and releases the lock of lockMachines. It is idempotent.
 func (x *openedSuite) closeBench() error {
-	if x.lock != nil {
-		defer x.lock.Close()
+	if x.machineLock != nil {
+		defer x.machineLock.Close()
 	}
 	b := x.bench
-	if x.bench, x.lock = nil, nil; b == nil {
+	if x.bench, x.machineLock = nil, nil; b == nil {
 		return nil
 	}
 	return b.Close()

@@ -98,10 +98,10 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 	require.NoError(t, x.closeBench())
 
 	merged := store.At("merged")
-	require.NoError(t, mergeMachines(merged, x.store))
+	require.NoError(t, mergeCalibration(merged, x.store))
 	require.Len(t, calibratedMachines(merged), 4)
 	require.NoError(t, os.WriteFile(filepath.Join("merged", calibrationDir, topologyFile), nil, 0o644))
-	require.ErrorContains(t, mergeMachines(merged, x.store), "different calibrations")
+	require.ErrorContains(t, mergeCalibration(merged, x.store), "different calibrations")
 
 	for _, others := range []string{"a b c e", "a b c d e f g"} {
 		x, err = planMarketplace(t, others)

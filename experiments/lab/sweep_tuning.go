@@ -34,7 +34,7 @@ func (x *openedSuite) tune(ctx context.Context, w IO, o SweepOptions, rerun map[
 	if err := stats.CheckMetrics(x.suite); err != nil {
 		return nil, err
 	}
-	if _, err := parallelJobs(x.cells, o.Jobs); err != nil {
+	if _, err := parallelJobCount(x.cells, o.Jobs); err != nil {
 		return nil, err
 	}
 	rep, err := x.searchSettings(ctx, w, o, rerun)
@@ -66,14 +66,14 @@ func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, 
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 	}
-	if shard.N > 1 { // do not rerun invalid simulations: they stay invalid, so every shard would repeat them
+	if shard.N > 1 { // do not rerun invalid simulations: they stay invalid, so every shard would rerun them
 		rerun = maps.Clone(rerun)
 		delete(rerun, store.Status(result.Invalid))
 	}
 	name := x.tuningDirName()
 	runs := tuningRuns{
-		openedSuite: openedSuite{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.siblingDir(name))},
-		rerun:       rerun, ranIDs: map[string]bool{}, staleIDs: map[string]bool{},
+		openedSuite:   openedSuite{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.siblingDir(name))},
+		rerunStatuses: rerun, ranIDs: map[string]bool{}, staleIDs: map[string]bool{},
 	}
 	o.NoFigures, o.FailFast, o.Machines = true, false, MachineOptions{}
 	for {
@@ -103,7 +103,7 @@ func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, 
 // tuningRuns is the store of the tuning runs.
 type tuningRuns struct {
 	openedSuite
-	rerun map[store.Status]bool
+	rerunStatuses map[store.Status]bool
 	// ranIDs holds the ids of the cells that this command ran. staleIDs holds the ids of the cells whose stale results it
 	// reused.
 	ranIDs, staleIDs map[string]bool
@@ -115,7 +115,7 @@ func (t *tuningRuns) lookup(c *suite.Cell) (*result.Result, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !t.ranIDs[c.ID] && isDue(st, t.rerun):
+	case !t.ranIDs[c.ID] && needsRun(st, t.rerunStatuses):
 		return nil, tune.ErrPending
 	case st.Record == nil:
 		return nil, exit.Errorf(exit.Incomplete, "tuning run %s is %s: %s", c.ID, st.Status, st.Reason)

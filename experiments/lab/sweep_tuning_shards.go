@@ -79,7 +79,7 @@ func (t *tuningRuns) isPending(c *suite.Cell) bool {
 }
 
 func (t *tuningRuns) runPart(ctx context.Context, w IO, o SweepOptions, part suite.Shard) error {
-	swept, err := runSuite(ctx, w, &t.openedSuite, o, part, t.rerun)
+	swept, err := runSuite(ctx, w, &t.openedSuite, o, part, t.rerunStatuses)
 	if err == nil && swept.Interrupted {
 		return errTuningInterrupted
 	}

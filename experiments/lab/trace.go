@@ -27,13 +27,13 @@ type TraceOptions struct {
 	// SimOptions.File. If Cells is empty, the scenario is built from the overrides in Set alone.
 	Cells []string
 	Set   []string
-	// Beside holds overrides (path=value) that derive a second run from the first, for comparison.
+	// The field Beside holds overrides (path=value) that derive a second run from the first, for comparison.
 	Beside []string
 	// Files are the output files. The extension selects the format: .svg, .html, .jsonl, .json (Perfetto) or .shiviz; the
 	// last three may be followed by .zst. Without files, a transcript is printed.
 	Files []string
-	// From and To bound the recorded window in virtual time; To = 0 means the end of the run. Around places the window
-	// around an event instead: "fault", "violation", or the name of a protocols.EventKind with an optional :SLOT.
+	// From and To bound the recorded window in virtual time; To = 0 means the end of the run. The field Around places the
+	// window around an event instead: "fault", "violation", or the name of a protocols.EventKind with an optional :SLOT.
 	From, To time.Duration
 	Around   string
 	// Limit is the maximum number of transcript lines. Bytes is the maximum size of each file.
@@ -149,7 +149,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if err := w.printTraceFiles(o.Files, out.result); err != nil {
 		return err
 	}
-	return out.verdict
+	return out.checkErr
 }
 
 // traceTwoRuns writes an HTML page that compares two runs.
@@ -228,8 +228,8 @@ func findWindowAround(ctx context.Context, t *tracedRun, what string) (from, to 
 			return 0, 0, 0, exit.Errorf(exit.Usage, "this run has no violation to record; omit --around")
 		}
 		finder.at = out.violationAt
-		if t.space != nil && out.verdict != nil {
-			finding, _, _ := strings.Cut(out.verdict.Error(), "\n")
+		if t.space != nil && out.checkErr != nil {
+			finding, _, _ := strings.Cut(out.checkErr.Error(), "\n")
 			t.title += ": " + finding
 		}
 		finder.matches = func(r *netsim.Record) bool { return r.At >= out.violationAt }

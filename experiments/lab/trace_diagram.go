@@ -67,7 +67,7 @@ func traceDiagram(ctx context.Context, w IO, t *tracedRun, o TraceOptions, focus
 	if err := w.printTraceFiles(o.Files, out.result); err != nil {
 		return err
 	}
-	return out.verdict
+	return out.checkErr
 }
 
 // wrapCreateError adds the exit code to the error of an output file that could not be created.

@@ -27,7 +27,7 @@ type tracedRun struct {
 // traceOutcome is the outcome of a traced run.
 type traceOutcome struct {
 	result      any   // for --json
-	verdict     error // nil if all invariants held
+	checkErr    error // nil if all invariants held
 	violated    bool
 	stalled     bool // if set, violationAt is the time at which progress stopped
 	violationAt protocols.Time
@@ -40,7 +40,7 @@ func (t *tracedRun) record(ctx context.Context, sink netsim.TraceSink, from, to 
 		if err != nil {
 			return traceOutcome{}, err
 		}
-		r := traceOutcome{result: out.Result, verdict: resultError(t.s, out.Result)}
+		r := traceOutcome{result: out.Result, checkErr: resultError(t.s, out.Result)}
 		if found := out.Result.Safety.Violations; len(found) > 0 {
 			r.violated, r.violationAt = true, protocols.Time(found[0].AtS)
 		}
@@ -54,7 +54,7 @@ func (t *tracedRun) record(ctx context.Context, sink netsim.TraceSink, from, to 
 	}
 	r := traceOutcome{result: out, violated: out.Verdict != explore.OK, stalled: out.Stalled > 0, violationAt: cmp.Or(out.Stalled, out.At)}
 	if code := exitCodeOf(out.Verdict); code != exit.OK {
-		r.verdict = exit.Errorf(code, "%s", out.String())
+		r.checkErr = exit.Errorf(code, "%s", out.String())
 	}
 	return r, ctx.Err()
 }

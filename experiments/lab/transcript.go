@@ -72,21 +72,21 @@ func (t *transcript) trim() {
 	slices.SortStableFunc(t.lines, func(a, b transcriptLine) int { return cmp.Compare(a.at, b.at) })
 	keep := max(t.maxLines, 0)
 	if t.focusTime > 0 {
-		t.lines = t.lines[max(0, t.linesUntilFocus()-(keep-keep/4)):]
+		t.lines = t.lines[max(0, t.countLinesUntilFocus()-(keep-keep/4)):]
 	}
 	if len(t.lines) > keep {
 		t.lines, t.truncated = t.lines[:keep], true
 	}
 }
 
-func (t *transcript) linesUntilFocus() int {
+func (t *transcript) countLinesUntilFocus() int {
 	return sort.Search(len(t.lines), func(i int) bool { return t.lines[i].at > t.focusTime })
 }
 
 // print writes the lines. At focusTime it inserts a marker with the given event name.
 func (t *transcript) print(w io.Writer, event string) {
 	t.trim()
-	mark := t.linesUntilFocus()
+	mark := t.countLinesUntilFocus()
 	for i, line := range t.lines {
 		fmt.Fprintln(w, line.text)
 		if i+1 == mark && t.focusTime > 0 {

@@ -38,8 +38,8 @@ var defaultTuneScenario = []string{
 // The number of clients in the default scenario under a closed-loop load, and the maximum number of hosts for those
 // clients.
 const (
-	defaultTuneClients = "clients=256"
-	defaultTuneHosts   = 64
+	defaultTuneClientsOverride = "clients=256"
+	maxDefaultTuneHosts        = 64
 )
 
 // Tune searches for the best options of each protocol, and prints the default and the tuned results.
@@ -129,15 +129,15 @@ func (o *TuneOptions) openScenario(w IO) (*openedSuite, error) {
 	set := o.Set
 	if o.Sweep.Suite == "" {
 		if !slices.Contains(set, "workload.kind=open") {
-			set = append([]string{defaultTuneClients}, set...)
+			set = append([]string{defaultTuneClientsOverride}, set...)
 		}
 		set = slices.Concat(defaultTuneScenario, set)
 	}
-	x := &openedSuite{catalog: w.catalog(), env: environment(w.catalog())}
+	x := &openedSuite{catalog: w.catalog(), env: discoverEnvironment(w.catalog())}
 	for _, one := range overridesPerProtocol(set) {
 		s, err := rejectFederation(loadScenario(x.catalog, o.Sweep.Suite, one))
 		if err == nil && o.Sweep.Suite == "" && !s.Document().Has("client_hosts") {
-			s, err = loadScenario(x.catalog, "", append(one, fmt.Sprint("client_hosts=", min(s.Clients, defaultTuneHosts))))
+			s, err = loadScenario(x.catalog, "", append(one, fmt.Sprint("client_hosts=", min(s.Clients, maxDefaultTuneHosts))))
 		}
 		if err != nil {
 			return nil, err

@@ -142,7 +142,7 @@ func TestSafetyViolationEndsTuning(t *testing.T) {
 	w, _ := newCapturingIO()
 	s, err := loadScenario(w.catalog(), "", []string{"protocol=pbft"})
 	require.NoError(t, err)
-	runs := tuningRuns{openedSuite: openedSuite{env: environment(w.catalog())}}
+	runs := tuningRuns{openedSuite: openedSuite{env: discoverEnvironment(w.catalog())}}
 	runs.store, err = store.Open(t.TempDir())
 	require.NoError(t, err)
 	pending, err := runs.store.Begin(store.NewManifest(s, "test", nil, runs.env))
@@ -177,9 +177,9 @@ func TestEstimateOfFullMarketplaceIncludesTuning(t *testing.T) {
 	testenv.Campaign(t)
 	p, err := readPaper("marketplace", fullProfile)
 	require.NoError(t, err)
-	with := p.estimateDuration(p.cells)
+	with := p.estimateCellDuration(p.cells)
 	p.tuningCells = nil
-	require.Greater(t, with, p.estimateDuration(p.cells))
+	require.Greater(t, with, p.estimateCellDuration(p.cells))
 }
 
 func TestChooseCarriesTunedOptionsIntoCluster(t *testing.T) {

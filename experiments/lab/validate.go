@@ -110,15 +110,15 @@ type validationReport struct {
 
 // simulatorValidator runs the scenarios of edgebft validate.
 type simulatorValidator struct {
-	w       IO
-	o       ValidateOptions
-	c       *scenario.Catalog
-	profile *profile.Profile
-	daemon  string
+	w          IO
+	o          ValidateOptions
+	c          *scenario.Catalog
+	profile    *profile.Profile
+	daemonPath string
 }
 
-// ownProfileFile is the file name by which the simulated scenarios refer to this machine's cost profile.
-const ownProfileFile = "./this-machine.yaml"
+// localProfileFile is the file name by which the simulated scenarios refer to this machine's cost profile.
+const localProfileFile = "./this-machine.yaml"
 
 // Validate runs the same scenarios in the simulator and on real processes, and prints the errors of the
 // simulator.
@@ -162,7 +162,7 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 // before anything runs.
 func newSimulatorValidator(w IO, o ValidateOptions) (v *simulatorValidator, err error) {
 	v = &simulatorValidator{w: w, o: o, c: w.catalog()}
-	v.daemon, err = deploy.DaemonOf(v.c)
+	v.daemonPath, err = deploy.DaemonOf(v.c)
 	return v, err
 }
 
@@ -180,7 +180,7 @@ func (v *simulatorValidator) runAll(ctx context.Context) (*validationReport, err
 	} else {
 		v.logf("measuring this machine")
 		// Accept a noisy calibration (Force), because the spread in the result rows shows the noise anyway.
-		v.profile, err = machine.Measure(ctx, v.c, profile.Options{Name: "this-machine", Dir: ".", Force: true}, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
+		v.profile, err = machine.Measure(ctx, v.c, profile.Options{Name: "this-machine", Dir: ".", Force: true}, deploy.RunOptions{Dir: ".", Daemon: v.daemonPath, Logger: warningLogger(v.w.Err)})
 	}
 	if err != nil {
 		return nil, err
@@ -195,7 +195,7 @@ func (v *simulatorValidator) runAll(ctx context.Context) (*validationReport, err
 		return nil, err
 	}
 	for _, n := range v.o.N {
-		rows, err := v.rowsForSize(ctx, n)
+		rows, err := v.measureClusterSize(ctx, n)
 		if err != nil {
 			return nil, err
 		}
@@ -207,8 +207,8 @@ func (v *simulatorValidator) runAll(ctx context.Context) (*validationReport, err
 // minWindowRequests is the approximate minimum number of requests per window for a meaningful median.
 const minWindowRequests = 30
 
-// rowsForSize runs all loads with n replicas. It measures the peak first, because the other loads are fractions of it.
-func (v *simulatorValidator) rowsForSize(ctx context.Context, n int) ([]validationRow, error) {
+// measureClusterSize runs all loads with n replicas. It measures the peak first, because the other loads are fractions of it.
+func (v *simulatorValidator) measureClusterSize(ctx context.Context, n int) ([]validationRow, error) {
 	peak, err := v.measureRow(ctx, n, "closed loop", v.o.Clients, 0)
 	if err != nil {
 		return nil, err
@@ -230,7 +230,7 @@ func (v *simulatorValidator) rowsForSize(ctx context.Context, n int) ([]validati
 
 // useProfile selects the cost profile for subsequent simulations.
 func (v *simulatorValidator) useProfile(p *profile.Profile) {
-	v.c.Files = map[string]*scenario.File{ownProfileFile: scenario.NewFile(ownProfileFile, ownProfileFile, p.Encode())}
+	v.c.Files = map[string]*scenario.File{localProfileFile: scenario.NewFile(localProfileFile, localProfileFile, p.Encode())}
 }
 
 // measureRow runs one load in the simulator and on real processes. A rate of 0 selects a closed loop.
@@ -238,13 +238,13 @@ func (v *simulatorValidator) measureRow(
 	ctx context.Context, n int, name string, clients int, rate int64,
 ) (*validationRow, error) {
 	if v.o.Costs == "" { // recalibrate, because the machine's speed may have changed
-		now, err := machine.Again(ctx, v.c, v.profile, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
+		now, err := machine.Again(ctx, v.c, v.profile, deploy.RunOptions{Dir: ".", Daemon: v.daemonPath, Logger: warningLogger(v.w.Err)})
 		if err != nil {
 			return nil, err
 		}
 		v.useProfile(now)
 	}
-	real, model, err := v.scenarios(v.settings(n, clients, rate))
+	real, model, err := v.realAndSimulatedScenarios(v.rowOverrides(n, clients, rate))
 	if err != nil {
 		return nil, err
 	}
@@ -260,7 +260,7 @@ func (v *simulatorValidator) measureRow(
 	var lags []result.Millis
 	for i := range v.o.Rounds {
 		v.logf("n = %d, %s: round %d of %d", n, name, i+1, v.o.Rounds)
-		r, err := deploy.Run(ctx, v.c, real, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
+		r, err := deploy.Run(ctx, v.c, real, deploy.RunOptions{Dir: ".", Daemon: v.daemonPath, Logger: warningLogger(v.w.Err)})
 		if err != nil {
 			return nil, err
 		}
@@ -277,8 +277,8 @@ func (v *simulatorValidator) measureRow(
 	return out, nil
 }
 
-// settings returns the overrides that the simulated and the real run of a row share.
-func (v *simulatorValidator) settings(n, clients int, rate int64) []string {
+// rowOverrides returns the overrides that the simulated and the real run of a row share.
+func (v *simulatorValidator) rowOverrides(n, clients int, rate int64) []string {
 	set := []string{
 		"protocol=pbft", "n=" + strconv.Itoa(n), "clients=" + strconv.Itoa(clients), "client_hosts=1",
 		"workload.app=micro", "workload.request_bytes=128B", "options.log=false", "window.measure=" + v.o.Duration.String(), "window.warmup=1s",
@@ -290,12 +290,12 @@ func (v *simulatorValidator) settings(n, clients int, rate int64) []string {
 	return append(set, v.o.Set...)
 }
 
-// scenarios builds two scenarios from the same overrides: one for real processes and one for the simulator.
-func (v *simulatorValidator) scenarios(set []string) (real, model *scenario.Scenario, err error) {
+// realAndSimulatedScenarios builds two scenarios from the same overrides: one for real processes and one for the simulator.
+func (v *simulatorValidator) realAndSimulatedScenarios(set []string) (real, model *scenario.Scenario, err error) {
 	if real, err = v.scenario(append(set, "mode=local", "fsync=off")); err != nil {
 		return nil, nil, err
 	}
-	model, err = v.scenario(append(set, "mode=sim", "placement=shared", "cores="+strconv.Itoa(cgroup.Cores()), "costs="+ownProfileFile, "topology=lan"))
+	model, err = v.scenario(append(set, "mode=sim", "placement=shared", "cores="+strconv.Itoa(cgroup.Cores()), "costs="+localProfileFile, "topology=lan"))
 	return real, model, err
 }
 
@@ -377,7 +377,7 @@ func (x *validationReport) print(w IO) error {
 			strconv.Itoa(r.N), load,
 			formatRoundedRate(r.Real.ThroughputTPS), formatRoundedRate(r.Sim.ThroughputTPS), formatSignedPercent(r.ThroughputError),
 			r.Real.P50.String(), r.Sim.P50.String(), formatSignedPercent(r.P50Error), formatSignedPercent(r.P99Error),
-			formatPercent(r.Real.Busy), formatPercent(r.Sim.Busy), formatPercent(r.Others), formatPercent(int(r.P50Spread)), r.LagP99.String(), r.Real.CPU.String(), r.Sim.CPU.String(), verdict,
+			formatPermilleAsPercent(r.Real.Busy), formatPermilleAsPercent(r.Sim.Busy), formatPermilleAsPercent(r.Others), formatPermilleAsPercent(int(r.P50Spread)), r.LagP99.String(), r.Real.CPU.String(), r.Sim.CPU.String(), verdict,
 		})
 	}
 	if err := sweep.WriteTable(w.Out, []string{"n", "load", "real op/s", "sim op/s", "error", "real p50 ms", "sim p50 ms", "error", "p99 error", "machine busy", "sim busy", "others", "p50 spread", "late p99 ms", "real CPU ms/op", "sim CPU ms/op", "targets"}, rows); err != nil {

@@ -111,7 +111,7 @@ func (v *simulatorValidator) rescaleProfile(ctx context.Context, reference []*re
 	}
 	scaled := *v.profile
 	scaled.ScalePermille = max(scaled.ScalePermille*real/cpu(simulated), 1)
-	v.logf("scaling the calibrated costs to %s, as %s measured in these rounds", formatPercent(int(scaled.ScalePermille)), referenceProtocol)
+	v.logf("scaling the calibrated costs to %s, as %s measured in these rounds", formatPermilleAsPercent(int(scaled.ScalePermille)), referenceProtocol)
 	v.useProfile(&scaled)
 	return nil
 }
@@ -127,7 +127,7 @@ func (v *simulatorValidator) marketScenarios(protocol string, round int) (real, 
 	if protocol == "quorum" {
 		set = append(set, "gateways={count: 1, batch: 1024, delay: 0s}")
 	}
-	return v.scenarios(append(set, v.o.Set...))
+	return v.realAndSimulatedScenarios(append(set, v.o.Set...))
 }
 
 func (v *simulatorValidator) simulateMarket(ctx context.Context, protocol string, round int) (*result.Result, error) {
@@ -149,7 +149,7 @@ func (v *simulatorValidator) runMarketOnProcesses(
 	if err != nil {
 		return nil, err
 	}
-	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
+	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemonPath, Logger: warningLogger(v.w.Err)})
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (rows marketRows) print(w IO) error {
 		} else if verdict == "" {
 			verdict = "within"
 		}
-		cells = append(cells, []string{r.Protocol, formatRoundedRate(r.Real), formatRoundedRate(r.Sim), formatSignedPercent(r.Error), formatPercent(int(r.Spread)), formatPercent(r.Others), verdict})
+		cells = append(cells, []string{r.Protocol, formatRoundedRate(r.Real), formatRoundedRate(r.Sim), formatSignedPercent(r.Error), formatPermilleAsPercent(int(r.Spread)), formatPermilleAsPercent(r.Others), verdict})
 	}
 	if _, err := fmt.Fprintf(w.Out, "\nmarketplace, f = 1, %d clients, quorum behind one gateway, costs fitted to pbft; targets: goodput within %d %%, and the same ranking where protocols differ by more\n", rows[0].Clients, maxGoodputErrorPermille/10); err != nil {
 		return err

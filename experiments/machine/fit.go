@@ -9,10 +9,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The search stops when every relative error is below tolerance, or after maxIterations.
+// The search stops when every relative error is below maxRelativeError, or after maxIterations.
 const (
-	tolerance     = 0.02
-	maxIterations = 16
+	maxRelativeError = 0.02
+	maxIterations    = 16
 )
 
 // adjustments holds the parameters that fit searches for. idleFactor multiplies the measured wake-up latency of an idle
@@ -21,17 +21,17 @@ type adjustments struct{ wakeMicros, flushMicros, applyMicros, clientMicros, idl
 
 // fit adjusts a profile until the simulated reference runs match the measured costs in goal, as closely as possible.
 //
-// Each parameter dominates one of these costs. Each iteration corrects all parameters by the remaining error of the
-// cost that each dominates, divided by the number of times that the parameter contributes to that cost. With one
-// client, each of four replicas wakes once per Quorum request; for a PBFT request it wakes twice and makes eleven reads
-// and writes. The steps are damped, because each parameter also affects the other costs.
-func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference int) (cost, error)) error {
+// Each parameter dominates one of these costs. In each iteration, every parameter is corrected by the remaining error
+// of its cost, divided by the number of times that the parameter contributes to that cost. With one client, each of
+// four replicas wakes once per Quorum request; for a PBFT request it wakes twice and makes eleven reads and writes. The
+// steps are damped, because each parameter also affects the other costs.
+func fit(p *profile.Profile, goal *[numReferenceRuns]cost, simulate func(reference int) (cost, error)) error {
 	const replicas, damping = 4, 0.7
 	before, x := *p, adjustments{idleFactor: 1}
 	best, minError := x, math.Inf(1)
 	for range maxIterations {
 		x.applyTo(p, &before)
-		var got [numReferences]cost
+		var got [numReferenceRuns]cost
 		for i := range got {
 			var err error
 			if got[i], err = simulate(i); err != nil {
@@ -40,28 +40,28 @@ func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference 
 		}
 		worst := 0.0
 		for _, d := range [][2]float64{
-			{got[quorumReference].replicaCPU, goal[quorumReference].replicaCPU},
-			{got[singleClientReference].replicaCPU, goal[singleClientReference].replicaCPU},
-			{got[manyClientsReference].replicaCPU, goal[manyClientsReference].replicaCPU},
-			{got[manyClientsReference].clientCPU, goal[manyClientsReference].clientCPU},
-			{got[lightLoadReference].latency, goal[lightLoadReference].latency},
+			{got[quorumReference].replicaCPUMicros, goal[quorumReference].replicaCPUMicros},
+			{got[singleClientReference].replicaCPUMicros, goal[singleClientReference].replicaCPUMicros},
+			{got[manyClientsReference].replicaCPUMicros, goal[manyClientsReference].replicaCPUMicros},
+			{got[manyClientsReference].clientCPUMicros, goal[manyClientsReference].clientCPUMicros},
+			{got[lightLoadReference].latencyMicros, goal[lightLoadReference].latencyMicros},
 		} {
 			worst = max(worst, math.Abs(d[0]-d[1])/d[1])
 		}
 		if worst < minError {
 			best, minError = x, worst
 		}
-		if worst < tolerance {
+		if worst < maxRelativeError {
 			break
 		}
-		quorumResidual, singleResidual := goal[quorumReference].replicaCPU-got[quorumReference].replicaCPU, goal[singleClientReference].replicaCPU-got[singleClientReference].replicaCPU
+		quorumResidual, singleResidual := goal[quorumReference].replicaCPUMicros-got[quorumReference].replicaCPUMicros, goal[singleClientReference].replicaCPUMicros-got[singleClientReference].replicaCPUMicros
 		flush := (singleResidual - 2*quorumResidual) / (replicas * 7)
 		x.flushMicros += damping * flush
 		x.wakeMicros += damping * (quorumResidual/replicas - 2*flush)
-		x.applyMicros += damping * (goal[manyClientsReference].replicaCPU - got[manyClientsReference].replicaCPU) / replicas
-		x.clientMicros += damping * (goal[manyClientsReference].clientCPU - got[manyClientsReference].clientCPU)
+		x.applyMicros += damping * (goal[manyClientsReference].replicaCPUMicros - got[manyClientsReference].replicaCPUMicros) / replicas
+		x.clientMicros += damping * (goal[manyClientsReference].clientCPUMicros - got[manyClientsReference].clientCPUMicros)
 		if late := float64(before.Wake.Late(2_000_000)) / 1e6; late > 0 {
-			x.idleFactor = max(x.idleFactor+damping*(goal[lightLoadReference].latency-got[lightLoadReference].latency)/(3*late), 0)
+			x.idleFactor = max(x.idleFactor+damping*(goal[lightLoadReference].latencyMicros-got[lightLoadReference].latencyMicros)/(3*late), 0)
 		}
 	}
 	best.applyTo(p, &before)

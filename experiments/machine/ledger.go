@@ -10,21 +10,21 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// marketSettings holds the overrides of the reference run for the costs of the ledger. Its windows are longer than in
+// marketOverrides holds the overrides of the reference run for the costs of the ledger. Its windows are longer than in
 // the other reference runs, so that they include several computations of the state root.
-const marketSettings = "workload.app=market protocol=pbft clients=512 window.measure=2s "
+const marketOverrides = "workload.app=market protocol=pbft clients=512 window.measure=2s "
 
 // measureLedger calibrates the ledger's CPU costs in p. The other costs of p must already be calibrated.
 func measureLedger(ctx context.Context, c *scenario.Catalog, p *profile.Profile, rounds int, runs deploy.RunOptions) error {
 	samples := make([]cost, rounds)
 	for i := range samples {
 		var err error
-		if samples[i], err = runReal(ctx, c, marketSettings+"window.warmup=1s", runs); err != nil {
+		if samples[i], err = runReal(ctx, c, marketOverrides+"window.warmup=1s", runs); err != nil {
 			return err
 		}
 	}
 	p.Measurements = append(p.Measurements, newMeasurement("PBFT, marketplace", samples))
-	return fitLedger(p, median(samples), func() (cost, error) { return simulate(ctx, c, p, marketSettings) })
+	return fitLedger(p, median(samples), func() (cost, error) { return simulate(ctx, c, p, marketOverrides) })
 }
 
 // fitLedger sets the ledger's CPU costs in p so that the simulation matches goal. Two simulations suffice, because the
@@ -41,9 +41,9 @@ func fitLedger(p *profile.Profile, goal cost, simulate func() (cost, error)) err
 	if err != nil {
 		return err
 	}
-	if slope := with.replicaCPU - without.replicaCPU; slope > 0 {
-		p.Ledger.Apply = max(int64(float64(estimate)*(goal.replicaCPU-without.replicaCPU)/slope), 1)
+	if slope := with.replicaCPUMicros - without.replicaCPUMicros; slope > 0 {
+		p.Ledger.Apply = max(int64(float64(estimate)*(goal.replicaCPUMicros-without.replicaCPUMicros)/slope), 1)
 	}
-	p.Ledger.Client = max(int64((goal.clientCPU-with.clientCPU)*1e6), 0)
+	p.Ledger.Client = max(int64((goal.clientCPUMicros-with.clientCPUMicros)*1e6), 0)
 	return nil
 }

@@ -5,7 +5,7 @@
 //
 // The cost of an echo between two processes (package experiments/floor) is not sufficient: replicas maintain tables,
 // batches and trees, and wake up with cold caches. Calibration therefore ends with a few short runs of real replicas,
-// and fits these costs so that the simulator uses the same CPU time for the same runs:
+// and fits the following costs so that the simulator uses the same CPU time for the same runs:
 //
 //	cost                                              fitted from
 //	waking a process                                  Quorum with one client: every message wakes a process
@@ -43,31 +43,31 @@ const (
 	singleClientReference
 	manyClientsReference
 	lightLoadReference
-	numReferences
+	numReferenceRuns
 )
 
-var references = [numReferences]struct{ name, set string }{
-	quorumReference:       {"Quorum, 1 client", microSettings + "protocol=aliph clients=1"},
-	singleClientReference: {"PBFT, 1 client", microSettings + "protocol=pbft clients=1"},
-	manyClientsReference:  {"PBFT, 256 clients", microSettings + "protocol=pbft clients=256"},
-	lightLoadReference:    {"PBFT, 500 requests/s", microSettings + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
+var referenceRuns = [numReferenceRuns]struct{ name, set string }{
+	quorumReference:       {"Quorum, 1 client", microOverrides + "protocol=aliph clients=1"},
+	singleClientReference: {"PBFT, 1 client", microOverrides + "protocol=pbft clients=1"},
+	manyClientsReference:  {"PBFT, 256 clients", microOverrides + "protocol=pbft clients=256"},
+	lightLoadReference:    {"PBFT, 500 requests/s", microOverrides + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
 }
 
 // Scenario overrides that the reference runs have in common.
 const (
-	microSettings  = "workload.app=micro workload.request_bytes=128B "
-	commonSettings = "checks.linearizability=false client_hosts=1 options.log=false "
-	realSettings   = commonSettings + "mode=local fsync=off window.warmup=300ms window.measure=700ms "
-	simSettings    = commonSettings + "placement=shared topology=lan window.warmup=0s window.cooldown=0s window.measure=200ms costs=" + profileFile + " "
+	microOverrides  = "workload.app=micro workload.request_bytes=128B "
+	commonOverrides = "checks.linearizability=false client_hosts=1 options.log=false "
+	realOverrides   = commonOverrides + "mode=local fsync=off window.warmup=300ms window.measure=700ms "
+	simOverrides    = commonOverrides + "placement=shared topology=lan window.warmup=0s window.cooldown=0s window.measure=200ms costs=" + profileFile + " "
 
 	profileFile = "./this-machine.yaml"
 )
 
 // cost holds the times per request in a reference run, in microseconds.
 type cost struct {
-	replicaCPU float64 // CPU time of all replicas
-	clientCPU  float64 // CPU time of the client process
-	latency    float64 // median
+	replicaCPUMicros float64 // CPU time of all replicas
+	clientCPUMicros  float64 // CPU time of the client process
+	latencyMicros    float64 // median
 }
 
 // Measure calibrates a cost profile for this machine. The replicas of the reference runs store their files in o.Dir.
@@ -80,22 +80,22 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 	if rounds == 0 {
 		rounds = 7
 	}
-	samples := make([][]cost, numReferences)
+	samples := make([][]cost, numReferenceRuns)
 	for range max(rounds/2, 1) {
-		for i := range references {
-			x, err := runReal(ctx, c, references[i].set, runs)
+		for i := range referenceRuns {
+			x, err := runReal(ctx, c, referenceRuns[i].set, runs)
 			if err != nil {
 				return nil, err
 			}
 			samples[i] = append(samples[i], x)
 		}
 	}
-	var goal [numReferences]cost
+	var goal [numReferenceRuns]cost
 	for i, list := range samples {
 		goal[i] = median(list)
-		p.Measurements = append(p.Measurements, newMeasurement(references[i].name, list))
+		p.Measurements = append(p.Measurements, newMeasurement(referenceRuns[i].name, list))
 	}
-	err = fit(p, &goal, func(i int) (cost, error) { return simulate(ctx, c, p, references[i].set) })
+	err = fit(p, &goal, func(i int) (cost, error) { return simulate(ctx, c, p, referenceRuns[i].set) })
 	if err != nil {
 		return nil, err
 	}
@@ -110,15 +110,15 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 // quarter from minute to minute.
 func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs deploy.RunOptions) (*profile.Profile, error) {
 	for _, m := range p.Measurements {
-		if m.Name != measurementPrefix+references[manyClientsReference].name {
+		if m.Name != measurementPrefix+referenceRuns[manyClientsReference].name {
 			continue
 		}
-		now, err := runReal(ctx, c, references[manyClientsReference].set, runs)
+		now, err := runReal(ctx, c, referenceRuns[manyClientsReference].set, runs)
 		if err != nil {
 			return nil, err
 		}
 		rescaled := *p
-		rescaled.ScalePermille = max(int64(float64(p.ScalePermille)*now.replicaCPU*1e6/float64(m.Median)), 1)
+		rescaled.ScalePermille = max(int64(float64(p.ScalePermille)*now.replicaCPUMicros*1e6/float64(m.Median)), 1)
 		return profile.Parse(p.Name, rescaled.Encode())
 	}
 	return nil, fmt.Errorf("profile %s was not measured with real replicas", p.Name)
@@ -126,7 +126,7 @@ func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs de
 
 // runReal executes a reference run on real replicas.
 func runReal(ctx context.Context, c *scenario.Catalog, set string, runs deploy.RunOptions) (cost, error) {
-	s, err := resolve(c, realSettings+set)
+	s, err := resolveScenario(c, realOverrides+set)
 	if err != nil {
 		return cost{}, err
 	}
@@ -138,11 +138,11 @@ func runReal(ctx context.Context, c *scenario.Catalog, set string, runs deploy.R
 	if err != nil {
 		return cost{}, err
 	}
-	x.clientCPU = float64(out.Result.Validity.GeneratorCPUPermille) * 1000 * float64(cgroup.Cores()) / out.Result.ThroughputTPS.Float()
+	x.clientCPUMicros = float64(out.Result.Validity.GeneratorCPUPermille) * 1000 * float64(cgroup.Cores()) / out.Result.ThroughputTPS.Float()
 	return x, nil
 }
 
-func resolve(c *scenario.Catalog, set string) (*scenario.Scenario, error) {
+func resolveScenario(c *scenario.Catalog, set string) (*scenario.Scenario, error) {
 	s, err := scenario.Parse("calibration", []byte("{}"), strings.Fields(set)...)
 	if err == nil {
 		err = s.Resolve(c)
@@ -156,14 +156,14 @@ func costOf(out *result.Outcome) (cost, error) {
 	if r.Committed == 0 || r.Cost.CPUMSPerReq == nil {
 		return cost{}, exit.Errorf(exit.Invalid, "calibration: a run of %s with %d clients answered no request", r.Protocol, r.Clients)
 	}
-	return cost{replicaCPU: r.Cost.CPUMSPerReq.Float() * 1000, latency: r.LatencyMS.P50.Float() * 1000}, nil
+	return cost{replicaCPUMicros: r.Cost.CPUMSPerReq.Float() * 1000, latencyMicros: r.LatencyMS.P50.Float() * 1000}, nil
 }
 
 // simulate simulates a reference run with the cost profile p.
 func simulate(ctx context.Context, c *scenario.Catalog, p *profile.Profile, set string) (cost, error) {
 	own := *c
 	own.Files = map[string]*scenario.File{profileFile: scenario.NewFile(profileFile, profileFile, p.Encode())}
-	s, err := resolve(&own, simSettings+set)
+	s, err := resolveScenario(&own, simOverrides+set)
 	if err != nil {
 		return cost{}, err
 	}
@@ -176,7 +176,7 @@ func simulate(ctx context.Context, c *scenario.Catalog, p *profile.Profile, set 
 		return cost{}, err
 	}
 	x, err := costOf(out)
-	x.clientCPU = float64(cpu) / 1000 / float64(max(out.Result.Committed, 1))
+	x.clientCPUMicros = float64(cpu) / 1000 / float64(max(out.Result.Committed, 1))
 	return x, err
 }
 
@@ -191,9 +191,9 @@ func median(list []cost) cost {
 		return v[len(v)/2]
 	}
 	return cost{
-		replicaCPU: part(func(c *cost) float64 { return c.replicaCPU }),
-		clientCPU:  part(func(c *cost) float64 { return c.clientCPU }),
-		latency:    part(func(c *cost) float64 { return c.latency }),
+		replicaCPUMicros: part(func(c *cost) float64 { return c.replicaCPUMicros }),
+		clientCPUMicros:  part(func(c *cost) float64 { return c.clientCPUMicros }),
+		latencyMicros:    part(func(c *cost) float64 { return c.latencyMicros }),
 	}
 }
 
@@ -204,8 +204,8 @@ const measurementPrefix = "request/"
 func newMeasurement(name string, list []cost) profile.Measurement {
 	minCPU := math.Inf(1)
 	for _, c := range list {
-		minCPU = min(minCPU, c.replicaCPU)
+		minCPU = min(minCPU, c.replicaCPUMicros)
 	}
 	ps := func(us float64) int64 { return int64(us * 1e6) }
-	return profile.Measurement{Name: measurementPrefix + name, Min: ps(minCPU), Median: ps(median(list).replicaCPU), Rounds: len(list)}
+	return profile.Measurement{Name: measurementPrefix + name, Min: ps(minCPU), Median: ps(median(list).replicaCPUMicros), Rounds: len(list)}
 }

@@ -24,10 +24,10 @@ var errUnsupportedInEdgeBuild = errors.New("this daemon was built for edge nodes
 
 // newAdversaries returns the adversaries given by the Adversaries flag, or nil.
 func (n *localNode) newAdversaries(x *System) (*Liars, error) {
-	if !cluster.Lab || n.adversaries == nil {
+	if !cluster.Lab || n.adversaryScenario == nil {
 		return nil, nil
 	}
-	return x.Liars(n.adversaries)
+	return x.Liars(n.adversaryScenario)
 }
 
 // readAdversaries reads the scenario named by the Adversaries flag. It fails unless the cluster is a local experiment.

@@ -84,8 +84,8 @@ const (
 	AddressesFile = cluster.AddressesFile
 	// AdversariesFile is the scenario for the daemon's flag --adversaries.
 	AdversariesFile = cluster.AdversariesFile
-	// DaemonName is the file name under which a program acts as the daemon. This includes edgebft, which therefore
-	// needs no second binary.
+	// DaemonName is the file name under which a program acts as the daemon. Even edgebft does so when it is started under
+	// this name, and therefore needs no second binary.
 	DaemonName = cluster.DaemonName
 	// EpochsFile has the chain of epochs that proves the current membership. Replicas learn the chain through the
 	// protocol; other processes start from this file.
@@ -105,7 +105,7 @@ const (
 	// LastDays is the period before a certificate's expiry in which warnings are logged.
 	LastDays = cluster.LastDays
 	// LoadFile contains the start time of the load, in ns since 1970. Adversaries do not attack until this file exists,
-	// and their schedules are relative to that time.
+	// and their schedules are relative to that start time.
 	LoadFile = cluster.LoadFile
 	// MaxPortals bounds the portals of a cluster.
 	MaxPortals = cluster.MaxPortals
@@ -206,8 +206,8 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	return cluster.ReadCertificates(path)
 }
 
-// Tell makes the process that owns the node directory dir reread network.yaml, and returns the revision of that file
-// that the process has applied. It returns ErrNotRunning if there is no such process.
+// Tell asks the process that owns the node directory dir to reread network.yaml, and returns the file revision that the
+// process has applied. It returns ErrNotRunning if there is no such process.
 func Tell(ctx context.Context, dir string) (int64, error) { return cluster.Tell(ctx, dir) }
 
 // Write writes a tagged struct as YAML.

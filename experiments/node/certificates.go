@@ -20,11 +20,12 @@ func Name(x *x509.Certificate) string {
 
 // Certificates is the response at /certificates, which describes the certificates that a process uses.
 type Certificates struct {
-	// Own names the certificate that the process presents to peers. The field Ends is the time at which that certificate
-	// or its CA expires.
+	// The field Own names the certificate that the process presents to peers. The field Ends is the time at which that
+	// certificate or its CA expires.
 	Own  string    `json:"own"`
 	Ends time.Time `json:"ends"`
-	// Authority names the CA that issued Own. Trusts names all CAs that the process trusts.
+	// Authority names the CA that issued the process's certificate. The field Trusts names all CAs that the process
+	// trusts.
 	Authority string   `json:"authority"`
 	Trusts    []string `json:"trusts"`
 }

@@ -70,7 +70,7 @@ func checkNode(path, question string, sameMachine bool) error {
 	if n.Metrics == "" {
 		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the %s has no metrics address; set metrics: 127.0.0.1:PORT", role))
 	}
-	status, fingerprint, body, err := n.getFromMetrics(healthCheckPaths[question], sameMachine)
+	status, fingerprint, body, err := n.getFromMetricsServer(healthCheckPaths[question], sameMachine)
 	if err != nil {
 		return err
 	}
@@ -83,8 +83,8 @@ func checkNode(path, question string, sameMachine bool) error {
 	return nil
 }
 
-// getFromMetrics tries httpGet on each address at which the node may serve metrics.
-func (n *localNode) getFromMetrics(path string, sameMachine bool) (status int, fingerprint, body string, err error) {
+// getFromMetricsServer tries httpGet on each address at which the node may serve metrics.
+func (n *localNode) getFromMetricsServer(path string, sameMachine bool) (status int, fingerprint, body string, err error) {
 	if _, port, _ := net.SplitHostPort(n.Metrics); sameMachine && !httpserver.IsLoopback(n.Metrics) {
 		status, fingerprint, body, err = httpGet(cmp.Or(n.MetricsListen, "127.0.0.1:"+port), path)
 		if err == nil && fingerprint != "" && !n.Another(fingerprint) {

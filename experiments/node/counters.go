@@ -27,7 +27,7 @@ type Counters struct {
 	Received      uint64 `json:"received"`
 	SentBytes     uint64 `json:"sent_bytes"`
 	ReceivedBytes uint64 `json:"received_bytes"`
-	// MACs counts the MACs computed or verified. Signs and Verifies count signature operations, including the
+	// MACs counts the MACs computed or verified. The fields Signs and Verifies count signature operations, including the
 	// application's.
 	MACs     uint64 `json:"macs"`
 	Signs    uint64 `json:"signs"`

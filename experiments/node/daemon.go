@@ -62,12 +62,12 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	probe := fs.Bool("probe", false, "measure this machine for edgebft calibrate --machines until standard input is closed")
 	var join joinFlags
 	fs.Func("join", "run the leaf of this `file` from edgebft cluster follower add; repeatable", func(path string) error {
-		join.files = append(join.files, path)
+		join.leafFiles = append(join.leafFiles, path)
 		return nil
 	})
-	fs.StringVar(&join.data, "data", "", "with --join: `directory` for the leaves' data (default: beside each file)")
-	fs.StringVar(&join.listen, "listen", "", "with --join: `address` for reads, transactions and metrics (default: none)")
-	fs.StringVar(&join.log, "log", "", "with --join: minimum log `level`: debug, info (default), warn or error")
+	fs.StringVar(&join.dataDirectory, "data", "", "with --join: `directory` for the leaves' data (default: beside each file)")
+	fs.StringVar(&join.listenAddress, "listen", "", "with --join: `address` for reads, transactions and metrics (default: none)")
+	fs.StringVar(&join.logLevelName, "log", "", "with --join: minimum log `level`: debug, info (default), warn or error")
 	switch err := fs.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return exit.OK
@@ -85,7 +85,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	if *probe {
 		return serveStdio(hostprobe.Serve)
 	}
-	if (*config == "") == (len(join.files) == 0) || fs.NArg() > 0 {
+	if (*config == "") == (len(join.leafFiles) == 0) || fs.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "edgebftd: usage: edgebftd --config replica-0/node.yaml (edgebft cluster init creates the files)")
 		fmt.Fprintln(os.Stderr, "             or: edgebftd --join FILE.leaf [--join FILE.leaf]... (edgebft cluster follower add creates them)")
 		return NoRestart
@@ -179,11 +179,11 @@ type launchOptions struct {
 
 // daemon holds the settings of a process.
 type daemon struct {
-	own      *catalog.Own
-	logger   *slog.Logger
-	level    *slog.LevelVar
-	failFast bool
-	launch   launchOptions
+	extensions *catalog.Own
+	logger     *slog.Logger
+	logLevel   *slog.LevelVar
+	failFast   bool
+	launch     launchOptions
 }
 
 // run serves the node with the given node file, and restarts it after transient errors, until ctx is done.
@@ -192,7 +192,7 @@ func (d *daemon) run(ctx context.Context, path string) (wasUp bool, err error) {
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)
 	err = runWithRetries(ctx, d.logger, d.failFast, func(ctx context.Context, up func()) error {
-		return serve(ctx, path, d.launch, CatalogOf(d.own), d.logger, d.level, func() { wasUp = true; up() }, reload)
+		return serve(ctx, path, d.launch, CatalogOf(d.extensions), d.logger, d.logLevel, func() { wasUp = true; up() }, reload)
 	})
 	return wasUp, err
 }

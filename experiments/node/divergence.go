@@ -17,7 +17,7 @@ import (
 type divergenceAlarm struct {
 	logger *slog.Logger
 	// number of executed requests at which the divergence was found; 0 if the state has not diverged
-	position        atomic.Uint64
+	divergedAt      atomic.Uint64
 	selfTestPending atomic.Bool // the application's self-test is pending
 }
 
@@ -27,28 +27,28 @@ func (m *metrics) observeDivergence(ev *protocols.Event) {
 	switch ev.Note {
 	// Log the mismatch without raising the alarm. The next checkpoint shows whether the states still differ.
 	case protocols.NoteWrongBlock:
-		if bits.OnesCount64(m.rootMismatches.Add(1)) == 1 {
+		if bits.OnesCount64(m.rootMismatchCount.Add(1)) == 1 {
 			a.logger.Error("this replica's state differs from a block certificate", "position", ev.Index,
 				"remedy", divergence.Remedy)
 		}
 	case protocols.NoteWrongState:
 		position := cmp.Or(ev.Index, m.stableCheckpoint.heightAt(ev.Seq), m.height.Load(), 1)
-		m.rootMismatches.Add(1)
-		a.position.Store(position)
+		m.rootMismatchCount.Add(1)
+		a.divergedAt.Store(position)
 		a.selfTestPending.Store(true)
 		a.logger.Error("this replica's state has diverged from the other replicas", "position", position,
 			"remedy", divergence.Remedy)
 	// A new epoch also clears the alarm, because every epoch begins with a certified state.
 	case divergence.NoteResolved, protocols.NoteMember:
-		if a.position.Swap(0) > 0 {
+		if a.divergedAt.Swap(0) > 0 {
 			a.logger.Info("this replica's state matches the other replicas again")
 		}
 	}
 }
 
-// triggerSelfTests wraps cfg.NewApplication, so that raising the alarm triggers the self-test of each application that
+// installSelfTestTrigger wraps cfg.NewApplication, so that raising the alarm triggers the self-test of each application that
 // has a self-test.
-func (a *divergenceAlarm) triggerSelfTests(cfg *protocols.Config) {
+func (a *divergenceAlarm) installSelfTestTrigger(cfg *protocols.Config) {
 	newApplication := cfg.NewApplication
 	cfg.NewApplication = func() protocols.Application {
 		app := newApplication()
@@ -59,9 +59,9 @@ func (a *divergenceAlarm) triggerSelfTests(cfg *protocols.Config) {
 	}
 }
 
-// logJournalErrors returns a function that logs the 1st, 2nd, 4th (and so on) error of a journal. Such errors do not
+// newJournalErrorLogger returns a function that logs the 1st, 2nd, 4th (and so on) error of a journal. Such errors do not
 // stop the replica, because the journal is needed only after the replica's binary has changed.
-func logJournalErrors(logger *slog.Logger) func(error) {
+func newJournalErrorLogger(logger *slog.Logger) func(error) {
 	var count atomic.Uint64
 	return func(err error) {
 		if bits.OnesCount64(count.Add(1)) == 1 {

@@ -24,7 +24,7 @@
 //	restored.state
 //
 // The private key of the certificate authority (CA) is needed to add nodes and to renew certificates; nodes do not read
-// it. They reload their certificate and ca.crt, which may contain several CAs, once a minute and on SIGHUP
+// it. Nodes reload their certificate and ca.crt, which may contain several CAs, once a minute and on SIGHUP
 // ([KeepCertificates]). /certificates reports the certificates in use ([Certificates]).
 //
 // # Marketplaces with a genesis file
@@ -43,18 +43,18 @@
 // # Network emulation
 //
 // If the cluster has a topology, every replica and client process delays and rate-limits its outgoing traffic to match
-// the topology's links (package nettcp). A range of clients is one process at one location. Injected network faults are
-// stored in network.yaml, which every process reads at startup, so they persist across restarts. A change is first
-// written to that file. Each process is then notified through an owner-only socket in its directory ([Control]), and
-// responds once it has applied the change. Packet loss is not emulated, because TCP hides it.
+// the topology's links (package nettcp). Each range of client ids runs as one process at one location. Injected network
+// faults are stored in network.yaml, which every process reads at startup, so they persist across restarts. A change is
+// first written to that file. Each process is then notified through an owner-only socket in its directory ([Control]),
+// and responds once it has applied the change. Packet loss is not emulated, because TCP hides it.
 //
 // # Followers
 //
 // A relay has a node directory like a replica's, relay-0/. For a leaf, the flag --join unpacks a leaf file into such a
 // directory. Each follower runs package internal/follow on one event loop, and finds its peers in the epoch records
 // ([Cluster.Followers]). Every replica's process contains a source agent, which passes certified blocks to the relays
-// and stores their convictions. In network.yaml, relay-0 has the name m0. docs/reference/followers.md lists the flags,
-// files and routes.
+// and stores the convictions of misbehaving relays. In network.yaml, relay-0 has the name m0.
+// docs/reference/followers.md lists the flags, files and routes.
 //
 // # Gossip members
 //
@@ -66,9 +66,9 @@
 //
 // # Gateways and Byzantine nodes
 //
-// Both exist only in experiments in mode "local", and the daemon built for edge nodes rejects them. A gateway is a
-// process with one client; it listens for devices and reports at /gateway ([Gateway]). Only the flag [Adversaries]
-// makes a process Byzantine. Its attacks begin when the file load-start appears.
+// Gateways and Byzantine nodes exist only in experiments in mode "local", and the daemon built for edge nodes rejects
+// them. A gateway is a process with one client; it listens for devices and reports at /gateway ([Gateway]). Only the
+// flag [Adversaries] makes a process Byzantine. The process's attacks begin when the file load-start appears.
 //
 // # HTTP endpoints
 //

@@ -11,11 +11,11 @@ import (
 
 // Join runs leaves as the flags --join, --listen and --fail-fast do, until ctx is done.
 func Join(ctx context.Context, own *catalog.Own, listen string, files ...string) error {
-	flags := joinFlags{files: files, listen: listen}
+	flags := joinFlags{leafFiles: files, listenAddress: listen}
 	leaves, err := flags.read()
 	if err != nil {
 		return err
 	}
-	d := &daemon{own: own, logger: slog.New(slog.DiscardHandler), level: new(slog.LevelVar), failFast: true}
+	d := &daemon{extensions: own, logger: slog.New(slog.DiscardHandler), logLevel: new(slog.LevelVar), failFast: true}
 	return flags.run(ctx, leaves, d)
 }

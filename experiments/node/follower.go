@@ -30,7 +30,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// leafRetentionBytes is the size in bytes of the recent blocks that a leaf keeps for its HTTP clients.
+// leafRetentionBytes is how many bytes of recent blocks a leaf keeps for its HTTP clients.
 const leafRetentionBytes = 4 << 20
 
 // follower is one incarnation of a relay or a leaf.
@@ -329,7 +329,7 @@ func (f *follower) buildLeaf(context.Context, *closers) error {
 	})
 }
 
-// leafNode keeps the replica list of a leaf's host current. The host asks the replicas for epochs when no relay is
+// leafNode updates the list of replicas in a leaf's host. The host asks the replicas for epochs when no relay is
 // reachable.
 type leafNode struct {
 	protocols.Client

@@ -36,14 +36,14 @@ type followerFiles struct {
 	logger         *slog.Logger
 	verifier       protocols.Auth
 	epochs         cluster.EpochStore
-	failures       atomic.Uint64
+	failureCount   atomic.Uint64
 	failuresByFile sync.Map // failed writes, as *atomic.Uint64
 
 	store           *followhost.Store
 	scratch         *followhost.Scratch
 	lane            followhost.Lane // for snapshots
 	recoveredHeight uint64          // the height at startup
-	status          statusFileLimiter
+	statusLimiter   statusFileLimiter
 }
 
 // statusFileLimiter limits how often followerStatusFile is written.
@@ -55,9 +55,9 @@ type statusFileLimiter struct {
 
 // statusSummary holds the fields of a follower's status that stay constant in normal operation.
 type statusSummary struct {
-	gossipStatus                         string
-	epoch, stateTransfers, rejectedCount uint64
-	empty, isolated                      bool
+	gossipStatus                             string
+	epoch, stateTransferCount, rejectedCount uint64
+	empty, isolated                          bool
 }
 
 // openFollowerFiles creates the directory, and updates the cluster c to the last epoch that is stored there.
@@ -73,7 +73,7 @@ func openFollowerFiles(n *localNode, c *Cluster, logger *slog.Logger) (*follower
 	if d.verifier, err = (&System{Directory: directory}).Verifier(); err != nil {
 		return nil, err
 	}
-	d.status.pacer.Period = followhost.SavePeriod
+	d.statusLimiter.pacer.Period = followhost.SavePeriod
 	d.scratch = followhost.NewScratch(
 		func() protocols.State { return NewState(d.dir) }, func(err error) { d.reportWriteError("state-*", err) })
 	d.epochs.Path = filepath.Join(d.dir, EpochsFile)
@@ -126,7 +126,7 @@ func (d *followerFiles) loadState(x *System, lane followhost.Lane) follow.Machin
 
 func (d *followerFiles) warnOfUnreadableFile(name string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.failures.Add(1)
+		d.failureCount.Add(1)
 		d.logger.Warn("a stored file is corrupt or belongs to another cluster; fetching its content from peers",
 			"file", filepath.Join(d.dir, name), "error", err)
 	}
@@ -137,7 +137,7 @@ func (d *followerFiles) reportWriteError(name string, err error) {
 	if err == nil || errors.Is(err, followhost.ErrStopped) {
 		return
 	}
-	d.failures.Add(1)
+	d.failureCount.Add(1)
 	count, _ := d.failuresByFile.LoadOrStore(name, new(atomic.Uint64))
 	if n := count.(*atomic.Uint64).Add(1); n&(n-1) == 0 {
 		d.logger.Warn("cannot write a file; check the disk", "file", filepath.Join(d.dir, name), "error", err)
@@ -148,7 +148,7 @@ func (d *followerFiles) reportWriteError(name string, err error) {
 func (d *followerFiles) close() {
 	d.lane = func(call func()) bool { call(); return true }
 	d.reportWriteError(followerStateFile, d.store.Close())
-	if !bytes.Equal(d.status.latestContent, d.status.writtenContent) {
+	if !bytes.Equal(d.statusLimiter.latestContent, d.statusLimiter.writtenContent) {
 		d.writeStatus()
 	}
 }
@@ -159,7 +159,7 @@ func (d *followerFiles) close() {
 func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.Status) {
 	s.AgeMS, s.ContactAgeMS, s.ProvedAgeMS = nil, nil, nil
 	text, _ := json.Marshal(s) // its types always encode
-	file := &d.status
+	file := &d.statusLimiter
 	if text = append(text, '\n'); !bytes.Equal(text, file.latestContent) {
 		file.latestContent = text
 		file.pacer.Changed(now)
@@ -175,9 +175,9 @@ func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.
 }
 
 func (d *followerFiles) writeStatus() {
-	err := replaceUnsynced(filepath.Join(d.dir, followerStatusFile), d.status.latestContent)
+	err := replaceUnsynced(filepath.Join(d.dir, followerStatusFile), d.statusLimiter.latestContent)
 	if d.reportWriteError(followerStatusFile, err); err == nil {
-		d.status.writtenContent = d.status.latestContent
+		d.statusLimiter.writtenContent = d.statusLimiter.latestContent
 	}
 }
 

@@ -141,7 +141,7 @@ func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	x.writeCounter("follower_discarded_states_total", "states discarded because retired keys may have forged them",
 		s.Discarded)
 	x.writeCounter("follower_forgeries_total", "forged blocks, certificates, links and states received", s.Rejected)
-	x.writeCounter("follower_storage_errors_total", "files that could not be read or written", f.files.failures.Load())
+	x.writeCounter("follower_storage_errors_total", "files that could not be read or written", f.files.failureCount.Load())
 	stats := f.host.Stats()
 	x.writeFamily("follower_refused_total", "counter", "refusals, by kind: request, connection, query")
 	x.writeUint("follower_refused_total", s.Refused, "kind", "request")
@@ -157,7 +157,7 @@ func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	own, authorities := f.host.Certificates()
 	x.writeFamily(expiry, "gauge", "expiry time of the follower's certificate or of its CA, whichever is earlier")
 	x.writeTime(expiry, Ends(own, Issuer(own, authorities)))
-	x.writeCapacity("follower_", f.stateBytes())
+	x.writeMemoryLimits("follower_", f.stateBytes())
 	vm.WriteProcessMetrics(w)
 }
 

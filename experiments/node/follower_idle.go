@@ -49,16 +49,16 @@ func (f *follower) triggerFirstBlockOfEpoch() {
 		return
 	}
 	b.requestedEpoch = s.Epoch
-	f.orderNoOps(min(int(block), padding.MaxBlock))
+	f.submitNoOps(min(int(block), padding.MaxBlock))
 }
 
-// orderNoOps submits up to n no-ops in sequence. It stops as soon as the current epoch has its first block.
-func (f *follower) orderNoOps(n int) {
+// submitNoOps submits up to n no-ops in sequence. It stops as soon as the current epoch has its first block.
+func (f *follower) submitNoOps(n int) {
 	f.firstBlockTrigger.submit([]byte(padding.NoOp), func(_ []byte, err error) {
 		if err != nil { // the no-op was not sent
 			f.firstBlockTrigger.requestedEpoch = 0
 		} else if n > 1 && f.core.Status().Head <= f.core.Trail().Begun() {
-			f.orderNoOps(n - 1)
+			f.submitNoOps(n - 1)
 		}
 	})
 }

@@ -150,7 +150,7 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return err
 	}
 	if n.Metrics != "" {
-		site, err := n.openMetrics(r.routes(ctx), logger)
+		site, err := n.startMetricsServer(r.routes(ctx), logger)
 		if err != nil {
 			return errors.Join(classifyError(err), stopHost(ctx, r.host))
 		}

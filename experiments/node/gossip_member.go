@@ -79,11 +79,11 @@ func (l *delayedStartNode) Timeout(t protocols.Timer) {
 		return
 	}
 	l.Node.Timeout(t)
-	l.recorder.update()
+	l.recorder.copyCounters()
 }
 
-// serveMember runs a gossip process until ctx is done.
-func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), reload <-chan os.Signal) (err error) {
+// serveGossipProcess runs a gossip process until ctx is done.
+func serveGossipProcess(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), reload <-chan os.Signal) (err error) {
 	g := c.Resolved().Gossip
 	if g == nil || n.Node >= int64(len(c.Members)) {
 		return classifyError(n.doc.Errorf("node", "%s lists %d gossip processes, so id %d is out of range",
@@ -106,8 +106,8 @@ func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Log
 	if t.member, err = member.New(c.Resolved(), id, t.recordDelivery); err != nil {
 		return classifyError(err)
 	}
-	if cluster.Lab && n.adversaries != nil {
-		adversaries, err := cluster.NewLiars(c, n.adversaries, member.Messages(), nil)
+	if cluster.Lab && n.adversaryScenario != nil {
+		adversaries, err := cluster.NewLiars(c, n.adversaryScenario, member.Messages(), nil)
 		if err != nil {
 			return classifyError(err)
 		}

@@ -24,8 +24,8 @@ type Gossip struct {
 	// SentBytes counts frame bytes, excluding TLS. CPU is the CPU time on all cores, in ns.
 	SentBytes uint64 `json:"sent_bytes"`
 	CPU       int64  `json:"cpu_ns"`
-	// Encoded is the traffic counted with the actual message sizes. Published is the traffic counted with the sizes given
-	// in the PAG paper.
+	// The field Encoded is the traffic counted with the actual message sizes. The field Published is the traffic counted
+	// with the sizes given in the PAG paper.
 	Encoded   member.Traffic `json:"encoded"`
 	Published member.Traffic `json:"published"`
 	// Deliveries holds the latest deliveries. Forgotten counts the older deliveries that were evicted.
@@ -110,8 +110,8 @@ func (t *gossipRecorder) observe(_ protocols.Time, _ protocols.NodeID, e *protoc
 	t.report.Suspicions = append(t.report.Suspicions, Suspicion{Node: int64(e.Peer), Kind: e.Note, Round: e.Seq, At: time.Now().UnixNano()})
 }
 
-// update copies the gossip node's counters into the report. Only the node's event loop may read those counters.
-func (t *gossipRecorder) update() {
+// copyCounters copies the gossip node's counters into the report. Only the node's event loop may read those counters.
+func (t *gossipRecorder) copyCounters() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.report.Encoded, t.report.Published = t.member.Sent()
@@ -135,7 +135,7 @@ func (t *gossipRecorder) serve(
 	}
 	mux.HandleFunc("GET /gossip", t.serveReport)
 	serveCertificates(mux, h)
-	return n.openMetrics(mux, logger)
+	return n.startMetricsServer(mux, logger)
 }
 
 func (t *gossipRecorder) serveReport(w http.ResponseWriter, r *http.Request) {

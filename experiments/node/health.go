@@ -60,8 +60,8 @@ type healthChecker struct {
 	host  probedHost
 	views *viewTracker
 	// height is the last position that the replica has executed.
-	height *atomic.Uint64
-	self   int
+	height    *atomic.Uint64
+	replicaID int
 	// epochInfo holds the cluster's size, which reconfigurations may change.
 	epochInfo *atomic.Pointer[epochInfo]
 	// maxLag is the maximum lag at which the replica counts as caught up.
@@ -82,7 +82,7 @@ func Quorum(e *protocols.Entry, n, f int) int { return e.QuorumSize(n, f) }
 // newHealthChecker returns the health checker of a replica that is not up yet.
 func newHealthChecker(e *protocols.Entry, c *protocols.Config, h probedHost, s *viewTracker, height *atomic.Uint64, at *atomic.Pointer[epochInfo]) *healthChecker {
 	x := &healthChecker{
-		host: h, views: s, height: height, self: int(c.Self), epochInfo: at,
+		host: h, views: s, height: height, replicaID: int(c.Self), epochInfo: at,
 		maxLag: defaultCheckpointInterval, startedAt: time.Now(),
 	}
 	if slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "checkpoint" }) {
@@ -185,8 +185,8 @@ func (x *healthChecker) checkCaughtUp() error {
 		return errors.New("this program does not track the heights of its peers")
 	}
 	list := slices.Clone(h.Heights())
-	if x.self < len(list) {
-		list = slices.Delete(list, x.self, x.self+1)
+	if x.replicaID < len(list) {
+		list = slices.Delete(list, x.replicaID, x.replicaID+1)
 	}
 	slices.Sort(list)
 	own, peerHeight := x.height.Load(), uint64(0)

@@ -42,8 +42,8 @@ func (n *localNode) startHTTPServer(key, address string, mux *http.ServeMux, log
 	} else if err != nil {
 		return nil, n.doc.Errorf(key, "%w", err)
 	}
-	if n.scope != nil {
-		ln = &scopedListener{ln, n.scope}
+	if n.metricsListenerScope != nil {
+		ln = &scopedListener{ln, n.metricsListenerScope}
 	}
 	srv := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(FingerprintHeader, cluster.Fingerprint(n.config))

@@ -31,8 +31,8 @@ const leafClusterDir = "cluster"
 
 // joinFlags are the daemon's flags for leaves.
 type joinFlags struct {
-	files             []string
-	data, listen, log string
+	leafFiles                                  []string
+	dataDirectory, listenAddress, logLevelName string
 }
 
 // leaf is a leaf file and the directory into which it is unpacked.
@@ -44,21 +44,21 @@ type leaf struct {
 func (l *leaf) nodeFile() string { return filepath.Join(l.dir, NodeFile) }
 
 func (j *joinFlags) check() error {
-	if len(j.files) == 0 && j.data+j.listen+j.log != "" {
+	if len(j.leafFiles) == 0 && j.dataDirectory+j.listenAddress+j.logLevelName != "" {
 		return errors.New("--data, --listen and --log need --join; with --config, set data, metrics and log in that file")
 	}
-	_, port, _ := net.SplitHostPort(j.listen)
-	if number, err := strconv.ParseUint(port, 10, 16); j.listen != "" && (err != nil || number == 0) {
-		return fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8480", j.listen)
+	_, port, _ := net.SplitHostPort(j.listenAddress)
+	if number, err := strconv.ParseUint(port, 10, 16); j.listenAddress != "" && (err != nil || number == 0) {
+		return fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8480", j.listenAddress)
 	}
-	if j.listen != "" && len(j.files) > 1 {
-		return fmt.Errorf("--listen serves one leaf, but %d leaf files are given; start a process for each", len(j.files))
+	if j.listenAddress != "" && len(j.leafFiles) > 1 {
+		return fmt.Errorf("--listen serves one leaf, but %d leaf files are given; start a process for each", len(j.leafFiles))
 	}
-	switch j.log {
+	switch j.logLevelName {
 	case "", "debug", "info", "warn", "error":
 		return nil
 	}
-	return fmt.Errorf("--log %q is not a valid level; use debug, info, warn or error", j.log)
+	return fmt.Errorf("--log %q is not a valid level; use debug, info, warn or error", j.logLevelName)
 }
 
 // read checks the flags and reads all leaf files.
@@ -66,12 +66,12 @@ func (j *joinFlags) read() (leaves []leaf, err error) {
 	if err := j.check(); err != nil {
 		return nil, err
 	}
-	for _, path := range j.files {
+	for _, path := range j.leafFiles {
 		file, err := readLeaf(path)
 		if err != nil {
 			return nil, fmt.Errorf("--join %s: %w", path, err)
 		}
-		l := leaf{file, path, filepath.Join(cmp.Or(j.data, filepath.Dir(path)), file.Name)}
+		l := leaf{file, path, filepath.Join(cmp.Or(j.dataDirectory, filepath.Dir(path)), file.Name)}
 		for _, other := range leaves {
 			if other.ID == l.ID || other.dir == l.dir {
 				return nil, fmt.Errorf("%s and %s both describe %s; give each leaf once", other.path, path, l.Name)
@@ -110,7 +110,7 @@ func (j *joinFlags) unpack(l *leaf, open *closers) error {
 	*open = append(*open, lock)
 	n := DefaultNode()
 	n.Node, n.Cluster, n.Data = int64(l.ID), filepath.Join(leafClusterDir, ClusterFile), "."
-	n.Metrics, n.Log = j.listen, cmp.Or(j.log, n.Log)
+	n.Metrics, n.Log = j.listenAddress, cmp.Or(j.logLevelName, n.Log)
 	files := map[string][]byte{SeedFile: fmt.Appendln(nil, Key(l.Seed)), TLSFile: l.Certificate}
 	if files[NodeFile], err = yaml.Marshal(strict.Text(n, nil)); err != nil {
 		return err
@@ -137,9 +137,9 @@ func (j *joinFlags) unpack(l *leaf, open *closers) error {
 	return nil
 }
 
-// run unpacks the leaves, runs them, and returns when all have ended. If a leaf fails, for example because it was
-// revoked, the other leaves continue. With failFast, however, a leaf that fails before it has ever been up stops all
-// leaves.
+// run unpacks the leaf files, runs the leaves, and returns when all have ended. If a leaf fails, for example because it
+// was revoked, the other leaves continue. With failFast, however, a leaf that fails before it has ever been up stops
+// all leaves.
 func (j *joinFlags) run(ctx context.Context, leaves []leaf, d *daemon) (err error) {
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
@@ -180,9 +180,9 @@ type sharedLedgers struct {
 }
 
 type sharedLedger struct {
-	signatures  followhost.Signatures
-	mu          sync.Mutex
-	firstSystem *System
+	signatureCache followhost.Signatures
+	mu             sync.Mutex
+	firstSystem    *System
 }
 
 func (s *sharedLedgers) ledgerOf(c *Cluster) *sharedLedger {
@@ -217,5 +217,5 @@ func (s *sharedLedgers) cacheSignatures(c *Cluster, node protocols.Client) proto
 	if s == nil {
 		return node
 	}
-	return s.ledgerOf(c).signatures.Share(node)
+	return s.ledgerOf(c).signatureCache.Share(node)
 }

@@ -94,18 +94,18 @@ func (n *localNode) chooseListenAddresses(
 			n.natAddress = address
 		}
 		if withMetrics {
-			n.scope = &metricsScope{
+			n.metricsListenerScope = &metricsScope{
 				advertisedAddresses: preferIPv4(own), hasAddress: v.hasAddress,
 				allowAnyPrivate: n.launch.inExperiment,
 			}
-			if !n.scope.allowAnyPrivate && !n.scope.hasPublicAddress() {
+			if !n.metricsListenerScope.allowAnyPrivate && !n.metricsListenerScope.hasPublicAddress() {
 				reason += "; to serve metrics through NAT at this private address, set metrics_listen"
 			}
 		}
 	case v.isMDNSName(host):
 		reason = "the node's mDNS name resolves to another address on each link"
 		if withMetrics {
-			n.scope = &metricsScope{advertisedAddresses: preferIPv4(own), allowAnyPrivate: true}
+			n.metricsListenerScope = &metricsScope{advertisedAddresses: preferIPv4(own), allowAnyPrivate: true}
 		}
 	default:
 		return
@@ -125,7 +125,7 @@ func preferIPv4(list []netip.Addr) []netip.Addr {
 	return list
 }
 
-// openMetrics starts the server of the metrics address.
-func (n *localNode) openMetrics(mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
+// startMetricsServer starts the server of the metrics address.
+func (n *localNode) startMetricsServer(mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
 	return n.startHTTPServer("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
 }

@@ -45,7 +45,7 @@ func TestChooseListen(t *testing.T) {
 			return []netip.Addr{address}, err
 		}
 		n.chooseListenAddresses(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
-		require.Equal(t, c.name == "NAT" || c.name == "mDNS", n.scope != nil, c.name)
+		require.Equal(t, c.name == "NAT" || c.name == "mDNS", n.metricsListenerScope != nil, c.name)
 		require.Equal(t, c.own == "198.51.100.1" && c.listen == "", n.natAddress == "pi1:7000", c.name)
 		require.Equal(t, c.want, [2]string{n.Listen, n.MetricsListen}, c.name)
 	}
@@ -83,10 +83,10 @@ func TestLocalCheckNeedsNoRouteToTheMetricsAddress(t *testing.T) {
 	defer server.Close()
 	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
 	n := &localNode{config: &Node{Metrics: "not..resolvable:" + port}}
-	_, _, _, err := n.getFromMetrics("/node", true)
+	_, _, _, err := n.getFromMetricsServer("/node", true)
 	require.NoError(t, err)
-	_, _, _, err = n.getFromMetrics("/other-program", true)
+	_, _, _, err = n.getFromMetricsServer("/other-program", true)
 	require.Error(t, err)
-	_, _, _, err = n.getFromMetrics("/node", false)
+	_, _, _, err = n.getFromMetricsServer("/node", false)
 	require.Error(t, err)
 }

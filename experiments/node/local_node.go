@@ -15,12 +15,12 @@ type config = Node
 // localNode is the node that the daemon runs: its node.yaml and the settings from the command line.
 type localNode struct {
 	*config
-	dir         string           // contains node.yaml
-	doc         *strict.Document // for errors that name a key and its line
-	launch      launchOptions
-	adversaries *scenario.Scenario // from the flag Adversaries; nil without the flag
-	scope       *metricsScope      // restricts a metrics listener that binds to all interfaces; may be nil
-	natAddress  string             // the address that peers dial, if NAT forwards it to the same port
+	dir                  string           // contains node.yaml
+	doc                  *strict.Document // for errors that name a key and its line
+	launch               launchOptions
+	adversaryScenario    *scenario.Scenario // from the flag Adversaries; nil without the flag
+	metricsListenerScope *metricsScope      // restricts a metrics listener that binds to all interfaces; may be nil
+	natAddress           string             // the address that peers dial, if NAT forwards it to the same port
 }
 
 func loadLocalNode(path string) (*localNode, error) {

@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/internal/system/memory"
 )
 
-// limitMemory makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set. A tenth of the limit is
+// setMemoryLimit makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set. A tenth of the limit is
 // reserved for the binary and for kernel buffers.
-func limitMemory(limit int64) {
+func setMemoryLimit(limit int64) {
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(min(limit-limit/10, debug.SetMemoryLimit(-1)))
 	}
@@ -22,11 +22,11 @@ func limitMemory(limit int64) {
 // unless GOMEMLIMIT is set.
 func LimitMemory() {
 	total, _ := memory.Limits()
-	limitMemory(total)
+	setMemoryLimit(total)
 }
 
-// writeCapacity writes the memory limit and the state size limit, with their current usage.
-func (x metricsWriter) writeCapacity(prefix string, stateBytes int64) {
+// writeMemoryLimits writes the memory limit and the state size limit, with their current usage.
+func (x metricsWriter) writeMemoryLimits(prefix string, stateBytes int64) {
 	gauge := func(name, help string, bytes int64) {
 		if x.writeFamily(prefix+name, "gauge", help); bytes > 0 {
 			x.writeUint(prefix+name, uint64(bytes))

@@ -17,7 +17,7 @@ func TestLimitMemory(t *testing.T) {
 		limit, want int64
 	}{{"", 0, before}, {"1GiB", 10 << 30, before}, {"", 10 << 30, 9 << 30}} {
 		t.Setenv("GOMEMLIMIT", c.variable)
-		limitMemory(c.limit)
+		setMemoryLimit(c.limit)
 		require.Equal(t, c.want, debug.SetMemoryLimit(before))
 	}
 }

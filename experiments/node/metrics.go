@@ -29,20 +29,20 @@ import (
 type metrics struct {
 	labels string // common to all metrics, in the syntax of Prometheus
 
-	instanceKinds  []string // protocols.Entry.Instances
-	loggedInstance string   // owned by the caller of logInstance
+	instanceKinds      []string // protocols.Entry.Instances
+	loggedInstanceKind string   // owned by the caller of logInstance
 
 	views               *viewTracker
 	height, finalHeight atomic.Uint64
 	root                atomic.Pointer[stateRoot]
 	eventCounts         [16]atomic.Uint64
 	recorder            *executionRecorder
-	network             func() Going
+	networkState        func() Going
 	lagReason           func() string // why the replica has not caught up
 	health              *healthChecker
-	source              *sourceAgent
+	blockSource         *sourceAgent
 	clock               *clockview.View // may be nil
-	readings            func() nettcp.Readings
+	hostReadings        func() nettcp.Readings
 	certificates        func() (own *x509.Certificate, authorities []*x509.Certificate)
 	static              staticInfo
 	epochInfo           atomic.Pointer[epochInfo]
@@ -53,28 +53,28 @@ type metrics struct {
 	panics              recentPanics
 	startedAt           time.Time
 	lastExecutedAt      atomic.Int64 // in ns since startedAt; 0 before the first request
-	viewChanges         atomic.Uint64
-	rootMismatches      atomic.Uint64
+	viewChangeCount     atomic.Uint64
+	rootMismatchCount   atomic.Uint64
 
-	mu          sync.Mutex
-	corruptions map[string]uint64 // by kind
+	mu               sync.Mutex
+	corruptionCounts map[string]uint64 // by kind
 }
 
 // staticInfo holds the values that are constant for an incarnation.
 type staticInfo struct {
-	self           protocols.NodeID
-	dataDir        string // data directory, or ""
-	maxRules       int    // see State.MaxRules
-	edgeInScenario bool   // options.edge in the scenario file
+	self            protocols.NodeID
+	dataDir         string // data directory, or ""
+	maxRulesVersion int    // see State.MaxRules
+	edgeInScenario  bool   // options.edge in the scenario file
 }
 
 // epochInfo holds the cluster's size and settings in an epoch.
 type epochInfo struct {
-	epoch        uint64
-	n, f, quorum int
-	version      uint32
-	edgeEnabled  bool // see State.Edge
-	removed      bool // this replica is no longer a member
+	epoch          uint64
+	n, f, quorum   int
+	clusterVersion uint32
+	edgeEnabled    bool // see State.Edge
+	removed        bool // this replica is no longer a member
 }
 
 // stateRoot is the state root at a position in the total order.
@@ -85,7 +85,7 @@ type stateRoot struct {
 
 func newMetrics(e *protocols.Entry, id protocols.NodeID) *metrics {
 	return &metrics{
-		recorder: newExecutionRecorder(e.Finality), views: newViewTracker(e), corruptions: make(map[string]uint64),
+		recorder: newExecutionRecorder(e.Finality), views: newViewTracker(e), corruptionCounts: make(map[string]uint64),
 		stableCheckpoint: checkpointTracker{isComposition: len(e.Instances) > 0}, startedAt: time.Now(),
 		instanceKinds: e.Instances,
 		divergence:    divergenceAlarm{logger: slog.New(slog.DiscardHandler)},
@@ -97,7 +97,7 @@ func newMetrics(e *protocols.Entry, id protocols.NodeID) *metrics {
 func (m *metrics) countCorruption(kind string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.corruptions[kind]++
+	m.corruptionCounts[kind]++
 }
 
 // observe handles an event from any of the replica's lanes (event loops). The event's time is relative to the creation
@@ -118,7 +118,7 @@ func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 		m.height.Store(ev.Index)
 	case protocols.EventViewChange:
 		if ev.Note == "" && ev.Index == 0 {
-			m.viewChanges.Add(1)
+			m.viewChangeCount.Add(1)
 		}
 	case protocols.EventProtocol:
 		m.observeDivergence(ev)
@@ -142,14 +142,15 @@ type State struct {
 	// The field Learns is true if the replica lost its disk. Such a replica may not vote until it has recovered its
 	// earlier votes from its peers.
 	Learns bool `json:"learns,omitempty"`
-	// Unready is true if the replica fails the check CanServe; Behind then has the reason.
+	// Unready is true if the replica fails the check CanServe; the field Behind then holds the reason.
 	Unready bool `json:"unready,omitempty"`
-	// Behind is the reason why the replica is not known to have caught up. While it is set, Height may be 0 although the
-	// log holds more.
+	// Behind is the reason why the replica is not known to have caught up. While Behind is set, Height may be 0 although
+	// the log holds more.
 	Behind string `json:"behind,omitempty"`
 	Height uint64 `json:"height"`
 	Final  uint64 `json:"final"`
-	// ReplayTarget is the last checkpoint before the restart. It is omitted while Height is at or above it.
+	// ReplayTarget is the last checkpoint before the restart. The field is omitted while Height is at or above that
+	// checkpoint.
 	ReplayTarget uint64 `json:"replay_target,omitempty"`
 	// Root is the state root at position RootAt, in hexadecimal. RootAt is 0 if no root is known.
 	RootAt uint64 `json:"root_at"`
@@ -192,17 +193,17 @@ func (m *metrics) serveStatus(w http.ResponseWriter, _ *http.Request) {
 		Height: m.height.Load(), Final: m.finalHeight.Load(),
 	}
 	st.Instance = m.instanceKind(view)
-	network, at := m.network(), m.epochInfo.Load()
+	network, at := m.networkState(), m.epochInfo.Load()
 	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edgeEnabled,
 		at.edgeEnabled != m.static.edgeInScenario
-	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.static.maxRules
+	st.DivergedAt, st.MaxRules = m.divergence.divergedAt.Load(), m.static.maxRulesVersion
 	st.LedgerTime = m.clockStatus()
-	m.panics.report(&st)
+	m.panics.copyToStatus(&st)
 	if target := m.replayTarget.Load(); st.Height < target {
 		st.ReplayTarget = target
 	}
 	st.Unready = m.health.checkReady() != nil
-	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
+	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.clusterVersion
 	st.Network, st.Topology, st.Faults = network.Revision, network.Topology, network.Faults
 	if r := m.root.Load(); r != nil {
 		st.RootAt, st.Root = r.index, hex.EncodeToString(r.digest[:])
@@ -212,7 +213,7 @@ func (m *metrics) serveStatus(w http.ResponseWriter, _ *http.Request) {
 
 // attachHost connects the metrics to the host's counters.
 func (m *metrics) attachHost(h *nettcp.Host) {
-	m.recorder.stats, m.readings, m.certificates = h.Stats, h.Readings, h.Certificates
+	m.recorder.stats, m.hostReadings, m.certificates = h.Stats, h.Readings, h.Certificates
 	m.recorder.isReplaying = h.Replaying
 }
 
@@ -228,17 +229,17 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	for k := protocols.EventExecuted; k <= protocols.EventProtocol; k++ {
 		x.writeUint("events_total", m.eventCounts[k].Load(), "kind", k.String())
 	}
-	x.writeCapacity("", m.stateBytes.Load())
+	x.writeMemoryLimits("", m.stateBytes.Load())
 	m.writeStorage(x)
 	if m.recorder.stats != nil {
 		s := m.recorder.stats()
 		x.writeHostStats(&s)
 	}
-	if m.readings != nil {
-		r := m.readings()
+	if m.hostReadings != nil {
+		r := m.hostReadings()
 		x.writeHostReadings(&r)
 	}
-	m.source.writeMetrics(x)
+	m.blockSource.writeMetrics(x)
 	vm.WriteProcessMetrics(w)
 }
 
@@ -258,7 +259,7 @@ func (m *metrics) writeMembership(x metricsWriter) {
 	x.writeFamily("is_primary", "gauge", "1 if the replica leads its view")
 	x.writeBool("is_primary", participating && primary == m.static.self)
 	x.writeCounter("view_changes_total", "number of times the replica left a view because of its leader",
-		m.viewChanges.Load())
+		m.viewChangeCount.Load())
 	x.writeFamily("voting", "gauge", "0 if the replica lost its disk and may not vote yet")
 	x.writeBool("voting", !m.views.isRecovering())
 	x.writeFamily("ready", "gauge", "1 if the health check passes: alive, ready, caught-up")
@@ -285,13 +286,13 @@ func (m *metrics) writeProgress(x metricsWriter) {
 	x.writeFamily("requests_total", "counter", "ordered requests: executed, or skipped as duplicate")
 	x.writeUint("requests_total", m.eventCounts[protocols.EventExecuted].Load(), "result", "executed")
 	x.writeUint("requests_total", m.eventCounts[protocols.EventDuplicate].Load(), "result", "duplicate")
-	x.writeCounter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.rootMismatches.Load())
+	x.writeCounter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.rootMismatchCount.Load())
 }
 
 // writeStorage writes the metrics of corruption, disk space and certificate expiry.
 func (m *metrics) writeStorage(x metricsWriter) {
 	m.mu.Lock()
-	damage := maps.Clone(m.corruptions)
+	damage := maps.Clone(m.corruptionCounts)
 	m.mu.Unlock()
 	x.writeFamily("storage_damage_total", "counter", "corruption detected in the replica's stored data")
 	for _, kind := range slices.Sorted(maps.Keys(damage)) {

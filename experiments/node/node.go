@@ -55,7 +55,7 @@ func serve(ctx context.Context, path string, flags launchOptions, catalog *scena
 			return classifyError(errUnsupportedInEdgeBuild)
 		}
 		if adversaries != "" {
-			if n.adversaries, err = readAdversaries(c, adversaries, catalog, logger); err != nil {
+			if n.adversaryScenario, err = readAdversaries(c, adversaries, catalog, logger); err != nil {
 				return classifyError(err)
 			}
 		}
@@ -70,7 +70,7 @@ func serve(ctx context.Context, path string, flags launchOptions, catalog *scena
 		return serveFollower(ctx, n, c, logger, ready, reload)
 	}
 	if n.Gossip {
-		return serveMember(ctx, n, c, logger, ready, reload)
+		return serveGossipProcess(ctx, n, c, logger, ready, reload)
 	}
 	return serveReplica(ctx, n, c, logger, ready, reload)
 }
@@ -105,11 +105,11 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	infoOf := func(r *epoch.Record) *epochInfo {
 		n, f := len(r.Members), int(r.F)
 		return &epochInfo{
-			epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), version: r.Version,
+			epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), clusterVersion: r.Version,
 			edgeEnabled: edge.On(cluster.OptionsAt(c, r)), removed: id < r.Next && r.Member(id) == nil,
 		}
 	}
-	m.static.self, m.static.maxRules, m.divergence.logger = id, cluster.MaxApplicationRules(c), logger
+	m.static.self, m.static.maxRulesVersion, m.divergence.logger = id, cluster.MaxApplicationRules(c), logger
 	m.static.edgeInScenario = c.Resolved().Edge()
 	m.epochInfo.Store(infoOf(c.Record()))
 	var h *nettcp.Host
@@ -169,14 +169,14 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		m.static.dataDir = cfg.Storage.Dir
 		cfg.Storage.Genesis = cluster.StorageGenesis(x)
 	}
-	replicaConfig, journal, err := cluster.ReplicaConfig(x, id, cfg.Storage, logJournalErrors(logger))
+	replicaConfig, journal, err := cluster.ReplicaConfig(x, id, cfg.Storage, newJournalErrorLogger(logger))
 	if err != nil {
 		return classifyError(err)
 	}
 	replicaConfig.OnStateSize = m.stateBytes.Store
-	m.divergence.triggerSelfTests(replicaConfig)
+	m.divergence.installSelfTestTrigger(replicaConfig)
 	if journal != nil {
-		open, m.panics.enabled = append(open, journal), m.static.maxRules > 0
+		open, m.panics.enabled = append(open, journal), m.static.maxRulesVersion > 0
 		cfg.Begins = func(boot protocols.BootKind) {
 			if m.views.recordBoot(boot); boot != protocols.Recovered {
 				journal.DropCheckpoint()
@@ -219,8 +219,8 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			return classifyError(err)
 		}
 	}
-	m.source = &sourceAgent{system: x, dir: m.static.dataDir, logger: logger}
-	if err := m.source.addToHost(h, id, adversaries.Of(enrol.AgentID(id), x.Config(id, s))); err != nil {
+	m.blockSource = &sourceAgent{system: x, dir: m.static.dataDir, logger: logger}
+	if err := m.blockSource.addToHost(h, id, adversaries.Of(enrol.AgentID(id), x.Config(id, s))); err != nil {
 		return classifyError(err)
 	}
 	control, err = OpenControl(c, h, id, n.dir, logger)
@@ -231,7 +231,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return err
 	}
 	open = append(open, control)
-	m.network = control.Going
+	m.networkState = control.Going
 	m.attachHost(h)
 	state := newHealthChecker(x.Entry, x.Config(id, s), h, m.views, &m.height, &m.epochInfo)
 	if err := n.startHTTPServers(x, m, state, h, logger, &open); err != nil {
@@ -271,8 +271,8 @@ func (n *localNode) startHTTPServers(
 		mux.HandleFunc("GET /order", m.recorder.serveOrder)
 		mux.HandleFunc("GET /epochs", epochsHandler(x))
 		serveCertificates(mux, h)
-		m.source.registerHandlers(mux)
-		site, err := n.openMetrics(mux, logger)
+		m.blockSource.registerHandlers(mux)
+		site, err := n.startMetricsServer(mux, logger)
 		if err != nil {
 			return err
 		}

@@ -42,7 +42,7 @@ func (b *Block) add(e execution) {
 	b.To++
 	b.Hash += mixBits(e.hash ^ mixBits(b.To))
 	switch {
-	case e.administrative:
+	case e.isReconfiguration:
 	case e.incarnation > b.Life:
 		b.Life, b.Sum = e.incarnation, e.hash
 	case e.incarnation == b.Life:
@@ -56,8 +56,8 @@ func (b *Block) add(e execution) {
 type execution struct {
 	hash        uint64
 	incarnation uint32
-	// administrative marks a reconfiguration request, which is not part of any load.
-	administrative bool
+	// isReconfiguration marks a reconfiguration request, which is not part of any load.
+	isReconfiguration bool
 }
 
 // LifeOf extracts the client's incarnation from a request's timestamp.
@@ -89,11 +89,11 @@ type Order struct {
 	// the caller requested.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks"`
-	// Open is the block being filled. After a restart or state transfer it may start between block boundaries, because
-	// the replica has no record of the executions up to From.
+	// The field Open is the block being filled. After a restart or state transfer it may start between block boundaries,
+	// because the replica has no record of the executions up to From.
 	Open Block `json:"open"`
-	// Tail holds the executions that come after the block Open and may still be rolled back. If Tail is not empty, Ahead
-	// holds the executions of both Open and Tail, split at block boundaries.
+	// Tail holds the executions that come after the block Open and may still be rolled back. If Tail is not empty, the
+	// field Ahead holds the executions of both Open and Tail, split at block boundaries.
 	Tail  Block   `json:"tail"`
 	Ahead []Block `json:"ahead,omitempty"`
 	// Roots holds the latest state roots. Views holds the latest views, excluding the initial view.

@@ -61,7 +61,7 @@ func servePortal(
 		mux := r.routes(ctx)
 		mux.HandleFunc("GET /read/{op}", ledgerQueryHandler(query))
 		mux.Handle("/", api)
-		site, err := n.openMetrics(mux, logger)
+		site, err := n.startMetricsServer(mux, logger)
 		if err != nil {
 			return nil, classifyError(err)
 		}

@@ -19,7 +19,7 @@ type recentPanics struct {
 	enabled bool // the replica has a custom application and a journal, so it reports its panics
 
 	mu                          sync.Mutex
-	completeAfter, completeUpTo uint64   // positions lists every panic in (completeAfter, completeUpTo]
+	completeAfter, completeUpTo uint64   // the field positions lists every panic in (completeAfter, completeUpTo]
 	positions                   []uint64 // ascending
 }
 
@@ -49,7 +49,7 @@ func (p *recentPanics) observe(ev *protocols.Event) {
 	}
 }
 
-func (p *recentPanics) report(st *State) {
+func (p *recentPanics) copyToStatus(st *State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	st.Panics, st.PanicsAfter, st.PanicsUpTo = slices.Clone(p.positions), p.completeAfter, p.completeUpTo

@@ -25,8 +25,8 @@ const (
 )
 
 // runWithRetries runs the node repeatedly through runOnce, and returns nil once ctx is done. It returns any error that
-// a retry in this process cannot fix. runOnce must call its callback when the node is serving. With failFast, it also
-// returns any error that occurs before the node has served for the first time.
+// a retry in this process cannot fix. runOnce must call its callback when the node is serving. With failFast,
+// runWithRetries also returns any error that occurs before the node has served for the first time.
 func runWithRetries(ctx context.Context, logger *slog.Logger, failFast bool, runOnce func(ctx context.Context, up func()) error) error {
 	pause := minBackoff
 	for {

@@ -28,8 +28,8 @@ func (m *metrics) writeServingInstance(x metricsWriter, number uint64) {
 // because contention can cause many switches per second.
 func (m *metrics) logInstance(logger *slog.Logger) {
 	number, _, _ := m.views.currentView()
-	if kind := m.instanceKind(number); kind != "" && kind != m.loggedInstance {
-		m.loggedInstance = kind
+	if kind := m.instanceKind(number); kind != "" && kind != m.loggedInstanceKind {
+		m.loggedInstanceKind = kind
 		logger.Info("serving instance", "kind", kind, "number", number)
 	}
 }

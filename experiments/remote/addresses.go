@@ -20,11 +20,11 @@ const addressTimeout = 2 * time.Second
 
 // addressFacts holds the observations from which a machine's address is chosen. Unknown addresses are zero.
 type addressFacts struct {
-	client, server netip.Addr // the ends of the SSH connection, as the machine sees them
-	serverPort     string
-	interfaces     []netip.Addr
+	sshClientAddr, sshServerAddr netip.Addr // the ends of the SSH connection, as the machine sees them
+	serverPort                   string
+	interfaceAddrs               []netip.Addr
 
-	sshTarget         netip.Addr // the host that ssh was given, as resolved locally
+	sshTarget         netip.Addr // the host that was passed to ssh, as resolved locally
 	targetIsLiteralIP bool       // ssh was given an IP address, not a name
 	canBypassProxy    bool       // ssh uses a proxy or port forward, but the server's address is directly reachable
 }
@@ -32,14 +32,14 @@ type addressFacts struct {
 // parseConnection reads the value of SSH_CONNECTION.
 func (f *addressFacts) parseConnection(text string) {
 	if fields := strings.Fields(text); len(fields) == 4 {
-		f.client, f.server, f.serverPort = parseIP(fields[0]), parseIP(fields[2]), fields[3]
+		f.sshClientAddr, f.sshServerAddr, f.serverPort = parseIP(fields[0]), parseIP(fields[2]), fields[3]
 	}
 }
 
 func (f *addressFacts) parseInterfaces(text string) {
 	for field := range strings.FieldsSeq(text) {
 		if a := parseIP(field); isDialable(a) {
-			f.interfaces = append(f.interfaces, a)
+			f.interfaceAddrs = append(f.interfaceAddrs, a)
 		}
 	}
 }
@@ -54,12 +54,12 @@ func parseIP(text string) netip.Addr {
 func isDialable(a netip.Addr) bool { return a.IsGlobalUnicast() || a.Is4() && a.IsLinkLocalUnicast() }
 
 func (f *addressFacts) hasAddress(a netip.Addr) bool {
-	return isDialable(a) && (a == f.server || slices.Contains(f.interfaces, a))
+	return isDialable(a) && (a == f.sshServerAddr || slices.Contains(f.interfaceAddrs, a))
 }
 
-// unknownAddress returns the placeholder address of a machine known only by its SSH destination. findAddresses fills in
+// placeholderAddress returns the placeholder address of a machine known only by its SSH destination. findAddresses fills in
 // the host.
-func unknownAddress() string { return ":" + strconv.Itoa(defaultBenchPort) }
+func placeholderAddress() string { return ":" + strconv.Itoa(defaultBenchPort) }
 
 // findAddresses fills in the host of each machine address that lacks one. If it finds no host, it records a problem for
 // that machine.
@@ -68,7 +68,7 @@ func findAddresses(ctx context.Context, all []*machine) {
 		return m.Found == nil || !strings.HasPrefix(m.address, ":")
 	})
 	// Ignore errors, because the addresses that the machine itself has reported may be enough to choose from.
-	_ = forEachMachine(pending, func(m *machine) error { return m.findTarget(ctx) })
+	_ = forEachMachine(pending, func(m *machine) error { return m.resolveSSHTarget(ctx) })
 	var facts []*addressFacts
 	for _, m := range pending {
 		facts = append(facts, &m.Found.network)
@@ -83,10 +83,10 @@ func findAddresses(ctx context.Context, all []*machine) {
 	}
 }
 
-// findTarget resolves m's SSH host locally, and tests whether a proxy or port forward can be bypassed. It adds the
+// resolveSSHTarget resolves m's SSH host locally, and tests whether a proxy or port forward can be bypassed. It adds the
 // results to m.Found.network.
-func (m *machine) findTarget(ctx context.Context) error {
-	settings, err := m.settings(ctx)
+func (m *machine) resolveSSHTarget(ctx context.Context) error {
+	settings, err := m.effectiveSSHConfig(ctx)
 	if err != nil {
 		return err
 	}
@@ -102,8 +102,8 @@ func (m *machine) findTarget(ctx context.Context) error {
 		f.sshTarget = slices.MinFunc(list, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() }).Unmap()
 	}
 	detour := settings["port"] != f.serverPort || usesProxy(settings) && !f.targetIsLiteralIP
-	if detour && isDialable(f.sshTarget) && isDialable(f.server) && !f.hasAddress(f.sshTarget) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(f.server, defaultBenchPort).String())
+	if detour && isDialable(f.sshTarget) && isDialable(f.sshServerAddr) && !f.hasAddress(f.sshTarget) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(f.sshServerAddr, defaultBenchPort).String())
 		f.canBypassProxy = errors.Is(err, syscall.ECONNREFUSED) || err == nil && conn.Close() == nil
 	}
 	return nil
@@ -115,20 +115,20 @@ func (f *addressFacts) chooseAddress(others []*addressFacts) netip.Addr {
 	switch {
 	// This machine is the one from which ssh is run, so use the source address that the other machines saw on their SSH
 	// connections.
-	case !f.targetIsLiteralIP && f.hasAddress(f.client) && f.addressSeenBy(others).IsValid():
+	case !f.targetIsLiteralIP && f.hasAddress(f.sshClientAddr) && f.addressSeenBy(others).IsValid():
 		return f.addressSeenBy(others)
 	case f.hasAddress(f.sshTarget):
 		return f.sshTarget
 	// The SSH target is not among the machine's addresses, because of NAT or because the target has an IPv6 zone.
 	case f.sshTarget.IsValid() && !f.sshTarget.IsLoopback() && !shared && !f.canBypassProxy:
 		return f.sshTarget
-	case isDialable(f.server) && !slices.ContainsFunc(others, func(o *addressFacts) bool { return o.server == f.server }):
-		return f.server
+	case isDialable(f.sshServerAddr) && !slices.ContainsFunc(others, func(o *addressFacts) bool { return o.sshServerAddr == f.sshServerAddr }):
+		return f.sshServerAddr
 	}
 	if a := cmp.Or(f.addressSeenBy(others), f.nearestAddress(others)); a.IsValid() {
 		return a
 	}
-	if !slices.ContainsFunc(others, func(o *addressFacts) bool { return !o.sshTarget.IsLoopback() || isDialable(o.server) }) {
+	if !slices.ContainsFunc(others, func(o *addressFacts) bool { return !o.sshTarget.IsLoopback() || isDialable(o.sshServerAddr) }) {
 		return f.sshTarget // all machines are on the loopback interface
 	}
 	return netip.Addr{}
@@ -144,8 +144,8 @@ func (f *addressFacts) isSoleOwnerOf(a netip.Addr, others []*addressFacts) bool 
 // zero.
 func (f *addressFacts) addressSeenBy(others []*addressFacts) netip.Addr {
 	for _, o := range others {
-		if f.isSoleOwnerOf(o.client, others) {
-			return o.client
+		if f.isSoleOwnerOf(o.sshClientAddr, others) {
+			return o.sshClientAddr
 		}
 	}
 	return netip.Addr{}
@@ -156,9 +156,9 @@ func (f *addressFacts) addressSeenBy(others []*addressFacts) netip.Addr {
 func (f *addressFacts) nearestAddress(others []*addressFacts) netip.Addr {
 	for _, size := range []int{32, 128} {
 		for bits := size; bits >= 0; bits-- {
-			for _, a := range f.interfaces {
+			for _, a := range f.interfaceAddrs {
 				near := func(o *addressFacts) bool {
-					return slices.ContainsFunc(o.interfaces, netip.PrefixFrom(a, bits).Contains)
+					return slices.ContainsFunc(o.interfaceAddrs, netip.PrefixFrom(a, bits).Contains)
 				}
 				if a.BitLen() == size && f.isSoleOwnerOf(a, others) && (bits == 0 || slices.ContainsFunc(others, near)) {
 					return a

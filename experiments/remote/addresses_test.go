@@ -41,6 +41,6 @@ func TestChooseAddress(t *testing.T) {
 			require.Equal(t, want.String(), f.chooseAddress(slices.Concat(all[:i], all[i+1:])).String(), name)
 		}
 	}
-	forwarded := addressFacts{sshTarget: parseIP("192.0.2.1"), server: parseIP("10.0.0.3"), canBypassProxy: true}
-	require.Equal(t, forwarded.server, forwarded.chooseAddress(nil))
+	forwarded := addressFacts{sshTarget: parseIP("192.0.2.1"), sshServerAddr: parseIP("10.0.0.3"), canBypassProxy: true}
+	require.Equal(t, forwarded.sshServerAddr, forwarded.chooseAddress(nil))
 }

@@ -31,11 +31,11 @@ var unpackScript string
 // Bench is a set of machines that run temporary replicas for experiments, alongside any installed services. It needs no
 // root access and leaves nothing behind.
 type Bench struct {
-	machines      []*machine
-	sessions      []*session
-	machinesInUse int // number of machines that the current cluster uses
-	options       Options
-	disconnect    func() error
+	machines         []*machine
+	sessions         []*session
+	usedMachineCount int // number of machines that the current cluster uses
+	options          Options
+	disconnect       func() error
 	// machineLostCtx is cancelled as soon as any machine is lost. Its cause is the reason for the loss.
 	machineLostCtx context.Context
 	markLost       context.CancelCauseFunc
@@ -112,7 +112,7 @@ func connectAndCheckBench(ctx context.Context, c *node.Cluster, need int, o Opti
 }
 
 // Guard calls f with a context that is cancelled once a machine is lost, through a power cut, a broken link or a full
-// disk. It then returns an error that names the machine, instead of the error of f.
+// disk. In that case Guard replaces the error of f with an error that names the machine.
 func (b *Bench) Guard(ctx context.Context, f func(context.Context) error) error {
 	// Derive the context from machineLostCtx, so that the derived context is already cancelled when a call fails on a
 	// lost machine.
@@ -130,7 +130,7 @@ func tooFewMachinesError(machines, replicas int) error {
 // machinesByDestination returns a machine for each SSH destination in o.Machines.
 func machinesByDestination(o *Options) (list []*machine, err error) {
 	for i, name := range o.Machines {
-		name = o.destination(name)
+		name = o.destinationWithUser(name)
 		if err := checkDestination(name); err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
@@ -138,7 +138,7 @@ func machinesByDestination(o *Options) (list []*machine, err error) {
 			sshClient: sshClient{destination: name, configFile: o.SSHConfig},
 			Machine:   Machine{Replica: i, Destination: name},
 		}
-		m.address = unknownAddress()
+		m.address = placeholderAddress()
 		list = append(list, m)
 	}
 	return list, nil
@@ -155,12 +155,12 @@ func (b *Bench) ensureSession(ctx context.Context, m *machine) error {
 		return err
 	}
 	b.sessions[m.Replica] = h
-	compressed, _ := b.compressedDaemons.LoadOrStore(m.program, sync.OnceValues(func() ([]byte, error) { return compress(m.program) }))
+	compressed, _ := b.compressedDaemons.LoadOrStore(m.localProgramPath, sync.OnceValues(func() ([]byte, error) { return compress(m.localProgramPath) }))
 	program, err := compressed.(func() ([]byte, error))()
 	if err != nil {
 		return err
 	}
-	b.options.Say("machine %s: copying %s (%d MB)", m.Destination, m.program, len(program)>>20)
+	b.options.Say("machine %s: copying %s (%d MB)", m.Destination, m.localProgramPath, len(program)>>20)
 	_, err = m.run(ctx, `gzip -d >"$1" && chmod 700 "$1"`, bytes.NewReader(program), path.Join(h.dir, node.DaemonName))
 	return err
 }
@@ -193,14 +193,14 @@ func (b *Bench) Addresses(n int) ([]string, error) {
 func (b *Bench) About() (what string, logs int64) {
 	count := make(map[string]int)
 	var kinds []string
-	for i, m := range b.machines[:b.machinesInUse] {
+	for i, m := range b.machines[:b.usedMachineCount] {
 		kind := fmt.Sprintf("%s (%s, %d cores)", cmp.Or(m.Found.Model, "machines"), m.Found.Processor, m.Found.Cores)
 		if count[kind]++; count[kind] == 1 {
 			kinds = append(kinds, kind)
 		}
 		if i == 0 {
-			logs = m.Found.scratchDir.fileSystem
-		} else if logs != m.Found.scratchDir.fileSystem {
+			logs = m.Found.scratchDir.fileSystemType
+		} else if logs != m.Found.scratchDir.fileSystemType {
 			logs = 0
 		}
 	}
@@ -212,8 +212,8 @@ func (b *Bench) About() (what string, logs int64) {
 
 // Up implements deploy.Machines.
 func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
-	b.machinesInUse = len(c.Replicas)
-	if err := forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
+	b.usedMachineCount = len(c.Replicas)
+	if err := forEachMachine(b.machines[:b.usedMachineCount], func(m *machine) error {
 		if err := b.ensureSession(ctx, m); err != nil {
 			return err
 		}
@@ -231,7 +231,7 @@ func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.options.Wait)
 	defer cancel()
-	return forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
+	return forEachMachine(b.machines[:b.usedMachineCount], func(m *machine) error {
 		for {
 			notReady := node.Check(filepath.Join(c.Path(deploy.ReplicaName(m.Replica)), node.NodeFile), node.CanServe)
 			if notReady == nil {
@@ -291,8 +291,8 @@ func (b *Bench) Fault(kind string, replica int) error { return b.sessions[replic
 func (b *Bench) Logs(maxBytes int) ([][]byte, error) {
 	ctx, cancel := context.WithTimeout(b.machineLostCtx, closeTimeout)
 	defer cancel()
-	list := make([][]byte, b.machinesInUse)
-	return list, forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
+	list := make([][]byte, b.usedMachineCount)
+	return list, forEachMachine(b.machines[:b.usedMachineCount], func(m *machine) error {
 		if h := b.sessions[m.Replica]; h == nil || h.hasEnded() {
 			return nil
 		}
@@ -304,7 +304,7 @@ func (b *Bench) Logs(maxBytes int) ([][]byte, error) {
 
 // Down implements deploy.Machines.
 func (b *Bench) Down() error {
-	return forEachMachine(b.machines[:b.machinesInUse], func(m *machine) error {
+	return forEachMachine(b.machines[:b.usedMachineCount], func(m *machine) error {
 		if h := b.sessions[m.Replica]; h != nil {
 			return h.runCommand("end") // this fails if the machine was lost, which invalidates the run
 		}

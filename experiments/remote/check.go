@@ -18,8 +18,8 @@ import (
 type preflightCheck struct {
 	machines []*machine
 	programs []string
-	// inspect inspects one machine, and findProblems evaluates the result, which is stored in the machine's field Found.
-	// Both are called concurrently for all machines.
+	// The callback inspect inspects one machine, and findProblems evaluates the result, which is stored in the machine's
+	// field Found. Both are called concurrently for all machines.
 	inspect      func(*machine, context.Context) (*Found, error)
 	findProblems func(*machine) []string
 	// requiredRoutes returns the TCP connections that must work for the command to succeed. It considers only the
@@ -69,7 +69,7 @@ func (c *preflightCheck) run(ctx context.Context) error {
 			c.testRoutesAmong(ctx, c.machines)
 		}
 	}
-	c.findDuplicates()
+	c.findDuplicateMachines()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -77,8 +77,8 @@ func (c *preflightCheck) run(ctx context.Context) error {
 }
 
 // awaitLateMachines waits for the machines whose inspection has not finished. Meanwhile it tests the routes among the
-// early machines, so that the two timeouts overlap. If a late machine answers, it discards that partial test and
-// returns true; the caller must then test all routes.
+// early machines, so that the two timeouts overlap. If a late machine answers, the function discards that partial test
+// and returns true; the caller must then test all routes.
 func (c *preflightCheck) awaitLateMachines(ctx context.Context, early []*machine, done <-chan *machine) bool {
 	addresses, problems := make([]string, len(early)), make([][]string, len(early))
 	for i, m := range early {
@@ -151,14 +151,14 @@ func (c *preflightCheck) examine(ctx context.Context, m *machine, err error) {
 	m.Found, m.needsSudo = f, f.rootAccess == "sudo -n"
 	m.Problems = c.findProblems(m)
 	if f.OS == "Linux" && m.Replica >= 0 {
-		if m.program, err = programFor(f.Processor, c.programs); err != nil {
+		if m.localProgramPath, err = programFor(f.Processor, c.programs); err != nil {
 			m.Problems = append(m.Problems, err.Error())
 		}
 	}
 	m.Problems = append(m.Problems, m.installDirProblems(ctx)...)
 }
 
-func (c *preflightCheck) findDuplicates() {
+func (c *preflightCheck) findDuplicateMachines() {
 	for i, m := range c.machines {
 		for _, x := range c.machines[:i] {
 			if m.Replica >= 0 && m.Found != nil && x.Found != nil && m.Found.bootIdentity == x.Found.bootIdentity {

@@ -111,7 +111,7 @@ func TestScratchPrefersAUsableLocalDisk(t *testing.T) {
 		require.Equal(t, parseDirectory(line), f.scratchDir)
 	}
 	require.Contains(t, f.scratchDirWarning(), "using /my disk (xfs), because /var/tmp")
-	_, fileSystem := (&Bench{machines: []*machine{{Machine: Machine{Found: &f}}}, machinesInUse: 1}).About()
+	_, fileSystem := (&Bench{machines: []*machine{{Machine: Machine{Found: &f}}}, usedMachineCount: 1}).About()
 	require.EqualValues(t, 0x58465342, fileSystem)
 }
 

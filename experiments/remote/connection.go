@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// shareConnections lets the scripts of each machine share one connection, and returns a function that ends the
+// shareConnections lets all scripts for the same machine share one SSH connection, and returns a function that ends the
 // connections. If no directory is suitable for the SSH control sockets, each script opens its own connection instead.
 func shareConnections(all []*machine) (func() error, error) {
 	home, _ := os.UserHomeDir()

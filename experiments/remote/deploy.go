@@ -22,13 +22,14 @@ type Options struct {
 	SSHConfig string
 	// The field Without lists the replicas to skip because their machines are lost.
 	Without []int
-	// Programs lists the candidate daemon binaries. Each machine gets the first that it can run. See Programs.
+	// Programs lists the candidate daemon binaries. Each machine gets the first binary that it can run. See the function
+	// Programs.
 	Programs []string
 	// CopySecrets copies the locally generated private keys to the machines, instead of generating keys there.
 	CopySecrets bool
 	// Wait bounds how long one replica may take to catch up.
 	Wait time.Duration
-	// Look selects a dry run, which changes nothing.
+	// The field Look selects a dry run, which changes nothing.
 	Look bool
 	// Portals lists the SSH destinations of portal 0, portal 1 and so on, for DeployPortals. The destinations are saved
 	// for later calls.
@@ -91,22 +92,22 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	if err := generateKeysRemotely(ctx, c, all, &o); err != nil {
 		return nil, err
 	}
-	if err := shareAddresses(ctx, c, all, &o); err != nil {
-		return nil, resumableError(ctx, err)
+	if err := distributeAddresses(ctx, c, all, &o); err != nil {
+		return nil, withResumeAdvice(ctx, err)
 	}
 	if err := r.run(ctx); err != nil {
-		return nil, resumableError(ctx, err)
+		return nil, withResumeAdvice(ctx, err)
 	}
 	return nil, nil
 }
 
-// shareAddresses updates the replicas' addresses on all machines. This must happen first, because a replica that has
+// distributeAddresses updates the replicas' addresses on all machines. This must happen first, because a replica that has
 // moved catches up only once its peers dial the new address.
-func shareAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
+func distributeAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
 	if !slices.Contains(c.Files(), node.AddressesFile) {
 		return nil
 	}
 	return forEachMachine(all, func(m *machine) error {
-		return m.update(ctx, []file{{path: stateDir + "/" + node.AddressesFile, sourcePath: c.Path(node.AddressesFile)}}, o)
+		return m.uploadChangedFiles(ctx, []file{{path: stateDir + "/" + node.AddressesFile, sourcePath: c.Path(node.AddressesFile)}}, o)
 	})
 }

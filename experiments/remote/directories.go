@@ -28,7 +28,7 @@ type testedDirectory struct {
 	path                 string
 	writable, executable bool
 	freeKB               int64 // kB
-	fileSystem           int64 // magic number of statfs
+	fileSystemType       int64 // magic number of statfs
 }
 
 // parseDirectory parses a line of directoryScript.
@@ -36,7 +36,7 @@ func parseDirectory(line string) (d testedDirectory) {
 	if fields := strings.SplitN(line, " ", 4); len(fields) == 4 {
 		d.writable, d.executable, d.path = fields[0] != "read-only", fields[0] == "ok", fields[3]
 		d.freeKB, _ = strconv.ParseInt(fields[1], 10, 64)
-		d.fileSystem, _ = strconv.ParseInt(fields[2], 16, 64)
+		d.fileSystemType, _ = strconv.ParseInt(fields[2], 16, 64)
 	}
 	return d
 }
@@ -58,7 +58,7 @@ func (d testedDirectory) whyUnsuitable(need int64, programs bool) string {
 // storageRank orders directories by their suitability for measurements: first local disks, then RAM disks, then network
 // file systems.
 func (d testedDirectory) storageRank() int {
-	switch disk.FileSystemName(d.fileSystem) {
+	switch disk.FileSystemName(d.fileSystemType) {
 	case "tmpfs", "ramfs":
 		return 1
 	case "nfs", "fuse":
@@ -90,17 +90,17 @@ func (f *Found) scratchDirWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("using %s (%s), because %s", f.scratchDir.path,
-		cmp.Or(disk.FileSystemName(f.scratchDir.fileSystem), "unknown file system"),
+		cmp.Or(disk.FileSystemName(f.scratchDir.fileSystemType), "unknown file system"),
 		f.directories[0].whyUnsuitable(minFreeKB, true))
 }
 
 // installDirProblems checks the directories that the machine's service is installed into.
 func (m *machine) installDirProblems(ctx context.Context) (list []string) {
-	info, err := os.Stat(m.program)
+	info, err := os.Stat(m.localProgramPath)
 	if err != nil {
 		return nil // without a binary, nothing will be installed
 	}
-	program := m.installedProgram()
+	program := m.installedProgramPath()
 	for _, d := range m.Found.directories {
 		var fault string
 		isState := strings.HasPrefix(d.path, path.Dir(stateDir))
@@ -113,15 +113,15 @@ func (m *machine) installDirProblems(ctx context.Context) (list []string) {
 		}
 		// Ignore problems with the binary's directory if the binary is already installed, because operators may make the
 		// system read-only after the installation.
-		if fault != "" && (isState || !m.hasProgram(ctx)) {
+		if fault != "" && (isState || !m.hasCurrentProgram(ctx)) {
 			list = append(list, fault+"; free space there, or remount its file system with the options rw,exec")
 		}
 	}
 	return list
 }
 
-// installedProgram returns the path of the service's binary on the machine.
-func (m *machine) installedProgram() string {
+// installedProgramPath returns the path of the service's binary on the machine.
+func (m *machine) installedProgramPath() string {
 	switch {
 	case m.Portal != "":
 		return portalProgram
@@ -133,9 +133,9 @@ func (m *machine) installedProgram() string {
 	return programFile
 }
 
-// hasProgram reports whether the current binary is already installed.
-func (m *machine) hasProgram(ctx context.Context) bool {
-	files, err := loadFiles([]file{{path: m.installedProgram(), sourcePath: m.program, isLarge: true}})
+// hasCurrentProgram reports whether the current binary is already installed.
+func (m *machine) hasCurrentProgram(ctx context.Context) bool {
+	files, err := loadFiles([]file{{path: m.installedProgramPath(), sourcePath: m.localProgramPath, isLarge: true}})
 	if err == nil {
 		err = m.withLoginTimeout(ctx, func(ctx context.Context) (err error) {
 			files, _, err = m.findChangedFiles(ctx, files)

@@ -14,8 +14,8 @@
 // [DeployPortals] installs a marketplace's portals in the same way, and [Uninstall] removes everything from a machine.
 //
 // A [Bench] runs temporary replicas for experiments, without root or systemd. On each machine, a script executes
-// commands received over ssh. When its input closes, because the experiments finished or the controlling machine
-// failed, the script stops the replica and removes its files.
+// commands received over ssh. The script's input closes when the experiments finish or the controlling machine fails.
+// The script then stops the replica and removes the replica's files.
 //
 // All ssh calls to a machine share one connection. The number of calls is still kept low, because starting a shell
 // can take a second.

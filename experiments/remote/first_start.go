@@ -33,8 +33,8 @@ func dropStaleFirstStartMarkers(c *node.Cluster, all []*machine) error {
 		return nil
 	}
 	for _, id := range c.Present() {
-		// A first-start marker for a replica that has already run is the evidence that this directory is stale. Leave such
-		// a marker for moveFirstStartMarker to remove. If the command is interrupted before then, a rerun still finds the
+		// If a replica has already run, its first-start marker is the evidence that this directory is stale. Leave such a
+		// marker for moveFirstStartMarker to remove. If the command is interrupted before then, a rerun still finds the
 		// evidence.
 		proof := slices.ContainsFunc(all, func(m *machine) bool { return m.Replica == id && m.hasRun })
 		if hasFirstStartMarker(c, id) && !proof {
@@ -65,10 +65,10 @@ func generateKeysRemotely(ctx context.Context, c *node.Cluster, all []*machine, 
 	}
 	keys := make([]node.Keys, len(all))
 	if err := forEachMachine(all, func(m *machine) (err error) {
-		keys[m.Replica], err = m.makeKeys(ctx, c, o)
+		keys[m.Replica], err = m.ensureKeyPair(ctx, c, o)
 		return err
 	}); err != nil {
-		return resumableError(ctx, err)
+		return withResumeAdvice(ctx, err)
 	}
 	return (&deploy.Cluster{Cluster: c}).SetKeys(ctx, keys, time.Now())
 }

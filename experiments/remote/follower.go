@@ -86,13 +86,13 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 	_ = leaves.Wait() // the errors are in errs
 	list = slices.DeleteFunc(list, func(m Machine) bool { return m.Follower == "" })
 	if err := errors.Join(errs...); err != nil {
-		return list, resumableError(ctx, fmt.Errorf("these followers failed (cluster follower remove revokes lost ones):\n%w", err))
+		return list, withResumeAdvice(ctx, fmt.Errorf("these followers failed (cluster follower remove revokes lost ones):\n%w", err))
 	}
 	return list, nil
 }
 
 func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Follower, o *Options) (Machine, error) {
-	m := o.machineAt(o.destination(f.Host))
+	m := o.machineAt(o.destinationWithUser(f.Host))
 	m.Follower = f.Name
 	if err := checkDestination(m.Destination); err != nil {
 		return m.Machine, m.wrapError(err)
@@ -122,9 +122,9 @@ func followerIdentity(c *node.Cluster, f *followerdir.Follower) string {
 	return fmt.Sprintf("%d %s %x", c.ID, f.Name, f.Certificate.PublicKey)
 }
 
-// followerOf returns the entry of the given list that is installed on the machine. It returns nil if there is none, or
+// installedFollower returns the entry of the given list that is installed on the machine. It returns nil if there is none, or
 // if that follower is revoked.
-func (f *Found) followerOf(c *node.Cluster, all []followerdir.Follower) *followerdir.Follower {
+func (f *Found) installedFollower(c *node.Cluster, all []followerdir.Follower) *followerdir.Follower {
 	for i := range all {
 		if all[i].Valid() && f.followerIdentity == followerIdentity(c, &all[i]) {
 			return &all[i]
@@ -163,7 +163,7 @@ func (m *machine) followerHostProblems(c *node.Cluster, o *Options) []string {
 		list = append(list, "the machine has another follower; use another machine, or cluster uninstall --followers-only")
 	}
 	var err error
-	if m.program, err = programFor(found.Processor, o.Programs); err != nil {
+	if m.localProgramPath, err = programFor(found.Processor, o.Programs); err != nil {
 		list = append(list, err.Error())
 	}
 	return list
@@ -173,8 +173,8 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 	if err := followerdir.SetPending(c, f.Name, false); err != nil {
 		return err
 	}
-	files := append(followerFiles(c, f), file{path: followerProgram, mode: "755", sourcePath: m.program, isLarge: true})
-	if err := m.update(ctx, files, o); err != nil {
+	files := append(followerFiles(c, f), file{path: followerProgram, mode: "755", sourcePath: m.localProgramPath, isLarge: true})
+	if err := m.uploadChangedFiles(ctx, files, o); err != nil {
 		return err
 	}
 	out, err := m.run(ctx, followerStartScript, nil)

@@ -42,7 +42,7 @@ func CheckFollowerHosts(ctx context.Context, c *node.Cluster, o Options, hosts [
 func checkFollowerGroup(ctx context.Context, c *node.Cluster, o *Options, hosts []FollowerHost) error {
 	all := make([]*machine, len(hosts))
 	for i, h := range hosts {
-		all[i] = o.machineAt(o.destination(h.Host))
+		all[i] = o.machineAt(o.destinationWithUser(h.Host))
 		all[i].Follower = h.Name
 		if err := checkDestination(all[i].Destination); err != nil {
 			return exit.Wrap(exit.Usage, err)
@@ -53,18 +53,18 @@ func checkFollowerGroup(ctx context.Context, c *node.Cluster, o *Options, hosts 
 		return err
 	}
 	err = newServiceCheck(all, o.Programs, func(m *machine) []string {
-		return append(m.followerHostProblems(c, o), m.addressProblem(ctx, hosts[slices.Index(all, m)].Address)...)
+		return append(m.followerHostProblems(c, o), m.relayAddressProblem(ctx, hosts[slices.Index(all, m)].Address)...)
 	}).withClusterRemedies().run(ctx)
 	return errors.Join(err, disconnect())
 }
 
-// addressProblem returns a problem if a relay's machine cannot reach the relay's own address. The test is skipped if
+// relayAddressProblem returns a problem if a relay's machine cannot reach the relay's own address. The test is skipped if
 // the SSH login has already used the same host.
-func (m *machine) addressProblem(ctx context.Context, address string) []string {
+func (m *machine) relayAddressProblem(ctx context.Context, address string) []string {
 	if host, _, err := net.SplitHostPort(address); err != nil || host == hostOf(m.Destination) {
 		return nil
 	}
-	failures, err := m.findUnreachable(ctx, []string{address})
+	failures, err := m.findUnreachableAddresses(ctx, []string{address})
 	if err != nil {
 		return []string{"ssh: " + err.Error()}
 	} else if len(failures) == 0 {

@@ -35,11 +35,11 @@ const (
 	gatewayProgram   = "/usr/local/bin/" + gatewayUnit
 )
 
-// localGatewayFlags is the file with a gateway's flags, in the identity's directory on the operator's machine. Its
+// localGatewayFlagsFile is the file with a gateway's flags, in the identity's directory on the operator's machine. Its
 // initial content makes the gateway listen only on the loopback interface.
 const (
-	localGatewayFlags   = "gateway.env"
-	initialGatewayFlags = "# Flags of edgebft gateway. Run cluster deploy after a change.\nFLAGS=--listen 127.0.0.1:8470\n"
+	localGatewayFlagsFile = "gateway.env"
+	initialGatewayFlags   = "# Flags of edgebft gateway. Run cluster deploy after a change.\nFLAGS=--listen 127.0.0.1:8470\n"
 )
 
 // DeployGateways installs or updates HTTP gateways as systemd services, one at a time.
@@ -69,7 +69,7 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 		// deployed.
 		if m.Found.Due, m.Found.Active = false, false; !o.Look {
 			if err := m.installGateway(ctx, c, &o); err != nil {
-				return list, resumableError(ctx, m.wrapError(err))
+				return list, withResumeAdvice(ctx, m.wrapError(err))
 			}
 		}
 		list = append(list, m.Machine)
@@ -92,7 +92,7 @@ func gatewayMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 		case named && host == "":
 			return nil, exit.Errorf(exit.Usage, "--gateways: the host of %s is empty", name)
 		case named:
-			at = o.destination(host)
+			at = o.destinationWithUser(host)
 		case at == "" || revoked != nil:
 			continue
 		}
@@ -117,8 +117,8 @@ func gatewayMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 // installed.
 func gatewayIdentity(c *node.Cluster, name string) string { return fmt.Sprintf("%d %s", c.ID, name) }
 
-// gatewayOf returns the identity of the installed gateway if it belongs to the cluster.
-func (f *Found) gatewayOf(c *node.Cluster) *node.ClientIdentity {
+// installedGateway returns the identity of the installed gateway if it belongs to the cluster.
+func (f *Found) installedGateway(c *node.Cluster) *node.ClientIdentity {
 	for _, x := range c.Identities() {
 		if f.gatewayIdentity == gatewayIdentity(c, x.Name) {
 			return &x
@@ -136,17 +136,17 @@ func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
 	}
 	if old := deployedDestination(c, m.Gateway); old != "" && hostOf(old) != hostOf(m.Destination) && !installed {
 		list = append(list, fmt.Sprintf("the gateway is installed on %s and must not run twice; uninstall it there, "+
-			"or delete %s if that machine is lost", old, filepath.Join(own, machineFile)))
+			"or delete %s if that machine is lost", old, filepath.Join(own, destinationFile)))
 	}
-	if installed && !installedFlagsMatch(own, localGatewayFlags, m.Found.gatewayFlagsHash) {
+	if installed && !installedFlagsMatch(own, localGatewayFlagsFile, m.Found.gatewayFlagsHash) {
 		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s",
-			gatewayFlagsFile, filepath.Join(own, localGatewayFlags)))
+			gatewayFlagsFile, filepath.Join(own, localGatewayFlagsFile)))
 	}
 	if err := checkIdentityKey(c, m.Gateway, c.Clients); err != nil {
 		list = append(list, err.Error())
 	}
 	var err error
-	if m.program, err = programFor(m.Found.Processor, portalPrograms(o.Programs)); err != nil {
+	if m.localProgramPath, err = programFor(m.Found.Processor, portalPrograms(o.Programs)); err != nil {
 		list = append(list, fmt.Sprintf("a gateway needs the edgebft binary for %s; pass it with --program",
 			m.Found.Processor))
 	}
@@ -159,7 +159,7 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 		o.Say("warning: %s: the machine has lost the gateway's idempotency keys; a retry of an earlier unsigned "+
 			"request executes again", m.label())
 	}
-	keyStore, flagsPath := filepath.Join(own, cluster.KeyStoreFile), filepath.Join(own, localGatewayFlags)
+	keyStore, flagsPath := filepath.Join(own, cluster.KeyStoreFile), filepath.Join(own, localGatewayFlagsFile)
 	if _, err := os.Stat(keyStore); err == nil {
 		lock, err := disk.Lock(keyStore)
 		if err != nil {
@@ -175,7 +175,7 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(own, machineFile), []byte(m.Destination+"\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(own, destinationFile), []byte(m.Destination+"\n"), 0o644); err != nil {
 		return err
 	}
 	installed, err := m.run(ctx, checksumsScript, nil, gatewayNodeDir+"/installed")
@@ -183,7 +183,7 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 		return err
 	}
 	first := strings.TrimSpace(installed) == ""
-	if err := m.update(ctx, m.gatewayFiles(c, flags, first), o); err != nil {
+	if err := m.uploadChangedFiles(ctx, m.gatewayFiles(c, flags, first), o); err != nil {
 		return err
 	}
 	if first { // the local key store is now stale, and must not be installed again
@@ -200,7 +200,7 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 }
 
 // gatewayFiles returns the files of a gateway's machine. Before the gateway's first start, the files include the state
-// that its identity has in the local cluster directory.
+// of the gateway's identity, taken from the local cluster directory.
 func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file {
 	files := []file{{path: gatewayStateDir + "/identity", data: []byte(gatewayIdentity(c, m.Gateway) + "\n")}}
 	for _, name := range c.Files() {
@@ -208,7 +208,7 @@ func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file
 			files = append(files, file{path: gatewayStateDir + "/" + name, sourcePath: c.Path(name)})
 		}
 	}
-	files = append(files, gatewayService.files(c.Path(m.Gateway))...)
+	files = append(files, gatewayService.existingOptionalFiles(c.Path(m.Gateway))...)
 	names := []string{node.NodeFile, node.TLSFile, node.SeedFile, cluster.PredecessorFile}
 	if first {
 		names = append(names, "lives", cluster.KeyStoreFile)
@@ -220,5 +220,5 @@ func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file
 		}
 	}
 	return append(files, file{path: gatewayFlagsFile, data: flags}, file{path: gatewayUnitFile, data: systemd.GatewayUnit},
-		file{path: gatewayProgram, mode: "755", sourcePath: m.program, isLarge: true})
+		file{path: gatewayProgram, mode: "755", sourcePath: m.localProgramPath, isLarge: true})
 }

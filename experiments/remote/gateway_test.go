@@ -49,7 +49,7 @@ func TestGatewayIsInstalledOnceWithItsKeys(t *testing.T) {
 	require.Equal(t, "keys", machines[0].runDirectly(t, "cat "+gatewayNodeDir+"/gateway.db"))
 
 	write("token", "secret")
-	write(localGatewayFlags, "FLAGS=--token-file token")
+	write(localGatewayFlagsFile, "FLAGS=--token-file token")
 	require.NoError(t, install(nil))
 	require.Equal(t, "2", machines[0].countServiceStarts(t))
 	require.Equal(t, "600", machines[0].runDirectly(t, "stat -c %a "+gatewayNodeDir+"/token; echo FLAGS= >"+gatewayFlagsFile))

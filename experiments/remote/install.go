@@ -99,7 +99,7 @@ func (m *machine) replicaFiles(c *node.Cluster) ([]file, error) {
 		{path: nodeDir + "/" + node.NodeFile, sourcePath: own + node.NodeFile},
 		{path: nodeDir + "/" + node.TLSFile, sourcePath: own + node.TLSFile},
 		{path: unitFile, data: systemd.Unit},
-		{path: programFile, mode: "755", sourcePath: m.program, isLarge: m.program != ""},
+		{path: programFile, mode: "755", sourcePath: m.localProgramPath, isLarge: m.localProgramPath != ""},
 	}
 	if _, err := os.Lstat(own + node.SeedFile); err == nil {
 		list = slices.Insert(list, 2, file{path: privateKeyFile, mode: "600", sourcePath: own + node.SeedFile})
@@ -152,8 +152,8 @@ func (m *machine) findChangedFiles(ctx context.Context, files []file) ([]file, m
 	}), remoteSums, err
 }
 
-// update copies the files that differ on the machine.
-func (m *machine) update(ctx context.Context, files []file, o *Options) error {
+// uploadChangedFiles copies the files that differ on the machine.
+func (m *machine) uploadChangedFiles(ctx context.Context, files []file, o *Options) error {
 	files, err := loadFiles(files)
 	if err == nil {
 		files, _, err = m.findChangedFiles(ctx, files)
@@ -164,11 +164,11 @@ func (m *machine) update(ctx context.Context, files []file, o *Options) error {
 	return m.upload(ctx, files, o)
 }
 
-// makeKeys returns the replica's public keys. The machine first generates a private key if it has none.
-func (m *machine) makeKeys(ctx context.Context, c *node.Cluster, o *Options) (node.Keys, error) {
-	err := m.update(ctx, []file{
+// ensureKeyPair returns the replica's public keys. The machine first generates a private key if it has none.
+func (m *machine) ensureKeyPair(ctx context.Context, c *node.Cluster, o *Options) (node.Keys, error) {
+	err := m.uploadChangedFiles(ctx, []file{
 		{path: nodeDir + "/" + node.NodeFile, sourcePath: c.Path(deploy.ReplicaName(m.Replica)) + "/" + node.NodeFile},
-		{path: programFile, mode: "755", sourcePath: m.program},
+		{path: programFile, mode: "755", sourcePath: m.localProgramPath},
 	}, o)
 	if err != nil {
 		return node.Keys{}, err
@@ -213,7 +213,8 @@ func (m *machine) upload(ctx context.Context, files []file, o *Options) error {
 		home = followerStateDir
 	}
 	if !m.Found.Due && slices.ContainsFunc(files, func(f file) bool { return needsRestart(f.path) }) {
-		// If this run is interrupted before the restart, the marker makes the next run restart the service.
+		// If this run is interrupted before the restart, the marker file restart-due makes the next run restart the
+		// service.
 		all = slices.Insert(slices.Clone(files), 0, file{path: home + "/restart-due", mode: "644"})
 		m.Found.Due = true
 	}

@@ -35,7 +35,7 @@ func TestARestoredStateGoesToMachines(t *testing.T) {
 	require.NoError(t, err)
 	self, err := os.Executable()
 	require.NoError(t, err)
-	list, err := (&machine{program: self}).replicaFiles(c)
+	list, err := (&machine{localProgramPath: self}).replicaFiles(c)
 	require.NoError(t, err)
 	f := &list[slices.IndexFunc(list, func(f file) bool { return f.path == stateDir+"/"+node.StateFile })]
 	sum := sha256.Sum256(state)

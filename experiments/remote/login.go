@@ -29,7 +29,7 @@ var errNoAnswer = errors.New("the machine did not answer in time (ConnectTimeout
 // the login and the scripts may take up to inspectTimeout.
 func (s *sshClient) withLoginTimeout(ctx context.Context, f func(context.Context) error) error {
 	if !s.loggedIn.Load() {
-		settings, _ := s.settings(ctx) // the login reports a faulty configuration
+		settings, _ := s.effectiveSSHConfig(ctx) // the login reports a faulty configuration
 		s.firstLoginTimeout.Store(int64(firstLoginTimeout(settings)))
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.connectTimeout()+inspectTimeout, errNoAnswer)

@@ -38,14 +38,14 @@ type Machine struct {
 type machine struct {
 	sshClient
 	Machine
-	address         string
-	program         string
-	memberAddresses []string // the machine must reach at least one of these
-	portalIdentity  string   // expected value of Found.portalIdentity after installation
-	mayBeOffline    bool     // the machine has only a leaf, and is skipped if it is offline
-	isJoining       bool     // the replica has not joined yet
-	ready           bool     // the replica passed the check CanServe
-	hasRun          bool     // the data on the machine shows that the replica has been started before
+	address                string
+	localProgramPath       string
+	memberAddresses        []string // the machine must reach at least one of these
+	expectedPortalIdentity string   // expected value of Found.portalIdentity after installation
+	mayBeOffline           bool     // the machine has only a leaf, and is skipped if it is offline
+	isJoining              bool     // the replica has not joined yet
+	ready                  bool     // the replica passed the check CanServe
+	hasRun                 bool     // the data on the machine shows that the replica has been started before
 }
 
 // label names the machine in messages.
@@ -77,8 +77,8 @@ func (m *machine) wrapError(err error) error {
 	return fmt.Errorf("%s: %w", m.label(), err)
 }
 
-// resumableError adds to an error the advice to rerun the command.
-func resumableError(ctx context.Context, err error) error {
+// withResumeAdvice adds to an error the advice to rerun the command.
+func withResumeAdvice(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -109,9 +109,9 @@ func replicaMachines(c *node.Cluster, o *Options) ([]*machine, error) {
 		if err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
-		at := o.destination(host)
+		at := o.destinationWithUser(host)
 		if len(o.Machines) > 0 {
-			at = o.destination(o.Machines[k])
+			at = o.destinationWithUser(o.Machines[k])
 		} else if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
 			return nil, exit.Errorf(exit.Usage, "replica %d has the address %s, which is this machine; create the cluster with: edgebft cluster init --hosts …", i, r.Address)
 		}

@@ -43,9 +43,9 @@ const (
 
 // Files in a portal's directory on the operator's machine.
 const (
-	machineFile    = "machine"    // holds the portal's SSH destination
-	flagsFile      = "portal.env" // the flags of "edgebft portal serve"
-	deployedSuffix = ".deployed"  // suffix of the local copy of the most recently deployed flags file
+	destinationFile      = "machine"    // holds the portal's SSH destination
+	localPortalFlagsFile = "portal.env" // the flags of "edgebft portal serve"
+	deployedSuffix       = ".deployed"  // suffix of the local copy of the most recently deployed flags file
 )
 
 // portalMachines returns the machines of all unrevoked portals that are either already deployed or named in the
@@ -60,7 +60,7 @@ func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	for i, g := range portalIdentities(c) {
 		at := deployedDestination(c, g.Name)
 		if i < len(o.Portals) && o.Portals[i] != "" {
-			if at, err = o.destination(o.Portals[i]), c.CheckIdentity(g.First); err != nil {
+			if at, err = o.destinationWithUser(o.Portals[i]), c.CheckIdentity(g.First); err != nil {
 				return nil, err
 			}
 		}
@@ -80,19 +80,19 @@ func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 
 func (o *Options) portalAt(c *node.Cluster, x *node.ClientIdentity, destination string) *machine {
 	m := o.machineAt(destination)
-	m.Portal, m.portalIdentity = x.Name, fmt.Sprint(c.ID, x.First)
+	m.Portal, m.expectedPortalIdentity = x.Name, fmt.Sprint(c.ID, x.First)
 	return m
 }
 
 // deployedDestination returns the SSH destination of a portal or HTTP gateway, or "" if it is not deployed.
 func deployedDestination(c *node.Cluster, identity string) string {
-	text, _ := os.ReadFile(filepath.Join(c.Path(identity), machineFile))
+	text, _ := os.ReadFile(filepath.Join(c.Path(identity), destinationFile))
 	return strings.TrimSpace(string(text))
 }
 
-// destination adds o.User to a host that does not specify a user. An invalid host is returned unchanged, so that later
+// destinationWithUser adds o.User to a host that does not specify a user. An invalid host is returned unchanged, so that later
 // validation still rejects it.
-func (o *Options) destination(host string) string {
+func (o *Options) destinationWithUser(host string) string {
 	if o.User == "" || checkDestination(host) != nil || strings.Contains(host, "@") {
 		return host
 	}
@@ -139,7 +139,7 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 		// deployed.
 		if m.Found.Due, m.Found.Active = false, false; !o.Look {
 			if err := m.installPortal(ctx, c, &o); err != nil {
-				return list, resumableError(ctx, m.wrapError(err))
+				return list, withResumeAdvice(ctx, m.wrapError(err))
 			}
 		}
 		list = append(list, m.Machine)
@@ -150,31 +150,31 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	m.memberAddresses = memberAddresses(c, "")
 	list := m.Found.serviceProblems()
-	if m.Found.portalIdentity != "" && m.Found.portalIdentity != m.portalIdentity {
+	if m.Found.portalIdentity != "" && m.Found.portalIdentity != m.expectedPortalIdentity {
 		list = append(list, "the machine has another portal; use another machine, or edgebft cluster uninstall")
 	}
 	if old := deployedDestination(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) &&
-		m.Found.portalIdentity != m.portalIdentity {
-		list = append(list, fmt.Sprintf("the portal is installed on %s and must not run twice; uninstall it there, or delete %s if that machine is lost", old, filepath.Join(c.Path(m.Portal), machineFile)))
+		m.Found.portalIdentity != m.expectedPortalIdentity {
+		list = append(list, fmt.Sprintf("the portal is installed on %s and must not run twice; uninstall it there, or delete %s if that machine is lost", old, filepath.Join(c.Path(m.Portal), destinationFile)))
 	}
-	if m.Found.portalIdentity == m.portalIdentity && !installedFlagsMatch(c.Path(m.Portal), flagsFile,
+	if m.Found.portalIdentity == m.expectedPortalIdentity && !installedFlagsMatch(c.Path(m.Portal), localPortalFlagsFile,
 		m.Found.portalFlagsHash) {
-		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s", portalFlagsFile, filepath.Join(c.Path(m.Portal), flagsFile)))
+		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s", portalFlagsFile, filepath.Join(c.Path(m.Portal), localPortalFlagsFile)))
 	}
 	if err := checkIdentityKey(c, m.Portal, cluster.PortalGrants(c)); err != nil {
 		list = append(list, err.Error())
 	}
 	var err error
-	if m.program, err = programFor(m.Found.Processor, portalPrograms(o.Programs)); err != nil {
+	if m.localProgramPath, err = programFor(m.Found.Processor, portalPrograms(o.Programs)); err != nil {
 		list = append(list, fmt.Sprintf("a portal needs the edgebft binary for %s; pass it with --program", m.Found.Processor))
 	}
 	return list
 }
 
 // installedFlagsMatch reports whether the service's flags file on the machine is absent, equals the local file, or
-// equals the copy that was last deployed from here. Otherwise the local directory is stale. Deploying from a stale
-// directory would revert the flags, which could turn TLS off. The parameter installed is the SHA-256 of the file on the
-// machine.
+// equals the copy that was last deployed from here. If none of these holds, the local directory is stale. Deploying
+// from a stale directory would revert the flags, which could turn TLS off. The parameter installed is the SHA-256 of
+// the file on the machine.
 func installedFlagsMatch(dir, file, installed string) bool {
 	return installed == "" || slices.ContainsFunc([]string{file, file + deployedSuffix}, func(name string) bool {
 		text, err := os.ReadFile(filepath.Join(dir, name))
@@ -221,13 +221,13 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	if err := m.recordPortalMachine(own); err != nil {
 		return err
 	}
-	flags, err := os.ReadFile(filepath.Join(own, flagsFile))
+	flags, err := os.ReadFile(filepath.Join(own, localPortalFlagsFile))
 	if err != nil {
 		return err
 	}
-	if note := listenNote(string(flags)); note != "" && !cluster.HasScenarioPortals(c) {
+	if note := portalReachabilityNote(string(flags)); note != "" && !cluster.HasScenarioPortals(c) {
 		o.Say("%s: %s; to serve other machines, set --listen :PORT in %s and deploy again",
-			m.label(), note, filepath.Join(own, flagsFile))
+			m.label(), note, filepath.Join(own, localPortalFlagsFile))
 	}
 	var files []file
 	for _, name := range c.Files() {
@@ -240,13 +240,13 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 		files = append(files, file{path: portalNodeDir + "/" + name, mode: "600", sourcePath: filepath.Join(own, name)})
 	}
 	files = append(files, file{path: portalFlagsFile, data: flags},
-		file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", sourcePath: m.program})
+		file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", sourcePath: m.localProgramPath})
 	first, err := m.initialPortalFiles(ctx, own)
 	if err == nil {
-		err = m.update(ctx, slices.Concat(files, portalService.files(own), first), o)
+		err = m.uploadChangedFiles(ctx, slices.Concat(files, portalService.existingOptionalFiles(own), first), o)
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(own, flagsFile+deployedSuffix), flags, 0o644)
+		err = os.WriteFile(filepath.Join(own, localPortalFlagsFile+deployedSuffix), flags, 0o644)
 	}
 	if err != nil {
 		return err
@@ -259,16 +259,16 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 // recordPortalMachine records the portal's machine, and creates the portal's flags file if it is missing. The default
 // flags expose nothing to the network.
 func (m *machine) recordPortalMachine(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, flagsFile)); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, localPortalFlagsFile)); errors.Is(err, fs.ErrNotExist) {
 		flags := "--listen 127.0.0.1:8080 --mqtt 127.0.0.1:1883"
-		if cluster.IsScenarioPortal(dir) { // its addresses are in the cluster's files
+		if cluster.IsScenarioPortal(dir) { // such a portal's addresses are in the cluster's files
 			flags = ""
 		}
-		if err := os.WriteFile(filepath.Join(dir, flagsFile), []byte("# Flags of edgebft portal serve. Run cluster deploy after a change.\nFLAGS="+flags+"\n"), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, localPortalFlagsFile), []byte("# Flags of edgebft portal serve. Run cluster deploy after a change.\nFLAGS="+flags+"\n"), 0o644); err != nil {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(dir, machineFile), []byte(m.Destination+"\n"), 0o644)
+	return os.WriteFile(filepath.Join(dir, destinationFile), []byte(m.Destination+"\n"), 0o644)
 }
 
 // initialPortalFiles returns the local state files that a portal needs for its first start on the machine.
@@ -309,10 +309,10 @@ func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err erro
 		if err != nil {
 			return err
 		}
-		if m.needsSudo = found.rootAccess != "yes"; found.portalIdentity != m.portalIdentity {
+		if m.needsSudo = found.rootAccess != "yes"; found.portalIdentity != m.expectedPortalIdentity {
 			return errors.New("the portal is not installed there")
 		}
-		return m.fetchPortal(ctx, c.Path(m.Portal))
+		return m.fetchPortalFiles(ctx, c.Path(m.Portal))
 	})
 }
 
@@ -330,7 +330,7 @@ func checkPortalsRanHere(c *node.Cluster) error {
 	return errors.New("no portal has run from this directory or was deployed from it; if one runs elsewhere, name its host with cluster deploy --portals")
 }
 
-func (m *machine) fetchPortal(ctx context.Context, dir string) error {
+func (m *machine) fetchPortalFiles(ctx context.Context, dir string) error {
 	archive, err := m.run(ctx, portalFilesScript, nil)
 	if err != nil {
 		return err

@@ -4,9 +4,9 @@ package remote
 
 import "net"
 
-// listenNote explains why other machines might be unable to reach a portal, or returns "". The parameter env is the
+// portalReachabilityNote explains why other machines might be unable to reach a portal, or returns "". The parameter env is the
 // content of the portal's flags file.
-func listenNote(env string) string {
+func portalReachabilityNote(env string) string {
 	address := flagValue(splitFlags(env), "--listen")
 	host, _, _ := net.SplitHostPort(address) // the preflight check has already validated the address
 	switch ip := net.ParseIP(host); {

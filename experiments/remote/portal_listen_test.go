@@ -16,6 +16,6 @@ func TestListenNote(t *testing.T) {
 		"--listen :8080":             "^$",
 		"--listen 192.168.1.11:8080": "^$",
 	} {
-		require.Regexp(t, want, listenNote("FLAGS="+flags), flags)
+		require.Regexp(t, want, portalReachabilityNote("FLAGS="+flags), flags)
 	}
 }

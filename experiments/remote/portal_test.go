@@ -91,7 +91,7 @@ func TestPortalMovesWithItsFiles(t *testing.T) {
 func TestStandbyPortalMayTakeOverTheClock(t *testing.T) {
 	dir := newMarketplace(t).Path(deploy.PortalName(0))
 	require.NoError(t, (&machine{Machine: Machine{Portal: deploy.PortalName(1)}}).recordPortalMachine(dir))
-	flags := string(mustReadFile(t, filepath.Join(dir, flagsFile)))
+	flags := string(mustReadFile(t, filepath.Join(dir, localPortalFlagsFile)))
 	require.Contains(t, flags, "--listen 127.0.0.1:8080")
 	require.NotContains(t, flags, "--no-clock")
 }

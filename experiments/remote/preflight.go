@@ -27,7 +27,7 @@ var (
 	//go:embed script/root.sh
 	rootScript string
 	//go:embed script/installed.sh
-	installedScript string
+	inspectServicesScript string
 )
 
 // Requirements for a machine.
@@ -45,18 +45,18 @@ type Found struct {
 	Systemd   string `json:"systemd"`
 	// Free is the free space for the replica's data, in kilobytes.
 	Free int64 `json:"free_kb"`
-	// Ahead is the offset of the machine's clock from the local clock.
+	// The field Ahead is the offset of the machine's clock from the local clock.
 	Ahead time.Duration `json:"clock_ahead_ns"`
 	// Cluster and Node are the ids in the installed files, or "".
 	Cluster string `json:"cluster,omitempty"`
 	Node    string `json:"node,omitempty"`
 	// Data is true if a replica has data on the machine, Active if the replica is running, and CaughtUp if it has caught
-	// up. Behind is the reason why it has not caught up.
+	// up. The field Behind holds the reason why it has not caught up.
 	Data     bool   `json:"data"`
 	Active   bool   `json:"active"`
 	CaughtUp bool   `json:"caught_up"`
 	Behind   string `json:"behind,omitempty"`
-	// Due reports that files have changed since the replica's last start, so it needs a restart.
+	// The field Due reports that files have changed since the replica's last start, so it needs a restart.
 	Due bool `json:"restart_due"`
 	// Unreachable lists the replica addresses that the machine cannot reach, each with the reason.
 	Unreachable []string `json:"unreachable,omitempty"`
@@ -95,7 +95,7 @@ type Found struct {
 
 // inspectServices inspects a machine and its installed services.
 func (m *machine) inspectServices(ctx context.Context) (*Found, error) {
-	return m.inspect(ctx, rootScript, directoryScript+installedScript)
+	return m.inspect(ctx, rootScript, directoryScript+inspectServicesScript)
 }
 
 // inspect runs inspectScript, followed by the given script with its arguments.
@@ -232,8 +232,8 @@ func (f *Found) basicProblems(tool string) (list []string) {
 	return list
 }
 
-// problems lists the problems that prevent installing the given replica as a service.
-func (f *Found) problems(cluster, node string) []string {
+// replicaInstallProblems lists the problems that prevent installing the given replica as a service.
+func (f *Found) replicaInstallProblems(cluster, node string) []string {
 	list := f.serviceProblems()
 	if f.Cluster == cluster && f.Node != node {
 		list = append(list, fmt.Sprintf("the machine already has replica %s of this cluster; check the order of the hosts. If that replica was removed, run edgebft cluster uninstall for this host", f.Node))
@@ -295,7 +295,7 @@ func (f *Found) rootProblem() (list []string) {
 const cleanupAdvice = "if its data and private key are no longer needed, run edgebft cluster uninstall for this host, which deletes /var/lib/edgebft and /var/lib/private/edgebft"
 
 // keyProblem returns a problem if the key on the machine differs from the key recorded in the cluster directory. With
-// that key, the replica would be unable to start with the directory's certificate.
+// the machine's key, the replica would be unable to start with the directory's certificate.
 func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 	if !f.Data || f.publicKeys == "" || strings.Contains(f.publicKeys, hex.EncodeToString(key[:])) {
 		return nil

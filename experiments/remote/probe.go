@@ -49,7 +49,7 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 		bootID, _, _ := strings.Cut(m.Found.bootIdentity, " ") // the rest identifies the network namespace
 		machines[m.Replica] = survey.Machine{
 			Name: m.Destination, Address: m.address, Dir: dir, Kernel: bootID, Do: hostprobe.NewClient(p).Do,
-			Local:   m.Found.bootIdentity == ownBootIdentity(),
+			Local:   m.Found.bootIdentity == localBootIdentity(),
 			Quietly: func(f func() error) error { return m.withTrafficPaused(b.sessions[m.Replica], f) },
 		}
 		return nil
@@ -60,9 +60,9 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 	return use(machines)
 }
 
-// ownBootIdentity returns the value of Found.bootIdentity for the local machine. On systems other than Linux, the value
+// localBootIdentity returns the value of Found.bootIdentity for the local machine. On systems other than Linux, the value
 // matches no machine.
-func ownBootIdentity() string {
+func localBootIdentity() string {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	network, _ := os.Readlink("/proc/self/ns/net")
 	return strings.TrimSpace(string(id)) + " " + network

@@ -21,8 +21,8 @@ import (
 
 // buildTarget is the architecture of the binaries that a processor can run.
 type buildTarget struct {
-	machine elf.Machine
-	goarch  string
+	elfMachine elf.Machine
+	goarch     string
 }
 
 // targetsByProcessor maps the output of "uname -m" to build targets. A 64-bit kernel runs a static 64-bit program even
@@ -82,7 +82,7 @@ func programFor(processor string, programs []string) (string, error) {
 			continue // not a Linux binary
 		}
 		is, static := f.Machine, f.Section(".interp") == nil
-		if f.Close(); is != want.machine || !static && want.goarch != runtime.GOARCH {
+		if f.Close(); is != want.elfMachine || !static && want.goarch != runtime.GOARCH {
 			continue
 		}
 		if info, err := buildinfo.ReadFile(path); err != nil || !needsNewerARM(processor, info) {

@@ -18,19 +18,19 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// versionTimeout bounds the trial run of an unknown binary.
-const versionTimeout = 3 * time.Second
+// versionCheckTimeout bounds the trial run of an unknown binary.
+const versionCheckTimeout = 3 * time.Second
 
 // programProblems reports a binary that is not a daemon, or that rejects the cluster's files, as an older release may.
 // Both checks need a binary that also runs on this machine.
 func (m *machine) programProblems(ctx context.Context, c *node.Cluster, o *Options) []string {
-	program := m.program
+	program := m.localProgramPath
 	if program == "" {
 		return nil
 	}
 	module := path.Dir(path.Clean(stockCommandPrefix))
 	if info, err := buildinfo.ReadFile(program); err != nil || !strings.Contains(info.String(), module) {
-		if isOtherProgram(ctx, program) {
+		if isNotDaemon(ctx, program) {
 			return []string{fmt.Sprintf("%s is not a build of %s; pass one with --program", program, node.DaemonName)}
 		}
 		o.Say("warning: %s: %s lacks the build information of %s; assuming a wrapper or a packed binary",
@@ -43,14 +43,14 @@ func (m *machine) programProblems(ctx context.Context, c *node.Cluster, o *Optio
 	return nil
 }
 
-// isOtherProgram reports whether a binary rejects --version as a usage error, or answers with another name. Other
+// isNotDaemon reports whether a binary rejects --version as a usage error, or answers with another name. Other
 // failures prove nothing, because the binary may be a wrapper that works only on the target machine.
-func isOtherProgram(ctx context.Context, program string) bool {
+func isNotDaemon(ctx context.Context, program string) bool {
 	program, err := filepath.Abs(program)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, versionCheckTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "--version")
 	cmd.Args[0], cmd.WaitDelay = node.DaemonName, time.Second

@@ -76,6 +76,6 @@ func ShareMembership(ctx context.Context, c *node.Cluster, o Options) (err error
 				files = append(files, file{path: stateDir + "/" + name, sourcePath: c.Path(name)})
 			}
 		}
-		return m.update(ctx, files, &o)
+		return m.uploadChangedFiles(ctx, files, &o)
 	})
 }

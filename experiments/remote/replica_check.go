@@ -51,7 +51,7 @@ func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 	}
 	id, replica := strconv.FormatInt(c.ID, 10), strconv.Itoa(m.Replica)
 	if f.OS != "Linux" || f.rootProblem() != nil || f.hasOrphanedFiles || f.Cluster != "" && f.Cluster != id {
-		return f.problems(id, replica)
+		return f.replicaInstallProblems(id, replica)
 	}
 	_, remoteSums, err := m.findChangedFiles(ctx, []file{
 		{path: privateKeyFile + node.NextSuffix},
@@ -72,7 +72,7 @@ func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 			"run edgebft cluster deploy %s. To discard them, first run edgebft cluster uninstall %[2]s --force --hosts %s",
 			old, c.Dir, m.Destination))
 	default:
-		return f.problems(id, replica)
+		return f.replicaInstallProblems(id, replica)
 	}
 	if stale := append(f.keyProblem(c.Replicas[m.Replica].TLS, m.isJoining),
 		f.staleDirectoryProblem(c)...); len(stale) > 0 {
@@ -84,7 +84,7 @@ func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 
 func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	c, f := k.c, m.Found
-	m.program, _ = programFor(f.Processor, k.o.Programs) // checkMachines reports the error
+	m.localProgramPath, _ = programFor(f.Processor, k.o.Programs) // checkMachines reports the error
 	list := nodeFileProblems(c, deploy.ReplicaName(m.Replica), int64(m.Replica))
 	if list == nil {
 		list = m.programProblems(ctx, c, k.o)

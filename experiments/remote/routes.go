@@ -88,7 +88,7 @@ func dialFromHere(ctx context.Context, address string) error {
 
 func (m *machine) routeProblems(ctx context.Context, addresses []string) []string {
 	var err error
-	if m.Found.Unreachable, err = m.findUnreachable(ctx, addresses); err != nil {
+	if m.Found.Unreachable, err = m.findUnreachableAddresses(ctx, addresses); err != nil {
 		return []string{fmt.Sprintf("ssh: %v; check the machine's link and load", err)}
 	} else if m.Found.Unreachable == nil {
 		return nil
@@ -124,15 +124,15 @@ func memberAddresses(c *node.Cluster, except string) (list []string) {
 // isolationProblem returns a problem if the machine reaches none of m.memberAddresses. Reaching one member suffices,
 // because some members may be down.
 func (m *machine) isolationProblem(ctx context.Context) []string {
-	if failures, _ := m.findUnreachable(ctx, m.memberAddresses); len(failures) > 0 &&
+	if failures, _ := m.findUnreachableAddresses(ctx, m.memberAddresses); len(failures) > 0 &&
 		len(failures) == len(m.memberAddresses) {
 		return []string{"the machine cannot reach any member: " + withRouteRemedy(failures)}
 	}
 	return nil
 }
 
-// findUnreachable returns the addresses that the machine cannot reach, each with the reason.
-func (m *machine) findUnreachable(ctx context.Context, addresses []string) (failures []string, err error) {
+// findUnreachableAddresses returns the addresses that the machine cannot reach, each with the reason.
+func (m *machine) findUnreachableAddresses(ctx context.Context, addresses []string) (failures []string, err error) {
 	if m.Found.dialTool == noDialer || len(addresses) == 0 {
 		return nil, nil
 	}

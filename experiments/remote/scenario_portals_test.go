@@ -29,7 +29,7 @@ func TestScenarioPortalsFollowTheirReplicas(t *testing.T) {
 		require.NoError(t, err)
 		for _, m := range all {
 			require.True(t, cluster.IsScenarioPortal(c.Path(m.Portal)))
-			require.Equal(t, m.Portal, (&Found{portalIdentity: m.portalIdentity}).portalOf(c.Cluster).Name,
+			require.Equal(t, m.Portal, (&Found{portalIdentity: m.expectedPortalIdentity}).installedPortal(c.Cluster).Name,
 				"uninstall recognises it")
 			list = append(list, m.label())
 		}

@@ -34,7 +34,8 @@ const (
 // sensorReadings accumulates the samples of one machine during one run.
 type sensorReadings struct {
 	result.Machine
-	// previousValues holds the last sample's values by key. Counters and sticky bits count only if they change in the run.
+	// previousValues holds the last sample's values by key. Counters and sticky bits are reported only if they change
+	// during the run.
 	previousValues map[string]int64
 }
 

@@ -22,7 +22,7 @@ import (
 )
 
 //go:embed script/readable.sh
-var readableScript string
+var checkReadableScript string
 
 // CheckServices checks the portals, HTTP gateways and relays before Deploy changes any replica. Its error also lists
 // the problems of the replicas. An unreachable machine is an error only if the options name that machine, because a
@@ -66,14 +66,14 @@ type service struct {
 }
 
 var (
-	portalService  = service{"portal", flagsFile, portalStateDir, "/", []string{"https.crt", "https.key"}}
+	portalService  = service{"portal", localPortalFlagsFile, portalStateDir, "/", []string{"https.crt", "https.key"}}
 	gatewayService = service{
-		"gateway", localGatewayFlags, gatewayStateDir, gatewayNodeDir, []string{"https.crt", "https.key", "token"},
+		"gateway", localGatewayFlagsFile, gatewayStateDir, gatewayNodeDir, []string{"https.crt", "https.key", "token"},
 	}
 )
 
-// files returns the optional files that exist in an identity's directory.
-func (s *service) files(dir string) (files []file) {
+// existingOptionalFiles returns the optional files that exist in an identity's directory.
+func (s *service) existingOptionalFiles(dir string) (files []file) {
 	for _, name := range s.optionalFiles {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			files = append(files, file{path: s.stateDir + "/node/" + name, mode: "600", sourcePath: filepath.Join(dir, name)})
@@ -82,7 +82,7 @@ func (s *service) files(dir string) (files []file) {
 	return files
 }
 
-// The method problems checks the flags file in an identity's directory, and the files that the flags refer to.
+// The method "problems" checks the flags file in an identity's directory, and the files that the flags refer to.
 func (s *service) problems(ctx context.Context, m *machine, dir string, o *Options) (list []string) {
 	source := filepath.Join(dir, s.flagsFile)
 	text, err := os.ReadFile(source)
@@ -95,7 +95,7 @@ func (s *service) problems(ctx context.Context, m *machine, dir string, o *Optio
 			list = append(list, fmt.Sprintf("%v; correct FLAGS in %s", err, source))
 		}
 	}
-	copied, local := s.files(dir), make(map[string]string)
+	copied, local := s.existingOptionalFiles(dir), make(map[string]string)
 	for _, flag := range []string{"--tls-certificate", "--tls-key", "--token-file", "--hub-ca", "--mosquitto-password"} {
 		name := flagValue(args, flag)
 		// systemd provides credentials only while the unit runs.
@@ -106,7 +106,7 @@ func (s *service) problems(ctx context.Context, m *machine, dir string, o *Optio
 		}
 		if i := slices.IndexFunc(copied, func(f file) bool { return f.path == name }); i >= 0 {
 			local[flag] = copied[i].sourcePath
-		} else if why, err := m.run(ctx, readableScript, nil, s.stateDir, name); err != nil {
+		} else if why, err := m.run(ctx, checkReadableScript, nil, s.stateDir, name); err != nil {
 			list = append(list, err.Error())
 		} else if why = strings.TrimSpace(why); why != "" {
 			list = append(list, fmt.Sprintf("%s %s %s on the machine; %s, or correct FLAGS in %s",
@@ -134,7 +134,7 @@ var (
 	quotedTextPattern      = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
 )
 
-// splitFlags returns the arguments to which systemd expands $FLAGS of an environment file.
+// splitFlags splits the variable FLAGS of an environment file into arguments, as systemd does when it expands $FLAGS.
 func splitFlags(env string) (args []string) {
 	value := ""
 	for _, match := range flagsAssignmentPattern.FindAllStringSubmatch(strings.ReplaceAll(env, "\\\n", ""), -1) {

@@ -22,7 +22,7 @@ import (
 )
 
 //go:embed script/run.sh
-var runScript string
+var sessionScript string
 
 const (
 	heartbeatInterval = 3 * time.Second
@@ -33,7 +33,7 @@ const (
 	closeTimeout = 30 * time.Second
 )
 
-// session is a running instance of runScript on one machine.
+// session is a running instance of sessionScript on one machine.
 type session struct {
 	dir string // the session's directory on the machine
 
@@ -46,11 +46,11 @@ type session struct {
 	err     error         // why ssh exited; nil after an orderly close
 }
 
-// newSession starts runScript in a new subdirectory of parent. If the session ends without having been closed, onLost
-// is called before runCommand returns the error.
+// newSession starts sessionScript in a new subdirectory of parent. If the session ends without having been closed,
+// onLost is called before runCommand returns the error.
 func (s *sshClient) newSession(parent string, onLost func(error)) (*session, error) {
 	h := &session{
-		cmd:     s.scriptCommand(context.Background(), runScript, strconv.Itoa(heartbeatTimeoutSeconds), parent),
+		cmd:     s.scriptCommand(context.Background(), sessionScript, strconv.Itoa(heartbeatTimeoutSeconds), parent),
 		replies: make(chan string, 1), done: make(chan struct{}),
 	}
 	var stderr bytes.Buffer
@@ -77,7 +77,7 @@ func (s *sshClient) newSession(parent string, onLost func(error)) (*session, err
 	return h, err
 }
 
-// forwardReplies passes on the script's replies.
+// forwardReplies sends the script's replies to the channel h.replies.
 func (h *session) forwardReplies(output io.Reader) {
 	out := bufio.NewReader(output)
 	remotesh.SkipLogin(out)

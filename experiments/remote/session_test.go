@@ -16,7 +16,7 @@ import (
 
 func TestSessionCleansUpWithoutHeartbeats(t *testing.T) {
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", runScript, "sh", "1", dir)
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", sessionScript, "sh", "1", dir)
 	// Keep stdin open but silent, as if the controlling machine had lost its link.
 	_, err := cmd.StdinPipe()
 	require.NoError(t, err)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// settings returns the options of a destination after ssh has applied its configuration. It does not connect.
-func (s *sshClient) settings(ctx context.Context) (map[string]string, error) {
+// effectiveSSHConfig returns the options of a destination after ssh has applied its configuration. It does not connect.
+func (s *sshClient) effectiveSSHConfig(ctx context.Context) (map[string]string, error) {
 	args := []string{"-G"}
 	if s.configFile != "" {
 		args = append(args, "-F", s.configFile)
@@ -36,6 +36,6 @@ func usesProxy(settings map[string]string) bool {
 
 // hostName returns the host that ssh connects to.
 func (s *sshClient) hostName(ctx context.Context) (string, error) {
-	settings, err := s.settings(ctx)
+	settings, err := s.effectiveSSHConfig(ctx)
 	return settings["hostname"], err
 }

@@ -54,7 +54,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	if err != nil {
 		return nil, err
 	}
-	all, err := machinesToClear(c, o.Hosts, followers, &o.Options)
+	all, err := machinesToUninstall(c, o.Hosts, followers, &o.Options)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 			}
 		}
 		had, needed := m.Found.describeServices(c)
-		if f := m.Found.followerOf(c, followers); f != nil {
+		if f := m.Found.installedFollower(c, followers); f != nil {
 			had, needed = append(had, f.Name), true
 		} else if m.Found.followerIdentity != "" {
 			had = append(had, "a follower that is not enrolled")
@@ -107,15 +107,15 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 		units = append(units, "edgebft", "edgebft-portal", gatewayUnit)
 	}
 	if err := forEachMachine(all, func(m *machine) error { return m.uninstall(ctx, c, units) }); err != nil {
-		return nil, resumableError(ctx, err)
+		return nil, withResumeAdvice(ctx, err)
 	}
 	for _, m := range all {
-		if x := m.Found.gatewayOf(c); x != nil && hostOf(deployedDestination(c, x.Name)) == hostOf(m.Destination) {
-			if err := os.Remove(filepath.Join(c.Path(x.Name), machineFile)); err != nil {
+		if x := m.Found.installedGateway(c); x != nil && hostOf(deployedDestination(c, x.Name)) == hostOf(m.Destination) {
+			if err := os.Remove(filepath.Join(c.Path(x.Name), destinationFile)); err != nil {
 				return nil, err
 			}
 		}
-		if f := m.Found.followerOf(c, followers); f != nil && f.Relay == nil {
+		if f := m.Found.installedFollower(c, followers); f != nil && f.Relay == nil {
 			if err := followerdir.SetHost(c, f.Name, ""); err != nil {
 				return nil, err
 			}
@@ -124,7 +124,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	return list, nil
 }
 
-func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Follower, o *Options) (all []*machine, err error) {
+func machinesToUninstall(c *node.Cluster, hosts []string, followers []followerdir.Follower, o *Options) (all []*machine, err error) {
 	var leaves []string
 	if len(hosts) == 0 {
 		replicas, err := replicaMachines(c, o)
@@ -152,7 +152,7 @@ func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Fo
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 		if !slices.ContainsFunc(all, func(m *machine) bool { return hostOf(m.Destination) == hostOf(host) }) {
-			all = append(all, o.machineAt(o.destination(host)))
+			all = append(all, o.machineAt(o.destinationWithUser(host)))
 			all[len(all)-1].mayBeOffline = i >= len(hosts)
 		}
 	}
@@ -175,12 +175,12 @@ func (f *Found) describeServices(c *node.Cluster) (had []string, needed bool) {
 	case f.Data || f.hasOrphanedFiles || f.Node != "":
 		add(true, "the files of an unknown replica")
 	}
-	if x := f.portalOf(c); x != nil {
+	if x := f.installedPortal(c); x != nil {
 		add(!x.Revoked, "%s", x.Name)
 	} else if f.portalIdentity != "" {
 		add(false, "a portal of another cluster")
 	}
-	if x := f.gatewayOf(c); x != nil {
+	if x := f.installedGateway(c); x != nil {
 		add(!x.Revoked, "the gateway of %s with its idempotency keys", x.Name)
 	} else if f.gatewayIdentity != "" {
 		add(false, "a gateway of another cluster")
@@ -188,8 +188,8 @@ func (f *Found) describeServices(c *node.Cluster) (had []string, needed bool) {
 	return had, needed
 }
 
-// portalOf returns the identity of the installed portal if it belongs to the cluster.
-func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
+// installedPortal returns the identity of the installed portal if it belongs to the cluster.
+func (f *Found) installedPortal(c *node.Cluster) *node.ClientIdentity {
 	for _, x := range portalIdentities(c) {
 		if f.portalIdentity == fmt.Sprint(c.ID, x.First) {
 			return &x
@@ -199,15 +199,15 @@ func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
 }
 
 func (m *machine) uninstall(ctx context.Context, c *node.Cluster, units []string) error {
-	x := m.Found.portalOf(c)
+	x := m.Found.installedPortal(c)
 	current := x != nil && hostOf(cmp.Or(deployedDestination(c, x.Name), m.Destination)) == hostOf(m.Destination)
 	if current {
-		if err := m.fetchPortal(ctx, c.Path(x.Name)); err != nil {
+		if err := m.fetchPortalFiles(ctx, c.Path(x.Name)); err != nil {
 			return fmt.Errorf("cannot save the files of %s: %w", x.Name, err)
 		}
 	}
 	if _, err := m.run(ctx, uninstallScript, nil, units...); err != nil || !current {
 		return err
 	}
-	return os.RemoveAll(filepath.Join(c.Path(x.Name), machineFile))
+	return os.RemoveAll(filepath.Join(c.Path(x.Name), destinationFile))
 }

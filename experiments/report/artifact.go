@@ -24,7 +24,7 @@ import (
 )
 
 //go:embed artifact.md.tmpl
-var artifactPage string
+var artifactTemplate string
 
 // ArtifactInput extends Input with the data for ARTIFACT.md, the page for artifact reviewers.
 type ArtifactInput struct {
@@ -49,7 +49,7 @@ type artifactView struct {
 	Published                           string
 	Figures                             []artifactFigure
 	Named                               bool // the suite defines its own figures, so --only can select them
-	Bad                                 []badCell
+	Bad                                 []failedCell
 	Files                               []checksum
 }
 
@@ -57,14 +57,14 @@ type claimView struct{ ID, Verdict, Text, Time, Found string }
 
 type artifactFigure struct{ Name, Title, Time string }
 
-type badCell struct{ Cell, What, Status, Reason string }
+type failedCell struct{ Cell, What, Status, Reason string }
 
 type checksum struct{ SHA256, Name string }
 
 // Artifact returns ARTIFACT.md: for each claim and figure, the command that reproduces it, the time that this takes,
 // and the expected output. Everything is derived from the suite and the recorded cells.
 func Artifact(in ArtifactInput) ([]byte, error) {
-	t, err := template.New("artifact").Funcs(template.FuncMap{"cell": markdownCell}).Parse(artifactPage)
+	t, err := template.New("artifact").Funcs(template.FuncMap{"cell": markdownCell}).Parse(artifactTemplate)
 	if err != nil {
 		return nil, err
 	}
@@ -178,12 +178,12 @@ func allSimulated(records []*store.Record) bool {
 }
 
 // failedCells lists the cells that did not pass. It omits stale cells, so that the page does not depend on the revision
-// that writes it.
-func failedCells(in Input) []badCell {
-	var out []badCell
+// of the program that generates the page.
+func failedCells(in Input) []failedCell {
+	var out []failedCell
 	for i, s := range in.Statuses {
 		if s.Status != store.Status(result.OK) && s.Status != store.Stale && i < len(in.Cells) {
-			out = append(out, badCell{s.ID, in.Cells[i].Label(), string(s.Status), s.Reason})
+			out = append(out, failedCell{s.ID, in.Cells[i].Label(), string(s.Status), s.Reason})
 		}
 	}
 	return out

@@ -40,13 +40,13 @@ type Input struct {
 	Groups   []*stats.Group
 	Claims   []stats.ClaimVerdict
 	Breaches []stats.Breach
-	// Compared holds the comparisons of published numbers with the suite's results.
+	// The field Compared holds the comparisons of published numbers with the suite's results.
 	Compared []stats.Beside
 	// FaultNote explains how the protocols' fault models differ, or is empty if they do not.
 	FaultNote string
 	// Catalog provides the protocols' fault models for the scorecards. It may be nil.
 	Catalog *scenario.Catalog
-	// Simulated holds the simulated counterparts of the Groups that ran on real processes.
+	// The field Simulated holds the simulated counterparts of the Groups that ran on real processes.
 	Simulated []*stats.Group
 	Figures   []*figure.Rendered
 	// Commands lists the command lines that reproduce the results.
@@ -79,11 +79,11 @@ type conclusion struct {
 
 type fact struct{ Name, Value string }
 
-type view struct {
+type pageView struct {
 	Title, Doc, Question, Profile string
 	CSS                           template.CSS
 	JS                            template.JS
-	Verdicts                      []verdict
+	Verdicts                      []statusBadge
 	Overview                      conclusion
 	// Omitted is a note on how many runs are left out of the figures and conclusions.
 	Omitted     string
@@ -116,9 +116,9 @@ func HTML(in Input) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := view{
+	v := pageView{
 		Title: in.Suite.Name, Doc: in.Suite.Doc, Question: in.Suite.Question, Profile: in.Suite.Profile(),
-		CSS: template.CSS(css), Verdicts: verdicts(in), Problems: problems(in), Claims: in.Claims, Breaches: in.Breaches, Commands: in.Commands, NoJS: in.NoJS,
+		CSS: template.CSS(css), Verdicts: statusBadges(in), Problems: groupProblems(in), Claims: in.Claims, Breaches: in.Breaches, Commands: in.Commands, NoJS: in.NoJS,
 	}
 	if !in.NoJS {
 		v.JS = template.JS(js)
@@ -169,7 +169,7 @@ func HTML(in Input) ([]byte, error) {
 	}
 	v.SideBySide, v.SideBySideNote = stats.SideBySide(in.Groups, in.Simulated)
 	v.TableNotes = append([]string{strings.TrimSpace(resultsNote + " " + in.FaultNote)}, stats.Footnotes(in.Groups)...)
-	v.Tables, v.Tuned = tables(in, cards), in.Suite.Tune != nil
+	v.Tables, v.Tuned = appendixTables(in, cards), in.Suite.Tune != nil
 	v.Facts = manifestFacts(in.Records)
 	var buf bytes.Buffer
 	if err := t.Execute(&buf, v); err != nil {
@@ -181,8 +181,8 @@ func HTML(in Input) ([]byte, error) {
 const resultsNote = "Medians over the runs of a configuration, with their range where there are five runs and an exact 95 % confidence " +
 	"interval where there are more. Latency counts from the intended time of a request, so that waiting before sending is part of it."
 
-// tables returns the tables at the end of the page, including the scorecards that are not shown at the top.
-func tables(in Input, cards []stats.Card) []table {
+// appendixTables returns the tables at the end of the page, including the scorecards that are not shown at the top.
+func appendixTables(in Input, cards []stats.Card) []table {
 	var out []table
 	if in.Suite.Tune != nil {
 		out = append(out, tuningTable(in.Suite.Tune))

@@ -183,7 +183,7 @@ func TestProblemsAreGroupedByReason(t *testing.T) {
 		}
 		in.Statuses = append(in.Statuses, s)
 	}
-	got := problems(in)
+	got := groupProblems(in)
 	require.Len(t, got, 2)
 	require.Equal(t, []int{25, 25}, []int{got[0].Count(), got[1].Count()})
 	require.Equal(t, "not run yet", got[0].Reason)
@@ -245,7 +245,7 @@ func TestRerunIsAdvisedOnlyWhereItCanChangeTheResult(t *testing.T) {
 		{"sim", result.Failed, false, true},
 		{"local", result.NoProgress, false, true},
 	} {
-		found := problems(Input{
+		found := groupProblems(Input{
 			Sweep: "edgebft sweep s", Cells: []*suite.Cell{{Scenario: &scenario.Scenario{Mode: c.mode}}},
 			Statuses: []store.CellStatus{{Status: store.Status(c.state), Stale: c.stale}},
 		})

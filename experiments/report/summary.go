@@ -20,11 +20,11 @@ var statusOrder = []store.Status{
 	store.Status(result.NoProgress), store.Status(result.Failed), store.Missing, store.Stale, store.Status(result.OK),
 }
 
-// verdict is a status badge at the top of the page, with a link to the details.
-type verdict struct{ Level, Text, Anchor string }
+// statusBadge is a status badge at the top of the page, with a link to the details.
+type statusBadge struct{ Level, Text, Anchor string }
 
-func verdicts(in Input) []verdict {
-	var out []verdict
+func statusBadges(in Input) []statusBadge {
+	var out []statusBadge
 	claims := map[stats.Verdict]int{}
 	for _, c := range in.Claims {
 		claims[c.Verdict]++
@@ -34,11 +34,11 @@ func verdicts(in Input) []verdict {
 		text    string
 	}{{stats.Fails, "fail"}, {stats.FailsAsKnown, "fail as known"}, {stats.Open, "undecided"}, {stats.Holds, "hold"}} {
 		if n := claims[v.verdict]; n > 0 {
-			out = append(out, verdict{string(v.verdict), fmt.Sprintf("%d of %d claims %s", n, len(in.Claims), v.text), "claims"})
+			out = append(out, statusBadge{string(v.verdict), fmt.Sprintf("%d of %d claims %s", n, len(in.Claims), v.text), "claims"})
 		}
 	}
 	if n := len(in.Breaches); n > 0 {
-		out = append(out, verdict{string(stats.Fails), fmt.Sprintf("thresholds broken: %d", n), "claims"})
+		out = append(out, statusBadge{string(stats.Fails), fmt.Sprintf("thresholds broken: %d", n), "claims"})
 	}
 	counts := map[store.Status]int{}
 	for _, s := range in.Statuses {
@@ -52,19 +52,19 @@ func verdicts(in Input) []verdict {
 			parts = append([]string{fmt.Sprintf("%d %s", counts[s], s)}, parts...)
 		}
 	}
-	return append(out, verdict{string(worst), fmt.Sprintf("%d runs: %s", len(in.Statuses), strings.Join(parts, ", ")), "problems"})
+	return append(out, statusBadge{string(worst), fmt.Sprintf("%d runs: %s", len(in.Statuses), strings.Join(parts, ", ")), "problems"})
 }
 
 // problem groups the runs that are excluded or doubtful for the same reason.
 type problem struct {
 	Level, Status, Reason string
 	// The field Some holds the runs that are always shown, and Rest holds the runs that are shown on demand.
-	Some, Rest []run
+	Some, Rest []runRef
 	// Fix is the command that repairs the runs, or shows more about them.
 	Fix string
 }
 
-type run struct{ ID, What string }
+type runRef struct{ ID, What string }
 
 // Count is how many runs have the problem.
 func (p problem) Count() int { return len(p.Some) + len(p.Rest) }
@@ -72,8 +72,8 @@ func (p problem) Count() int { return len(p.Some) + len(p.Rest) }
 // maxShownRuns is the number of a problem's runs that are shown initially.
 const maxShownRuns = 3
 
-// problems groups the runs by status and reason, and returns the most severe group first.
-func problems(in Input) []problem {
+// groupProblems groups the runs by status and reason, and returns the most severe group first.
+func groupProblems(in Input) []problem {
 	var out []problem
 	for _, want := range statusOrder[:len(statusOrder)-1] {
 		first := len(out)
@@ -84,14 +84,14 @@ func problems(in Input) []problem {
 			if s.Status == store.Missing && s.Reason == "" {
 				s.Reason = "not run yet"
 			}
-			r, simulated := run{ID: s.ID}, false
+			r, simulated := runRef{ID: s.ID}, false
 			if i < len(in.Cells) {
 				r.What, simulated = in.Cells[i].Label(), in.Cells[i].Scenario.Mode == scenario.Sim
 			}
 			at := first + slices.IndexFunc(out[first:], func(p problem) bool { return p.Reason == s.Reason })
 			if at < first {
 				at = len(out)
-				out = append(out, problem{Level: string(want), Status: string(want), Reason: s.Reason, Fix: fixCommand(in, s, simulated)})
+				out = append(out, problem{Level: string(want), Status: string(want), Reason: s.Reason, Fix: suggestedCommand(in, s, simulated)})
 			}
 			if p := &out[at]; len(p.Some) < maxShownRuns {
 				p.Some = append(p.Some, r)
@@ -103,7 +103,7 @@ func problems(in Input) []problem {
 	return out
 }
 
-func fixCommand(in Input, s store.CellStatus, simulated bool) string {
+func suggestedCommand(in Input, s store.CellStatus, simulated bool) string {
 	switch {
 	case s.Status == store.Status(result.Violated) && in.Dir != "":
 		return "edgebft trace " + in.Dir + "/cells/" + s.ID + " --around violation --out violation.html"

@@ -14,15 +14,16 @@ type Gossip struct {
 	Delivery Delivery `json:"delivery"`
 	// Coverage has one entry each for 50, 90, 99 and 100 %.
 	Coverage []Coverage `json:"coverage" doc:"time until a given share of all deliveries was complete"`
-	// Reached holds the share of the deliveries that had taken place after 1, 2, 3, ... rounds.
+	// The field Reached holds the share of the deliveries that had taken place after 1, 2, 3, ... rounds.
 	Reached []Fixed `json:"reached" doc:"share of the deliveries that had taken place after 1, 2, 3, ... rounds"`
 	// Timeline covers the whole run, not only the window.
 	Timeline []GossipRound `json:"timeline" doc:"delivery of the updates of each round, from the first of the run on"`
 
-	// Upload is the distribution of the members' upload rates. Causes breaks down its mean.
+	// Upload is the distribution of the members' upload rates. The field Causes breaks down the mean upload.
 	Upload UploadKbps `json:"upload_kbps" doc:"upload of the members in the window, packets and frames included"`
 	Causes CausesKbps `json:"upload_causes_kbps" doc:"mean upload by cause"`
-	// Published is the upload with the message sizes given in the PAG paper. It is nil unless Way is "pag".
+	// The field Published is the upload with the message sizes given in the PAG paper. It is nil unless the field Way is
+	// "pag".
 	Published       *UploadKbps `json:"published_upload_kbps,omitempty" doc:"upload with the message sizes of the PAG authors' simulator, for comparison with their results"`
 	PublishedCauses *CausesKbps `json:"published_upload_causes_kbps,omitempty"`
 	SourceKbps      Fixed       `json:"source_kbps" doc:"upload of the source, or of all validators"`

@@ -56,7 +56,7 @@ func ReadLog(data []byte) (out []Interval, err error) {
 	}
 }
 
-// WindowHistogram returns the histogram of the measured window over all classes.
+// WindowHistogram returns the latency histogram of the measured window. It combines all operation classes.
 func WindowHistogram(intervals []Interval) *hdrhistogram.Histogram {
 	var hs []*hdrhistogram.Histogram
 	for _, i := range intervals {

@@ -95,7 +95,7 @@ func (o Outage) Length() Millis { return Millis(o.ToS - o.FromS) }
 
 // OutagesIncomplete reports whether the longest outage is missing from Outages, or is listed with a length that is more
 // than 5 % too short. Earlier releases recorded such lists if the first answer after an outage was for a recent
-// request. LongestOutageMS is correct in these results.
+// request. LongestOutageMS is correct even in such results.
 func (r *Result) OutagesIncomplete() bool {
 	return int64(r.LongestOutageMS) >= Second && len(r.Outages) < maxOutages &&
 		!slices.ContainsFunc(r.Outages, func(o Outage) bool { return 20*o.Length() >= 19*r.LongestOutageMS })

@@ -42,40 +42,40 @@ type RecorderConfig struct {
 // Recorder turns samples into histograms and tables. It is not safe for
 // concurrent use.
 type Recorder struct {
-	cfg              RecorderConfig
-	start, end       int64
-	timeout          int64
-	maxLatency       int64
-	classes          []*classRecorder
-	allClasses       *classRecorder
-	recorders        []*classRecorder // allClasses, followed by one recorder per class
-	sendLag          *hdrhistogram.Histogram
-	log              bytes.Buffer
-	writer           *hdrhistogram.HistogramLogWriter
-	encoder          logEncoder
-	currentSecond    int64
-	numOffered       int64
-	numStalled       int64
-	numResent        int64
-	intendedCounts   [3]int64 // requests that were due before the start, the middle and the end of the window
-	endedCounts      [3]int64
-	answersByHalf    [2]int64
-	slices           Slices
-	outages          outageTracker
-	serviceTimes     serviceTimes
-	outcomeCounts    [256]int64 // completed in the window, by protocols.Sample.Work
-	storyEventCounts [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
+	cfg                    RecorderConfig
+	windowStart, windowEnd int64
+	timeoutNanos           int64
+	maxLatency             int64
+	classes                []*classRecorder
+	allClasses             *classRecorder
+	recorders              []*classRecorder // allClasses, followed by one recorder per class
+	sendLag                *hdrhistogram.Histogram
+	histogramLog           bytes.Buffer
+	logWriter              *hdrhistogram.HistogramLogWriter
+	encoder                logEncoder
+	currentSecond          int64
+	numOffered             int64
+	numStalled             int64
+	numResent              int64
+	intendedCounts         [3]int64 // requests that were due before the start, the middle and the end of the window
+	endedCounts            [3]int64
+	answersByHalf          [2]int64
+	slices                 Slices
+	outages                outageTracker
+	serviceTimes           serviceTimes
+	outcomeCounts          [256]int64 // completed in the window, by protocols.Sample.Work
+	storyEventCounts       [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
 }
 
 type classRecorder struct {
-	name          string
-	window        *hdrhistogram.Histogram
-	currentSecond *hdrhistogram.PackedHistogram // sparse, because it is scanned every second
-	rows          []LoadRow
-	latencySum    int64
-	maxLatency    int64
-	numCensored   int64
-	summary       Class
+	name                   string
+	windowLatencies        *hdrhistogram.Histogram
+	currentSecondLatencies *hdrhistogram.PackedHistogram // sparse, because it is scanned every second
+	rows                   []LoadRow
+	latencySum             int64
+	maxLatency             int64
+	numCensored            int64
+	summary                Class
 }
 
 // NewRecorder returns a recorder for one run.
@@ -89,22 +89,22 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 	if cfg.Timeout <= 0 || cfg.Start < 0 || cfg.End <= cfg.Start {
 		return nil, fmt.Errorf("recorder: window %s..%s with timeout %s; need 0 <= start < end and a positive timeout", cfg.Start, cfg.End, cfg.Timeout)
 	}
-	r := &Recorder{cfg: cfg, start: int64(cfg.Start), end: int64(cfg.End), timeout: int64(cfg.Timeout)}
+	r := &Recorder{cfg: cfg, windowStart: int64(cfg.Start), windowEnd: int64(cfg.End), timeoutNanos: int64(cfg.Timeout)}
 	if len(cfg.StoryEvents) > len(r.storyEventCounts) {
 		return nil, fmt.Errorf("%d kinds of story events; at most %d are recorded", len(cfg.StoryEvents), len(r.storyEventCounts))
 	}
-	r.outages = newOutageTracker(r.start, r.end)
-	r.maxLatency = max(2*r.timeout, 1<<20)
-	if r.timeout > math.MaxInt64/4 {
+	r.outages = newOutageTracker(r.windowStart, r.windowEnd)
+	r.maxLatency = max(2*r.timeoutNanos, 1<<20)
+	if r.timeoutNanos > math.MaxInt64/4 {
 		return nil, fmt.Errorf("recorder: timeout %s is too long", cfg.Timeout)
 	}
 	for _, name := range cfg.Classes {
-		r.classes = append(r.classes, r.newClass(name))
+		r.classes = append(r.classes, r.newClassRecorder(name))
 	}
-	r.allClasses = r.newClass("")
+	r.allClasses = r.newClassRecorder("")
 	r.recorders = append([]*classRecorder{r.allClasses}, r.classes...)
 	r.sendLag = hdrhistogram.New(1, r.maxLatency, significantDigits)
-	r.writer = hdrhistogram.NewHistogramLogWriter(&r.log)
+	r.logWriter = hdrhistogram.NewHistogramLogWriter(&r.histogramLog)
 	if err := r.writeHeader(); err != nil {
 		return nil, err
 	}
@@ -112,20 +112,20 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 }
 
 func (r *Recorder) writeHeader() error {
-	if err := r.writer.OutputComment("[edgebft: values in ns; tag = class of one second; tag window/class = measured window by intended time]"); err != nil {
+	if err := r.logWriter.OutputComment("[edgebft: values in ns; tag = class of one second; tag window/class = measured window by intended time]"); err != nil {
 		return err
 	}
-	if err := r.writer.OutputLogFormatVersion(); err != nil {
+	if err := r.logWriter.OutputLogFormatVersion(); err != nil {
 		return err
 	}
-	return r.writer.OutputLegend()
+	return r.logWriter.OutputLegend()
 }
 
-func (r *Recorder) newClass(name string) *classRecorder {
+func (r *Recorder) newClassRecorder(name string) *classRecorder {
 	return &classRecorder{
 		name: name, summary: Class{Name: name},
-		window:        hdrhistogram.New(1, r.maxLatency, significantDigits),
-		currentSecond: hdrhistogram.NewPacked(1, r.maxLatency, significantDigits),
+		windowLatencies:        hdrhistogram.New(1, r.maxLatency, significantDigits),
+		currentSecondLatencies: hdrhistogram.NewPacked(1, r.maxLatency, significantDigits),
 	}
 }
 
@@ -137,19 +137,19 @@ func (r *Recorder) Add(s protocols.Sample) {
 		r.flushSecond(at)
 	}
 	class := min(int(s.Class), len(r.classes)-1)
-	inWindow := intended >= r.start && intended < r.end
+	inWindow := intended >= r.windowStart && intended < r.windowEnd
 	latency := finished - intended
 	censored := s.Outcome == protocols.TimedOut || s.Outcome == protocols.Dropped
 	if censored {
-		latency = r.timeout
+		latency = r.timeoutNanos
 	}
 	latency = min(max(latency, 0), r.maxLatency)
 	for _, c := range [2]*classRecorder{r.classes[class], r.allClasses} {
-		c.add(s.Outcome, latency, intended, finished, r.currentSecond, inWindow, finished >= r.start &&
-			finished < r.end, censored)
+		c.add(s.Outcome, latency, intended, finished, r.currentSecond, inWindow, finished >= r.windowStart &&
+			finished < r.windowEnd, censored)
 	}
-	middle := r.start + (r.end-r.start)/2
-	for i, t := range [3]int64{r.start, middle, r.end} {
+	middle := r.windowStart + (r.windowEnd-r.windowStart)/2
+	for i, t := range [3]int64{r.windowStart, middle, r.windowEnd} {
 		if intended < t {
 			r.intendedCounts[i]++
 		}
@@ -157,7 +157,7 @@ func (r *Recorder) Add(s protocols.Sample) {
 			r.endedCounts[i]++
 		}
 	}
-	if !censored && finished >= r.start && finished < r.end {
+	if !censored && finished >= r.windowStart && finished < r.windowEnd {
 		r.outcomeCounts[s.Work]++
 		for set := s.StoryEvents; set != 0; set &= set - 1 {
 			r.storyEventCounts[bits.TrailingZeros16(set)]++
@@ -171,7 +171,7 @@ func (r *Recorder) Add(s protocols.Sample) {
 	if !censored {
 		r.serviceTimes.add(s.Finished.Sub(s.Sent))
 	}
-	r.slices.add(r.end-r.start, intended-r.start, latency, s.Outcome == protocols.Done)
+	r.slices.add(r.windowEnd-r.windowStart, intended-r.windowStart, latency, s.Outcome == protocols.Done)
 	r.outages.add(intended, finished, censored)
 	if inWindow {
 		r.numOffered++
@@ -206,7 +206,7 @@ func (s *serviceTimes) add(d time.Duration) {
 
 func (c *classRecorder) add(o protocols.Outcome, latency, intended, finished, second int64, inWindow, doneInWindow, censored bool) {
 	// RecordValue cannot fail: latency was clamped to the range.
-	_ = c.currentSecond.RecordValue(latency)
+	_ = c.currentSecondLatencies.RecordValue(latency)
 	row := c.row(max(second, finished/Second))
 	switch o {
 	case protocols.Done:
@@ -231,7 +231,7 @@ func (c *classRecorder) add(o protocols.Outcome, latency, intended, finished, se
 	if !inWindow {
 		return
 	}
-	_ = c.window.RecordValue(latency)
+	_ = c.windowLatencies.RecordValue(latency)
 	c.latencySum += latency
 	c.maxLatency = max(c.maxLatency, latency)
 	switch o {
@@ -258,29 +258,29 @@ func (c *classRecorder) row(second int64) *LoadRow {
 // flushSecond records the latencies of the current second, and then makes the given second the current one.
 func (r *Recorder) flushSecond(next int64) {
 	for _, c := range r.recorders {
-		if c.currentSecond.TotalCount() == 0 {
+		if c.currentSecondLatencies.TotalCount() == 0 {
 			continue
 		}
 		row := c.row(r.currentSecond)
-		q := quantiles(c.currentSecond, 500, 990, 1000)
+		q := quantiles(c.currentSecondLatencies, 500, 990, 1000)
 		row.P50, row.P99, row.Max = q[0], q[1], q[2]
 		if c != r.allClasses {
-			r.write(c.currentSecond, c.name, r.currentSecond*1000, (r.currentSecond+1)*1000)
+			r.writeHistogram(c.currentSecondLatencies, c.name, r.currentSecond*1000, (r.currentSecond+1)*1000)
 		}
-		c.currentSecond.Reset()
+		c.currentSecondLatencies.Reset()
 	}
 	r.currentSecond = next
 }
 
-func (r *Recorder) write(h *hdrhistogram.PackedHistogram, tag string, fromMS, toMS int64) {
+func (r *Recorder) writeHistogram(h *hdrhistogram.PackedHistogram, tag string, fromMS, toMS int64) {
 	if strings.ContainsAny(tag, ", \r\n") { // the format cannot hold such a tag
 		return
 	}
 	if tag != "" {
-		fmt.Fprintf(&r.log, "Tag=%s,", tag)
+		fmt.Fprintf(&r.histogramLog, "Tag=%s,", tag)
 	}
 	from, to := float64(fromMS)/1000, float64(toMS)/1000
-	fmt.Fprintf(&r.log, "%f,%f,%f,%s\n", from, to-from, float64(h.Max())/1e6, r.encoder.encode(h))
+	fmt.Fprintf(&r.histogramLog, "%f,%f,%f,%s\n", from, to-from, float64(h.Max())/1e6, r.encoder.encode(h))
 }
 
 // Load holds the client-side measurements of one run.
@@ -293,7 +293,8 @@ type Load struct {
 	Outcomes []WorkloadOutcome
 	// StoryEvents are the events that were confirmed in the window.
 	StoryEvents []StoryEvent
-	// Offered counts the requests with an intended send time in the window, including requests that were never submitted.
+	// The field Offered counts the requests with an intended send time in the window, including requests that were never
+	// submitted.
 	Offered int64
 	// MissesRate is set if the load varies over time and its rate during the window is far from the requested mean.
 	MissesRate bool
@@ -308,14 +309,14 @@ type Load struct {
 	// Dispersion is the variance-to-mean ratio of the arrivals per second, over the whole seconds of the window. It is
 	// nil if the window has no requests or is shorter than minDispersionSeconds.
 	Dispersion *Fixed
-	// Outages of the window, at most maxOutages.
+	// Outages lists up to maxOutages outages of the measured window.
 	Outages       []Outage
 	longestOutage Millis
-	// Stalled counts the requests of the window that could not be submitted because all clients were waiting for an
-	// unresponsive system; see protocols.Sample.Stalled.
+	// The field Stalled counts the requests of the window that could not be submitted because all clients were waiting
+	// for an unresponsive system; see protocols.Sample.Stalled.
 	Stalled int64
 	// LagP99 is the 99th percentile of the delay from the intended to the actual send time. Requests that were delayed by
-	// such a stall count as sent on time. LagP99 is None if no request was sent.
+	// a stall (see Stalled) count as sent on time. LagP99 is None if no request was sent.
 	LagP99 Millis
 	// MeanService and MinService are the mean and the minimum time from sending a request to its answer, over the whole
 	// run. They are 0 if no request was answered.
@@ -325,7 +326,7 @@ type Load struct {
 	Rows []LoadRow
 	// HLog is the content of latency.hlog.
 	HLog []byte
-	// Window holds the histogram of the window over all classes, in ns.
+	// Window is the latency histogram, in ns, of the measured window. It combines all request classes.
 	Window *hdrhistogram.Histogram
 
 	numResent int64 // requests of the window that their clients retransmitted
@@ -334,17 +335,17 @@ type Load struct {
 // Finish closes the recorder and returns its measurements.
 func (r *Recorder) Finish() *Load {
 	r.flushSecond(r.currentSecond + 1)
-	l := &Load{Offered: r.numOffered, OfferedTPS: perSecond(r.numOffered, r.end-r.start), Stalled: r.numStalled, LagP99: None, Window: r.allClasses.window}
+	l := &Load{Offered: r.numOffered, OfferedTPS: perSecond(r.numOffered, r.windowEnd-r.windowStart), Stalled: r.numStalled, LagP99: None, Window: r.allClasses.windowLatencies}
 	if r.sendLag.TotalCount() > 0 {
 		l.LagP99 = Millis(Quantile(r.sendLag, 990))
 	}
 	for i, name := range r.cfg.Outcomes {
 		n := r.outcomeCounts[uint8(i+1)]
-		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
+		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.windowEnd-r.windowStart)})
 	}
 	for i, name := range r.cfg.StoryEvents {
 		n := r.storyEventCounts[i]
-		l.StoryEvents = append(l.StoryEvents, StoryEvent{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
+		l.StoryEvents = append(l.StoryEvents, StoryEvent{Name: name, Count: n, PerS: perSecond(n, r.windowEnd-r.windowStart)})
 	}
 	l.Halves, l.Slices, l.numResent = r.answersByHalf, r.slices, r.numResent
 	l.MeanService, l.MinService = time.Duration(r.serviceTimes.sumMicros/max(r.serviceTimes.count, 1))*time.Microsecond, r.serviceTimes.fastest
@@ -363,8 +364,8 @@ func (r *Recorder) Finish() *Load {
 			c.row(int64(seconds - 1))
 		}
 		l.Rows = append(l.Rows, c.rows...)
-		c.summary.ThroughputTPS = perSecond(c.summary.Committed, r.end-r.start)
-		c.summary.LatencyMS = Summarise(c.window, c.latencySum, c.maxLatency, c.numCensored)
+		c.summary.ThroughputTPS = perSecond(c.summary.Committed, r.windowEnd-r.windowStart)
+		c.summary.LatencyMS = Summarise(c.windowLatencies, c.latencySum, c.maxLatency, c.numCensored)
 		if c == r.allClasses {
 			l.Total = c.summary
 			continue
@@ -372,13 +373,13 @@ func (r *Recorder) Finish() *Load {
 		l.Classes = append(l.Classes, c.summary)
 	}
 	for _, c := range r.classes {
-		if c.window.TotalCount() > 0 {
+		if c.windowLatencies.TotalCount() > 0 {
 			window := hdrhistogram.NewPacked(1, r.maxLatency, significantDigits)
-			window.MergeFrom(c.window)
-			r.write(window, windowTag+c.name, int64(r.start/1e6), int64(r.end/1e6))
+			window.MergeFrom(c.windowLatencies)
+			r.writeHistogram(window, windowTag+c.name, int64(r.windowStart/1e6), int64(r.windowEnd/1e6))
 		}
 	}
-	l.HLog = r.log.Bytes()
+	l.HLog = r.histogramLog.Bytes()
 	return l
 }
 
@@ -386,7 +387,7 @@ func (r *Recorder) Finish() *Load {
 const minDispersionSeconds = 10
 
 func (r *Recorder) dispersion() *Fixed {
-	first, last := (r.start+Second-1)/Second, r.end/Second // [first, last)
+	first, last := (r.windowStart+Second-1)/Second, r.windowEnd/Second // [first, last)
 	n := last - first
 	if n < minDispersionSeconds || last > maxSeconds {
 		return nil
@@ -421,8 +422,8 @@ func (r *Recorder) dispersion() *Fixed {
 	return &f
 }
 
-// perSecond converts a count of events over a duration (ns, in nanoseconds) to a rate per second. It does not overflow,
-// because a run has fewer than 9e9 requests.
+// perSecond returns the rate per second of count events in ns nanoseconds. It does not overflow, because a run has
+// fewer than 9e9 requests.
 func perSecond(count, ns int64) Fixed { return FixedRatio(count*Second, ns) }
 
 // noLatency is the summary of an empty distribution.

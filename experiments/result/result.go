@@ -22,7 +22,8 @@ type Result struct {
 	Mode       string `json:"mode" doc:"sim, local or cluster"`
 	Protocol   string `json:"protocol"`
 	Edge       bool   `json:"edge,omitempty" doc:"the protocol ran with options.edge, and so not as published"`
-	// Compose lists the instances of a composition that the scenario defines. It is empty for a registered protocol.
+	// The field Compose lists the instances of a composition that the scenario defines. It is empty for a registered
+	// protocol.
 	Compose   []Part  `json:"compose,omitempty" doc:"the instances of a composition that the scenario describes"`
 	N         int     `json:"n" doc:"replicas"`
 	F         int     `json:"f" doc:"tolerated faults"`
@@ -97,8 +98,8 @@ type Result struct {
 
 	Federation *Federation `json:"federation,omitempty" doc:"sites, uplinks and remote payments of a federation"`
 
-	// Derived holds the values that were derived from the topology, such as timeouts and the number of clients. It is
-	// empty if all defaults already suited the topology.
+	// The field Derived holds the values that were derived from the topology, such as timeouts and the number of clients.
+	// It is empty if all defaults already suited the topology.
 	Derived map[string]string `json:"derived,omitempty" doc:"options that the scenario left out and that were derived from the topology, by key"`
 	// Warnings do not make a run invalid.
 	Warnings []string `json:"warnings,omitempty" doc:"signs that a setting distorts the result, such as a short timeout or too few client hosts, with the remedy"`
@@ -231,8 +232,8 @@ type Contention struct {
 	Aborts     *int64 `json:"aborts" doc:"instances of the first kind of a composition that ended in the window; null if there is no composition"`
 }
 
-// Safety holds the verdicts of the checks. Unchecked names the disabled checks. Their verdict is "undecided", but they
-// do not make the run undecided.
+// Safety holds the verdicts of the checks. The field Unchecked lists the disabled checks. The verdict of a disabled
+// check is "undecided", but that does not make the run undecided.
 type Safety struct {
 	Agreement    Verdict  `json:"agreement"`
 	Integrity    Verdict  `json:"integrity"`
@@ -245,8 +246,8 @@ type Safety struct {
 	// VoidS is nil unless the guarantees of an XFT protocol became void. The safety of other protocols does not depend on
 	// the network.
 	VoidS *Seconds `json:"void_s,omitempty" doc:"time from which the guarantees of an XFT protocol were void, because of anarchy or of faults too close together for a view change"`
-	// Excused lists the invariants that held until the time VoidS. A later violation still shows in the invariant's
-	// verdict, but does not fail the run.
+	// The field Excused lists the invariants that held until the time VoidS. A later violation still shows in the
+	// invariant's verdict, but does not fail the run.
 	Excused    []string    `json:"excused,omitempty" doc:"invariants that held until void_s; a later violation or undecided check does not count against the protocol"`
 	Violations []Violation `json:"violations"`
 }
@@ -360,7 +361,7 @@ type Profile struct {
 	// Hash identifies the content.
 	Hash   string `json:"hash" doc:"identifies the content"`
 	Origin string `json:"origin" doc:"measured, emulated, assumed or none"`
-	// Assumed lists the keys of the profile whose values are assumptions, regardless of Origin.
+	// The field Assumed lists the keys of the profile whose values are assumptions, regardless of Origin.
 	Assumed []string `json:"assumed" doc:"keys of the profile that are assumed"`
 	// ClientsOnly is set if no replica uses the profile.
 	ClientsOnly bool `json:"clients_only" doc:"only client hosts use the profile"`
@@ -383,8 +384,8 @@ type Real struct {
 	// outside the run. -1 is unknown.
 	HostPermille   int `json:"host_cpu_permille" doc:"share of the cores of the machine that was used in the window, by all processes; -1 is unknown"`
 	OthersPermille int `json:"others_cpu_permille" doc:"share used by processes outside the run; -1 is unknown"`
-	// Positions counts the positions of the total order that were executed during the run. Compared counts the positions
-	// that were compared between at least two replicas.
+	// Positions counts the positions of the total order that were executed during the run. The field Compared counts the
+	// positions that were compared between at least two replicas.
 	Positions int64 `json:"positions" doc:"positions of the total order that were executed"`
 	Compared  int64 `json:"positions_compared" doc:"positions at which the executions of two or more replicas were compared"`
 	// Restarts counts the replica restarts during the run.

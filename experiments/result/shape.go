@@ -12,8 +12,8 @@ import (
 const (
 	// maxIdentities is the number of client processes that a cluster can enrol, and also the number of portals.
 	maxIdentities = 64
-	// validatedRadios is the highest number of device radios with which the Wi-Fi model was compared with a reference.
-	validatedRadios = 128
+	// maxValidatedRadios is the highest number of device radios with which the Wi-Fi model was compared with a reference.
+	maxValidatedRadios = 128
 )
 
 // Shape describes how the devices of a site reach the replicas.
@@ -68,7 +68,7 @@ func (x *Shape) describe(host string) string {
 func (r *Result) DescribeShape() string {
 	switch {
 	case r.Shape == nil:
-	case r.hasMoreRadios(0):
+	case r.hasMoreRadiosThan(0):
 		return r.Shape.String()
 	case r.Shape.Entry != "direct":
 		return r.Shape.describe("host")
@@ -76,18 +76,18 @@ func (r *Result) DescribeShape() string {
 	return ""
 }
 
-// hasMoreRadios reports whether any channel has more than n device radios.
-func (r *Result) hasMoreRadios(n int) bool {
+// hasMoreRadiosThan reports whether any channel has more than n device radios.
+func (r *Result) hasMoreRadiosThan(n int) bool {
 	return slices.ContainsFunc(r.Channels, func(c Channel) bool { return c.DeviceRadios > n })
 }
 
-// markShape sets r.Shape, which describes how devices reach the replicas. It adds a warning label if that setup cannot
+// setShape sets r.Shape, which describes how devices reach the replicas. It adds a warning label if that setup cannot
 // be deployed, or has more radios than the Wi-Fi model was validated with.
-func (r *Result) markShape(s *scenario.Scenario) {
+func (r *Result) setShape(s *scenario.Scenario) {
 	if r.Shape = ShapeOf(s); r.Shape.Undeployable != "" {
 		r.Labels = append(r.Labels, "not deployable: "+r.Shape.Undeployable)
 	}
-	if r.Shape.Unvalidated = r.hasMoreRadios(validatedRadios); r.Shape.Unvalidated {
-		r.Labels = append(r.Labels, fmt.Sprintf("the channel model is not validated above %d radios", validatedRadios))
+	if r.Shape.Unvalidated = r.hasMoreRadiosThan(maxValidatedRadios); r.Shape.Unvalidated {
+		r.Labels = append(r.Labels, fmt.Sprintf("the channel model is not validated above %d radios", maxValidatedRadios))
 	}
 }

@@ -20,9 +20,9 @@ const (
 	// littlesLawTolerancePercent bounds the difference between throughput × latency and the number of outstanding
 	// requests in a closed loop.
 	littlesLawTolerancePercent = 25
-	// Throughput counts as even if the window has at least minEvenAnswers answers, and the goodput of each time slice is
+	// Throughput counts as even if the window has at least minAnswersForEvenThroughput answers, and the goodput of each time slice is
 	// within maxSliceDeviationPercent percent of the mean.
-	minEvenAnswers, maxSliceDeviationPercent = 100, 20
+	minAnswersForEvenThroughput, maxSliceDeviationPercent = 100, 20
 )
 
 // ShortWindow reports whether the window of a closed loop was too short for its latency. The throughput then depends on
@@ -59,7 +59,7 @@ func (r *Result) hasEvenThroughput(l *Load) bool {
 			return false
 		}
 	}
-	return r.Committed >= minEvenAnswers
+	return r.Committed >= minAnswersForEvenThroughput
 }
 
 // violatesLittlesLaw reports whether a closed loop deviates from Little's law because its window is too short. It

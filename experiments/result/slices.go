@@ -5,11 +5,11 @@ package result
 // Slices divide the measured window into parts of equal length. Their spread gives a confidence interval from a single
 // run (the method of batch means).
 type Slices [6]struct {
-	// Accepted counts accepted requests. Each request is spread evenly over the time from its arrival to its answer, and
-	// each slice gets its fraction, so that a large batch of answers near a boundary does not look like a change of
-	// goodput.
+	// The field Accepted counts the accepted requests. Each request is spread evenly over the time from its arrival to
+	// its answer, and each slice gets its fraction, so that a large batch of answers near a boundary does not look like a
+	// change of goodput.
 	Accepted Fixed
-	// Arrived counts the requests that arrived in the slice, and LatencyMicros is the sum of their latencies.
+	// The field Arrived counts the requests that arrived in the slice, and LatencyMicros is the sum of their latencies.
 	Arrived, LatencyMicros int64
 }
 

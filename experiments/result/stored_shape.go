@@ -8,6 +8,6 @@ import "github.com/edgebft/edgebft/experiments/scenario"
 // run's scenario, so it also works for results of earlier releases.
 func (r *Result) ShapeFrom(s *scenario.Scenario) (shape *Shape, labels []string) {
 	marked := Result{Channels: r.Channels}
-	marked.markShape(s)
+	marked.setShape(s)
 	return marked.Shape, marked.Labels
 }

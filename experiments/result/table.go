@@ -29,8 +29,8 @@ type LoadRow struct {
 // ReplicaRow holds the measurements of one replica for one second.
 type ReplicaRow struct {
 	Second, Replica int
-	// Committed counts the requests executed for the first time in this second. It excludes requests that were replayed
-	// after a restart, or skipped by a state transfer. View is the view at the end of the second.
+	// The field Committed counts the requests executed for the first time in this second. It excludes requests that were
+	// replayed after a restart, or skipped by a state transfer. View is the view at the end of the second.
 	Committed int64
 	View      uint64
 	// Up is false if the replica is down or paused at the end of the second.
@@ -39,8 +39,8 @@ type ReplicaRow struct {
 	CPU int64
 	// The Out fields count sent messages, and the In fields count messages that reached a handler. Bytes include framing.
 	MessagesOut, MessagesIn, BytesOut, BytesIn int64
-	// Queued is the total time in ns that the work items handled in this second had waited in the queue of their lane
-	// (event loop). Divided by one second, it gives the average queue length. It is NotRecorded in older tables.
+	// Queued is the total queueing time, in ns, of the work items that the lanes (event loops) handled in this second.
+	// Divided by one second, it gives the average queue length. It is NotRecorded in older tables.
 	Queued int64
 }
 

@@ -19,19 +19,19 @@ const maxRelayCores = 0.85
 // The timeout options that can cause view changes, instance switches and retransmissions. In a nested protocol, these
 // names have a prefix.
 var (
-	viewOptions   = []string{"view_change_timeout", "round_timeout", "election_timeout", "request_timeout", "heartbeat", "lambda", "omega"}
-	switchOptions = []string{"delta"}
-	resendOptions = []string{"client_timeout"}
+	viewChangeTimeoutOptions     = []string{"view_change_timeout", "round_timeout", "election_timeout", "request_timeout", "heartbeat", "lambda", "omega"}
+	instanceSwitchTimeoutOptions = []string{"delta"}
+	resendTimeoutOptions         = []string{"client_timeout"}
 )
 
 // Warn fills in Warnings. It warns if the window misses a fault or is too short, if the gossip settings are deprecated,
 // or if timeouts expired in a run without faults. The texts contain no counts, so that a sweep can merge the warnings
 // of many runs.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
-	r.warnOfWindow(s)
+	r.warnOfFaultsOutsideWindow(s)
 	r.warnOfShortWindow(s, l)
 	r.labelSparseLoad(s)
-	r.markShape(s)
+	r.setShape(s)
 	r.warnOfDeprecatedGossip(s.Gossip)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
 		return
@@ -48,21 +48,21 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 		expected = 1 // the election of the first leader counts as a view change
 	}
 	if r.ViewChanges > expected {
-		warn("view changes without a fault", durationKeys(e, viewOptions))
+		warn("view changes without a fault", durationKeys(e, viewChangeTimeoutOptions))
 	}
 	if c := r.Contention; r.InstanceChanges > 0 && slices.Contains(e.BaseInstances, "quorum") && s.Gateways == nil &&
 		c != nil && c.Overlap.Float() > 1 {
 		warn("instance switches without a fault: Quorum aborts under contention, so it needs one client or gateways.count: 1", nil)
 	} else if r.InstanceChanges > 0 {
-		warn("instance switches without a fault, caused by contention or by a timeout", durationKeys(e, switchOptions))
+		warn("instance switches without a fault, caused by contention or by a timeout", durationKeys(e, instanceSwitchTimeoutOptions))
 	}
 	if l.numResent*100 > l.Offered*maxResentPercent {
-		keys := durationKeys(e, resendOptions)
+		keys := durationKeys(e, resendTimeoutOptions)
 		switch {
 		case s.Gateways != nil: // the measured requests come from devices
 			keys = []string{"gateways.patience"}
 		case len(e.Instances) > 0:
-			keys = durationKeys(e, switchOptions)
+			keys = durationKeys(e, instanceSwitchTimeoutOptions)
 		}
 		warn("many requests were retransmitted without a fault", keys)
 	}
@@ -94,8 +94,8 @@ func (r *Result) warnOfDeprecatedGossip(g *scenario.Gossip) {
 	}
 }
 
-// warnOfWindow warns if the measured window misses a fault or attack.
-func (r *Result) warnOfWindow(s *scenario.Scenario) {
+// warnOfFaultsOutsideWindow warns if the measured window misses a fault or attack.
+func (r *Result) warnOfFaultsOutsideWindow(s *scenario.Scenario) {
 	missed := func(f scenario.Fault) bool {
 		return f.On == nil && f.At > 0 && f.At.Std() < s.Window.Start()
 	}

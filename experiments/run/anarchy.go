@@ -35,9 +35,9 @@ func (x *run) reportAnarchy(r *result.Result, found []protocols.Violation) {
 	since := result.Seconds(void)
 	s := &r.Safety
 	s.VoidS = &since
-	// Anarchy does not excuse a violation from before the guarantees became void, or of a local invariant, which a
-	// correct node must keep however many other nodes are faulty. The list "found" is bounded, but it is in order of
-	// discovery, so it keeps the earliest violations.
+	// Anarchy does not excuse a violation that occurred before the guarantees became void. Nor does it excuse the
+	// violation of a local invariant, which a correct node must keep however many other nodes are faulty. The list
+	// "found" is bounded, but it is in order of discovery, so it keeps the earliest violations.
 	inexcusable := func(v protocols.Violation) bool { return v.At < void || observe.Personal(v.Invariant) }
 	tryExcuse := func(name string, v result.Verdict) {
 		if v == result.Pass || slices.Contains(s.Unchecked, name) || slices.Contains(s.Excused, name) {

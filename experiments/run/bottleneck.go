@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// transmitTime returns the time in nanoseconds to send a number of bytes at a rate in bit/s, with microsecond
+// transmitNanos returns the time in nanoseconds to send a number of bytes at a rate in bit/s, with microsecond
 // precision.
-func transmitTime(bytes, rate int64) int64 {
+func transmitNanos(bytes, rate int64) int64 {
 	if rate == 0 {
 		return 0
 	}
@@ -40,8 +40,8 @@ func (x *run) findBottleneck(from, to counters) (resource string, busy int64) {
 		}
 		link := &x.Topology.Places[x.Place(i)].Link
 		// Cap the time at the window length, because the sent bytes include bytes that a full link has queued or dropped.
-		consider("uplink", min(transmitTime(to.sent[h]-from.sent[h], link.Up), int64(x.s.Window.Measure)))
-		consider("downlink", transmitTime(to.received[h]-from.received[h], link.Down))
+		consider("uplink", min(transmitNanos(to.sentBytesByHost[h]-from.sentBytesByHost[h], link.Up), int64(x.s.Window.Measure)))
+		consider("downlink", transmitNanos(to.receivedBytesByHost[h]-from.receivedBytesByHost[h], link.Down))
 		consider("bus", to.busTimeByHost[h]-from.busTimeByHost[h])
 		consider("cpu", (to.cpuByHost[h]-from.cpuByHost[h])/x.Cores[h])
 	}
@@ -72,25 +72,25 @@ func (x *run) warnOfClientHostBottleneck(r *result.Result, from, to counters) {
 	if x.s.Placement == "shared" {
 		return
 	}
-	// Detect faults and congestion outside the client hosts. Both also fill the clients' TCP windows, but more client
-	// connections would not help against them.
+	// Detect faults and congestion outside the client hosts. Both also fill the clients' TCP windows, but adding client
+	// connections would not help in those cases.
 	congested := len(x.s.Faults) > 0 || r.Validity.BottleneckPermille >= 900 && r.Validity.Bottleneck != "disk" ||
 		slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.Utilization.Float() >= 0.9 })
 	var resource string
 	var limited int
-	for i, n := range to.clients {
+	for i, n := range to.clientStats {
 		h, link := n.Host, x.Links[n.Host]
 		switch {
 		case n.Clients == 1 || x.Lies(n.ID):
 			continue
-		case x.isSaturated(n.CPU - from.clients[i].CPU):
+		case x.isSaturated(n.CPU - from.clientStats[i].CPU):
 			resource = "CPUs"
-		case x.isSaturated(transmitTime(to.sent[h]-from.sent[h], link.Up)),
-			x.isSaturated(transmitTime(to.received[h]-from.received[h], link.Down)):
+		case x.isSaturated(transmitNanos(to.sentBytesByHost[h]-from.sentBytesByHost[h], link.Up)),
+			x.isSaturated(transmitNanos(to.receivedBytesByHost[h]-from.receivedBytesByHost[h], link.Down)):
 			resource = "links"
 		case x.isSaturated(to.busTimeByHost[h] - from.busTimeByHost[h]):
 			resource = "Wi-Fi buses"
-		case !congested && r.Committed > 0 && 5*meanSendWait(from.clients[i], n) > int64(r.LatencyMS.Mean):
+		case !congested && r.Committed > 0 && 5*meanSendWaitNanos(from.clientStats[i], n) > int64(r.LatencyMS.Mean):
 			resource = "TCP connections"
 		default:
 			continue
@@ -98,7 +98,7 @@ func (x *run) warnOfClientHostBottleneck(r *result.Result, from, to counters) {
 		limited++
 	}
 	switch {
-	case limited == 0 || 4*limited < len(to.clients):
+	case limited == 0 || 4*limited < len(to.clientStats):
 	case x.s.Placement == "controller" && (resource == "links" || resource == "Wi-Fi buses"):
 		r.Warnings = append(r.Warnings, "the link of the machine that runs the clients limits the load")
 	default:
@@ -106,8 +106,8 @@ func (x *run) warnOfClientHostBottleneck(r *result.Result, from, to counters) {
 	}
 }
 
-// meanSendWait returns the mean time in nanoseconds that the messages of a process waited in their connections.
-func meanSendWait(from, to *netsim.NodeStats) int64 {
+// meanSendWaitNanos returns the mean time in nanoseconds that the messages of a process waited in their connections.
+func meanSendWaitNanos(from, to *netsim.NodeStats) int64 {
 	var messages uint64
 	for class := range to.Sent {
 		messages += to.Sent[class].Messages - from.Sent[class].Messages

@@ -12,11 +12,11 @@ import (
 )
 
 // payloadTotals counts the transactions of the devices and their results.
-type payloadTotals struct{ requests, requestBytes, results, resultBytes int64 }
+type payloadTotals struct{ requestCount, requestBytes, resultCount, resultBytes int64 }
 
 func (p *payloadTotals) add(st *load.Stats) {
-	p.requests, p.requestBytes = p.requests+int64(st.Submitted), p.requestBytes+int64(st.Bytes)
-	p.results, p.resultBytes = p.results+int64(st.Completed), p.resultBytes+int64(st.ResultBytes)
+	p.requestCount, p.requestBytes = p.requestCount+int64(st.Submitted), p.requestBytes+int64(st.Bytes)
+	p.resultCount, p.resultBytes = p.resultCount+int64(st.Completed), p.resultBytes+int64(st.ResultBytes)
 }
 
 // countHostsOn counts how many of the selected nodes' hosts are on the given channel, and how many are not.
@@ -40,7 +40,7 @@ func (x *run) countHostsOn(channel string, selected func(protocols.NodeID) bool)
 // bytes per second. It returns 0 if transactions can avoid the channel. It also returns 0 for workloads other than the
 // marketplace, because their operations need not reach every replica.
 func (x *run) channelMaxRate(c *topology.Channel, capacity int64, p payloadTotals) result.Fixed {
-	if !x.workload.App.Ledger || p.results == 0 || x.s.Placement == "shared" || x.s.Membership != nil {
+	if !x.workload.App.Ledger || p.resultCount == 0 || x.s.Placement == "shared" || x.s.Membership != nil {
 		return 0
 	}
 	replicas, otherReplicas := x.countHostsOn(c.Name, protocols.NodeID.IsReplica)
@@ -58,7 +58,7 @@ func (x *run) channelMaxRate(c *topology.Channel, capacity int64, p payloadTotal
 		on, off = [2]int64{replicas + 1, 1}, [2]int64{replicas, 0}
 	}
 	const scale = 100 // keeps fractions of a byte
-	request, reply := scale*p.requestBytes/p.requests, scale*p.resultBytes/p.results
+	request, reply := scale*p.requestBytes/p.requestCount, scale*p.resultBytes/p.resultCount
 	bytes := (devices*(on[0]*request+on[1]*reply) + otherDevices*(off[0]*request+off[1]*reply)) / (devices + otherDevices)
 	if bytes == 0 {
 		return 0

@@ -7,8 +7,8 @@
 //
 // Load is offered in three phases: warm-up, measurement window and cool-down. After that no new operations arrive, but
 // permanent faults stay active. The run continues until every operation is answered, including those that still wait
-// for a free client. It ends earlier if the liveness bound, the time allowed for an answer, has passed. Operations that
-// are still unanswered are counted, with the timeout as their latency. The latencies of Byzantine clients are not
+// for a free client. The run ends earlier if the liveness bound, the time allowed for an answer, has passed. Operations
+// that are still unanswered are counted, with the timeout as their latency. The latencies of Byzantine clients are not
 // measured.
 //
 // A cost is the increase of a counter during the window, divided by the number of requests answered in the window.

@@ -18,9 +18,9 @@ import (
 
 // resourceDoubling doubles one resource, either in a shallow copy of the scenario or in the assembly of a rerun.
 type resourceDoubling struct {
-	resource, change string
-	changeScenario   func(*scenario.Catalog, *scenario.Scenario) error
-	changeHardware   func(*assembly.Assembly)
+	resource, description string
+	changeScenario        func(*scenario.Catalog, *scenario.Scenario) error
+	changeHardware        func(*assembly.Assembly)
 }
 
 // inFlightOptionPatterns match the options that bound the requests in flight: the size of a batch, and the number of
@@ -38,7 +38,7 @@ func (x *run) resourceDoublings() []resourceDoubling {
 	list := []resourceDoubling{x.doubleClients()}
 	hardware := func(present bool, resource, change string, apply func(*assembly.Assembly)) {
 		if present {
-			list = append(list, resourceDoubling{resource: resource, change: change, changeHardware: apply})
+			list = append(list, resourceDoubling{resource: resource, description: change, changeHardware: apply})
 		}
 	}
 	shared := len(x.Topology.Channels) > 0
@@ -49,13 +49,13 @@ func (x *run) resourceDoublings() []resourceDoubling {
 	hardware(shared, "channel", "speed of the shared channels", doubleChannels)
 	hardware(x.Topology.HasUplinks(), "site-uplink", "rate of the sites' shared uplinks", doubleUplinks)
 	for _, names := range inFlightOptionPatterns {
-		if d := x.doubleOptions(names); d.change != "" {
+		if d := x.doubleOptions(names); d.description != "" {
 			list = append(list, d)
 		}
 	}
 	if g := x.s.Gateways; g != nil && 2*g.Batch <= maxGatewayBatch {
 		list = append(list, resourceDoubling{
-			resource: "window", change: "gateways.batch",
+			resource: "window", description: "gateways.batch",
 			changeScenario: doubleGatewayBatch,
 		})
 	}
@@ -116,7 +116,7 @@ func doubleChannels(a *assembly.Assembly) {
 	}
 }
 
-// doubleOptions doubles the protocol's options whose names match, where their bounds allow it.
+// doubleOptions doubles each protocol option whose name matches the given pattern, if the option's bounds allow it.
 func (x *run) doubleOptions(names *regexp.Regexp) resourceDoubling {
 	values := map[string]int64{}
 	for _, o := range x.Entry.Options {
@@ -127,7 +127,7 @@ func (x *run) doubleOptions(names *regexp.Regexp) resourceDoubling {
 		}
 	}
 	return resourceDoubling{
-		resource: "window", change: strings.Join(slices.Sorted(maps.Keys(values)), ", "),
+		resource: "window", description: strings.Join(slices.Sorted(maps.Keys(values)), ", "),
 		changeScenario: func(_ *scenario.Catalog, s *scenario.Scenario) error {
 			s.Options.Resolved = s.Options.Resolved.With(values)
 			return nil
@@ -143,10 +143,10 @@ func doubleGatewayBatch(_ *scenario.Catalog, s *scenario.Scenario) error {
 
 // doubleClients doubles the load, and the CPU speed of the hosts that generate it.
 func (x *run) doubleClients() resourceDoubling {
-	d := resourceDoubling{resource: "clients", change: "clients", changeScenario: doubleLoad}
+	d := resourceDoubling{resource: "clients", description: "clients", changeScenario: doubleLoad}
 	d.changeHardware = func(a *assembly.Assembly) { a.Costs.Client = modifiedProfiles(a.Costs.Client, halveCPUCosts) }
 	if x.s.Workload.Rate > 0 {
-		d.change = "clients, workload.rate"
+		d.description = "clients, workload.rate"
 	}
 	return d
 }

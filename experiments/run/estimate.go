@@ -25,7 +25,7 @@ const (
 	bytesPerLedgerOp         = 2 << 10 // per replica, because the ledger retains all trades
 	workPerLedgerOp          = 10      // work of one ledger operation, where one message counts as 1
 	workPerReplicaPairSecond = 50      // work per second for the messages between two idle replicas
-	bytesPerMember           = 300 << 10
+	bytesPerGossipMember     = 300 << 10
 	workPerGossipExchange    = 4 // work per gossip member, successor and round, excluding the work for the updates
 	workPerUpdate            = 0.1
 	bytesPerLeaf             = 30 << 10
@@ -85,7 +85,7 @@ func Estimate(s *scenario.Scenario) (work float64, memory int64) {
 	}
 	if g := s.Gossip; g != nil {
 		work += seconds / g.Round.Std().Seconds() * float64(g.Nodes*g.Successors) * (workPerGossipExchange + workPerUpdate*float64(g.Updates))
-		bytes += bytesPerMember * float64(g.Nodes)
+		bytes += bytesPerGossipMember * float64(g.Nodes)
 	}
 	return work, int64(min(bytes, math.MaxInt64/2))
 }

@@ -139,7 +139,7 @@ func simSingleClusterBaseline(
 	ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options,
 ) (*result.Outcome, error) {
 	x := newRun(s.Ledgers()[0], opt)
-	x.amendCrew = func(crew *assembly.Crew) { crew.Device = fedsim.LocalDevices(x.s, x.workload.Gateways) }
+	x.changeCrew = func(crew *assembly.Crew) { crew.Device = fedsim.LocalDevices(x.s, x.workload.Gateways) }
 	x.reconnectedAt = fedsim.Reconnected(s)
 	if err := x.build(c); err != nil {
 		return nil, err
@@ -157,8 +157,8 @@ func simSingleClusterBaseline(
 		UplinkBytesPerReq: result.FixedRatio(x.uplinkBytes(), r.Committed),
 	}
 	r.Cell, r.ConfigHash, r.Topology, r.Costs, r.Placement, r.Uplinks = s.ID(), s.Hash(), s.Topology, s.Costs, nil, nil
-	// Drop warnings that assume a fault-free run. The run had uplink outages, but its scenario does not list them as
-	// faults.
+	// Drop warnings that assume a fault-free run. This run was not fault-free: it had uplink outages, although its
+	// scenario does not list them as faults.
 	if x.reconnectedAt > 0 {
 		r.Warnings = slices.DeleteFunc(r.Warnings, func(w string) bool { return strings.Contains(w, "without a fault") })
 	}

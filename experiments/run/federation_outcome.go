@@ -24,7 +24,7 @@ func (f *federationRun) outcome() *result.Outcome {
 		x.validityEvidence.Stopped = f.stopped
 		x.closeLoads()
 		parts[i] = x.measure(x.windowCounters[0], x.windowCounters[1]).Result
-		parts[i].Sim = x.describeSim(0)
+		parts[i].Sim = x.simStats(0)
 		return nil
 	})
 	f.mergeSamples()
@@ -32,7 +32,7 @@ func (f *federationRun) outcome() *result.Outcome {
 	r.SetLoad(load)
 	r.SetSpike(f.s, load)
 	fedsim.Merge(r, f.Ledgers, parts)
-	r.Sim, r.Federation = mergeSimStats(parts, time.Since(f.watchedRun.Started)), f.describe(r.Committed)
+	r.Sim, r.Federation = mergeSimStats(parts, time.Since(f.watchedRun.Started)), f.federationResult(r.Committed)
 	usage := f.runs[0].usage()
 	for _, x := range f.runs[1:] {
 		usage.Add(x.usage())
@@ -65,7 +65,7 @@ func (f *federationRun) addViolation(r *result.Result, invariant, detail string)
 	})
 }
 
-func (f *federationRun) describe(committed int64) *result.Federation {
+func (f *federationRun) federationResult(committed int64) *result.Federation {
 	hub, p := f.runs[0], f.Payments(f.now, !f.auditor.Complete())
 	p.UplinkBytes = result.FixedRatio(hub.uplinkBytes(), p.Sent)
 	from, window := slices.Concat(hub.windowCounters[0].busyTimeByLane, hub.windowCounters[0].cpuByGateway),

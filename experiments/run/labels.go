@@ -16,8 +16,8 @@ func profilesOf(c *assembly.Costs) []result.Profile {
 	return list
 }
 
-// labelsOf reports which CPU costs of replicas are measured, and which are assumed.
-func labelsOf(c *assembly.Costs) []string {
+// cpuCostLabels reports which CPU costs of replicas are measured, and which are assumed.
+func cpuCostLabels(c *assembly.Costs) []string {
 	var list []string
 	for _, p := range c.Used[:c.Replicas] {
 		switch {

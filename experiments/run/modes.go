@@ -45,7 +45,7 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 		return nil
 	}
 	if s.Mode == scenario.Cluster {
-		if err := checkMachines(s, fail); err != nil {
+		if err := checkClusterMode(s, fail); err != nil {
 			return err
 		}
 	}
@@ -106,9 +106,9 @@ func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args 
 	return nil
 }
 
-// checkMachines rejects settings that mode "cluster" cannot apply, because that mode uses real machines and unshaped
+// checkClusterMode rejects settings that mode "cluster" cannot apply, because that mode uses real machines and unshaped
 // links.
-func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
+func checkClusterMode(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 	switch {
 	case s.TopologyFile == nil && !slices.Contains(setup.Unshaped, s.Topology):
 		return fail("topology", "mode cluster uses the real network links, and cannot emulate topology %s; "+

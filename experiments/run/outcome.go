@@ -23,34 +23,34 @@ import (
 
 // counters holds cumulative totals since the start of a run.
 type counters struct {
-	messages, bytes uint64
-	macs            []uint64 // per replica
-	signs, verifies uint64
-	cpu             int64
-	cpuByReplica    []int64                 // per replica
-	busyTimeByLane  []int64                 // CPU time of each event loop of the non-Byzantine replicas
-	cpuByGateway    []int64                 // CPU of each gateway or portal
-	cpuByHost       map[netsim.HostID]int64 // CPU time
-	syncTimeByHost  map[netsim.HostID]int64 // time that syncs take
-	sent, received  map[netsim.HostID]int64 // bytes on the link
-	busTimeByHost   map[netsim.HostID]int64 // busy time of the Wi-Fi bus
-	channels        []netsim.ChannelStats
-	uplinks         []netsim.UplinkStats
-	messageTypes    []netsim.TypeStats
-	payload         payloadTotals
-	clients         []*netsim.NodeStats // the processes that generate the load
-	generators      loadcheck.Counts
-	operationBytes  uint64 // bytes of submitted operations
-	clientLinkBytes uint64 // bytes on the links of clients, in both directions
-	gossip          gossip.Counters
+	messages, bytes                      uint64
+	macsByReplica                        []uint64 // per replica
+	signs, verifies                      uint64
+	cpuNanos                             int64
+	cpuByReplica                         []int64                 // per replica
+	busyTimeByLane                       []int64                 // CPU time of each event loop of the non-Byzantine replicas
+	cpuByGateway                         []int64                 // CPU of each gateway or portal
+	cpuByHost                            map[netsim.HostID]int64 // CPU time
+	syncTimeByHost                       map[netsim.HostID]int64 // time spent in disk syncs
+	sentBytesByHost, receivedBytesByHost map[netsim.HostID]int64 // bytes on the link
+	busTimeByHost                        map[netsim.HostID]int64 // busy time of the Wi-Fi bus
+	channels                             []netsim.ChannelStats
+	uplinks                              []netsim.UplinkStats
+	messageTypes                         []netsim.TypeStats
+	payload                              payloadTotals
+	clientStats                          []*netsim.NodeStats // the processes that generate the load
+	generators                           loadcheck.Counts
+	operationBytes                       uint64 // bytes of submitted operations
+	clientLinkBytes                      uint64 // bytes on the links of clients, in both directions
+	gossip                               gossip.Counters
 }
 
 func (x *run) readCounters() counters {
 	st := x.Sim.Stats()
 	perHost := func() map[netsim.HostID]int64 { return make(map[netsim.HostID]int64) }
 	c := counters{
-		macs: make([]uint64, x.s.Machines()), cpuByReplica: make([]int64, x.s.Machines()), cpuByHost: perHost(),
-		syncTimeByHost: perHost(), sent: perHost(), received: perHost(),
+		macsByReplica: make([]uint64, x.s.Machines()), cpuByReplica: make([]int64, x.s.Machines()), cpuByHost: perHost(),
+		syncTimeByHost: perHost(), sentBytesByHost: perHost(), receivedBytesByHost: perHost(),
 		busTimeByHost: perHost(), channels: st.Channels, uplinks: st.Uplinks, messageTypes: st.Types,
 	}
 	for _, l := range x.loads {
@@ -73,8 +73,8 @@ func (x *run) readCounters() counters {
 		for class, t := range n.Sent {
 			c.messages += t.Messages
 			c.bytes += t.Bytes
-			c.sent[n.Host] += int64(t.Wire)
-			c.received[n.Host] += int64(n.Received[class].Wire)
+			c.sentBytesByHost[n.Host] += int64(t.Wire)
+			c.receivedBytesByHost[n.Host] += int64(n.Received[class].Wire)
 		}
 		c.cpuByHost[n.Host] += n.CPU
 		c.busTimeByHost[n.Host] = n.BusTime
@@ -86,16 +86,16 @@ func (x *run) readCounters() counters {
 			if p := x.Costs.Replica(x.Place(int(n.ID))); p != nil {
 				c.syncTimeByHost[n.Host] += p.DiskTime(int64(n.Fsyncs), int64(n.Records), int64(n.LogBytes)) / 1000
 			}
-			c.macs[n.ID] = n.Ops[protocols.OpMAC] + n.Ops[protocols.OpMACVerify]
-			c.cpu += n.CPU
+			c.macsByReplica[n.ID] = n.Ops[protocols.OpMAC] + n.Ops[protocols.OpMACVerify]
+			c.cpuNanos += n.CPU
 			c.cpuByReplica[n.ID] = n.CPU
 			c.signs += n.Ops[protocols.OpSign]
 			c.verifies += n.Ops[protocols.OpVerify] + n.Ops[protocols.OpAppVerify]
 		case n.ID >= gateway.First && n.ID.IsClient(), enrol.IsAgent(n.ID):
 			c.cpuByGateway = append(c.cpuByGateway, n.CPU)
-			c.cpu += n.CPU
+			c.cpuNanos += n.CPU
 		case x.isLoadGenerator(n.ID):
-			c.clients = append(c.clients, n)
+			c.clientStats = append(c.clientStats, n)
 			for class := range n.Sent {
 				c.clientLinkBytes += n.Sent[class].Wire + n.Received[class].Wire
 			}
@@ -123,7 +123,7 @@ func (x *run) sampleTimeline() {
 		if !n.ID.IsReplica() {
 			continue
 		}
-		row := result.ReplicaRow{Second: second, Replica: int(n.ID), View: x.progress.view[n.ID], Up: !n.Down && !n.Paused}
+		row := result.ReplicaRow{Second: second, Replica: int(n.ID), View: x.progress.viewByReplica[n.ID], Up: !n.Down && !n.Paused}
 		// The count decreases only if speculative execution was rolled back.
 		row.Committed = max(x.progress.executedCounts[n.ID]-x.lastExecutedCounts[n.ID], 0)
 		x.lastExecutedCounts[n.ID] = x.progress.executedCounts[n.ID]
@@ -157,16 +157,16 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	x.checkDeviceLiveness(r)
 	x.checkAnyAnswered(r)
 	x.reportAnarchy(r, append(found, x.checkLateAnswers(r)...))
-	for k := range x.progress.views { //lint:allow determinism counting only
+	for k := range x.progress.seenViews { //lint:allow determinism counting only
 		if k.view > 0 {
 			r.ViewChanges++
 		}
 	}
 	r.Contention = new(result.Contention)
-	x.meter.Report(r.Contention)
-	x.order.Report(r.Contention)
+	x.contentionMeter.Report(r.Contention)
+	x.arrivalOrder.Report(r.Contention)
 	x.switches.report(r)
-	r.Ratios = x.ratios.list
+	r.Ratios = x.ratios.recordedRatios
 	total := s.Window.Total()
 	for i := range s.Faults {
 		if iv, ok := Interval(&s.Faults[i], total); ok {
@@ -176,7 +176,7 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	sort.SliceStable(r.Faults, func(i, j int) bool { return r.Faults[i].FromS < r.Faults[j].FromS })
 	x.usage().Report(r, s)
 	x.gossip.Report(r, from.gossip, to.gossip, s.Window.Measure.Std(), x.Costs.Charged())
-	r.Labels = append(r.Labels, labelsOf(x.Costs)...)
+	r.Labels = append(r.Labels, cpuCostLabels(x.Costs)...)
 	if x.timelineFull {
 		r.Labels = append(r.Labels, fmt.Sprintf("the timeline ends after %d s, at its bound of %d rows", len(x.timeline)/s.Machines(), maxTimelineRows))
 	}
@@ -192,8 +192,8 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	window := int64(s.Window.Measure)
 	if x.Costs.Charged() {
 		busiest := int64(0)
-		for i, n := range to.clients {
-			busiest = max(busiest, n.CPU-from.clients[i].CPU)
+		for i, n := range to.clientStats {
+			busiest = max(busiest, n.CPU-from.clientStats[i].CPU)
 		}
 		r.Validity.GeneratorCPUPermille = int(busiest * 1000 / max(window, 1))
 		resource, busy := x.findBottleneck(from, to)
@@ -213,7 +213,7 @@ func (x *run) measure(from, to counters) *result.Outcome {
 func (x *run) outcome() (*result.Outcome, error) {
 	out := x.measure(x.windowCounters[0], x.windowCounters[1])
 	stats.Judge(out, stats.DefaultGates)
-	for _, a := range []attachment{x.trace, x.requests, &x.messageStats, ChainsOf(x.Sim), gossipEvidence{x}} {
+	for _, a := range []attachment{x.trace, x.requestLog, &x.messageStats, ChainsOf(x.Sim), gossipEvidence{x}} {
 		if err := a.attach(out); err != nil {
 			return nil, err
 		}
@@ -306,15 +306,17 @@ func (x *run) usage() *usage.Window {
 		OperationBytes: to.operationBytes - from.operationBytes, ClientBytes: new(to.clientLinkBytes - from.clientLinkBytes),
 	}
 	busiest := int64(0)
-	for i := range to.macs {
-		w.MaxReplicaMACs = max(w.MaxReplicaMACs, to.macs[i]-from.macs[i])
+	for i := range to.macsByReplica {
+		w.MaxReplicaMACs = max(w.MaxReplicaMACs, to.macsByReplica[i]-from.macsByReplica[i])
 		busiest = max(busiest, to.cpuByReplica[i]-from.cpuByReplica[i])
 	}
 	if x.Costs.Charged() { // without CPU profiles, CPU time and the price of hosts are unknown
-		w.CPU, w.MaxReplicaCPU = new(to.cpu-from.cpu), &busiest
+		w.CPU, w.MaxReplicaCPU = new(to.cpuNanos-from.cpuNanos), &busiest
 		w.Hosts, w.Traffic = x.Metered(
 			func(h netsim.HostID) int64 { return to.cpuByHost[h] - from.cpuByHost[h] },
-			func(h netsim.HostID) int64 { return to.sent[h] - from.sent[h] + to.received[h] - from.received[h] })
+			func(h netsim.HostID) int64 {
+				return to.sentBytesByHost[h] - from.sentBytesByHost[h] + to.receivedBytesByHost[h] - from.receivedBytesByHost[h]
+			})
 		// Add the uplinks' prices only if the scenario sets no traffic price, because such a price overrides all prices in
 		// the topology.
 		if x.s.Prices.Traffic == 0 {

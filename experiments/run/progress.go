@@ -15,13 +15,13 @@ import (
 type progressTracker struct {
 	executedCounts []int64  // requests executed for the first time
 	maxIndex       []uint64 // highest index executed or adopted so far
-	view           []uint64
+	viewByReplica  []uint64
 	faulty         []bool
 	primary        protocols.NodeID
-	views          map[viewKey]bool
-	// collector is the id of the ledger-time collector. unansweredAgentOps holds the unanswered operations that this
+	seenViews      map[viewKey]bool
+	// collectorID is the id of the ledger-time collector. unansweredAgentOps holds the unanswered operations that this
 	// collector and the gossip agents invoked before loadEnd. These operations must be answered like those of any client.
-	collector          protocols.NodeID
+	collectorID        protocols.NodeID
 	loadEnd            protocols.Time
 	unansweredAgentOps map[protocols.RequestKey]bool
 }
@@ -33,15 +33,15 @@ type viewKey struct {
 
 func newProgressTracker(n int, collector protocols.NodeID, until protocols.Time) *progressTracker {
 	return &progressTracker{
-		executedCounts: make([]int64, n), maxIndex: make([]uint64, n), view: make([]uint64, n),
-		faulty: make([]bool, n), views: make(map[viewKey]bool),
-		collector: collector, loadEnd: until, unansweredAgentOps: make(map[protocols.RequestKey]bool),
+		executedCounts: make([]int64, n), maxIndex: make([]uint64, n), viewByReplica: make([]uint64, n),
+		faulty: make([]bool, n), seenViews: make(map[viewKey]bool),
+		collectorID: collector, loadEnd: until, unansweredAgentOps: make(map[protocols.RequestKey]bool),
 	}
 }
 
 // Observe implements protocols.Observer.
 func (p *progressTracker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if node == p.collector || node.IsClient() && node >= scenario.FirstValidator {
+	if node == p.collectorID || node.IsClient() && node >= scenario.FirstValidator {
 		k := protocols.RequestKey{Client: node, Timestamp: ev.Timestamp}
 		switch {
 		case ev.Kind == protocols.EventInvoked && at < p.loadEnd:
@@ -71,10 +71,10 @@ func (p *progressTracker) Observe(at protocols.Time, node protocols.NodeID, ev *
 		if ev.Index > 0 {
 			break
 		}
-		p.view[node] = ev.View
-		p.views[viewKey{ev.Path, ev.View}] = true
+		p.viewByReplica[node] = ev.View
+		p.seenViews[viewKey{ev.Path, ev.View}] = true
 		// Track the primary of the view that most correct replicas are in.
-		views := append([]uint64(nil), p.view...)
+		views := append([]uint64(nil), p.viewByReplica...)
 		sort.Slice(views, func(i, j int) bool { return views[i] < views[j] })
 		if ev.View >= views[len(views)/2] {
 			p.primary = ev.Peer

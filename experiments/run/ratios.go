@@ -14,9 +14,9 @@ const maxThroughputRatios = 4096
 // throughputRatioRecorder records how the master instance's throughput compares with the backup instances' throughput,
 // in protocols such as RBFT. It uses the measurements of one correct replica.
 type throughputRatioRecorder struct {
-	isCorrect func(protocols.NodeID) bool
-	node      protocols.NodeID // the recorded replica: the first correct replica that reported a ratio
-	list      []result.Ratio
+	isCorrect      func(protocols.NodeID) bool
+	node           protocols.NodeID // the recorded replica: the first correct replica that reported a ratio
+	recordedRatios []result.Ratio
 }
 
 func newThroughputRatioRecorder(correct func(protocols.NodeID) bool) *throughputRatioRecorder {
@@ -26,11 +26,11 @@ func newThroughputRatioRecorder(correct func(protocols.NodeID) bool) *throughput
 // Observe implements protocols.Observer.
 func (x *throughputRatioRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	c, ok := ev.Numbers.(protocols.InstancesCompared)
-	if !ok || !x.isCorrect(node) || x.node != protocols.Nobody && node != x.node || len(x.list) >= maxThroughputRatios {
+	if !ok || !x.isCorrect(node) || x.node != protocols.Nobody && node != x.node || len(x.recordedRatios) >= maxThroughputRatios {
 		return
 	}
 	x.node = node
-	x.list = append(x.list, result.Ratio{AtS: result.Seconds(at), Master: int64(c.Master), Backup: int64(c.Backup), Limit: int64(c.Limit), View: int64(c.View)})
+	x.recordedRatios = append(x.recordedRatios, result.Ratio{AtS: result.Seconds(at), Master: int64(c.Master), Backup: int64(c.Backup), Limit: int64(c.Limit), View: int64(c.View)})
 }
 
 // Finish implements protocols.Observer.

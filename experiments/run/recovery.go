@@ -76,7 +76,7 @@ func (m *recoveryMeter) add(radio int, s *protocols.Sample) {
 	}
 	latency := min(max(s.Finished.Sub(max(s.Intended, m.failoverEndByRadio[radio])), 0), m.timeout)
 	if s.Outcome == protocols.TimedOut || s.Outcome == protocols.Dropped {
-		latency, p.censored = m.timeout, p.censored+1
+		latency, p.censoredCount = m.timeout, p.censoredCount+1
 	}
 	_ = p.RecordValue(int64(latency)) // cannot fail: the latency is capped at the histogram's maximum
 	p.sum, p.longest = p.sum+int64(latency), max(p.longest, int64(latency))
@@ -96,9 +96,9 @@ func (m *recoveryMeter) result() *result.Recovery {
 // latencyHistogram holds latencies in nanoseconds.
 type latencyHistogram struct {
 	*hdrhistogram.Histogram
-	sum, longest, censored int64
+	sum, longest, censoredCount int64
 }
 
 func (p *latencyHistogram) summary() result.Latency {
-	return result.Summarise(p.Histogram, p.sum, p.longest, p.censored)
+	return result.Summarise(p.Histogram, p.sum, p.longest, p.censoredCount)
 }

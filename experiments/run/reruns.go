@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// minBottleneckSpeedup is 1.25. A resource counts as the bottleneck only if doubling it raises the goodput by at least
-// this factor.
+// A resource counts as the bottleneck only if doubling it raises the goodput by at least the factor
+// minBottleneckSpeedup (1.25).
 const minBottleneckSpeedup = result.Fixed(1_250_000)
 
 // confirmBottleneck repeats a finished run once per resource, with that resource doubled. It does so only if the
@@ -26,7 +26,7 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 	b := new(result.Bottleneck)
 	doublings := x.resourceDoublings()
 	for i, d := range doublings {
-		rerun := result.Rerun{Resource: d.resource, Change: d.change, MeanLatencyMS: result.None}
+		rerun := result.Rerun{Resource: d.resource, Change: d.description, MeanLatencyMS: result.None}
 		doubled, err := d.run(ctx, c, *x.s, len(doublings)-1-i)
 		switch {
 		case ctx.Err() != nil:

@@ -41,9 +41,9 @@ type Options struct {
 }
 
 const (
-	livenessBound = time.Minute
-	chainID       = 7
-	clusterID     = 1
+	defaultLivenessBound = time.Minute
+	chainID              = 7
+	clusterID            = 1
 	// minTransactionsBetweenAudits is the minimum number of transactions between two audits of the marketplace. A large
 	// ledger has far more rows than are changed between two checkpoints, so an audit at every checkpoint would dominate
 	// the run.
@@ -65,8 +65,8 @@ type run struct {
 	switches           *instanceSwitchRecorder // nil unless the protocol is a composition
 	ratios             *throughputRatioRecorder
 	recovery           *recoveryMeter
-	order              *contention.Order
-	meter              *contention.Meter
+	arrivalOrder       *contention.Order
+	contentionMeter    *contention.Meter
 	checker            *observe.Checker
 	liveness           *liveness.Checker // nil without checks.liveness, or if GST is not known in advance
 	anarchy            *observe.Anarchy  // nil if the protocol's guarantees do not depend on anarchy
@@ -81,7 +81,7 @@ type run struct {
 	lastExecutedCounts []int64 // per replica, at the last timeline sample
 	timelineFull       bool    // the timeline has reached its bound
 	trace              *traceFile
-	requests           *requestFile
+	requestLog         *requestFile
 	criticalPathSum    netsim.CriticalPath      // sum over the answered requests in the window
 	changeHardware     func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
 	windowCounters     []counters               // counters at the start and at the end of the measurement window
@@ -89,7 +89,7 @@ type run struct {
 	// The remaining fields are used only for a ledger of a federation, or for the federation's single-cluster baseline.
 	ledger        *fedsim.Ledger
 	samples       []protocols.Sample // request samples from the current step of the federation's simulation
-	amendCrew     func(*assembly.Crew)
+	changeCrew    func(*assembly.Crew)
 	reconnectedAt protocols.Time // the end of the last outage of an uplink
 }
 
@@ -132,14 +132,14 @@ func (x *run) simulate(ctx context.Context) (*result.Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Result.Sim = x.describeSim(time.Since(start))
+	out.Result.Sim = x.simStats(time.Since(start))
 	if x.opt.Inspect != nil {
 		x.opt.Inspect(x.Sim)
 	}
 	return out, nil
 }
 
-func (x *run) describeSim(wall time.Duration) *result.Sim {
+func (x *run) simStats(wall time.Duration) *result.Sim {
 	st := x.Sim.Stats()
 	return &result.Sim{
 		VirtualS: result.Seconds(st.Now), WallS: result.Seconds(wall), Events: int64(st.Events),
@@ -192,7 +192,7 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.recorder, err = x.newRecorder(classes); err != nil {
 		return err
 	}
-	if x.requests, err = newRequestFile(s, x.workload.App.Classes); err != nil {
+	if x.requestLog, err = newRequestFile(s, x.workload.App.Classes); err != nil {
 		return err
 	}
 	if err := x.configureTracing(); err != nil {
@@ -221,8 +221,8 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.workload.Gateways != nil {
 		x.UseGateways(&crew, x.workload, crew.Agent, func(instance uint64, n int) { x.switches.countAnswered(x.Sim.Now(), instance, n) })
 	}
-	if x.amendCrew != nil {
-		x.amendCrew(&crew)
+	if x.changeCrew != nil {
+		x.changeCrew(&crew)
 	}
 	return x.Build(crew)
 }
@@ -290,9 +290,9 @@ func (x *run) newObservers() []protocols.Observer {
 	x.checker = observe.New(oc)
 	x.ratios = newThroughputRatioRecorder(x.Correct)
 	from, to := protocols.Time(s.Window.Start()), protocols.Time(s.Window.End())
-	x.order = contention.NewOrder(s.Machines(), from, to, arrivalOrderModel(s, x.Topology))
-	x.meter = contention.NewMeter(x.workload.App.Touches, from, to)
-	list := []protocols.Observer{x.checker, x.progress, x.ratios, x.order}
+	x.arrivalOrder = contention.NewOrder(s.Machines(), from, to, arrivalOrderModel(s, x.Topology))
+	x.contentionMeter = contention.NewMeter(x.workload.App.Touches, from, to)
+	list := []protocols.Observer{x.checker, x.progress, x.ratios, x.arrivalOrder}
 	if x.switches = newInstanceSwitchRecorder(x.Entry, x.Correct, x.Collector(), from, to); x.switches != nil {
 		list = append(list, x.switches)
 	}
@@ -325,16 +325,16 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 			Started: tap.Started,
 			Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
 				tap.Invoked(at, id)
-				x.meter.Invoked(at, client, id, op)
+				x.contentionMeter.Invoked(at, client, id, op)
 			},
 			Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 				tap.Completed(at, c.ID)
-				x.meter.Completed(at, client, c.ID)
+				x.contentionMeter.Completed(at, client, c.ID)
 				x.switches.countAnswered(at, c.View, 1) // a device reports no instance, so its gateway does the counting
 			},
 			Restarted: func(at protocols.Time, client protocols.NodeID) {
 				tap.Abandon(at)
-				x.meter.Restarted(at, client)
+				x.contentionMeter.Restarted(at, client)
 			},
 		})
 	}
@@ -344,7 +344,7 @@ func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 			if x.ledger != nil {
 				x.samples = append(x.samples, sample)
 			}
-			x.requests.add(&sample)
+			x.requestLog.add(&sample)
 			x.addCriticalPath(&sample)
 			x.recovery.add(i, &sample)
 			if x.watchedRun.Answered++; sample.Outcome == protocols.TimedOut {
@@ -421,7 +421,7 @@ func (x *run) maxRequestWait() time.Duration {
 	if b := x.s.Checks.LivenessBound.Std(); b > 0 {
 		return b
 	}
-	return livenessBound
+	return defaultLivenessBound
 }
 
 // hasTriggeredFault reports whether any fault is triggered by an event, so that its end is not known in advance.

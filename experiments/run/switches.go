@@ -16,14 +16,14 @@ type instanceSwitchRecorder struct {
 	isCorrect          func(protocols.NodeID) bool
 	timeCollector      protocols.NodeID // the collector of ledger time, whose requests do not belong to the load
 	lastEndedInstance  uint64           // number of the last instance that a correct replica stopped
-	list               []result.Switch
-	firstPendingSwitch int // index in list of the first instance switch that still awaits a commit
+	recordedSwitches   []result.Switch
+	firstPendingSwitch int // index in recordedSwitches of the first instance switch that still awaits a commit
 
-	stops, committed, answeredInWindow shares.Counts
-	// windowStart and windowEnd bound the measurement window. aborts counts how often an instance of the composition's
-	// first protocol ended within that window.
+	stopCounts, committedCounts, answeredInWindow shares.Counts
+	// windowStart and windowEnd bound the measurement window. abortCount counts how often an instance of the
+	// composition's first protocol ended within that window.
 	windowStart, windowEnd protocols.Time
-	aborts                 int64
+	abortCount             int64
 }
 
 // newInstanceSwitchRecorder returns nil unless the protocol is a composition.
@@ -36,7 +36,7 @@ func newInstanceSwitchRecorder(
 	n := len(e.Instances)
 	return &instanceSwitchRecorder{
 		instanceKinds: e.Instances, isCorrect: correct, timeCollector: ignored, windowStart: from, windowEnd: to,
-		stops: make(shares.Counts, n), committed: make(shares.Counts, n), answeredInWindow: make(shares.Counts, n),
+		stopCounts: make(shares.Counts, n), committedCounts: make(shares.Counts, n), answeredInWindow: make(shares.Counts, n),
 	}
 }
 
@@ -58,12 +58,12 @@ func (x *instanceSwitchRecorder) Observe(at protocols.Time, node protocols.NodeI
 			x.recordStop(at, &e)
 		}
 	case protocols.EventAccepted:
-		for ; x.firstPendingSwitch < len(x.list) && uint64(x.list[x.firstPendingSwitch].Instance) < ev.View; x.firstPendingSwitch++ {
-			took := result.Millis(at) - result.Millis(x.list[x.firstPendingSwitch].AtS)
-			x.list[x.firstPendingSwitch].TookMS = &took
+		for ; x.firstPendingSwitch < len(x.recordedSwitches) && uint64(x.recordedSwitches[x.firstPendingSwitch].Instance) < ev.View; x.firstPendingSwitch++ {
+			took := result.Millis(at) - result.Millis(x.recordedSwitches[x.firstPendingSwitch].AtS)
+			x.recordedSwitches[x.firstPendingSwitch].TookMS = &took
 		}
 		if node != x.timeCollector {
-			x.committed.Add(ev.View, 1)
+			x.committedCounts.Add(ev.View, 1)
 		}
 	}
 }
@@ -71,12 +71,12 @@ func (x *instanceSwitchRecorder) Observe(at protocols.Time, node protocols.NodeI
 func (x *instanceSwitchRecorder) recordStop(at protocols.Time, e *protocols.InstanceEnded) {
 	x.lastEndedInstance = e.Instance
 	from := shares.Kind(x.instanceKinds, e.Instance)
-	x.stops.Add(e.Instance, 1)
+	x.stopCounts.Add(e.Instance, 1)
 	if from == x.instanceKinds[0] && at >= x.windowStart && at < x.windowEnd {
-		x.aborts++
+		x.abortCount++
 	}
-	if len(x.list) < shares.MaxSwitches {
-		x.list = append(x.list, result.Switch{
+	if len(x.recordedSwitches) < shares.MaxSwitches {
+		x.recordedSwitches = append(x.recordedSwitches, result.Switch{
 			AtS: result.Seconds(at), From: from, To: shares.Kind(x.instanceKinds, e.Instance+1), Reason: e.Reason,
 			Instance: int64(e.Instance), History: int64(e.History),
 		})
@@ -91,14 +91,14 @@ func (x *instanceSwitchRecorder) report(r *result.Result) {
 	if x == nil {
 		return
 	}
-	r.Switches, r.Instances = x.list, shares.Instances(x.instanceKinds, x.stops, x.committed, x.answeredInWindow)
+	r.Switches, r.Instances = x.recordedSwitches, shares.Instances(x.instanceKinds, x.stopCounts, x.committedCounts, x.answeredInWindow)
 	if r.Contention != nil {
-		r.Contention.Aborts = &x.aborts
+		r.Contention.Aborts = &x.abortCount
 	}
 	for _, k := range r.Instances {
 		r.InstanceChanges += k.Ended
 	}
-	if int(r.InstanceChanges) > len(x.list) {
-		r.Labels = append(r.Labels, fmt.Sprintf("%d switches of instances; the first %d are listed", r.InstanceChanges, len(x.list)))
+	if int(r.InstanceChanges) > len(x.recordedSwitches) {
+		r.Labels = append(r.Labels, fmt.Sprintf("%d switches of instances; the first %d are listed", r.InstanceChanges, len(x.recordedSwitches)))
 	}
 }

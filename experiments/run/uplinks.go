@@ -28,7 +28,7 @@ func (x *run) reportUplinks(r *result.Result, from, to counters) {
 		return result.UplinkTraffic{
 			Mbit:         result.FixedRatio(8*(b.Bytes-a.Bytes), micros),
 			CapacityMbit: result.FixedRatio(8*(b.Capacity-a.Capacity), micros),
-			Utilization:  utilization(a, b),
+			Utilization:  uplinkUtilization(a, b),
 			WaitMS:       result.Millis((b.Wait - a.Wait) / max(b.Packets-a.Packets, 1)),
 			Dropped:      b.Dropped - a.Dropped,
 		}
@@ -44,7 +44,7 @@ func (x *run) reportUplinks(r *result.Result, from, to counters) {
 	}
 }
 
-func utilization(from, to netsim.UplinkTraffic) result.Fixed {
+func uplinkUtilization(from, to netsim.UplinkTraffic) result.Fixed {
 	return result.FixedRatio(to.Bytes-from.Bytes, max(to.Capacity-from.Capacity, 1))
 }
 
@@ -52,7 +52,7 @@ func utilization(from, to netsim.UplinkTraffic) result.Fixed {
 func (x *run) uplinkBusyTime(from, to counters) int64 {
 	var highest result.Fixed
 	for i, b := range to.uplinks {
-		highest = max(highest, utilization(from.uplinks[i].Up, b.Up), utilization(from.uplinks[i].Down, b.Down))
+		highest = max(highest, uplinkUtilization(from.uplinks[i].Up, b.Up), uplinkUtilization(from.uplinks[i].Down, b.Down))
 	}
 	return int64(x.s.Window.Measure) / int64(result.FixedRatio(1, 1)) * int64(highest)
 }

@@ -51,14 +51,14 @@ type Catalog struct {
 	// Program is the name of the running program if that program adds custom entries, and "" otherwise. No other program
 	// can run these entries.
 	Program string
-	// Explores is set if scenarios are run to find bugs rather than to measure performance. Scenarios may then use
-	// failpoints and "schedule.kind: pctcp".
+	// The field Explores is set if scenarios are run to find bugs rather than to measure performance. Scenarios may then
+	// use failpoints and "schedule.kind: pctcp".
 	Explores bool
 	// Members, if not nil, are the replica ids of the running cluster that receives the load. Faults then refer to these
 	// ids instead of 0 to n-1.
 	Members []int
-	// Files holds the files of a recorded scenario, keyed by the names that the scenario uses. They take precedence over
-	// files on disk.
+	// Files holds the files of a recorded scenario, keyed by the names that the scenario uses. These files take
+	// precedence over files on disk.
 	Files map[string]*File
 	// Topology and Profile validate a file that a scenario names. If they are nil, any content is accepted.
 	Topology, Profile func(path string, data []byte) error
@@ -68,8 +68,8 @@ type Catalog struct {
 	// Arrange applies a scenario's choice of sites and replica placement to its topology; see
 	// [Scenario.EffectiveTopology]. If Arrange is nil, sites are not checked.
 	Arrange func(s *Scenario) (*File, error)
-	// Check, if not nil, applies the caller's own checks to a scenario that has passed all other checks. fail builds an
-	// error that points to the value at path.
+	// Check, if not nil, applies the caller's own checks to a scenario that has passed all other checks. The callback
+	// fail builds an error that points to the value at path.
 	Check func(s *Scenario, fail func(path, format string, args ...any) error) error
 	// DefaultTopology and DefaultCosts apply if the scenario omits the keys "topology" and "costs". If they are empty,
 	// the defaults are "lan" and "none". CPU profiles that the topology names take precedence over DefaultCosts.

@@ -11,7 +11,7 @@ import (
 // affects the whole process.
 type Process struct{ First, Count int }
 
-// ClientProcesses returns the processes that Spread divides the clients into.
+// ClientProcesses returns the client processes, among which the clients are divided by Spread.
 func (s *Scenario) ClientProcesses() []Process {
 	var out []Process
 	first := 0
@@ -66,9 +66,9 @@ func (s *Scenario) Forgetful() []Node {
 	return out
 }
 
-// checkProcesses rejects a list of nodes that names only some clients of a process, because a fault affects the whole
+// checkWholeProcesses rejects a list of nodes that names only some clients of a process, because a fault affects the whole
 // process.
-func (s *Scenario) checkProcesses(nodes []Node) error {
+func (s *Scenario) checkWholeProcesses(nodes []Node) error {
 	named := make(map[int]bool)
 	for _, n := range nodes {
 		if c, ok := n.Client(); ok {

@@ -111,7 +111,7 @@ func (s *Scenario) resolveProtocol(c *Catalog) error {
 		if s.doc.HasKey("protocol") {
 			return s.doc.Errorf("compose", "compose and protocol are mutually exclusive; leave one of the two out")
 		}
-		return s.compose(c)
+		return s.buildComposition(c)
 	}
 	if s.Protocol == "" {
 		return s.doc.Errorf("protocol", "a scenario needs a protocol; known: %s; or compose: [quorum, chain, backup]", strings.Join(r.Names(), ", "))
@@ -126,7 +126,7 @@ func (s *Scenario) resolveProtocol(c *Catalog) error {
 	return nil
 }
 
-func (s *Scenario) parts() []composition.Part {
+func (s *Scenario) compositionParts() []composition.Part {
 	parts := make([]composition.Part, len(s.Compose))
 	for i := range s.Compose {
 		parts[i] = s.Compose[i].Part
@@ -134,8 +134,8 @@ func (s *Scenario) parts() []composition.Part {
 	return parts
 }
 
-func (s *Scenario) compose(c *Catalog) error {
-	parts := s.parts()
+func (s *Scenario) buildComposition(c *Catalog) error {
+	parts := s.compositionParts()
 	e, err := composition.Source{Lookup: c.Registry.Lookup, Own: c.Instances}.New(parts)
 	var at *composition.PartError
 	switch {

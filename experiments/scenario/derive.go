@@ -66,7 +66,7 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 	}
 	timeouts := map[string]int64{}
 	for _, o := range s.entry.Options {
-		t := int64(roundUp(time.Duration(o.Hops)*d.Replica + time.Duration(o.ClientHops)*d.Client))
+		t := int64(roundUpToTwoDigits(time.Duration(o.Hops)*d.Replica + time.Duration(o.ClientHops)*d.Client))
 		if s.Timing == TimingLong && o.Hops+o.ClientHops > 0 {
 			t = longTimeoutFactor * min(max(t, o.Default), math.MaxInt64/longTimeoutFactor)
 		}
@@ -92,7 +92,7 @@ func (s *Scenario) deriveTiming(c *Catalog, app *App, defaultClients bool) error
 		return nil
 	}
 	if defaultClients && app.Sessions && s.Workload.Kind == workloads.Open {
-		s.raiseClients(max(d.requestLatency(), 2*d.Expected.Latency))
+		s.raiseClientCount(max(d.requestLatency(), 2*d.Expected.Latency))
 	}
 	if err := s.deriveWorkloadStart(); err != nil {
 		return err
@@ -125,9 +125,9 @@ func (s *Scenario) resolveOptions(decl []protocols.Option) error {
 // maxDefaultClients bounds the default number of clients of an open load.
 const maxDefaultClients = 4096
 
-// raiseClients gives an open load enough clients for its peak rate, assuming that no request takes longer than the
+// raiseClientCount gives an open load enough clients for its peak rate, assuming that no request takes longer than the
 // given latency.
-func (s *Scenario) raiseClients(latency time.Duration) {
+func (s *Scenario) raiseClientCount(latency time.Duration) {
 	peak := int64(min(s.Workload.Rate.PerSecond(), maxDefaultClients))
 	switch s.Workload.Process.Kind {
 	case arrival.Beta:
@@ -178,7 +178,7 @@ const warmupSteps = 20
 func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	w := &s.Workload
 	given := map[string]int64{}
-	for _, d := range w.Options.decl {
+	for _, d := range w.Options.declarations {
 		if text, ok := w.Options.Set[d.Name]; ok {
 			given[d.Name], _ = ParseOption(d, text) // resolveWorkload has validated the value
 		}
@@ -188,8 +188,8 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	if s.Window.Warmup < 0 {
 		spec.Until += min(s.Window.Measure.Std()/8, 7*time.Second) // the default warm-up and cool-down
 	} else {
-		// The scenario sets the warm-up, so limit the tick of the ledger's clock to fit it. A longer tick would only
-		// enlarge the genesis state; its sole benefit is a longer default warm-up.
+		// The scenario sets the warm-up, so limit the tick of the ledger's clock to fit it. A longer tick would enlarge the
+		// genesis state. Its sole benefit is a longer default warm-up, which does not apply here.
 		e.MaxStep = max(e.MinLatency, s.Window.Warmup.Std()/warmupSteps)
 	}
 	if s.isWindowFromTrace() {
@@ -210,12 +210,12 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	return values
 }
 
-// derivesFailoverTimeout reports whether the scenario leaves gateways.patience to be derived.
+// derivesFailoverTimeout reports whether gateways.patience must be derived, because the scenario does not set it.
 func (s *Scenario) derivesFailoverTimeout() bool {
 	return s.Gateways != nil && !s.doc.HasKey("gateways.patience") && s.Gateways.Patience.Std() == gateway.DefaultPatience
 }
 
-// derivesTimeout reports whether the scenario leaves workload.timeout to be derived.
+// derivesTimeout reports whether workload.timeout must be derived, because the scenario does not set it.
 func (s *Scenario) derivesTimeout() bool {
 	return !s.doc.HasKey("workload.timeout") && s.Workload.Timeout == Default().Workload.Timeout
 }
@@ -223,7 +223,7 @@ func (s *Scenario) derivesTimeout() bool {
 // raiseDuration sets *to to the needed duration, rounded up and capped at one hour, if the result exceeds the default
 // def. It records the new value as derived, under the given key.
 func (s *Scenario) raiseDuration(key string, to *strict.Duration, def, needed time.Duration) {
-	if needed = min(roundUp(needed), time.Hour); needed > def {
+	if needed = min(roundUpToTwoDigits(needed), time.Hour); needed > def {
 		*to = strict.Duration(needed)
 		s.recordDerived(key, to.String())
 	}
@@ -232,7 +232,7 @@ func (s *Scenario) raiseDuration(key string, to *strict.Duration, def, needed ti
 // deriveOptions applies values to the options that o does not set, clamps them to their bounds, and resolves o again.
 func (s *Scenario) deriveOptions(o *Options, path string, values map[string]int64) error {
 	set := map[string]string{}
-	for _, d := range o.decl {
+	for _, d := range o.declarations {
 		v, ok := values[d.Name]
 		if _, given := o.Set[d.Name]; !ok || given {
 			continue
@@ -250,7 +250,7 @@ func (s *Scenario) deriveOptions(o *Options, path string, values map[string]int6
 	}
 	maps.Copy(set, o.Set) // o.Set may be shared with a copy of the scenario
 	o.Set = set
-	return o.resolve(o.decl, s.doc, path)
+	return o.resolve(o.declarations, s.doc, path)
 }
 
 func (s *Scenario) recordDerived(key, value string) {
@@ -260,8 +260,8 @@ func (s *Scenario) recordDerived(key, value string) {
 	s.derivedValues[key] = value
 }
 
-// roundUp rounds to whole milliseconds with two significant digits, which are easier to read.
-func roundUp(d time.Duration) time.Duration {
+// roundUpToTwoDigits rounds to whole milliseconds with two significant digits, which are easier to read.
+func roundUpToTwoDigits(d time.Duration) time.Duration {
 	unit := time.Millisecond
 	for d > 100*unit {
 		unit *= 10

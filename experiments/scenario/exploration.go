@@ -70,7 +70,7 @@ func (s *Scenario) MessageTypes(e *protocols.Entry) []*protocols.MessageType {
 	return slices.DeleteFunc(slices.Clone(e.Messages().Types()), func(mt *protocols.MessageType) bool { return mt.Record })
 }
 
-func (s *Scenario) checkRounds(c *Catalog) error {
+func (s *Scenario) checkRoundsSchedule(c *Catalog) error {
 	x := &s.Schedule
 	switch {
 	case !c.Explores:
@@ -101,7 +101,7 @@ func (s *Scenario) checkSchedule(c *Catalog) error {
 	x := &s.Schedule
 	fail := func(key, format string, args ...any) error { return s.doc.Errorf("schedule."+key, format, args...) }
 	if x.Kind == Rounds || x.Kind == Forks {
-		return s.checkRounds(c)
+		return s.checkRoundsSchedule(c)
 	}
 	if x.Partitions != "" || x.Phases || x.Silent {
 		return s.doc.Errorf("schedule", "partitions, phases and silent belong to kind: rounds; write it, or leave them out")

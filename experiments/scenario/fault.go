@@ -64,7 +64,8 @@ func (t *Trigger) SetDefaults() { t.Count = 1 }
 // FaultKind describes one kind of fault: the keys that it takes, and the nodes that it can affect.
 type FaultKind struct {
 	Name, Doc string
-	// Need lists the required keys. May lists the optional keys other than "kind", "at", "for" and "on".
+	// The field Need lists the required keys. The field May lists the optional keys other than "kind", "at", "for" and
+	// "on".
 	Need, May []string
 	// Clients is set if the fault can affect clients.
 	Clients bool
@@ -99,7 +100,7 @@ var faultKinds = []FaultKind{
 // FaultKinds lists the kinds of fault.
 func FaultKinds() []FaultKind { return append([]FaultKind(nil), faultKinds...) }
 
-func faultKind(name string) (FaultKind, error) {
+func findFaultKind(name string) (FaultKind, error) {
 	names := make([]string, len(faultKinds))
 	for i, k := range faultKinds {
 		if k.Name == name {
@@ -149,7 +150,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 	if f.Kind == "" {
 		return fail("", "a fault needs a kind; allowed: %s", strings.Join(faultNames(), ", "))
 	}
-	kind, err := faultKind(f.Kind)
+	kind, err := findFaultKind(f.Kind)
 	if err != nil {
 		return fail("kind", "%v", err)
 	}
@@ -251,7 +252,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 		if err := s.checkNodes(list.nodes, kind.Clients, !kind.NoPrimary); err != nil {
 			return fail(list.key, "%v", err)
 		}
-		if err := s.checkProcesses(list.nodes); err != nil {
+		if err := s.checkWholeProcesses(list.nodes); err != nil {
 			return fail(list.key, "%v", err)
 		}
 	}
@@ -271,12 +272,12 @@ func (f *Fault) check(s *Scenario, path string) error {
 				seen[one] = true
 			}
 		}
-		if err := s.checkProcesses(g); err != nil {
+		if err := s.checkWholeProcesses(g); err != nil {
 			return fail(fmt.Sprintf("groups[%d]", i), "%v", err)
 		}
 	}
 	if len(f.Groups) == 1 && s.containsAllReplicas(f.Groups[0]) {
-		return fail("groups", "one group of all %d replicas is not a partition; leave some out, or write a second group", cmp.Or(len(s.members), s.N))
+		return fail("groups", "one group of all %d replicas is not a partition; leave some out, or write a second group", cmp.Or(len(s.memberIDs), s.N))
 	}
 	return nil
 }
@@ -289,7 +290,7 @@ func (s *Scenario) containsAllReplicas(group []Node) bool {
 			in[i] = true
 		}
 	}
-	return len(in) == cmp.Or(len(s.members), s.N)
+	return len(in) == cmp.Or(len(s.memberIDs), s.N)
 }
 
 func faultNames() []string {
@@ -324,10 +325,10 @@ func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 		return nil
 	}
 	if i, ok := n.Replica(); ok {
-		if s.members != nil && !slices.Contains(s.members, i) {
-			return fmt.Errorf("replica %s does not exist; the cluster's members are %v", n, s.members)
+		if s.memberIDs != nil && !slices.Contains(s.memberIDs, i) {
+			return fmt.Errorf("replica %s does not exist; the cluster's members are %v", n, s.memberIDs)
 		}
-		if s.members == nil && (i < 0 || i >= s.Machines()) {
+		if s.memberIDs == nil && (i < 0 || i >= s.Machines()) {
 			return fmt.Errorf("replica %s does not exist; with n=%d they are 0 to %d", n, s.N, s.Machines()-1)
 		}
 		return nil
@@ -353,7 +354,7 @@ func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 		return nil
 	}
 	if first, end, ok := n.Members(); ok {
-		return s.checkMember(n, first, end, clients)
+		return s.checkGossipMember(n, first, end, clients)
 	}
 	return fmt.Errorf("%q is not a node; write a replica (0), a client (c0), a gateway (g0), a member of the gossip (m0) or primary", n)
 }

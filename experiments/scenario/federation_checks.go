@@ -53,12 +53,12 @@ func (s *Scenario) checkFederation() error {
 				"and workload.trace, and write faults, adversaries and membership under federation.hub",
 		},
 	})
-	err = cmp.Or(err, s.checkRates(&f.Uplink, "federation.uplink"), s.checkOverrides(hub, "federation.hub"))
+	err = cmp.Or(err, s.checkUplinkRates(&f.Uplink, "federation.uplink"), s.checkLedgerOverrides(hub, "federation.hub"))
 	grouped := map[int]bool{}
 	for i := range f.Groups {
 		g, path := &f.Groups[i], fmt.Sprintf("federation.groups[%d]", i)
 		err = cmp.Or(err, s.firstError([]conditionalError{{len(g.Sites) == 0, path, "a group needs sites, for example sites: [1, 2]"}}),
-			s.checkSiteNumbers(g.Sites, grouped, path), s.checkOverrides(g, path))
+			s.checkSiteNumbers(g.Sites, grouped, path), s.checkLedgerOverrides(g, path))
 	}
 	for i, o := range f.Outages {
 		err = cmp.Or(err, s.checkSiteNumbers(o.Sites, map[int]bool{}, fmt.Sprintf("federation.outages[%d]", i)))
@@ -79,19 +79,19 @@ func (s *Scenario) checkSiteNumbers(sites []int, seen map[int]bool, path string)
 	return nil
 }
 
-// checkOverrides rejects overrides that refer to files, because a run records only the files that top-level keys refer
+// checkLedgerOverrides rejects overrides that refer to files, because a run records only the files that top-level keys refer
 // to.
-func (s *Scenario) checkOverrides(o *FederatedLedger, path string) error {
+func (s *Scenario) checkLedgerOverrides(o *FederatedLedger, path string) error {
 	if isFileName("topology", o.Topology) {
 		return s.doc.Errorf(path+".topology", "only the top-level topology can be a file; see edgebft list topologies")
 	}
 	if o.Uplink == nil {
 		return nil
 	}
-	return s.checkRates(o.Uplink, path+".uplink")
+	return s.checkUplinkRates(o.Uplink, path+".uplink")
 }
 
-func (s *Scenario) checkRates(u *Uplink, path string) error {
+func (s *Scenario) checkUplinkRates(u *Uplink, path string) error {
 	const message = "%q is not a constant rate; write for example 12Mbit/s"
 	var rate strict.BitRate
 	return s.firstError([]conditionalError{

@@ -36,7 +36,7 @@ func (s *Scenario) resolveFederation(c *Catalog) error {
 	f := new(*s.Federation) // copy, because a copy of the scenario may share the pointer
 	s.Federation, f.Groups = f, slices.Clone(f.Groups)
 	if f.OneCluster != "" {
-		return s.resolveOneCluster(c)
+		return s.resolveSingleClusterBaseline(c)
 	}
 	hub := s.hubScenario(c)
 	if err := s.resolveLedger(c, hub, &f.Hub, "federation.hub"); err != nil {
@@ -87,17 +87,17 @@ func (s *Scenario) hubScenario(c *Catalog) *Scenario {
 	return l
 }
 
-// resolveLedger applies the overrides o to the ledger scenario l, and resolves l. Of the derived values, only the
-// protocol options are recomputed. These options are also stored in o, so that the recorded scenario includes them.
+// resolveLedger applies the overrides o to the ledger scenario l, and resolves l. The protocol options are the only
+// derived values that are recomputed. These options are also stored in o, so that the recorded scenario includes them.
 func (s *Scenario) resolveLedger(c *Catalog, l *Scenario, o *FederatedLedger, path string) error {
-	l.override(o)
+	l.applyLedgerOverrides(o)
 	trial := *l
 	trial.Gateways = new(*l.Gateways)
-	if err := s.resolveAt(c, &trial, path); err != nil {
+	if err := s.resolveLedgerScenario(c, &trial, path); err != nil {
 		return err
 	}
 	o.Options, l.Options, l.Timing = trial.Options, trial.Options, TimingFixed
-	if err := s.resolveAt(c, l, path); err != nil {
+	if err := s.resolveLedgerScenario(c, l, path); err != nil {
 		return err
 	}
 	topology, costs := l.modelIdentity()
@@ -105,7 +105,7 @@ func (s *Scenario) resolveLedger(c *Catalog, l *Scenario, o *FederatedLedger, pa
 	return nil
 }
 
-func (s *Scenario) override(o *FederatedLedger) {
+func (s *Scenario) applyLedgerOverrides(o *FederatedLedger) {
 	options := map[string]string{}
 	if o.Protocol == "" {
 		maps.Copy(options, s.Options.Set)
@@ -128,9 +128,9 @@ func (s *Scenario) override(o *FederatedLedger) {
 	s.Membership = cmp.Or(o.Membership, s.Membership)
 }
 
-// resolveAt resolves the ledger scenario l, using the files that s has already read. The key in an error is prefixed
+// resolveLedgerScenario resolves the ledger scenario l, using the files that s has already read. The key in an error is prefixed
 // with path.
-func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
+func (s *Scenario) resolveLedgerScenario(c *Catalog, l *Scenario, path string) error {
 	own := *c
 	own.Files = map[string]*File{s.Topology: s.TopologyFile, s.Costs: s.CostsFile, s.Workload.Trace: s.Workload.TraceFile}
 	l.model, l.doc = model{}, strict.New("")
@@ -147,15 +147,15 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 	return err
 }
 
-// resolveOneCluster builds the baseline that a federation is compared with: one cluster that spans all sites. The hosts
+// resolveSingleClusterBaseline builds the baseline that a federation is compared with: one cluster that spans all sites. The hosts
 // of each site have wired links, and share the site's uplink.
-func (s *Scenario) resolveOneCluster(c *Catalog) error {
+func (s *Scenario) resolveSingleClusterBaseline(c *Catalog) error {
 	f, l := s.Federation, s.siteScenario()
 	o := f.Hub
 	if o.Protocol, o.Portals = cmp.Or(o.Protocol, s.Protocol), f.Sites; o.N+o.F == 0 {
 		o.N = max(f.Sites, s.N)
 	}
-	l.override(&o)
+	l.applyLedgerOverrides(&o)
 	l.Topology, l.Sites, l.ReplicaSites, l.arrangedTopology, l.Uplink = "federation-sites", nil, nil, nil, &f.Uplink
 	l.Clients, l.ClientHosts, l.Gateways.Place = f.Sites*s.Clients, f.Sites*s.ClientHosts, "own"
 	l.Workload.Rate, l.Workload.Keys = strict.Rate(f.Sites)*s.Workload.Rate, f.Sites*s.Workload.Keys
@@ -170,7 +170,7 @@ func (s *Scenario) resolveOneCluster(c *Catalog) error {
 	own := *c
 	own.TopologyFiles = map[string]*File{l.Topology: NewFile(l.Topology, "", wiredSitesTopology(f.Sites))}
 	s.ledgers = []*Scenario{l}
-	return s.resolveAt(&own, l, "federation.hub")
+	return s.resolveLedgerScenario(&own, l, "federation.hub")
 }
 
 // wiredSitesTopology returns a topology in which each site is a switched Ethernet like the embedded topology "lan".

@@ -20,9 +20,9 @@ func isFileName(key, name string) bool {
 		key == "topology" && csvtable.IsTable(name)
 }
 
-// resolveName resolves the name of a topology or CPU profile. If the name refers to a file, it reads that file.
+// resolveNameOrFile resolves the name of a topology or CPU profile. If the name refers to a file, it reads that file.
 // Otherwise it checks that the name is known.
-func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, parse func(string, []byte) error) (*File, error) {
+func (s *Scenario) resolveNameOrFile(c *Catalog, key, name string, known []string, parse func(string, []byte) error) (*File, error) {
 	if !isFileName(key, name) {
 		var own *File
 		if key == "topology" {

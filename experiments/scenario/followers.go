@@ -26,7 +26,7 @@ const (
 	rosterWarmupRounds = 3 * 8
 	// Defaults of a real cluster: the length of a gossip round if the network is wider than a LAN, and the length to
 	// which a round may grow on slow links.
-	wanRound, maxAdaptiveRound = strict.Duration(enrol.DefaultRound), strict.Duration(enrol.MaxAdaptiveRound)
+	wanRoundLength, maxAdaptiveRoundLength = strict.Duration(enrol.DefaultRound), strict.Duration(enrol.MaxAdaptiveRound)
 )
 
 // Tiered reports whether the gossip members are relays and leaves, like the followers of a real cluster. The first
@@ -61,9 +61,9 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 	g.Roster, g.Regular = rosterSigned, true
 	if g.Round == 0 {
 		if g.Way == WayPAG {
-			g.MaxRound = cmp.Or(g.MaxRound, maxAdaptiveRound)
+			g.MaxRound = cmp.Or(g.MaxRound, maxAdaptiveRoundLength)
 		}
-		g.Round = wanRound
+		g.Round = wanRoundLength
 		if name := cmp.Or(s.Topology, c.DefaultTopology, "lan"); name == "lan" || name == "real" {
 			g.Round = strict.Duration(enrol.LANRound)
 		}
@@ -76,7 +76,7 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 // rounds of the first term (the lifetime of a membership list) may have the maximum length.
 func (g *Gossip) relayWarmup() strict.Duration {
 	warmup := g.Round * (rosterWarmupRounds + 1)
-	if g.Round >= wanRound {
+	if g.Round >= wanRoundLength {
 		return max(warmup, g.Round+g.MaxRound*(8+1))
 	}
 	return warmup

@@ -91,7 +91,7 @@ func (s *Scenario) portalDefaults() (g Gateways, keys []string) {
 
 // resolvePortals gives a scenario with portals the defaults of a deployed marketplace.
 func (s *Scenario) resolvePortals() {
-	if s.addPortals(); s.Gateways.Options().Portals {
+	if s.expandPortalsShorthand(); s.Gateways.Options().Portals {
 		g, _ := s.portalDefaults()
 		if s.Portals > 0 && !s.doc.HasKey("gateways.count") {
 			g.Count = s.Portals

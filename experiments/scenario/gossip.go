@@ -186,7 +186,7 @@ func (g *Gossip) Useful() int {
 	return g.Expiry
 }
 
-// Make generates the updates that the stream's source sends in a gossip round. All updates are distinct.
+// Make generates the updates that are sent by the stream's source in a gossip round. All updates are distinct.
 func (g *Gossip) Make(round uint64) [][]byte {
 	list := make([][]byte, g.Updates)
 	for i := range list {
@@ -216,8 +216,7 @@ func (g *Gossip) warmup() strict.Duration {
 	return g.Round * strict.Duration(g.Useful()+g.Window+1)
 }
 
-// cooldown is the time until the last updates have expired and the verdicts on the members that had to forward them are
-// final.
+// cooldown is the time until the last updates have expired, and the verdicts on their forwarding are final.
 func (g *Gossip) cooldown() strict.Duration { return g.Round * strict.Duration(g.Useful()+3) }
 
 // checkGossip rejects settings that are not modelled or that contradict each other.
@@ -268,8 +267,8 @@ func (g *Gossip) Measured(w Window) (first, end uint64) {
 	return first, max(first, end)
 }
 
-// checkMember rejects references to gossip members that do not exist.
-func (s *Scenario) checkMember(n Node, first, end int, allowed bool) error {
+// checkGossipMember rejects references to gossip members that do not exist.
+func (s *Scenario) checkGossipMember(n Node, first, end int, allowed bool) error {
 	switch {
 	case s.Gossip == nil:
 		return fmt.Errorf("there is no member %s; add gossip to the scenario ({} uses the defaults)", n)
@@ -302,9 +301,9 @@ func (s *Scenario) checkLeaveFault(f *Fault) error {
 	return nil
 }
 
-// resolveMemberAttack looks up the adversary's attack among the attacks that gossip members run, or that target them.
+// resolveGossipAttack looks up the adversary's attack among the attacks that gossip members run, or that target them.
 // It returns nil for other attacks.
-func (s *Scenario) resolveMemberAttack(c *Catalog, a *Adversary, path string) (*protocols.Attack, error) {
+func (s *Scenario) resolveGossipAttack(c *Catalog, a *Adversary, path string) (*protocols.Attack, error) {
 	members := 0
 	for _, n := range a.Nodes {
 		if first, end, ok := n.Members(); ok {

@@ -36,8 +36,8 @@ type TopologyModel struct {
 	Channels bool
 	// PacketLevel reports whether a link has properties that only the transport "tcp" simulates.
 	PacketLevel bool
-	// Cycle is the duration of the longest recorded trace of a link's rate, or 0. Changes counts the points in time at
-	// which network paths change, and LastChange is the last such time.
+	// Cycle is the duration of the longest recorded trace of a link's rate, or 0. The field Changes counts the points in
+	// time at which network paths change, and LastChange is the last such time.
 	Cycle, LastChange time.Duration
 	Changes           int
 }
@@ -49,13 +49,13 @@ type model struct {
 	topologyHash  string   // hash of the topology
 	profileHashes []string // sorted name:hash pairs of the CPU profiles in use
 
-	cycle, lastChange time.Duration
-	pathChanges       int
+	rateTraceCycle, lastPathChange time.Duration
+	pathChangeCount                int
 }
 
 // NetworkVariation returns the Cycle, LastChange and Changes of a resolved scenario's [TopologyModel].
 func (s *Scenario) NetworkVariation() (cycle, lastChange time.Duration, changes int) {
-	return s.model.cycle, s.model.lastChange, s.model.pathChanges
+	return s.model.rateTraceCycle, s.model.lastPathChange, s.model.pathChangeCount
 }
 
 // resolveModels chooses the default CPU costs if needed, and records the hashes of the topology and the profiles.
@@ -69,7 +69,7 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 		}
 		s.model.topologyHash = top.Hash
 		s.model.hasChannels = top.Channels
-		s.model.cycle, s.model.lastChange, s.model.pathChanges = top.Cycle, top.LastChange, top.Changes
+		s.model.rateTraceCycle, s.model.lastPathChange, s.model.pathChangeCount = top.Cycle, top.LastChange, top.Changes
 		if (top.Lossy || top.Channels || top.PacketLevel) && s.Transport == "stream" && !s.doc.HasKey("transport") {
 			s.Transport = "tcp"
 		}
@@ -90,7 +90,7 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 		profiles = append([]string{CostsNone, CostsTopology}, profiles...)
 	}
 	var err error
-	if s.CostsFile, err = s.resolveName(c, "costs", s.Costs, profiles, c.Profile); err != nil {
+	if s.CostsFile, err = s.resolveNameOrFile(c, "costs", s.Costs, profiles, c.Profile); err != nil {
 		return err
 	}
 	used := []string{s.Costs, HostProfile}

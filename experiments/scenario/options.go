@@ -16,14 +16,14 @@ import (
 // against their declaration when the scenario is resolved. Nested mappings are equivalent to dotted names: batch: {max:
 // 64} is batch.max: 64.
 type Options struct {
-	// Set holds the unparsed values by option name.
+	// The field Set holds the unparsed values by option name.
 	Set map[string]string
 	// Values holds the options that differ from their defaults, in base units.
 	Values map[string]int64
-	// Resolved holds all values once Resolve has run.
+	// The field Resolved holds all values once Resolve has run.
 	Resolved protocols.Options
 
-	decl []protocols.Option
+	declarations []protocols.Option
 }
 
 // DecodeNode implements strict.NodeDecoder.
@@ -70,8 +70,8 @@ func (o *Options) names() []string {
 	return names
 }
 
-// resolve checks the options that were set against a declaration. The parameters doc and path give errors their
-// position in the file.
+// resolve checks the options that were set against a declaration. The parameters doc and path are used to add the
+// position in the file to an error.
 func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path string) error {
 	values := make(map[string]int64, len(o.Set))
 	for _, name := range o.names() {
@@ -102,7 +102,7 @@ func (o *Options) resolve(decl []protocols.Option, doc *strict.Document, path st
 			delete(values, d.Name)
 		}
 	}
-	o.Values, o.Resolved, o.decl = values, r, decl
+	o.Values, o.Resolved, o.declarations = values, r, decl
 	return nil
 }
 
@@ -163,7 +163,7 @@ func (o Options) EncodeText() any {
 	for _, name := range o.names() {
 		text := o.Set[name]
 		if v, ok := o.Values[name]; ok {
-			if d, err := findOption(o.decl, name); err == nil {
+			if d, err := findOption(o.declarations, name); err == nil {
 				text = formatOption(d, v)
 			}
 		}

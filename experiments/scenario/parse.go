@@ -19,8 +19,8 @@ func Load(path string, overrides ...string) (*Scenario, error) {
 	return FromDocument(doc, overrides...)
 }
 
-// Parse is like Load, but for text in memory. file appears in error messages, and relative paths are looked up in its
-// directory.
+// Parse is like Load, but for text in memory. The parameter file is the name for error messages, and relative paths are
+// looked up in that file's directory.
 func Parse(file string, data []byte, overrides ...string) (*Scenario, error) {
 	doc, err := strict.Parse(file, data)
 	if err != nil {
@@ -99,7 +99,7 @@ func FromDocument(doc *strict.Document, overrides ...string) (*Scenario, error) 
 		s.Workload.App = "market"
 	}
 	if len(s.Compose) > 0 && s.Protocol == "" {
-		s.Protocol = composition.Name(s.parts())
+		s.Protocol = composition.Name(s.compositionParts())
 	}
 	return s, nil
 }

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// A recorded load that lasts at least minIdleWarningLength gets a warning if it is mostly idle (below one request per
+// A recorded load that lasts at least minTraceLengthForIdleWarning gets a warning if it is mostly idle (below one request per
 // second).
-const minIdleWarningLength = time.Hour
+const minTraceLengthForIdleWarning = time.Hour
 
 // TraceTooLong returns a warning if a run replays a long and mostly idle recording, or "".
 func (s *Scenario) TraceTooLong() string {
 	t := s.Workload.trace
-	if t == nil || min(t.Length(), s.Window.End()) < minIdleWarningLength || len(t.Events) > int(t.Length()/time.Second) {
+	if t == nil || min(t.Length(), s.Window.End()) < minTraceLengthForIdleWarning || len(t.Events) > int(t.Length()/time.Second) {
 		return ""
 	}
 	text := fmt.Sprintf("%s has %d requests in %v, and idle time is replayed too; workload.trace_speed compresses it",

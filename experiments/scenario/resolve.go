@@ -10,8 +10,9 @@ import (
 )
 
 // Upper bounds for the default number of client hosts. The bound is higher on a shared channel, where each host is a
-// radio: a few radios would aggregate packets in a way that separate devices cannot.
-const defaultClientHosts, defaultRadios = 4, 64
+// radio: if the clients shared only a few radios, those radios would aggregate packets in a way that separate devices
+// cannot.
+const maxDefaultClientHosts, maxDefaultRadios = 4, 64
 
 // minClientsPerRadio is the default number of clients per radio in an open loop, where each new request needs an idle
 // client on the host that generated the request.
@@ -37,8 +38,8 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 		return err
 	}
 	entry := s.entry
-	s.members = c.Members
-	if err := s.checkHost(entry); err != nil {
+	s.memberIDs = c.Members
+	if err := s.checkProtocolSupportsMode(entry); err != nil {
 		return err
 	}
 	if err := s.resolveSize(entry); err != nil {
@@ -91,14 +92,14 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 		return err
 	}
 	if s.ClientHosts == 0 {
-		hosts := defaultClientHosts
+		hosts := maxDefaultClientHosts
 		if n := len(s.Sites); n > 0 { // round up, so that all sites have the same number of hosts
 			hosts = (hosts + n - 1) / n * n
 		}
 		if radios := s.model.hasChannels && s.Placement != "controller"; radios && s.Workload.Kind == "open" {
-			hosts = min(max(s.Clients/minClientsPerRadio, hosts), defaultRadios)
+			hosts = min(max(s.Clients/minClientsPerRadio, hosts), maxDefaultRadios)
 		} else if radios {
-			hosts = defaultRadios
+			hosts = maxDefaultRadios
 		}
 		// Use fewer hosts if the load is too small to be divided among all of them.
 		for s.ClientHosts = min(hosts, s.Clients); s.ClientHosts > 1 && !s.loadIsDivisible(); {
@@ -112,7 +113,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 		return err
 	}
 	s.resolveWindow(app)
-	if err := s.checkHosts(app); err != nil {
+	if err := s.checkReplicaHosts(app); err != nil {
 		return err
 	}
 	if err := s.checkGateways(); err != nil {
@@ -157,7 +158,7 @@ func (s *Scenario) resolveCluster(c *Catalog) error {
 	return nil
 }
 
-func (s *Scenario) checkHost(e *protocols.Entry) error {
+func (s *Scenario) checkProtocolSupportsMode(e *protocols.Entry) error {
 	need := protocols.OnTCP
 	if s.Mode == Sim {
 		need = protocols.OnSimulator
@@ -203,8 +204,8 @@ func (s *Scenario) resolveSize(e *protocols.Entry) error {
 	return nil
 }
 
-// checkHosts validates the hosts of the replicas and their network cards.
-func (s *Scenario) checkHosts(app *App) error {
+// checkReplicaHosts validates the hosts of the replicas and their network cards.
+func (s *Scenario) checkReplicaHosts(app *App) error {
 	if len(s.Hosts) > 0 {
 		if s.Placement == "shared" {
 			return s.doc.Errorf("hosts", "placement: shared puts all nodes on one host; leave one of the two out")
@@ -296,7 +297,7 @@ func (s *Scenario) resolveAdversaries(c *Catalog, e *protocols.Entry) error {
 		if a.Attack == "" {
 			return s.doc.Errorf(path, "an adversary needs an attack")
 		}
-		attack, err := s.resolveMemberAttack(c, a, path)
+		attack, err := s.resolveGossipAttack(c, a, path)
 		if err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ type Scenario struct {
 	Mode   string `key:"mode" enum:"sim,local,cluster" doc:"deterministic simulator, local processes, or remote hosts"`
 	// If Compose is set, Protocol holds the name of the composition.
 	Protocol string `key:"protocol" doc:"name of a registered protocol"`
-	// A file sets either Compose or Protocol.
+	// A scenario file sets either Compose or Protocol.
 	Compose []Instance `key:"compose" later:"1" doc:"instead of protocol: kinds of Abstract instance that run in a cycle, for example [quorum, chain, {backup: {over: pbft, k: 1, growth: 2, cap: 2048}}]"`
 	// If the file omits them, N is 0 and F is -1 until Resolve runs.
 	N int `key:"n" min:"1" max:"16384" doc:"number of replicas; the minimum that the protocol needs for f if left out"`
@@ -118,9 +118,9 @@ type Scenario struct {
 
 	doc              *strict.Document
 	resolved         bool
-	members          []int // Catalog.Members
+	memberIDs        []int // Catalog.Members
 	entry            *protocols.Entry
-	app              *workloads.App // nil for a built-in application of package workloads
+	customApp        *workloads.App // nil for a built-in application of package workloads
 	model            model
 	arrangedTopology *File // see EffectiveTopology
 	derivedValues    map[string]string
@@ -295,7 +295,7 @@ type File struct {
 	Data []byte
 }
 
-// NewFile returns a File with the hash of data. A non-empty from is made absolute.
+// NewFile returns a File with the hash of data. The path "from" is made absolute, unless it is empty.
 func NewFile(path, from string, data []byte) *File {
 	sum := sha256.Sum256(data)
 	if abs, err := filepath.Abs(from); err == nil && from != "" {

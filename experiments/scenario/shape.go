@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// addPortals expands the shorthand key "portals" into Gateways. Values that the scenario sets under "gateways" take
+// expandPortalsShorthand expands the shorthand key "portals" into Gateways. Values that the scenario sets under "gateways" take
 // precedence.
-func (s *Scenario) addPortals() {
+func (s *Scenario) expandPortalsShorthand() {
 	if s.Portals == 0 || s.doc.HasKey("gateways.mode") && !s.Gateways.Options().Portals {
 		return
 	}
@@ -65,10 +65,11 @@ func (s *Scenario) resolveRadios() error {
 // needsLongWarmup reports whether a cold start would need a warm-up of many minutes. That happens with many radios,
 // because each radio runs its own workload sessions (sequences of dependent requests).
 //
-// It returns false in two special cases. A scenario that sets client_hosts instead of radios must keep its cell id. The
-// simulation of a real run must use the same workload as the real run.
+// The function returns false in two special cases. The first is a scenario that sets client_hosts instead of radios,
+// because such a scenario must keep its cell id. The second is the simulation of a real run, which must use the same
+// workload as the real run.
 func (s *Scenario) needsLongWarmup() bool {
-	return s.doc.HasKey("radios") && s.ClientHosts > defaultRadios && s.Gateways.Options().Portals &&
+	return s.doc.HasKey("radios") && s.ClientHosts > maxDefaultRadios && s.Gateways.Options().Portals &&
 		s.Window.Warmup < 0 && s.Placement != "controller"
 }
 

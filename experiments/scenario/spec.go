@@ -11,7 +11,7 @@ import (
 func (s *Scenario) Spec() workloads.Spec {
 	w := &s.Workload
 	spec := workloads.Spec{
-		App: w.App, Own: s.app, Kind: w.Kind, Arrivals: w.Process, Outstanding: w.Outstanding, Think: w.Think.Std(), ThinkExponential: w.Pauses == "exponential",
+		App: w.App, Own: s.customApp, Kind: w.Kind, Arrivals: w.Process, Outstanding: w.Outstanding, Think: w.Think.Std(), ThinkExponential: w.Pauses == "exponential",
 		Timeout: w.Timeout.Std(), Until: s.Window.Total(), RequestBytes: int(w.RequestBytes), ReplyBytes: int(w.ReplyBytes),
 		Zipf: arrival.Milli(w.Zipf), Keys: w.Keys, Options: w.Options.Values, Gateways: s.gatewayOptions(), Trace: w.trace,
 	}
@@ -26,8 +26,8 @@ func (s *Scenario) Spec() workloads.Spec {
 
 // Application returns the application of a resolved scenario.
 func (s *Scenario) Application() (*workloads.App, error) {
-	if s.app != nil {
-		return s.app, nil
+	if s.customApp != nil {
+		return s.customApp, nil
 	}
 	return workloads.Lookup(s.Workload.App)
 }

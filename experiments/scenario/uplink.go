@@ -34,7 +34,7 @@ func (s *Scenario) resolveTopology(c *Catalog) (err error) {
 			return nil
 		}
 	}
-	s.TopologyFile, err = s.resolveName(c, "topology", s.Topology, c.Topologies, c.Topology)
+	s.TopologyFile, err = s.resolveNameOrFile(c, "topology", s.Topology, c.Topologies, c.Topology)
 	if err != nil || s.Uplink == nil {
 		return err
 	}

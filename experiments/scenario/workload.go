@@ -64,7 +64,7 @@ func (s *Scenario) resolveWorkload(c *Catalog, e *protocols.Entry) (*App, error)
 		if app == nil {
 			return fail("app", "unknown workload %q%s", w.App, strict.Suggest(w.App, names))
 		}
-		s.app = app.Own
+		s.customApp = app.Own
 		if !s.doc.HasKey("workload.zipf") && w.Zipf == 0 {
 			w.Zipf = app.Zipf
 		}

@@ -4,7 +4,7 @@ package scenario
 
 // checkWorkloadStart rejects the options that conflict with the marketplace workload's option "start: steady".
 func (s *Scenario) checkWorkloadStart() error {
-	if s.app != nil || s.Workload.Options.Set["start"] != "steady" {
+	if s.customApp != nil || s.Workload.Options.Set["start"] != "steady" {
 		return nil
 	}
 	return s.checkSteadyStartOptions()
@@ -22,10 +22,10 @@ func (s *Scenario) checkSteadyStartOptions() error {
 }
 
 // deriveWorkloadStart makes "start: steady" the workload's default in a simulation with an adaptive window, many
-// radios, or a recorded load. A recorded load needs this start for two reasons: it has no warm-up, and deadlines would
-// expire during its pauses.
+// radios, or a recorded load. A recorded load needs this setting for two reasons: the load has no warm-up, and
+// deadlines would expire during its pauses.
 func (s *Scenario) deriveWorkloadStart() error {
-	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 && !s.needsLongWarmup() ||
+	if s.customApp != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 && !s.needsLongWarmup() ||
 		s.checkSteadyStartOptions() != nil {
 		return nil
 	}

@@ -29,7 +29,7 @@ func relativeError(metric string, real, simulated *Group) float64 {
 	return s.Median/r.Median - 1
 }
 
-func errorText(e float64) string {
+func formatRelativeError(e float64) string {
 	if math.IsNaN(e) {
 		return "-"
 	}
@@ -53,15 +53,15 @@ func SimulatorError(real, simulated []*Group) string {
 		}
 		if len(signed) > 0 {
 			parts = append(parts, fmt.Sprintf("%s %s to %s (median magnitude %.0f %%)", m[1],
-				errorText(slices.Min(signed)), errorText(slices.Max(signed)), 100*Summarise(absolute).Median))
+				formatRelativeError(slices.Min(signed)), formatRelativeError(slices.Max(signed)), 100*Summarise(absolute).Median))
 		}
 	}
 	return fmt.Sprintf("Simulator error (simulated / real - 1) over %d configurations: %s.", len(real),
 		cmp.Or(strings.Join(parts, ", "), "unknown"))
 }
 
-// accuracyTable compares the peak goodput of each curve, and its median latency at the lightest load. A curve consists
-// of the groups that differ only in their load.
+// accuracyTable compares real and simulated results for each curve: the peak goodput, and the median latency at the
+// lightest load. A curve consists of the groups that differ only in their load.
 func accuracyTable(real []*Group, twin map[*Group]*Group) []Section {
 	var names []string
 	curves := map[string][]*Group{}
@@ -94,8 +94,8 @@ func accuracyTable(real []*Group, twin map[*Group]*Group) []Section {
 			return cmp.Or(cmp.Compare(a.Scenario.Workload.Rate, b.Scenario.Workload.Rate), a.Scenario.Clients-b.Scenario.Clients)
 		})
 		s.Rows = append(s.Rows, []string{
-			name, simulated.Cell(goodput), peak.Cell(goodput), errorText(relativeError(goodput.Name, peak, simulated)),
-			twin[light].Cell(latency), light.Cell(latency), errorText(relativeError(latency.Name, light, twin[light])),
+			name, simulated.Cell(goodput), peak.Cell(goodput), formatRelativeError(relativeError(goodput.Name, peak, simulated)),
+			twin[light].Cell(latency), light.Cell(latency), formatRelativeError(relativeError(latency.Name, light, twin[light])),
 		})
 	}
 	return []Section{s}

@@ -158,7 +158,7 @@ func Evaluate(s *suite.Suite, groups []*Group) ([]ClaimVerdict, []Breach, error)
 	}
 	var claims []ClaimVerdict
 	for _, c := range s.Claims {
-		claims = append(claims, evaluate(s, c, groups))
+		claims = append(claims, evaluateClaim(s, c, groups))
 	}
 	var breaches []Breach
 	for _, t := range s.Thresholds {
@@ -198,8 +198,8 @@ func metricBySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group)
 	}
 	v := sel[0].BySeed(x)
 	for _, r := range sel[0].Records {
-		if x.missingReason(r.Result) == incompleteOutages {
-			return nil, "", fmt.Errorf("%s of %s has no value: %s", metricPhrase(metric), matchText(m), incompleteOutages)
+		if x.missingReason(r.Result) == incompleteOutagesReason {
+			return nil, "", fmt.Errorf("%s of %s has no value: %s", metricPhrase(metric), matchText(m), incompleteOutagesReason)
 		}
 	}
 	if len(v) == 0 {
@@ -269,8 +269,8 @@ type estimate struct {
 	text          string
 }
 
-// checkedValue computes the value or ratio that check c compares with its bounds. The value or numerator comes from the
-// parameter subjects, and the denominator from the parameter groups.
+// checkedValue computes the value or ratio that check c compares with its bounds. The value, or the ratio's numerator,
+// is computed from the parameter "subjects". The denominator is computed from the parameter "groups".
 func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (estimate, error) {
 	of, unit, err := metricBySeed(s, c.Ratio+c.Value, c.Subject(), subjects)
 	if err != nil {
@@ -278,7 +278,7 @@ func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (est
 	}
 	var m estimate
 	if c.Ratio == "" {
-		sum := Summarise(valuesAtSeeds(of, seeds(of)))
+		sum := Summarise(valuesAtSeeds(of, seedsWithFiniteValues(of)))
 		what := strings.TrimSpace(fmt.Sprintf("%s of %s is %s %s", metricPhrase(c.Value), matchText(c.Where), formatShort(sum.Median), unit))
 		m = estimate{sum.Median, sum.Lo, sum.Hi, what + intervalText(sum.Lo, sum.Hi, sum.HasCI, sum.N)}
 	} else {
@@ -300,7 +300,7 @@ func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (est
 	return m, nil
 }
 
-func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
+func evaluateClaim(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	if len(c.Check.ForEach) > 0 {
 		return evaluateEach(s, c, groups)
 	}
@@ -317,7 +317,7 @@ func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 func Bound(c suite.Check) float64 { return boundValue(c, cmp.Or(c.Min, c.Max), math.NaN()) }
 
 // boundValue returns the value of the check's bound b. If b is nil, it returns the fallback value in the parameter
-// absent.
+// "absent".
 func boundValue(c suite.Check, b *strict.Bound, absent float64) float64 {
 	if b == nil {
 		return absent

@@ -23,9 +23,9 @@ var resourceNames = map[string]string{
 	"channel":     "the shared channel",
 }
 
-// batchesUnderLoad reports whether a resource forms larger batches as the load grows (group commits or Wi-Fi
+// formsBatchesUnderLoad reports whether a resource forms larger batches as the load grows (group commits or Wi-Fi
 // aggregates). Such a resource can be fully busy well below its capacity.
-func batchesUnderLoad(resource string) bool { return resource == "disk" || resource == "channel" }
+func formsBatchesUnderLoad(resource string) bool { return resource == "disk" || resource == "channel" }
 
 // Conclusions summarises a scorecard in a few sentences: the best rows by peak rate, by latency and at the largest
 // cluster size, the limiting factor of each row at its peak, and the effects of faults. It returns nil for a card with
@@ -90,7 +90,7 @@ func (c Card) rankBy(of func(*Score) *measurement) []rankedRow {
 // describe names a row with its value.
 func (e rankedRow) describe(unit string) string {
 	value := Number(e.median) + " " + unit
-	if e.lowerBound {
+	if e.isLowerBound {
 		value = "at least " + value
 	}
 	if e.medianGroup.MostlyBackup() {
@@ -109,7 +109,7 @@ func rankingText(list []rankedRow, unit string) string {
 		} else {
 			next = cmp.Or(next, ", ahead of "+e.describe(unit))
 		}
-		if i > 0 && e.lowerBound {
+		if i > 0 && e.isLowerBound {
 			open = append(open, e.score.Of)
 		}
 	}
@@ -119,7 +119,7 @@ func rankingText(list []rankedRow, unit string) string {
 	}
 	switch {
 	case len(open) == 0:
-	case !slices.ContainsFunc(list, func(e rankedRow) bool { return !e.lowerBound }):
+	case !slices.ContainsFunc(list, func(e rankedRow) bool { return !e.isLowerBound }):
 		text += " The loads reached no peak, so the order may change."
 	default:
 		text += " The loads did not reach the peak of " + joinWithAnd(open) + ", so the order may change."
@@ -129,7 +129,7 @@ func rankingText(list []rankedRow, unit string) string {
 
 // sizesText names the most common number of replicas, followed by the rows that have a different number.
 func sizesText(list []rankedRow) string {
-	parts := partition(list, func(e rankedRow) string { return fmt.Sprint(e.medianGroup.Scenario.N) })
+	parts := groupBy(list, func(e rankedRow) string { return fmt.Sprint(e.medianGroup.Scenario.N) })
 	slices.SortStableFunc(parts, func(a, b []rankedRow) int {
 		return cmp.Or(len(b)-len(a), b[0].medianGroup.Scenario.N-a[0].medianGroup.Scenario.N)
 	})
@@ -187,7 +187,7 @@ func limitingFactorsSentence(subject string, peaks []rankedRow) string {
 		}
 	}
 	var parts []string
-	for _, same := range partition(list, func(l limited) string { return l.cause }) {
+	for _, same := range groupBy(list, func(l limited) string { return l.cause }) {
 		var rows []string
 		for _, l := range same {
 			rows = append(rows, l.row)
@@ -201,8 +201,8 @@ func limitingFactorsSentence(subject string, peaks []rankedRow) string {
 }
 
 // limitingFactor describes the factor that limits a peak, and the evidence for it. Only a rerun with twice the capacity
-// of a resource proves that the resource is the bottleneck; utilisation merely shows which resource is busiest. cause
-// is "" if neither kind of evidence is available.
+// of a resource proves that the resource is the bottleneck; utilisation merely shows which resource is busiest. The
+// result cause is "" if neither kind of evidence is available.
 func (m *measurement) limitingFactor() (cause, detail string) {
 	runs := slices.SortedStableFunc(slices.Values(m.medianGroup.Records), func(a, b *store.Record) int {
 		return a.Result.Validity.BottleneckPermille - b.Result.Validity.BottleneckPermille
@@ -220,7 +220,7 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 		return "the bottleneck is the " + strings.Replace(r.Bottleneck.Resource, "cpu", "CPU", 1), detail
 	case v.BottleneckPermille >= saturationPermille && m.medianGroup.otherCPUPermille() > maxOtherCPUPermille:
 		return "other processes kept the machine busy", ""
-	case v.BottleneckPermille >= saturationPermille && (!batchesUnderLoad(v.Bottleneck) || !m.lowerBound):
+	case v.BottleneckPermille >= saturationPermille && (!formsBatchesUnderLoad(v.Bottleneck) || !m.isLowerBound):
 		cause = cmp.Or(resourceNames[v.Bottleneck], "a replica")
 		if r.Mode != scenario.Sim {
 			cause = "the CPU of this machine"
@@ -228,7 +228,7 @@ func (m *measurement) limitingFactor() (cause, detail string) {
 		return cause + " is busiest", fmt.Sprintf(" (%d %% busy)", min(v.BottleneckPermille/10, 100))
 	case m.medianGroup.GeneratorLimited():
 		return "the load generator left clients idle", detail
-	case m.lowerBound:
+	case m.isLowerBound:
 		return "the peak may lie beyond the offered load", detail
 	case v.BottleneckPermille >= 0:
 		return "no replica is near saturation", detail

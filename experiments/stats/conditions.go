@@ -65,7 +65,7 @@ func splitIntoSetups(t *suite.Tuning, by string, groups []*Group) []setup {
 	var out []setup
 	for _, g := range groups {
 		system, conditions := map[string]string{}, map[string]string{}
-		for key, value := range scenarioKeys(g) {
+		for key, value := range flattenScenario(g) {
 			_, own := g.Records[0].Result.Derived[key]
 			axis := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == key })
 			switch {
@@ -111,8 +111,8 @@ func (g *Group) isTuned(t *suite.Tuning, key, value string) bool {
 	})
 }
 
-// partition divides a list by a key, and keeps the order in which the keys first occur.
-func partition[T any](list []T, key func(T) string) [][]T {
+// groupBy divides a list by a key, and keeps the order in which the keys first occur.
+func groupBy[T any](list []T, key func(T) string) [][]T {
 	var parts [][]T
 	at := map[string]int{}
 	for _, x := range list {
@@ -152,7 +152,7 @@ func systemName(s setup, all []setup) string {
 	}
 	for _, a := range axes {
 		if a.Path != "protocol" && a.Path != scenario.EdgeKey {
-			parts = append(parts, lastKey(a.Path)+"="+a.Value)
+			parts = append(parts, lastPathSegment(a.Path)+"="+a.Value)
 		}
 	}
 	return display.WithEdge(strings.Join(parts, " "), s.Scenario.Edge())
@@ -161,11 +161,11 @@ func systemName(s setup, all []setup) string {
 // protocol is the name of the protocol or composition that ran.
 func (g *Group) protocol() string { return g.Records[0].Result.Protocol }
 
-// lastKey returns the last part of a path.
-func lastKey(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
+// lastPathSegment returns the last part of a path.
+func lastPathSegment(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
 
 // conditionTitles returns a title for each set of conditions: its workload, topology, loop and mode, followed by the
-// keys that distinguish it from other sets with the same title.
+// keys that distinguish the set from other sets with the same title.
 func conditionTitles(sets []map[string]string) []string {
 	names := make([]string, len(sets))
 	for i, c := range sets {

@@ -18,20 +18,20 @@ import (
 // crashEffect summarises the configurations in which nodes crash during the measured window. Each number is the worst
 // of the configurations' medians.
 type crashEffect struct {
-	groups             []*Group
-	outageMS, timeouts float64
+	groups                 []*Group
+	outageMS, timeoutCount float64
 }
 
 // degradation holds the worst effects of attacks and other faults. Each number is the ratio of a median with faults to
 // the same median without faults, or NaN if it is missing.
 type degradation struct {
-	groups                     []*Group
-	goodput, outcomes, latency float64
+	groups                                   []*Group
+	goodputRatio, outcomeRatio, latencyRatio float64
 }
 
-// crashesInWindow reports whether crashes are a group's only disturbance, and at least one crash may occur after the
+// hasOnlyCrashesInWindow reports whether crashes are a group's only disturbance, and at least one crash may occur after the
 // warm-up.
-func (g *Group) crashesInWindow() bool {
+func (g *Group) hasOnlyCrashesInWindow() bool {
 	s := g.Scenario
 	return len(s.Adversaries) == 0 &&
 		!slices.ContainsFunc(s.Faults, func(f scenario.Fault) bool { return f.Kind != "crash" }) &&
@@ -45,7 +45,7 @@ func (g *Group) baselineKey() string {
 	s.Faults, s.Adversaries, s.Checks, s.Trace, s.Window.Cooldown = nil, nil, scenario.Checks{}, scenario.Trace{}, 0
 	// Within a row, workload options differ only in derived values, such as the longer horizon of a run with faults.
 	s.Workload.Options = scenario.Workload{}.Options
-	return textOf(&s)
+	return scenarioText(&s)
 }
 
 // measureFaults evaluates the runs of a row that have faults or attacks.
@@ -55,12 +55,12 @@ func (s *Score) measureFaults(row []*Group) {
 		healthy[g.baselineKey()] = g
 	}
 	none := math.NaN()
-	crash, d := &crashEffect{outageMS: none}, &degradation{goodput: none, outcomes: none, latency: none}
+	crash, d := &crashEffect{outageMS: none}, &degradation{goodputRatio: none, outcomeRatio: none, latencyRatio: none}
 	for _, g := range filter(row, func(g *Group) bool { return !g.faultFree() }) {
-		if g.crashesInWindow() {
+		if g.hasOnlyCrashesInWindow() {
 			s.crash, crash.groups = crash, append(crash.groups, g)
 			crash.outageMS = maxIgnoringNaN(crash.outageMS, medianOf("longest_outage", g))
-			crash.timeouts = maxIgnoringNaN(crash.timeouts, medianOf("timed_out", g))
+			crash.timeoutCount = maxIgnoringNaN(crash.timeoutCount, medianOf("timed_out", g))
 			continue
 		}
 		base := healthy[g.baselineKey()]
@@ -69,8 +69,8 @@ func (s *Score) measureFaults(row []*Group) {
 		}
 		ratio := func(metric string) float64 { return quotient(medianOf(metric, g), medianOf(metric, base)) }
 		s.degradation, d.groups = d, append(d.groups, g)
-		d.goodput, d.outcomes = minIgnoringNaN(d.goodput, ratio("goodput")), minIgnoringNaN(d.outcomes, ratio("outcome"))
-		d.latency = maxIgnoringNaN(d.latency, ratio("latency_mean"))
+		d.goodputRatio, d.outcomeRatio = minIgnoringNaN(d.goodputRatio, ratio("goodput")), minIgnoringNaN(d.outcomeRatio, ratio("outcome"))
+		d.latencyRatio = maxIgnoringNaN(d.latencyRatio, ratio("latency_mean"))
 		if len(g.Scenario.Faults) == 0 {
 			s.Attacks++
 			if !g.anyRun(func(r *store.Record) bool { return r.State() != result.OK }) {
@@ -87,15 +87,15 @@ func maxIgnoringNaN(a, b float64) float64 { return -minIgnoringNaN(-a, -b) }
 // hasFaultRuns reports whether a row has its own runs with faults or attacks, as opposed to results that were copied
 // from another card.
 func (s *Score) hasFaultRuns() bool {
-	return s.faultRunsLoad == "" && (s.crash != nil || s.degradation != nil)
+	return s.faultRunsLoadName == "" && (s.crash != nil || s.degradation != nil)
 }
 
 // copyFaultResults fills in the fault results of scorecard rows that have no runs with faults. It copies them from the
 // same system on another card. That card may differ only in the workload and in how devices reach the replicas. A card
 // with the same application and the same access path is preferred.
 //
-// Copying is needed because runs with faults end up on separate cards. They use a fixed rate and a portal that survives
-// the fault, whereas peaks are measured in a closed loop.
+// Copying is needed because runs with faults end up on separate cards. Such runs use a fixed rate and a portal that
+// survives the fault, whereas peaks are measured in a closed loop.
 func copyFaultResults(cards []Card) {
 	copyFaultResultsAcross(cards, "workload")
 	copyFaultResultsAcross(cards, "workload", accessKey, radiosKey, "gateways")
@@ -121,10 +121,10 @@ func (c Card) adoptFaultRuns(from Card) {
 				continue
 			}
 			s.crash, s.degradation, s.Attacks, s.Survived, s.Kept = o.crash, o.degradation, o.Attacks, o.Survived, o.Kept
-			s.faultRunsLoad = from.app() + ", " + from.conditions["workload.kind"] + " loop"
+			s.faultRunsLoadName = from.app() + ", " + from.conditions["workload.kind"] + " loop"
 			for _, key := range []string{radiosKey, accessKey} {
 				if from.conditions[key] != c.conditions[key] {
-					s.faultRunsLoad += ", " + from.conditions[key]
+					s.faultRunsLoadName += ", " + from.conditions[key]
 				}
 			}
 			if o.safety == violatedText {
@@ -155,17 +155,17 @@ func (s *Score) securityText() string {
 	}
 	text := strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ", ")
 	if d := s.degradation; d != nil {
-		text += "; " + disturbanceName(d.groups) + ": goodput " + formatPercent(d.goodput)
-		if !math.IsNaN(d.outcomes) {
-			text += ", outcomes " + formatPercent(d.outcomes)
+		text += "; " + disturbanceName(d.groups) + ": goodput " + formatPercent(d.goodputRatio)
+		if !math.IsNaN(d.outcomeRatio) {
+			text += ", outcomes " + formatPercent(d.outcomeRatio)
 		}
-		text += ", latency " + factorText(d.latency)
+		text += ", latency " + factorText(d.latencyRatio)
 	}
 	if c := s.crash; c != nil {
-		text += "; crash: outage " + c.outageText() + ", " + countWithNoun(int(math.Ceil(c.timeouts)), "timeout")
+		text += "; crash: outage " + c.outageText() + ", " + countWithNoun(int(math.Ceil(c.timeoutCount)), "timeout")
 	}
-	if s.faultRunsLoad != "" {
-		text += " (" + s.faultRunsLoad + ")"
+	if s.faultRunsLoadName != "" {
+		text += " (" + s.faultRunsLoadName + ")"
 	}
 	return text
 }
@@ -180,8 +180,8 @@ func (c *crashEffect) outageText() string {
 }
 
 // disturbanceName returns a short name for the faults and attacks of the groups. If there are several kinds of fault or
-// attack, the result counts them. Otherwise the result is the name of the suite's variant or run or, if those names
-// merely repeat the protocol, the kind of fault.
+// attack, the result gives the number of kinds. Otherwise the result is the name of the suite's variant or run. If
+// those names merely repeat the protocol, the result is the kind of fault.
 func disturbanceName(groups []*Group) string {
 	kinds := func(g *Group) string {
 		var list []string
@@ -193,9 +193,9 @@ func disturbanceName(groups []*Group) string {
 		}
 		return joinWithAnd(slices.Compact(list))
 	}
-	runs, n := partition(groups, func(g *Group) string { return g.Run }), len(partition(groups, kinds))
+	runs, n := groupBy(groups, func(g *Group) string { return g.Run }), len(groupBy(groups, kinds))
 	variant := func(g *Group) string { return g.Value("variant") }
-	variants := partition(groups, variant)
+	variants := groupBy(groups, variant)
 	switch run := groups[0].Run; {
 	case n > 1:
 		return fmt.Sprintf("worst of %d faults and attacks", n)
@@ -212,7 +212,7 @@ func (c Card) faultSentences(name func(*Score) string) []string {
 	var crashes, degradations, out []string
 	var crashed, degraded []*Group
 	outcomes := slices.ContainsFunc(c.Scores, func(s Score) bool {
-		return s.degradation != nil && !math.IsNaN(s.degradation.outcomes)
+		return s.degradation != nil && !math.IsNaN(s.degradation.outcomeRatio)
 	})
 	for i := range c.Scores {
 		s := &c.Scores[i]
@@ -221,20 +221,20 @@ func (c Card) faultSentences(name func(*Score) string) []string {
 		}
 		if x := s.crash; x != nil {
 			crashed = append(crashed, x.groups...)
-			crashes = append(crashes, fmt.Sprintf("%s %s / %.0f", name(s), x.outageText(), math.Ceil(x.timeouts)))
+			crashes = append(crashes, fmt.Sprintf("%s %s / %.0f", name(s), x.outageText(), math.Ceil(x.timeoutCount)))
 		}
 		if d := s.degradation; d != nil {
-			kept := formatPercent(d.goodput)
+			kept := formatPercent(d.goodputRatio)
 			if outcomes {
-				kept += " / " + formatPercent(d.outcomes)
+				kept += " / " + formatPercent(d.outcomeRatio)
 			}
 			degraded = append(degraded, d.groups...)
-			degradations = append(degradations, name(s)+" "+kept+" / "+factorText(d.latency))
+			degradations = append(degradations, name(s)+" "+kept+" / "+factorText(d.latencyRatio))
 		}
 	}
 	add := func(subject, legend string, groups []*Group, rows []string) {
 		setting := display.Title(groups[0].Scenario.Workload.App)
-		if len(partition(groups, (*Group).loadText)) == 1 {
+		if len(groupBy(groups, (*Group).loadText)) == 1 {
 			setting += ", " + groups[0].loadText()
 		}
 		if entry := c.conditions[accessKey]; entry != "" {

@@ -31,8 +31,8 @@ func faultModel(c *scenario.Catalog, g *Group) string {
 }
 
 // FaultNote lists the faults that the compared protocols tolerate, because a weaker fault model is one reason for being
-// faster. It returns "" if all have the same fault model. rename, if not nil, maps a protocol name to its display name.
-// Protocols that are not in the catalog are omitted.
+// faster. It returns "" if all have the same fault model. The callback rename, if not nil, maps a protocol name to its
+// display name. Protocols that are not in the catalog are omitted.
 func FaultNote(c *scenario.Catalog, groups []*Group, rename func(string) string) string {
 	names := map[protocols.FaultModel][]string{}
 	for _, g := range groups {

@@ -27,7 +27,7 @@ func atMaxCommonDevices(cards ...Card) []Card {
 			rows = append(rows, filterSameSize(filter(Usable(*s.groups), (*Group).faultFree), s.peak.medianGroup))
 		}
 	}
-	common, ok := keepCommonKeys(rows, (*Group).load)
+	common, ok := keepCommonKeys(rows, (*Group).loadLevel)
 	if !ok || slices.ContainsFunc(slices.Concat(rows...), func(g *Group) bool {
 		return !g.hasDevices() || isClientSearch(g.Axes) || g.Scenario.Workload.Kind != workloads.Closed
 	}) {
@@ -37,9 +37,9 @@ func atMaxCommonDevices(cards ...Card) []Card {
 	cards = slices.Clone(cards)
 	for i := range cards {
 		c := &cards[i]
-		c.fixedLoad, c.Scores = heaviest.loadText(), slices.Clone(c.Scores)
+		c.fixedLoadName, c.Scores = heaviest.loadText(), slices.Clone(c.Scores)
 		for j := range c.Scores {
-			c.Scores[j].useValueAtLoad(heaviest.load())
+			c.Scores[j].useValueAtLoad(heaviest.loadLevel())
 		}
 	}
 	return cards
@@ -48,22 +48,22 @@ func atMaxCommonDevices(cards ...Card) []Card {
 // useValueAtLoad replaces the row's peak with its throughput at the given load. The row must have a run with that load.
 //
 // The row's largest cluster may lack such a run. That cluster's value is therefore taken from the heaviest load that it
-// ran with, and is marked as a lower bound. atCommonLoad later reports which load that was.
+// ran with, and is marked as a lower bound. The function atCommonLoad later reports which load that was.
 func (s *Score) useValueAtLoad(load int64) {
 	groups := filter(Usable(*s.groups), (*Group).faultFree)
-	s.peak = peakOf(filter(filterSameSize(groups, s.peak.medianGroup), func(g *Group) bool { return g.load() == load }))
-	s.peak.lowerBound = s.peak.medianGroup.GeneratorLimited()
-	s.LowerBound, s.MostlyBackup = s.peak.lowerBound, s.peak.medianGroup.MostlyBackup()
+	s.peak = peakOf(filter(filterSameSize(groups, s.peak.medianGroup), func(g *Group) bool { return g.loadLevel() == load }))
+	s.peak.isLowerBound = s.peak.medianGroup.GeneratorLimited()
+	s.LowerBound, s.MostlyBackup = s.peak.isLowerBound, s.peak.medianGroup.MostlyBackup()
 	if most := slices.MaxFunc(groups, bySize); most.Scenario.N > s.Replicas && s.peakAtMaxSearchedSize == nil {
 		s.peakAtMaxSize = peakOf([]*Group{slices.MaxFunc(filterSameSize(groups, most), byLoad)})
-		s.peakAtMaxSize.lowerBound = true
+		s.peakAtMaxSize.isLowerBound = true
 	}
 }
 
 // rateTitle returns the heading for the card's throughput or goodput in a summary.
 func (c Card) rateTitle() string {
-	if c.fixedLoad != "" {
-		return capitalise(c.Rate()) + " with " + c.fixedLoad
+	if c.fixedLoadName != "" {
+		return capitalise(c.Rate()) + " with " + c.fixedLoadName
 	}
 	return "Peak " + c.Rate()
 }

@@ -48,8 +48,8 @@ func Cases(s *suite.Suite, c suite.Check, groups []*Group) []Case {
 	return cases
 }
 
-// maxNamedCases is the maximum number of configurations that are listed in the sentence of a verdict.
-const maxNamedCases = 40
+// maxListedCases is the maximum number of configurations that are listed in the sentence of a verdict.
+const maxListedCases = 40
 
 // evaluateEach returns the verdict on a claim with the key "for_each". The claim fails if any configuration fails, and
 // holds if all configurations pass.
@@ -86,8 +86,8 @@ func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 		if v.Verdict == Holds {
 			v.Verdict = verdict
 		}
-		if more := len(list) - maxNamedCases; more > 0 {
-			list = append(list[:maxNamedCases], fmt.Sprintf("and %d more", more))
+		if more := len(list) - maxListedCases; more > 0 {
+			list = append(list[:maxListedCases], fmt.Sprintf("and %d more", more))
 		}
 		v.Sentence += fmt.Sprintf("; %s for %s", verdict, strings.Join(list, ", "))
 	}

@@ -24,10 +24,10 @@ type Group struct {
 	Scenario *scenario.Scenario
 	Records  []*store.Record
 
-	config string // the model version and the scenario, without its seed
-	// concentrators is the number of radios that the devices share, or 0 if they share none. It is the same at every load
+	configKey string // the model version and the scenario, without its seed
+	// sharedRadioCount is the number of radios that the devices share, or 0 if they share none. It is the same at every load
 	// of a curve.
-	concentrators int
+	sharedRadioCount int
 }
 
 // Groups groups the repetitions of each configuration, in the order of store.Order. It omits records that no figure may
@@ -44,7 +44,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if r.Result == nil || r.State() == result.Invalid || isUnusable(r) && r.State() != result.Violated {
 			continue
 		}
-		text, err := withoutSeed(r.Manifest)
+		text, err := configKeyWithoutSeed(r.Manifest)
 		if err != nil {
 			return nil, err
 		}
@@ -83,7 +83,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		key := r.Manifest.Run + "\x00" + string(canonical) + model + nth
 		g := byKey[key]
 		if g == nil {
-			g = &Group{Run: r.Manifest.Run, Scenario: s, config: string(canonical) + model}
+			g = &Group{Run: r.Manifest.Run, Scenario: s, configKey: string(canonical) + model}
 			for _, a := range r.Manifest.Axes {
 				if a.Path != "seed" {
 					g.Axes = append(g.Axes, a)
@@ -95,7 +95,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		seen[text] = g
 		g.Records = append(g.Records, r)
 	}
-	findConcentrators(out)
+	setSharedRadioCounts(out)
 	return out, nil
 }
 
@@ -123,9 +123,9 @@ func isClientSearch(axes []scenario.Axis) bool {
 	})
 }
 
-// withoutSeed returns the run name and the recorded scenario of a cell, without the seed. Repetitions give the same
+// configKeyWithoutSeed returns the run name and the recorded scenario of a cell, without the seed. Repetitions give the same
 // text if the same program version wrote them.
-func withoutSeed(m *store.Manifest) (string, error) {
+func configKeyWithoutSeed(m *store.Manifest) (string, error) {
 	var keys map[string]json.RawMessage
 	if err := json.Unmarshal(m.Scenario, &keys); err != nil {
 		return "", err
@@ -158,7 +158,7 @@ func (g *Group) Value(path string) string {
 	case "run":
 		return g.Run
 	case radiosKey:
-		return g.radios()
+		return g.radiosMatchValue()
 	case "seed":
 		return "" // a group covers all seeds
 	case "workload.rate":

@@ -38,7 +38,8 @@ func checkKnownValues(s *suite.Suite, at string, c suite.Claim) error {
 }
 
 // applyKnownFailure revises the verdict on case x if the suite lists the case as a known failure. The first matching
-// entry applies. It also returns a remark for the claim's sentence. x.Group is nil for a claim without "for_each".
+// entry applies. The function also returns a remark for the claim's sentence. x.Group is nil for a claim without
+// "for_each".
 func applyKnownFailure(c suite.Claim, x Case) (Verdict, string) {
 	i := slices.IndexFunc(c.Known, func(k suite.KnownFailure) bool {
 		return x.Group == nil || k.Where.Matches(x.Group.Run, x.Group.Axes, x.Group.Scenario)

@@ -24,7 +24,7 @@ type Difference struct {
 // Matching pairs the configurations of two sets of results.
 type Matching struct {
 	Pairs []Pair
-	// Apart lists the keys that the pairing ignored, because their values differ between the two sets.
+	// The field Apart lists the keys that the pairing ignored, because their values differ between the two sets.
 	Apart        []Difference
 	OnlyA, OnlyB []*Group
 }
@@ -35,7 +35,7 @@ type Matching struct {
 func Match(a, b []*Group) Matching {
 	flat := map[*Group]map[string]string{}
 	for _, g := range append(slices.Clone(a), b...) {
-		flat[g] = scenarioKeys(g)
+		flat[g] = flattenScenario(g)
 	}
 	differ := Differences(keysOfGroups(a, flat), keysOfGroups(b, flat))
 	var fixed, varying []string
@@ -107,8 +107,8 @@ func sameSearch(a, b *Group) bool {
 		slices.EqualFunc(a.Axes, b.Axes, func(x, y scenario.Axis) bool { return x == y || x.Path == "clients" })
 }
 
-// scenarioKeys flattens the scenario of a group into a map by key, and adds the content hashes of its files.
-func scenarioKeys(g *Group) map[string]string {
+// flattenScenario flattens the scenario of a group into a map by key, and adds the content hashes of its files.
+func flattenScenario(g *Group) map[string]string {
 	r := g.Records[0]
 	out := map[string]string{"run": g.Run}
 	for key, v := range r.Manifest.Flat() {

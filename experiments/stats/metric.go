@@ -21,7 +21,7 @@ type Metric struct {
 	Label, Unit string
 	// Lower is set if lower values are better.
 	Lower bool
-	// Of returns the value for a run, or false if it was not measured or is undefined.
+	// The function Of returns the value for a run, or false if it was not measured or is undefined.
 	Of func(r *result.Result) (float64, bool)
 }
 
@@ -104,10 +104,10 @@ var metrics = append([]Metric{
 		}
 		return (g.Upload.Mean - g.Causes.Transport).Float()
 	})},
-	{"upload_published", "Upload by published sizes", "kbit/s", true, publishedUpload(func(u *result.UploadKbps) result.Fixed { return u.Mean })},
-	{"upload_published_p1", "1st percentile of that upload", "kbit/s", true, publishedUpload(func(u *result.UploadKbps) result.Fixed { return u.P1 })},
-	{"upload_published_p50", "Median of that upload", "kbit/s", true, publishedUpload(func(u *result.UploadKbps) result.Fixed { return u.P50 })},
-	{"upload_published_p99", "99th percentile of that upload", "kbit/s", true, publishedUpload(func(u *result.UploadKbps) result.Fixed { return u.P99 })},
+	{"upload_published", "Upload by published sizes", "kbit/s", true, publishedUploadMetric(func(u *result.UploadKbps) result.Fixed { return u.Mean })},
+	{"upload_published_p1", "1st percentile of that upload", "kbit/s", true, publishedUploadMetric(func(u *result.UploadKbps) result.Fixed { return u.P1 })},
+	{"upload_published_p50", "Median of that upload", "kbit/s", true, publishedUploadMetric(func(u *result.UploadKbps) result.Fixed { return u.P50 })},
+	{"upload_published_p99", "99th percentile of that upload", "kbit/s", true, publishedUploadMetric(func(u *result.UploadKbps) result.Fixed { return u.P99 })},
 	{"upload_source", "Upload of the source", "kbit/s", true, gossipMetric(func(g *result.Gossip) float64 { return g.SourceKbps.Float() })},
 	{"copies", "Copies of an update per member", "", true, gossipMetric(func(g *result.Gossip) float64 { return g.Copies.Float() })},
 	{"rounds_99", "Rounds to 99 %", "", true, func(r *result.Result) (float64, bool) {
@@ -120,8 +120,8 @@ var metrics = append([]Metric{
 		}
 		return 0, false
 	}},
-	{"block_delay_p50", "Block delay p50", "ms", true, blockDelay(50)},
-	{"block_delay_p99", "Block delay p99", "ms", true, blockDelay(99)},
+	{"block_delay_p50", "Block delay p50", "ms", true, blockDelayMetric(50)},
+	{"block_delay_p99", "Block delay p99", "ms", true, blockDelayMetric(99)},
 	{"upload_validator", "Validator upload", "kbit/s", true, followerMetric(func(f *result.Followers) result.Fixed { return f.ValidatorKbps })},
 	{"upload_relay", "Relay upload", "kbit/s", true, followerMetric(func(f *result.Followers) result.Fixed { return f.RelayKbps })},
 	{"upload_leaf", "Leaf upload", "kbit/s", true, followerMetric(func(f *result.Followers) result.Fixed { return f.LeafKbps })},
@@ -186,7 +186,7 @@ func findOutageMetric(name string) (Metric, bool) {
 	return Metric{}, false
 }
 
-const incompleteOutages = "a release recorded an incomplete list of outages (use longest_outage, or rerun the cell)"
+const incompleteOutagesReason = "a release recorded an incomplete list of outages (use longest_outage, or rerun the cell)"
 
 // missingReason explains why a run has no value for the metric, in the cases where a missing value counts as a failure.
 // Otherwise it returns "".
@@ -197,7 +197,7 @@ func (m Metric) missingReason(r *result.Result) string {
 	case strings.HasPrefix(m.Name, "block_delay_") && r.Gossip != nil && r.Gossip.Blocks != nil:
 		return "too few blocks arrived by the deadline"
 	case strings.Contains(m.Name, "outage[") && r.OutagesIncomplete():
-		return incompleteOutages
+		return incompleteOutagesReason
 	case m.Name == "spike_recovery" && r.Spike != nil:
 		return "latency did not return to normal"
 	case r.Committed == 0 && (strings.HasPrefix(m.Name, "latency_") || strings.HasSuffix(m.Name, "_per_req") || strings.HasSuffix(m.Name, "_share") || m.Name == "cpct_usd"):
@@ -266,8 +266,8 @@ func followerMetric(f func(*result.Followers) result.Fixed) func(*result.Result)
 	})
 }
 
-// blockDelay returns a percentile of the time from a block's certificate to its execution by a follower.
-func blockDelay(percent int) func(*result.Result) (float64, bool) {
+// blockDelayMetric returns a percentile of the time from a block's certificate to its execution by a follower.
+func blockDelayMetric(percent int) func(*result.Result) (float64, bool) {
 	return gossipMetric(func(g *result.Gossip) float64 {
 		for _, c := range g.Coverage {
 			if g.Blocks != nil && c.Percent == percent && c.MS != nil {
@@ -278,7 +278,7 @@ func blockDelay(percent int) func(*result.Result) (float64, bool) {
 	})
 }
 
-func publishedUpload(f func(*result.UploadKbps) result.Fixed) func(*result.Result) (float64, bool) {
+func publishedUploadMetric(f func(*result.UploadKbps) result.Fixed) func(*result.Result) (float64, bool) {
 	return func(r *result.Result) (float64, bool) {
 		if r.Gossip == nil || r.Gossip.Published == nil {
 			return 0, false
@@ -288,7 +288,7 @@ func publishedUpload(f func(*result.UploadKbps) result.Fixed) func(*result.Resul
 }
 
 // abortRate returns the aborts per request of the first protocol in a composition, such as Quorum in Aliph. Requests
-// that an instance of that protocol received after it had aborted are not counted.
+// are not counted if they reached an instance of that protocol that had already aborted.
 func abortRate(r *result.Result) (float64, bool) {
 	c := r.Contention
 	if c == nil || c.Aborts == nil || c.Requests == 0 {

@@ -106,7 +106,7 @@ func Footnotes(groups []*Group) []string {
 			}
 		}
 	}
-	for _, same := range partition(all, func(w warned) string { return w.text }) {
+	for _, same := range groupBy(all, func(w warned) string { return w.text }) {
 		var protocols []string
 		for _, w := range same {
 			if name := cmp.Or(w.group.Value(suite.Variant), w.group.protocol()); !slices.Contains(protocols, name) {

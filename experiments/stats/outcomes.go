@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/display"
 )
 
-// outcomeRate formats the rate of useful work (such as auctions settled) at a row's peak. It returns "" if the workload
+// outcomeRateText formats the rate of useful work (such as auctions settled) at a row's peak. It returns "" if the workload
 // defines no such work.
-func (s *Score) outcomeRate() string {
+func (s *Score) outcomeRateText() string {
 	switch {
 	case !s.isMarketplace || s.peak.medianGroup.OutcomeName() == "":
 		return ""
@@ -25,7 +25,7 @@ func (s *Score) outcomeRate() string {
 func outcomeLegend(cards []Card) []string {
 	var names []string
 	for _, c := range cards {
-		if s := &c.Scores[0]; s.outcomeRate() != "" && !slices.Contains(names, s.peak.medianGroup.OutcomeName()) {
+		if s := &c.Scores[0]; s.outcomeRateText() != "" && !slices.Contains(names, s.peak.medianGroup.OutcomeName()) {
 			names = append(names, s.peak.medianGroup.OutcomeName())
 		}
 	}
@@ -39,10 +39,10 @@ func outcomeLegend(cards []Card) []string {
 func outcomeSentence(peaks []rankedRow) []string {
 	var parts []string
 	for _, e := range peaks {
-		if e.score.outcomeRate() == "" || e.medianGroup.OutcomeName() != peaks[0].medianGroup.OutcomeName() {
+		if e.score.outcomeRateText() == "" || e.medianGroup.OutcomeName() != peaks[0].medianGroup.OutcomeName() {
 			return nil
 		}
-		parts = append(parts, e.score.Of+" "+e.score.outcomeRate())
+		parts = append(parts, e.score.Of+" "+e.score.outcomeRateText())
 	}
 	return []string{capitalise(peaks[0].medianGroup.OutcomeName()) + " per second in those runs: " + strings.Join(parts, ", ") + "."}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Overview summarises the results of a suite in one table and a list of sentences, the most important first. If the
-// suite's first run compares systems, the table shows each system's peak under each of that run's sets of conditions.
+// suite's first run compares systems, the table shows each system's peak for each set of test conditions in that run.
 // Otherwise the table lists the configurations. A series that is not in the table is named in a sentence.
 func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Section, sentences []string) {
 	if groups, _ = WithoutShortWindows(groups); len(groups) == 0 {
@@ -34,7 +34,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 		if !isOther(card) {
 			continue
 		}
-		if card.Compares() && len(headline) > 0 && (card.hasUnreachedPeak() || headline[0].fixedLoad != "") {
+		if card.Compares() && len(headline) > 0 && (card.hasUnreachedPeak() || headline[0].fixedLoadName != "") {
 			cards[i] = atMaxCommonDevices(card)[0]
 		}
 		others = append(others, cards[i])
@@ -98,7 +98,7 @@ func splitTitles(cards []Card) (common string, own []string) {
 
 // text formats a measurement, marked if it is a lower bound.
 func (m *measurement) text() string {
-	if m.lowerBound {
+	if m.isLowerBound {
 		return "≥" + display.Number(m.median)
 	}
 	return display.Number(m.median)
@@ -130,13 +130,13 @@ func peakTable(cards []Card) Section {
 	if slices.ContainsFunc(cells, func(c cell) bool { return c.LowerBound }) {
 		t.Title += "; ≥ marks a peak that the loads did not reach"
 	}
-	key := func(c cell) []string { return append([]string{c.label()}, c.peak.medianGroup.size()...) }
-	for _, row := range partition(cells, func(c cell) string { return fmt.Sprint(key(c)) }) {
+	key := func(c cell) []string { return append([]string{c.label()}, c.peak.medianGroup.sizeCells()...) }
+	for _, row := range groupBy(cells, func(c cell) string { return fmt.Sprint(key(c)) }) {
 		peaks := slices.Repeat([]string{"-"}, len(cards))
 		lowest, highest := row[0].LatencyMS, row[0].LatencyMS
 		for _, c := range row {
 			peaks[c.column] = c.peak.text()
-			if rate := c.outcomeRate(); rate != "" {
+			if rate := c.outcomeRateText(); rate != "" {
 				peaks[c.column] += " (" + rate + ")"
 			}
 			lowest, highest = minIgnoringNaN(lowest, c.LatencyMS), maxIgnoringNaN(highest, c.LatencyMS)
@@ -147,8 +147,8 @@ func peakTable(cards []Card) Section {
 	return t
 }
 
-// size returns the group's n and f as table cells.
-func (g *Group) size() []string {
+// sizeCells returns the group's n and f as table cells.
+func (g *Group) sizeCells() []string {
 	return []string{strconv.Itoa(g.Scenario.N), strconv.Itoa(g.Scenario.F)}
 }
 
@@ -165,10 +165,10 @@ func configurationTable(groups []*Group, columns []string) Section {
 			t.Header = append(t.Header, strings.TrimSuffix(name+", "+mustMetric(name).Unit, ", "))
 		}
 	}
-	for _, loads := range partition(groups, func(g *Group) string { return fmt.Sprint(label(g), g.size()) }) {
+	for _, loads := range groupBy(groups, func(g *Group) string { return fmt.Sprint(label(g), g.sizeCells()) }) {
 		peak := peakOf(loads)
 		g := peak.medianGroup
-		row := append([]string{label(g)}, g.size()...)
+		row := append([]string{label(g)}, g.sizeCells()...)
 		if len(loads) > 1 {
 			row[0] += " at " + g.loadText()
 			t.Title = "Medians over the seeds, at the load with the highest goodput"

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// comparisonSentences describes which rows lead and how they scale on the headline cards, which are the cards in the
-// overview's table. It also describes the peaks of the other cards.
+// comparisonSentences describes the headline cards (the cards in the overview's table): which rows perform best, and
+// how the rows scale. It also describes the peaks of the other cards.
 func comparisonSentences(headline, others []Card) []string {
 	var peaks []rankedRow
 	for _, c := range headline {
@@ -20,7 +20,7 @@ func comparisonSentences(headline, others []Card) []string {
 	out := []string{
 		headline[0].rateTitle() + ": " + joinCardVerdicts(headline, func(c Card) string { return leadersText(c.peaks()) }) +
 			shapeCaveats(peaks),
-		"Latency: " + joinCardVerdicts(headline, Card.latencyLeaders),
+		"Latency: " + joinCardVerdicts(headline, Card.latencyLeadersText),
 	}
 	out = append(out, rankingCaveats(headline)...)
 	for _, c := range others {
@@ -50,7 +50,7 @@ func comparisonSentences(headline, others []Card) []string {
 func (c Card) hasComparablePeaks() bool {
 	reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
 	_, load := atCommonLoad(c.peaks())
-	return c.Compares() && (reached || load != "" || c.fixedLoad != "")
+	return c.Compares() && (reached || load != "" || c.fixedLoadName != "")
 }
 
 // scalingSentences describes the peaks of one card at its largest cluster size. It prefers a card whose peaks come from
@@ -84,12 +84,12 @@ func scalingSentences(cards []Card) (out []string) {
 // ranking, it returns the list unchanged and "".
 func atCommonLoad(list []rankedRow) (exact []rankedRow, load string) {
 	for _, e := range list {
-		if !e.lowerBound || e.medianGroup.Scenario.Workload.Kind != workloads.Closed ||
-			e.medianGroup.load() != list[0].medianGroup.load() {
+		if !e.isLowerBound || e.medianGroup.Scenario.Workload.Kind != workloads.Closed ||
+			e.medianGroup.loadLevel() != list[0].medianGroup.loadLevel() {
 			return list, ""
 		}
 		m := *e.measurement
-		m.lowerBound = false
+		m.isLowerBound = false
 		exact, load = append(exact, rankedRow{e.score, &m}), e.medianGroup.loadText()
 	}
 	return exact, load
@@ -97,7 +97,7 @@ func atCommonLoad(list []rankedRow) (exact []rankedRow, load string) {
 
 func (c Card) peaks() []rankedRow { return c.rankBy(func(s *Score) *measurement { return s.peak }) }
 
-func (c Card) latencyLeaders() string {
+func (c Card) latencyLeadersText() string {
 	if !c.SameLoads {
 		return "no ranking without a common load and f"
 	}
@@ -106,8 +106,8 @@ func (c Card) latencyLeaders() string {
 	return leadersText(list)
 }
 
-// maxNamedTies is the maximum number of tied rows that a sentence lists by name.
-const maxNamedTies = 4
+// maxListedTies is the maximum number of tied rows that a sentence lists by name.
+const maxListedTies = 4
 
 // leadersText names the rows that tie with the first row. It gives no ranking if an unreached peak could change the
 // order.
@@ -120,14 +120,14 @@ func leadersText(list []rankedRow) string {
 		if e.tiesWith(list[0].measurement) {
 			tied = append(tied, e.score.label())
 		}
-		if i > 0 && (e.lowerBound || list[0].lowerBound && len(tied) > 1) {
+		if i > 0 && (e.isLowerBound || list[0].isLowerBound && len(tied) > 1) {
 			return "no ranking, as not all peaks were reached"
 		}
 	}
 	switch slices.Sort(tied); {
 	case len(tied) == 1:
 		return tied[0] + " leads"
-	case len(tied) > maxNamedTies:
+	case len(tied) > maxListedTies:
 		return fmt.Sprintf("%d of %d tie within noise", len(tied), len(list))
 	}
 	return joinWithAnd(tied) + " tie within noise"
@@ -162,8 +162,8 @@ func formatSizeAndPeaks(list []rankedRow) (size, values string) {
 	sizeOf := func(e rankedRow) string {
 		return fmt.Sprintf("n = %d, f = %d", e.medianGroup.Scenario.N, e.medianGroup.Scenario.F)
 	}
-	size = sizeOf(slices.MaxFunc(partition(list, sizeOf), func(a, b []rankedRow) int { return len(a) - len(b) })[0])
-	return size, peakValues(list, func(e rankedRow) string {
+	size = sizeOf(slices.MaxFunc(groupBy(list, sizeOf), func(a, b []rankedRow) int { return len(a) - len(b) })[0])
+	return size, formatPeaks(list, func(e rankedRow) string {
 		if sizeOf(e) == size {
 			return ""
 		}
@@ -171,8 +171,8 @@ func formatSizeAndPeaks(list []rankedRow) (size, values string) {
 	})
 }
 
-// peakValues lists the rows with their values, each followed by a note.
-func peakValues(list []rankedRow, note func(rankedRow) string) string {
+// formatPeaks lists the rows with their values, each followed by a note.
+func formatPeaks(list []rankedRow, note func(rankedRow) string) string {
 	var parts []string
 	for _, e := range list {
 		parts = append(parts, e.score.label()+" "+e.text()+note(e))
@@ -193,10 +193,10 @@ func (c Card) scalingSentence(subject, setting string, list []rankedRow) string 
 	if largest := filterLargestSize(list); len(largest) > 1 {
 		list = largest
 	}
-	if c.fixedLoad != "" { // drop the rows that reached neither their peak nor the heaviest load
+	if c.fixedLoadName != "" { // drop the rows that reached neither their peak nor the heaviest load
 		most := slices.MaxFunc(list, func(a, b rankedRow) int { return byLoad(a.medianGroup, b.medianGroup) }).medianGroup
 		list = slices.DeleteFunc(slices.Clone(list), func(e rankedRow) bool {
-			return e.lowerBound && byLoad(e.medianGroup, most) < 0
+			return e.isLowerBound && byLoad(e.medianGroup, most) < 0
 		})
 	}
 	list, load := atCommonLoad(list)
@@ -222,15 +222,15 @@ func (c Card) peakSentence(headline []Card) string {
 	list, load := atCommonLoad(c.peaks())
 	size, values := formatSizeAndPeaks(list)
 	if !slices.ContainsFunc(list, func(e rankedRow) bool { return !headline[0].hasRowWithNameAndSize(e) }) {
-		values = peakValues(list, func(rankedRow) string { return "" })
+		values = formatPeaks(list, func(rankedRow) string { return "" })
 	} else if usual, _ := formatSizeAndPeaks(headline[0].peaks()); usual != size {
 		own[0] += ", " + size
 	}
 	if load != "" {
 		return fmt.Sprintf("%s, with %s: %s.", capitalise(own[0]), load, values) + shapeCaveats(list)
 	}
-	if c.fixedLoad != "" {
-		own[0] += ", with " + c.fixedLoad
+	if c.fixedLoadName != "" {
+		own[0] += ", with " + c.fixedLoadName
 	}
 	text := fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leadersText(list))
 	if slices.ContainsFunc(c.cardsWithOtherShape(headline), c.hasDifferentRanking) {

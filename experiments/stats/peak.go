@@ -12,16 +12,17 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Two values tie, and a curve counts as flat, if their relative difference is at most noiseTolerance. With fewer than
-// minSeedsForRange seeds, the range over the seeds is unreliable, so the tolerance for a tie is doubled.
+// Two values tie if their relative difference is at most noiseTolerance. The same tolerance decides whether a curve is
+// flat. With fewer than minSeedsForRange seeds, the range over the seeds is unreliable, so the tolerance for a tie is
+// doubled.
 const (
 	noiseTolerance   = 0.05
 	minSeedsForRange = 3
 )
 
-// A closed loop is past its knee once its latency is queueingFactor times the lowest latency. Requests then spend 80 %
+// A closed loop is past its knee once its latency is kneeLatencyFactor times the lowest latency. Requests then spend 80 %
 // of their time in queues, so by Little's law the bottleneck's utilisation is about 80 % too (saturationPermille).
-const queueingFactor = 5
+const kneeLatencyFactor = 5
 
 // measurement summarises a metric over the seeds of a configuration.
 type measurement struct {
@@ -29,36 +30,36 @@ type measurement struct {
 	// summarised.
 	medianGroup, runs *Group
 	median, min, max  float64
-	seeds             int
-	// lowerBound is set if the loads were too light to reach the peak, so that the true peak may be higher.
-	lowerBound bool
+	seedCount         int
+	// isLowerBound is set if the loads were too light to reach the peak, so that the true peak may be higher.
+	isLowerBound bool
 }
 
 func newMeasurement(at *Group, values []float64) *measurement {
 	return &measurement{
 		medianGroup: at, runs: at, median: median(values), min: slices.Min(values), max: slices.Max(values),
-		seeds: len(values),
+		seedCount: len(values),
 	}
 }
 
 // tiesWith reports whether two values differ by less than the noise, or their ranges over the seeds overlap.
 func (m *measurement) tiesWith(o *measurement) bool {
 	tolerance := noiseTolerance
-	if min(m.seeds, o.seeds) < minSeedsForRange {
+	if min(m.seedCount, o.seedCount) < minSeedsForRange {
 		tolerance *= 2
 	}
 	return math.Abs(m.median-o.median) <= tolerance*min(m.median, o.median) || m.min <= o.max && o.min <= m.max
 }
 
-// load returns a sort key for the offered load: the requests in flight of a closed loop, or the rate of an open loop.
-func (g *Group) load() int64 {
+// loadLevel returns a sort key for the offered load: the requests in flight of a closed loop, or the rate of an open loop.
+func (g *Group) loadLevel() int64 {
 	if w := &g.Scenario.Workload; w.Kind == workloads.Closed {
 		return int64(g.Scenario.Clients) * int64(max(w.Outstanding, 1))
 	}
 	return int64(g.Scenario.Workload.Rate)
 }
 
-func byLoad(a, b *Group) int { return cmp.Compare(a.load(), b.load()) }
+func byLoad(a, b *Group) int { return cmp.Compare(a.loadLevel(), b.loadLevel()) }
 
 // loadText names the load of a group.
 func (g *Group) loadText() string {
@@ -81,13 +82,13 @@ func peakOf(groups []*Group) *measurement {
 		return newMeasurement(groups[0], []float64{math.NaN()})
 	}
 	m := newMeasurement(peak.At, peak.Values())
-	m.runs, m.lowerBound = peak.Runs, m.median > 0 && (peak.Rising || peak.GeneratorLimited)
+	m.runs, m.isLowerBound = peak.Runs, m.median > 0 && (peak.Rising || peak.GeneratorLimited)
 	return m
 }
 
 // StillRising reports whether a heavier load might give a higher rate. That is the case if the heaviest load of the
-// groups gave a clearly higher rate than all others, brought no replica resource near saturation, and was not dominated
-// by queueing.
+// groups gave a clearly higher rate than all other loads, brought no replica resource near saturation, and was not
+// dominated by queueing.
 func StillRising(groups []*Group, rate Metric) bool {
 	heaviest := slices.MaxFunc(groups, byLoad)
 	if rate.Name == "outcome" && heaviest.hasRunWithoutOutcome() { // a run was too short to complete any useful work
@@ -98,17 +99,17 @@ func StillRising(groups []*Group, rate Metric) bool {
 	}
 	lighter := math.Inf(-1)
 	for _, g := range groups {
-		if g.load() < heaviest.load() {
+		if g.loadLevel() < heaviest.loadLevel() {
 			lighter = max(lighter, Summarise(g.Values(rate)).Median)
 		}
 	}
 	exhausted := !heaviest.anyRun(func(r *store.Record) bool {
 		v := &r.Result.Validity
-		return v.BottleneckPermille < saturationPermille || v.Bottleneck == "" || batchesUnderLoad(v.Bottleneck)
+		return v.BottleneckPermille < saturationPermille || v.Bottleneck == "" || formsBatchesUnderLoad(v.Bottleneck)
 	})
 	lowest := lowestLatency(groups)
 	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&
-		medianOf("latency_p50", heaviest) >= queueingFactor*lowest.median
+		medianOf("latency_p50", heaviest) >= kneeLatencyFactor*lowest.median
 	// With portals, a long queue does not prove that the peak was reached, because a portal sends larger batches as its
 	// queue grows.
 	queueing = queueing && !heaviest.Scenario.Gateways.Options().Portals

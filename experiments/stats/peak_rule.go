@@ -23,7 +23,8 @@ type PeakRule struct {
 
 // Peak is the highest rate among the loads of a series.
 type Peak struct {
-	// BySeed maps each seed that counts (see [PeakRule.Find]) to its highest rate. Runs holds the runs with these rates.
+	// BySeed maps each seed that counts (see [PeakRule.Find]) to its highest rate. The field Runs holds the runs with
+	// these rates.
 	BySeed map[int64]float64
 	Runs   *Group
 	// At is the group, and thus the load, that produced the median of the per-seed peaks.
@@ -42,8 +43,8 @@ func (p *Peak) Values() []float64 { return slices.Sorted(maps.Values(p.BySeed)) 
 // Median returns the peak of the series, or NaN if the rule admitted no run.
 func (p *Peak) Median() float64 { return median(p.Values()) }
 
-// ratedRun is a run that a PeakRule admits.
-type ratedRun struct {
+// admittedRun is a run that a PeakRule admits.
+type admittedRun struct {
 	group  *Group
 	record *store.Record
 	rate   float64
@@ -62,7 +63,7 @@ func (rule PeakRule) Find(groups []*Group) *Peak {
 	}
 	top, covered := runs[len(runs)-1], map[int64]bool{}
 	for _, g := range groups {
-		if g.load() == top.group.load() || slices.ContainsFunc(g.Axes, isProbe) {
+		if g.loadLevel() == top.group.loadLevel() || slices.ContainsFunc(g.Axes, isProbe) {
 			for _, r := range g.Records {
 				covered[r.Manifest.Seed] = true
 			}
@@ -85,10 +86,10 @@ func (rule PeakRule) Find(groups []*Group) *Peak {
 	return peak
 }
 
-// bestRuns returns the best admitted run of each seed, sorted by ascending rate. overloaded reports whether some load
-// was too heavy for most of its runs.
-func (rule PeakRule) bestRuns(groups []*Group) (runs []ratedRun, overloaded bool) {
-	best := map[int64]ratedRun{}
+// bestRuns returns the best admitted run of each seed, sorted by ascending rate. The result "overloaded" is true if
+// some load was too heavy: most runs at that load were saturated or not admitted.
+func (rule PeakRule) bestRuns(groups []*Group) (runs []admittedRun, overloaded bool) {
+	best := map[int64]admittedRun{}
 	for _, g := range groups {
 		admitted := 0
 		for _, r := range g.Records {
@@ -98,12 +99,12 @@ func (rule PeakRule) bestRuns(groups []*Group) (runs []ratedRun, overloaded bool
 			}
 			admitted++
 			if old, seen := best[r.Manifest.Seed]; !seen || v > old.rate {
-				best[r.Manifest.Seed] = ratedRun{g, r, v}
+				best[r.Manifest.Seed] = admittedRun{g, r, v}
 			}
 		}
 		overloaded = overloaded || g.Saturated() || 2*admitted < len(g.Records)
 	}
-	return slices.SortedFunc(maps.Values(best), func(a, b ratedRun) int {
+	return slices.SortedFunc(maps.Values(best), func(a, b admittedRun) int {
 		return cmp.Or(cmp.Compare(a.rate, b.rate), cmp.Compare(a.record.Manifest.Seed, b.record.Manifest.Seed))
 	}), overloaded
 }

@@ -23,7 +23,7 @@ func TestSearchedPeakIsLowerBoundIfOneSeedMissedPlateau(t *testing.T) {
 		for _, g := range groups {
 			g.Axes = []scenario.Axis{{Path: "clients", Value: "auto:" + g.Value("clients")}}
 		}
-		require.Equal(t, truncated, peakOf(groups).lowerBound)
+		require.Equal(t, truncated, peakOf(groups).isLowerBound)
 	}
 }
 

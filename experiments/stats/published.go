@@ -104,7 +104,7 @@ func compareWithPublished(s *suite.Suite, p *suite.Published, n suite.Number, gr
 	}
 	// An error from metricBySeed means that the data are not available yet.
 	if values, unit, err := metricBySeed(s, metric, p.Of(n.Name), groups); err == nil && len(p.To) == 0 {
-		sum := Summarise(valuesAtSeeds(values, seeds(values)))
+		sum := Summarise(valuesAtSeeds(values, seedsWithFiniteValues(values)))
 		b.Here, b.Lo, b.Hi, b.HasCI, b.N, b.Unit = sum.Median, sum.Lo, sum.Hi, sum.HasCI, sum.N, unit
 	} else if err == nil {
 		if to, _, err := metricBySeed(s, metric, p.To, groups); err == nil {

@@ -36,7 +36,7 @@ published:
 	p99, err := FindMetric("latency_p99")
 	require.NoError(t, err)
 	peaks := PeakBySeed(Select(g, suite.Match{"protocol": "alpha"}), p99, 500)
-	sum := Summarise(valuesAtSeeds(peaks, seeds(peaks)))
+	sum := Summarise(valuesAtSeeds(peaks, seedsWithFiniteValues(peaks)))
 	require.Equal(t, []float64{sum.Median, sum.Lo, sum.Hi, 2000}, []float64{alpha.Here, alpha.Lo, alpha.Hi, alpha.Published})
 	require.True(t, alpha.HasCI)
 	require.Equal(t, []any{"peaks", Differs, "another machine"}, []any{alpha.ID, alpha.Agreement, alpha.Reason})

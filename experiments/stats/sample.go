@@ -107,13 +107,13 @@ type RatioCI struct {
 	N             int
 }
 
-// resamples is the number of bootstrap samples.
-const resamples = 2000
+// bootstrapSampleCount is the number of bootstrap samples.
+const bootstrapSampleCount = 2000
 
 // Ratio divides the median of its first argument by the median of its second. Both map seeds to values. The confidence
 // interval comes from a bootstrap with a fixed seed. Runs are paired if both maps have the same seeds.
 func Ratio(of, to map[int64]float64) RatioCI {
-	seedsOf, seedsTo := seeds(of), seeds(to)
+	seedsOf, seedsTo := seedsWithFiniteValues(of), seedsWithFiniteValues(to)
 	r := RatioCI{N: min(len(seedsOf), len(seedsTo)), Ratio: math.NaN(), Lo: math.NaN(), Hi: math.NaN()}
 	if r.N == 0 {
 		return r
@@ -129,9 +129,9 @@ func Ratio(of, to map[int64]float64) RatioCI {
 		return r
 	}
 	rng := rand.New(rand.NewPCG(0x65646765, 0x626674))
-	dist := make([]float64, 0, resamples)
+	dist := make([]float64, 0, bootstrapSampleCount)
 	xa, xb := make([]float64, len(a)), make([]float64, len(b))
-	for i := 0; i < resamples; i++ {
+	for i := 0; i < bootstrapSampleCount; i++ {
 		for j := range xa {
 			k := rng.IntN(len(a))
 			xa[j] = a[k]
@@ -148,7 +148,7 @@ func Ratio(of, to map[int64]float64) RatioCI {
 			dist = append(dist, q)
 		}
 	}
-	if len(dist) < resamples/2 {
+	if len(dist) < bootstrapSampleCount/2 {
 		return r
 	}
 	sort.Float64s(dist)
@@ -156,7 +156,7 @@ func Ratio(of, to map[int64]float64) RatioCI {
 	return r
 }
 
-func seeds(m map[int64]float64) []int64 {
+func seedsWithFiniteValues(m map[int64]float64) []int64 {
 	out := make([]int64, 0, len(m))
 	for s, v := range m {
 		if !math.IsNaN(v) && !math.IsInf(v, 0) {

@@ -22,13 +22,13 @@ type Card struct {
 	Scores []Score
 	// SameLoads reports whether all rows' latencies were measured with the same f and the same set of loads.
 	SameLoads bool
-	// Unranked has sentences about the series that appear on no card. It is set on the first card only.
+	// The field Unranked holds sentences about the series that appear on no card. It is set on the first card only.
 	Unranked []string `json:"-"`
 
 	conditions map[string]string
 	groups     []*Group
-	// fixedLoad names the load whose values replace the peaks; see atMaxCommonDevices.
-	fixedLoad string
+	// fixedLoadName names the load whose values replace the peaks; see atMaxCommonDevices.
+	fixedLoadName string
 }
 
 // Score is one row of a Card: the results of one protocol or variant. Missing numbers are NaN.
@@ -45,9 +45,9 @@ type Score struct {
 	// Scalability may instead compare the two sizes at the same load.
 	Scalability  float64
 	MostReplicas int
-	// Attacks counts the attacks for which a fault-free baseline was run. Survived counts the attacks under which every
-	// run was safe and made progress. Kept is the lowest fraction of the baseline's goodput or useful work that remained
-	// under any attack.
+	// The field Attacks counts the attacks for which a fault-free baseline was run. The field Survived counts the attacks
+	// under which every run was safe and made progress. The field Kept is the lowest fraction of the baseline's goodput
+	// or useful work that remained under any attack.
 	//
 	// If the row has no runs with attacks, the three values are copied from the same system under another load.
 	Attacks, Survived int
@@ -61,18 +61,18 @@ type Score struct {
 	// peakAtMaxSearchedSize is the peak at the largest cluster size for which the number of clients was searched
 	// ("clients: [auto]"). It is nil unless that size exceeds the smallest size.
 	peakAtMaxSearchedSize *measurement
-	// scalabilityLoad names the load at which Scalability compares the sizes; "" if it compares peaks.
-	scalabilityLoad    string
-	faultModel, safety string
-	isMarketplace      bool
+	// scalabilityLoadName names the load at which Scalability compares the sizes; "" if it compares peaks.
+	scalabilityLoadName string
+	faultModel, safety  string
+	isMarketplace       bool
 	// system identifies the system under test. It is used to find the same system on other scorecards.
 	system string
 	groups *[]*Group // a pointer keeps Score comparable
 	// crash and degradation summarise the row's runs with crashes and with other faults. Each is nil without such runs.
-	// They may be copied from a scorecard with another load, in which case faultRunsLoad names that load.
-	crash         *crashEffect
-	degradation   *degradation
-	faultRunsLoad string
+	// They may be copied from a scorecard with another load, in which case faultRunsLoadName names that load.
+	crash             *crashEffect
+	degradation       *degradation
+	faultRunsLoadName string
 }
 
 // SuiteScorecards returns the Scorecards that a suite asks for; see ScoreFigure.
@@ -86,7 +86,7 @@ func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Car
 //
 // Each row is a system: a protocol with its options and gateway settings. If the parameter "by" is the name of an axis
 // other than "protocol" and "variant", the rows are the values of that axis instead. Cards with one row are returned
-// only if no card has more. The catalog provides the fault models and may be nil.
+// only if no card has more than one row. The catalog provides the fault models and may be nil.
 func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
 	return scorecards(c, nil, by, groups)
 }
@@ -115,10 +115,10 @@ func allCards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) 
 	all := splitIntoSetups(t, by, groups)
 	var cards []Card
 	var conditions []map[string]string
-	for _, same := range partition(all, func(s setup) string { return fmt.Sprint(s.conditions) }) {
+	for _, same := range groupBy(all, func(s setup) string { return fmt.Sprint(s.conditions) }) {
 		var names, systems []string
 		var rows [][]*Group
-		for _, row := range partition(same, func(s setup) string { return s.system }) {
+		for _, row := range groupBy(same, func(s setup) string { return s.system }) {
 			first := slices.IndexFunc(row, func(s setup) bool { return s.faultFree() })
 			if first < 0 {
 				continue
@@ -176,8 +176,8 @@ func filter(groups []*Group, keep func(*Group) bool) []*Group {
 	return slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return !keep(g) })
 }
 
-// keepCommonKeys keeps only the groups whose key occurs in every row. If the rows have no key in common, it returns
-// them unchanged and false.
+// keepCommonKeys keeps only the groups whose key occurs in every row. If the rows have no key in common, it returns the
+// unchanged rows and false.
 func keepCommonKeys(rows [][]*Group, key func(*Group) int64) ([][]*Group, bool) {
 	out := make([][]*Group, len(rows))
 	for i, row := range rows {
@@ -213,17 +213,17 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 	for i, row := range common {
 		smallest[i] = filterSameSize(row, slices.MinFunc(row, bySize))
 	}
-	sharedLoads, sameLoads := keepCommonKeys(smallest, (*Group).load)
+	sharedLoads, sameLoads := keepCommonKeys(smallest, (*Group).loadLevel)
 	card := Card{SameLoads: sameF && sameLoads}
 	for i, row := range rows {
 		peak, none := peakOf(smallest[i]), math.NaN()
 		s := Score{
 			Of: names[i], Replicas: peak.medianGroup.Scenario.N,
-			Throughput: peak.median, LowerBound: peak.lowerBound, MostlyBackup: peak.medianGroup.MostlyBackup(),
+			Throughput: peak.median, LowerBound: peak.isLowerBound, MostlyBackup: peak.medianGroup.MostlyBackup(),
 			LatencyMS: none, Scalability: none, Kept: none,
 			CPCT: medianOf("cpct_usd", peak.runs), Energy: medianOf("energy_j_per_req", peak.runs),
 			groups: &row, peak: peak, latency: lowestLatency(sharedLoads[i]),
-			faultModel: faultModel(c, peak.medianGroup), safety: safetyText(row), isMarketplace: slices.ContainsFunc(row, (*Group).isMarketplace),
+			faultModel: faultModel(c, peak.medianGroup), safety: safetyText(row), isMarketplace: slices.ContainsFunc(row, (*Group).isMeasuredByGoodput),
 		}
 		if s.latency != nil {
 			s.LatencyMS = s.latency.median
@@ -247,11 +247,11 @@ func (s *Score) setScalability(smallest, largest []*Group) {
 	s.MostReplicas, s.peakAtMaxSize = largest[0].Scenario.N, peakOf(largest)
 	s.Scalability = quotient(s.peakAtMaxSize.median, s.peak.median)
 	heaviest := slices.MaxFunc(largest, byLoad)
-	if !s.peakAtMaxSize.lowerBound || !s.peak.lowerBound && s.peak.medianGroup.load() <= heaviest.load() {
+	if !s.peakAtMaxSize.isLowerBound || !s.peak.isLowerBound && s.peak.medianGroup.loadLevel() <= heaviest.loadLevel() {
 		return
 	}
-	if i := slices.IndexFunc(smallest, func(g *Group) bool { return g.load() == heaviest.load() }); i >= 0 {
-		s.Scalability, s.scalabilityLoad = quotient(medianOf("goodput", heaviest), medianOf("goodput", smallest[i])), heaviest.loadText()
+	if i := slices.IndexFunc(smallest, func(g *Group) bool { return g.loadLevel() == heaviest.loadLevel() }); i >= 0 {
+		s.Scalability, s.scalabilityLoadName = quotient(medianOf("goodput", heaviest), medianOf("goodput", smallest[i])), heaviest.loadText()
 	}
 }
 
@@ -281,8 +281,8 @@ func safetyText(groups []*Group) string {
 	return "checks held"
 }
 
-// textOf returns a scenario as text, without the keys "seed", "name" and "explain".
-func textOf(s *scenario.Scenario) string {
+// scenarioText returns a scenario as text, without the keys "seed", "name" and "explain".
+func scenarioText(s *scenario.Scenario) string {
 	c := *s
 	c.Seed, c.Name, c.Explain = 0, "", ""
 	b, err := c.MarshalJSON()

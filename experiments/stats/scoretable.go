@@ -54,7 +54,7 @@ func ScoreNote(cards []Card) string {
 	if some(func(s Score) bool { return s.peakAtMaxSize != nil }) {
 		note += " Scalability is the peak of the largest size over that of the smallest; where it names a load, a peak was not reached and it compares that load."
 	}
-	if some(func(s Score) bool { return s.LowerBound || s.peakAtMaxSize != nil && s.peakAtMaxSize.lowerBound }) {
+	if some(func(s Score) bool { return s.LowerBound || s.peakAtMaxSize != nil && s.peakAtMaxSize.isLowerBound }) {
 		note += " ≥ and ≤ mark bounds, where the loads did not reach a peak."
 	}
 	if some(func(s Score) bool { return strings.HasPrefix(s.scalabilityText(), "~") }) {
@@ -79,8 +79,8 @@ func ScoreNote(cards []Card) string {
 	return note
 }
 
-// nameWithBackupShare returns the name of the row. If the Backup instance served most requests of m, the Backup's share
-// is appended.
+// nameWithBackupShare returns the name of the row. If the Backup instance served most requests in the measurement m,
+// the Backup's share is appended.
 func (s *Score) nameWithBackupShare(m *measurement) string {
 	if m == nil || !m.medianGroup.MostlyBackup() {
 		return s.Of
@@ -103,9 +103,9 @@ func (s *Score) scalabilityText() string {
 		return "-"
 	}
 	bound, load := "", ""
-	switch above := s.peakAtMaxSize != nil && s.peakAtMaxSize.lowerBound; {
-	case s.scalabilityLoad != "":
-		load = " at " + s.scalabilityLoad
+	switch above := s.peakAtMaxSize != nil && s.peakAtMaxSize.isLowerBound; {
+	case s.scalabilityLoadName != "":
+		load = " at " + s.scalabilityLoadName
 	case above && s.LowerBound:
 		bound = "~ "
 	case above:

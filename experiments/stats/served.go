@@ -43,8 +43,8 @@ func (g *Group) backupShare() float64 {
 
 func (g *Group) backupText() string { return result.BackupKind + " " + formatPercent(g.backupShare()) }
 
-// servedBy lists the instances that served requests, the largest share first: "backup 98 %, quorum 2 %".
-func (g *Group) servedBy() string {
+// instanceSharesText lists the instances that served requests, the largest share first: "backup 98 %, quorum 2 %".
+func (g *Group) instanceSharesText() string {
 	shares := g.Shares()
 	slices.SortStableFunc(shares, func(a, b result.InstanceShare) int { return cmp.Compare(b.Share, a.Share) })
 	var parts []string
@@ -69,9 +69,9 @@ func formatPercent(share float64) string {
 	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
-// isMarketplace reports whether a group is measured by goodput: its workload has a ledger, or some run rejected
+// isMeasuredByGoodput reports whether a group is measured by goodput: its workload has a ledger, or some run rejected
 // requests.
-func (g *Group) isMarketplace() bool {
+func (g *Group) isMeasuredByGoodput() bool {
 	app, err := g.Scenario.Application()
 	return err == nil && app.Ledger || g.anyRun(func(r *store.Record) bool { return r.Result.Rejected > 0 })
 }

@@ -51,31 +51,31 @@ func (g *Group) Entry() string {
 // example, "up to 64 concentrators". It returns "" without a Wi-Fi channel.
 func (g *Group) RadioUse() string {
 	switch {
-	case g.concentrators > 0:
-		return "up to " + countWithNoun(g.concentrators, "concentrator")
+	case g.sharedRadioCount > 0:
+		return "up to " + countWithNoun(g.sharedRadioCount, "concentrator")
 	case g.hasRadios():
 		return "own radios"
 	}
 	return ""
 }
 
-// radios returns the value that a suite.Match on the key "radios" is compared with. On a Wi-Fi channel, the value is
+// radiosMatchValue returns the value that a suite.Match on the key "radios" is compared with. On a Wi-Fi channel, the value is
 // the same at every load of a curve.
-func (g *Group) radios() string {
+func (g *Group) radiosMatchValue() string {
 	switch {
-	case g.concentrators > 0:
-		return strconv.Itoa(g.concentrators)
+	case g.sharedRadioCount > 0:
+		return strconv.Itoa(g.sharedRadioCount)
 	case g.hasRadios():
 		return suite.OwnRadios
 	}
 	return strconv.Itoa(g.Scenario.ClientHosts)
 }
 
-// matches is like [suite.Match.Matches], but compares the key "radios" with g.radios(). That value is the same at every
-// load of a curve, so a match selects either the whole curve or none of it.
+// matches is like [suite.Match.Matches], but compares the key "radios" with g.radiosMatchValue(). That value is the
+// same at every load of a curve, so a match selects either the whole curve or none of it.
 func (g *Group) matches(m suite.Match) bool {
 	if _, named := m[radiosKey]; named && g.RadioUse() != "" {
-		axes := append([]scenario.Axis{{Path: radiosKey, Value: g.radios()}}, g.Axes...)
+		axes := append([]scenario.Axis{{Path: radiosKey, Value: g.radiosMatchValue()}}, g.Axes...)
 		return m.Matches(g.Run, axes, g.Scenario)
 	}
 	return m.Matches(g.Run, g.Axes, g.Scenario)
@@ -88,42 +88,42 @@ func (g *Group) radioAxes() []scenario.Axis {
 	})
 }
 
-// findConcentrators sets Group.concentrators, the number of radios that the devices share.
+// setSharedRadioCounts sets Group.sharedRadioCount, the number of radios that the devices share.
 //
 // At a light load there are so few devices that each has its own radio, even on a curve that shares radios at heavier
 // loads. A group with such a light load copies the value from a group with a heavier load and enough radios. The
 // heavier group is looked up first in the same series, then in the same run, and then among the groups with the same
 // topology and site shape.
-func findConcentrators(groups []*Group) {
+func setSharedRadioCounts(groups []*Group) {
 	groups = filter(groups, func(g *Group) bool { return g.hasRadios() })
 	site := func(g *Group) string { return fmt.Sprint(g.Scenario.Topology, g.Entry(), g.radioAxes()) }
 	run := func(g *Group) string { return fmt.Sprint(g.Run, g.radioAxes()) }
 	series := func(g *Group) string { return g.labelWithout("clients", "workload.rate") }
 	shares := func(g *Group) bool { return g.Scenario.Clients > g.Scenario.ClientHosts }
 	for _, g := range filter(groups, shares) {
-		g.concentrators = g.Scenario.ClientHosts
+		g.sharedRadioCount = g.Scenario.ClientHosts
 	}
-	for _, part := range partition(filter(groups, func(g *Group) bool {
-		return shares(g) && g.Scenario.Workload.Kind != workloads.Closed && g.concentrators <= maxDefaultRadios
+	for _, part := range groupBy(filter(groups, func(g *Group) bool {
+		return shares(g) && g.Scenario.Workload.Kind != workloads.Closed && g.sharedRadioCount <= maxDefaultRadios
 	}), run) {
 		// If radio counts differ at the same load, the suite set them explicitly. Otherwise they were derived from the
 		// load.
-		load := func(g *Group) string { return fmt.Sprint(g.Scenario.Clients, g.load()) }
-		if len(partition(part, load)) == len(partition(part, func(g *Group) string { return load(g) + " " + g.radios() })) {
+		load := func(g *Group) string { return fmt.Sprint(g.Scenario.Clients, g.loadLevel()) }
+		if len(groupBy(part, load)) == len(groupBy(part, func(g *Group) string { return load(g) + " " + g.radiosMatchValue() })) {
 			most := maxRadios(part)
 			for _, g := range part {
-				g.concentrators = most
+				g.sharedRadioCount = most
 			}
 		}
 	}
 	needed := map[*Group]int{}
 	for _, scope := range []func(*Group) string{series, run, site} {
-		for _, part := range partition(groups, scope) {
+		for _, part := range groupBy(groups, scope) {
 			most, shared := maxRadios(part), filter(part, shares)
 			for _, g := range part {
-				enough := func(o *Group) bool { return o.concentrators >= max(needed[g], g.Scenario.ClientHosts) }
-				if i := slices.IndexFunc(shared, enough); i >= 0 && g.concentrators == 0 {
-					g.concentrators = shared[i].concentrators
+				enough := func(o *Group) bool { return o.sharedRadioCount >= max(needed[g], g.Scenario.ClientHosts) }
+				if i := slices.IndexFunc(shared, enough); i >= 0 && g.sharedRadioCount == 0 {
+					g.sharedRadioCount = shared[i].sharedRadioCount
 				}
 				needed[g] = most
 			}

@@ -12,7 +12,7 @@ func (g *Group) shapeLabels() []string {
 }
 
 // shapeCaveats returns a sentence for each caveat that applies to the rows in list, such as "not deployable". Each
-// sentence is preceded by a space. If a caveat applies to only some rows, its sentence names them.
+// sentence is preceded by a space. If a caveat applies to only some rows, its sentence names those rows.
 func shapeCaveats(list []rankedRow) (text string) {
 	var labels []string
 	rows := map[string][]string{}
@@ -46,13 +46,13 @@ func (c Card) cardsWithOtherShape(cards []Card) []Card {
 // places by more than the noise, or if a row is the sole leader on only one card. Peaks that were not reached are
 // ignored.
 func (c Card) hasDifferentRanking(other Card) bool {
-	if c.fixedLoad != other.fixedLoad {
+	if c.fixedLoadName != other.fixedLoadName {
 		return false
 	}
 	var here, there []*measurement
 	for _, a := range c.peaks() {
 		for _, b := range other.peaks() {
-			if a.score.label() == b.score.label() && !a.lowerBound && !b.lowerBound {
+			if a.score.label() == b.score.label() && !a.isLowerBound && !b.isLowerBound {
 				here, there = append(here, a.measurement), append(there, b.measurement)
 			}
 		}

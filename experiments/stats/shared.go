@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// GroupsAt is like [Groups], but overrides where each cell is in the suite. The map positions gives the run names and
-// axis values by cell id. A cell with several positions joins several groups. A cell that is not in the map keeps the
-// position from its manifest.
+// GroupsAt is like [Groups], but overrides where each cell is in the suite. The parameter "positions" maps each cell id
+// to run names and axis values. A cell with several positions joins several groups. A cell that is not in the map keeps
+// the position from its manifest.
 func GroupsAt(records []*store.Record, positions map[string][]scenario.Position) ([]*Group, error) {
 	var placed []*store.Record
 	for _, r := range records {
@@ -29,7 +29,7 @@ func GroupsAt(records []*store.Record, positions map[string][]scenario.Position)
 
 // Same reports whether two groups are one configuration at two positions of a suite.
 func (g *Group) Same(other *Group) bool {
-	return g == other || g.config != "" && g.config == other.config
+	return g == other || g.configKey != "" && g.configKey == other.configKey
 }
 
 // Distinct returns one group per configuration. Among duplicates, it keeps the first group with the most runs.

@@ -44,8 +44,8 @@ func shortWindowNote(groups []*Group) string {
 	if len(names) == 0 {
 		return ""
 	}
-	if more := len(names) - maxNamedTies; more > 0 {
-		names = append(names[:maxNamedTies], countWithNoun(more, "other configuration"))
+	if more := len(names) - maxListedTies; more > 0 {
+		names = append(names[:maxListedTies], countWithNoun(more, "other configuration"))
 	}
 	return "Peaks and conclusions leave out runs of " + joinWithAnd(names) +
 		": the window is too short for their latency. Tables and claims keep them."

@@ -22,7 +22,7 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 		m := mustMetric(metric)
 		last := column{"real/sim", func(g *Group) string { return ratioText(quotient(medianOf(metric, g), medianOf(metric, twin[g]))) }}
 		if real[0].isCalibrated() {
-			last = column{"error", func(g *Group) string { return errorText(relativeError(metric, g, twin[g])) }}
+			last = column{"error", func(g *Group) string { return formatRelativeError(relativeError(metric, g, twin[g])) }}
 		}
 		return []column{
 			{"simulated " + name, func(g *Group) string { return twin[g].Cell(m) }},
@@ -45,7 +45,7 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 	}}
 	for _, part := range splitByWorkload(real) {
 		rate := "throughput"
-		if slices.ContainsFunc(part, (*Group).isMarketplace) {
+		if slices.ContainsFunc(part, (*Group).isMeasuredByGoodput) {
 			rate = "goodput"
 		}
 		title, columns := titleAndColumns(part)

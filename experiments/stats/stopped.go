@@ -22,7 +22,8 @@ func ReopenClaims(verdicts []ClaimVerdict, absent []Absence) {
 }
 
 // dependsOnMissing reports whether the verdict could change if the missing configuration g were measured. That is the
-// case if g is one of the loads behind a peak in the claim, or could be the claim's first counterexample.
+// case if g is one of the loads from which a peak in the claim is computed, or could be the claim's first
+// counterexample.
 func (v *ClaimVerdict) dependsOnMissing(g *Group) bool {
 	c := &v.Claim.Check
 	selects := func(m suite.Match) bool { return m.Matches(g.Run, g.Axes, g.Scenario) }

@@ -41,9 +41,9 @@ func tabulate(groups []*Group, columns []column) (header []string, rows [][]stri
 	return header, rows
 }
 
-// Table returns one row per group: its coordinates, the number of runs, and the medians of the standard metrics and
-// then of the metrics named in the parameter columns. It panics on an unknown metric; CheckMetrics rejects unknown
-// metrics beforehand.
+// Table returns one row per group: its coordinates, the number of runs, the medians of the standard metrics, and the
+// medians of the metrics that are named in the parameter "columns". It panics on an unknown metric; CheckMetrics
+// rejects unknown metrics beforehand.
 func Table(groups []*Group, columns ...string) (header []string, rows [][]string) {
 	return tabulate(groups, append(coordinateColumns(groups), metricColumns(groups, columns, nil)...))
 }
@@ -52,7 +52,8 @@ func Table(groups []*Group, columns ...string) (header []string, rows [][]string
 const maxRows = 40
 
 // Sections is like Table, but formatted for reading. Goodput replaces the throughput of marketplace workloads. A long
-// table is split by run, workload and topology, and the coordinates that all rows of a part share move to its title.
+// table is split by run, workload and topology, and coordinates that are equal in all rows of a part are moved to that
+// part's title.
 func Sections(groups []*Group, columns ...string) []Section {
 	if len(groups) <= maxRows {
 		var s Section
@@ -71,9 +72,9 @@ func Sections(groups []*Group, columns ...string) []Section {
 
 // splitByWorkload divides groups by run, workload and topology. Within a part, the rows of a variant follow each other.
 func splitByWorkload(groups []*Group) [][]*Group {
-	parts := partition(groups, func(g *Group) string { return g.Run + "\x00" + workloadTitle(g) })
+	parts := groupBy(groups, func(g *Group) string { return g.Run + "\x00" + workloadTitle(g) })
 	for i, part := range parts {
-		parts[i] = slices.Concat(partition(part, func(g *Group) string { return g.protocol() + "\x00" + g.Value(suite.Variant) })...)
+		parts[i] = slices.Concat(groupBy(part, func(g *Group) string { return g.protocol() + "\x00" + g.Value(suite.Variant) })...)
 	}
 	return parts
 }
@@ -99,7 +100,7 @@ func coordinateColumns(groups []*Group) []column {
 	}
 	var out []column
 	for _, path := range paths {
-		out = append(out, column{lastKey(path), func(g *Group) string { return g.Value(path) }})
+		out = append(out, column{lastPathSegment(path), func(g *Group) string { return g.Value(path) }})
 	}
 	return append(out, column{"runs", func(g *Group) string { return strconv.Itoa(len(g.Records)) }})
 }
@@ -132,7 +133,7 @@ func titleAndColumns(groups []*Group) (title string, varying []column) {
 // redundantMetrics returns the standard metrics that Sections omits.
 func redundantMetrics(groups []*Group, long bool) []string {
 	var omit []string
-	if slices.ContainsFunc(groups, (*Group).isMarketplace) {
+	if slices.ContainsFunc(groups, (*Group).isMeasuredByGoodput) {
 		omit = append(omit, "throughput")
 	}
 	if long && !slices.ContainsFunc(groups, func(g *Group) bool { return g.Scenario.Workload.Kind != workloads.Closed }) {
@@ -156,11 +157,11 @@ func metricColumns(groups []*Group, further, omit []string) []column {
 	}
 	add("offered", "offered ops/s", nil)
 	add("throughput", "throughput ops/s", nil)
-	if slices.ContainsFunc(groups, (*Group).isMarketplace) {
+	if slices.ContainsFunc(groups, (*Group).isMeasuredByGoodput) {
 		add("goodput", "goodput ops/s", nil)
 		add("rejected_share", "rejected", func(g *Group) string { return formatPercent(medianOf("rejected_share", g)) })
 	}
-	switch outcomes := partition(filter(groups, func(g *Group) bool { return g.OutcomeName() != "" }), (*Group).OutcomeName); {
+	switch outcomes := groupBy(filter(groups, func(g *Group) bool { return g.OutcomeName() != "" }), (*Group).OutcomeName); {
 	case len(outcomes) == 1:
 		add("outcome", outcomes[0][0].OutcomeName()+"/s", nil)
 	case len(outcomes) > 1:
@@ -171,7 +172,7 @@ func metricColumns(groups []*Group, further, omit []string) []column {
 	add("msgs_per_req", "msgs/op", nil)
 	add("view_changes", "view changes", nil)
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Shares() != nil }) {
-		add("backup_share", "served by", (*Group).servedBy)
+		add("backup_share", "served by", (*Group).instanceSharesText)
 	}
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Records[0].Result.ChannelLimit() > 0 }) {
 		add("limit_share", "of channel limit", func(g *Group) string { return formatPercent(medianOf("limit_share", g)) })

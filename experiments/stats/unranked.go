@@ -60,9 +60,9 @@ func namesByRun(groups []*Group) string {
 		return display.WithEdge(display.Series(name), g.Scenario.Edge())
 	}
 	var runs []string
-	for _, run := range partition(groups, func(g *Group) string { return g.Run }) {
+	for _, run := range groupBy(groups, func(g *Group) string { return g.Run }) {
 		var names []string
-		for _, same := range partition(run, name) {
+		for _, same := range groupBy(run, name) {
 			names = append(names, name(same[0]))
 		}
 		text := joinWithAnd(names)

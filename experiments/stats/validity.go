@@ -24,8 +24,8 @@ type Gates struct {
 var DefaultGates = Gates{LagNS: 1e6, LagPermille: 50, DroppedPPM: 1000, CPUPermille: 800}
 
 // If the two halves of a window cannot be compared, because the conditions vary in a cycle, the window counts as steady
-// once it is minSteadyLatencies times as long as the mean latency.
-const minSteadyLatencies = 10
+// once it is steadyWindowLatencyFactor times as long as the mean latency.
+const steadyWindowLatencyFactor = 10
 
 // Judge fills in Result.Steady and Result.Validity from the measurements. It keeps the reasons that the runner has
 // already recorded, and is idempotent.
@@ -42,7 +42,7 @@ func Judge(out *result.Outcome, g Gates) {
 	a, b := l.Halves[0], l.Halves[1]
 	diff := max(a-b, b-a)
 	if r.Steady.Attempts == 0 { // an adaptive window has its own criteria
-		cyclic := l.UnlikeHalves && r.LatencyMS.Count > 0 && window >= minSteadyLatencies*int64(r.LatencyMS.Mean)
+		cyclic := l.UnlikeHalves && r.LatencyMS.Count > 0 && window >= steadyWindowLatencyFactor*int64(r.LatencyMS.Mean)
 		r.Steady.Steady = (cyclic || diff*10 <= max(a, b) || diff*diff <= 9*(a+b)) && !l.MissesRate && !r.ShortWindow()
 	}
 	r.Steady.Steady = r.Steady.Steady && !r.Steady.Undecided
@@ -108,15 +108,15 @@ func Overload(r *result.Result, rule suite.Auto) string {
 }
 
 // Requests spend most of their time in queues if the mean service time (from sending a request to its answer) is at
-// least queuedServiceFactor times the minimum service time.
-const queuedServiceFactor = 4
+// least queueingServiceTimeFactor times the minimum service time.
+const queueingServiceTimeFactor = 4
 
 // isSystemBottleneck reports whether more clients would only lengthen the queues of the system under test: the busiest
 // lane, host, disk or link of a replica was busy for 90 % of the window, or requests already queue inside the system.
 // The generator is then not the bottleneck, even if all its clients are busy.
 func isSystemBottleneck(out *result.Outcome) bool {
 	l := out.Load
-	return out.Result.Validity.BottleneckPermille >= 900 || l.MinService > 0 && l.MeanService >= queuedServiceFactor*l.MinService
+	return out.Result.Validity.BottleneckPermille >= 900 || l.MinService > 0 && l.MeanService >= queueingServiceTimeFactor*l.MinService
 }
 
 // hasEnoughDevices reports whether the offered load keeps the devices busy for less than 90 % of the window. Otherwise

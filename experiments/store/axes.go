@@ -13,7 +13,8 @@ import (
 // axisColumn is the column of index.csv for one axis of the suite.
 type axisColumn struct {
 	path string
-	// parseNumber parses the values if they are all quantities of one kind. If it is nil, they are copied as written.
+	// parseNumber parses the values if they are all quantities of one kind. If parseNumber is nil, the values are copied
+	// as written.
 	parseNumber func(string) (float64, bool)
 }
 

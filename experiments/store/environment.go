@@ -113,7 +113,8 @@ type Environment struct {
 	Revision Revision
 	Build    Build
 	Host     Host
-	// Same, if not nil, reports whether a result from another revision is unaffected by the code changes since then.
+	// The callback Same, if not nil, reports whether a result from another revision is unaffected by the code changes
+	// since then.
 	Same func(*Manifest) bool
 }
 
@@ -171,8 +172,8 @@ var programHash = sync.OnceValue(func() string {
 	return hex.EncodeToString(h.Sum(nil))
 })
 
-// sourcePatterns are git pathspecs for the source files, relative to the repository root. Results in the working tree
-// do not count as code changes.
+// sourcePatterns are git pathspecs for the source files, relative to the repository root. They ensure that result files
+// in the working tree do not count as code changes.
 var sourcePatterns = []string{"*.go", "*.yaml", "*.json", "*.tmpl", "*.css", "*.js", "go.mod", "go.sum", ":(exclude)results"}
 
 func gitRevision(dir string) Revision {

@@ -53,8 +53,8 @@ type Manifest struct {
 	// Machines lists the machine of each replica in the mode "cluster". Cells of earlier releases lack the key.
 	Machines []result.Machine `json:"machines,omitempty"`
 
-	// inputs are the files that the scenario names.
-	inputs map[string]*scenario.File
+	// inputFiles are the files that the scenario names.
+	inputFiles map[string]*scenario.File
 }
 
 // Names of the input files of a cell, if its scenario names any.
@@ -78,7 +78,7 @@ func NewManifest(s *scenario.Scenario, suite string, axes []Axis, env *Environme
 		Seed: s.Seed, Mode: s.Mode, Repetition: 1, Revision: env.Revision, Build: env.Build, Host: env.Host, Emulation: "none", Scenario: text,
 		ModelVersion: s.ModelVersion(),
 	}
-	m.inputs = map[string]*scenario.File{TopologyInput: s.TopologyFile, CostsInput: s.CostsFile, TraceInput: s.Workload.TraceFile}
+	m.inputFiles = map[string]*scenario.File{TopologyInput: s.TopologyFile, CostsInput: s.CostsFile, TraceInput: s.Workload.TraceFile}
 	if m.Axes == nil {
 		m.Axes = []Axis{}
 	}

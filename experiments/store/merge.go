@@ -16,8 +16,8 @@ import (
 
 // MergeReport is the result of a merge.
 type MergeReport struct {
-	// Added lists the cells that were copied. Same lists the cells that are equal in both stores (ignoring the wall-clock
-	// times of simulations), or that were stopped at the CPU limit in the other store.
+	// The field Added lists the cells that were copied. The field Same lists the cells that are equal in both stores
+	// (ignoring the wall-clock times of simulations), or that were stopped at the CPU limit in the source store.
 	Added []string `json:"added"`
 	Same  []string `json:"same"`
 	// Conflicts are cells that both stores have, with different outcomes. Merge changes neither copy.
@@ -55,7 +55,7 @@ func (s *Store) mergeSuite(from *Store) (differ bool, err error) {
 		return false, err
 	case ours == nil:
 		return false, s.WriteSuite(*theirs)
-	case ours.ModelVersion != theirs.ModelVersion && from.hasModel(theirs.ModelVersion):
+	case ours.ModelVersion != theirs.ModelVersion && from.hasModelVersion(theirs.ModelVersion):
 		return true, s.addModelDir(theirs)
 	}
 	return !reflect.DeepEqual(comparableContents(ours), comparableContents(theirs)), nil
@@ -96,7 +96,7 @@ func Below(root string) ([]string, error) {
 // limit, and is idempotent. If s has no suite, Merge copies the other store's suite, because figures cannot be drawn
 // without it.
 func (s *Store) Merge(from *Store) (*MergeReport, error) {
-	ids, err := from.ids()
+	ids, err := from.cellIDs()
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +193,7 @@ func (s *Store) copyCell(r *Record) error {
 			return errors.Join(err, p.Abort())
 		}
 	}
-	err = seal(p.dir)
+	err = writeChecksumsAndSync(p.dir)
 	if err == nil {
 		err = p.moveIntoPlace()
 	}

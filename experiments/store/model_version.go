@@ -35,14 +35,14 @@ func (m *Manifest) usesModel() bool {
 	return s.ModelVersion() > 0
 }
 
-// matchesModel reports whether a record may be combined with results of a model version.
-func (r *Record) matchesModel(version int) bool {
+// matchesModelVersion reports whether a record may be combined with results of a model version.
+func (r *Record) matchesModelVersion(version int) bool {
 	return r.Manifest.ModelVersion == 0 || r.Manifest.ModelVersion == version
 }
 
-// SplitByModel splits the records into the directory's current model version and other versions. The current version is
-// the suite's version or, without a suite, the newest version in the records. Records that do not depend on the model
-// are always current.
+// SplitByModel separates the records of the directory's current model version from the records of other versions. The
+// current version is the suite's version or, without a suite, the newest version in the records. Records that do not
+// depend on the model are always current.
 func (s *Store) SplitByModel(records []*Record) (current []*Record, others map[int][]*Record) {
 	version := 0
 	for _, r := range records {
@@ -53,7 +53,7 @@ func (s *Store) SplitByModel(records []*Record) (current []*Record, others map[i
 	}
 	others = map[int][]*Record{}
 	for _, r := range records {
-		if r.matchesModel(version) {
+		if r.matchesModelVersion(version) {
 			current = append(current, r)
 		} else {
 			others[r.Manifest.ModelVersion] = append(others[r.Manifest.ModelVersion], r)
@@ -65,7 +65,7 @@ func (s *Store) SplitByModel(records []*Record) (current []*Record, others map[i
 // Readable returns the recorded cells, skipping unreadable ones. It is meant for notices, which should appear even if a
 // cell is corrupt. For results use Records, which reports corrupt cells.
 func (s *Store) Readable() []*Record {
-	ids, _ := s.ids()
+	ids, _ := s.cellIDs()
 	var records []*Record
 	for _, id := range ids {
 		if r, err := s.Read(id); err == nil {
@@ -75,7 +75,7 @@ func (s *Store) Readable() []*Record {
 	return records
 }
 
-func (s *Store) hasModel(version int) bool {
+func (s *Store) hasModelVersion(version int) bool {
 	return slices.ContainsFunc(s.Readable(), func(r *Record) bool { return r.Manifest.ModelVersion == version })
 }
 
@@ -105,10 +105,10 @@ func (s *Store) addModelDir(x *Suite) (err error) {
 	return syncDir(s.Dir)
 }
 
-// archiveModel moves a suite's figures, reports and indexes to the suite's ModelDir. It is called before a suite of
+// archiveToModelDir moves a suite's figures, reports and indexes to the suite's ModelDir. It is called before a suite of
 // another model version takes over the directory.
-func (s *Store) archiveModel(x *Suite) error {
-	if !s.hasModel(x.ModelVersion) {
+func (s *Store) archiveToModelDir(x *Suite) error {
+	if !s.hasModelVersion(x.ModelVersion) {
 		return nil
 	}
 	if err := s.addModelDir(x); err != nil {

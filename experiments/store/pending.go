@@ -30,7 +30,7 @@ type Pending struct {
 
 // Begin starts writing a cell: it creates a temporary directory with a manifest in state "running".
 func (s *Store) Begin(m *Manifest) (*Pending, error) {
-	if !isID(m.Cell) {
+	if !isCellID(m.Cell) {
 		return nil, fmt.Errorf("result store: %q is not a cell id", m.Cell)
 	}
 	m.State, m.Reason = "running", ""
@@ -44,7 +44,7 @@ func (s *Store) Begin(m *Manifest) (*Pending, error) {
 	ownTempDirs.Store(filepath.Base(p.dir), true)
 	err := p.write(ManifestFile, m.encode())
 	// Copy the input files into the cell, because the originals may change.
-	for name, f := range m.inputs {
+	for name, f := range m.inputFiles {
 		if f != nil && err == nil {
 			err = p.write(name, f.Data)
 		}
@@ -128,7 +128,7 @@ func (p *Pending) commit(out *result.Outcome, state result.State, reason string,
 	if err := Replace(filepath.Join(p.dir, ManifestFile), m.encode()); err != nil {
 		return wrapError(err)
 	}
-	if err := seal(p.dir); err != nil {
+	if err := writeChecksumsAndSync(p.dir); err != nil {
 		return err
 	}
 	final := p.store.CellDir(m.Cell)
@@ -218,8 +218,8 @@ func (s *Store) supersede(path, name string) error {
 	return syncDir(dir)
 }
 
-// seal writes SHA256SUMS over every file below dir and makes all of it durable.
-func seal(dir string) error {
+// writeChecksumsAndSync writes SHA256SUMS over every file below dir and makes all of it durable.
+func writeChecksumsAndSync(dir string) error {
 	var names []string
 	var dirs []string
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

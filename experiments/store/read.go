@@ -46,7 +46,7 @@ func (r *Record) Read(name string) ([]byte, error) {
 	if sum == "" {
 		return nil, &CorruptError{File: filepath.Join(r.Dir, name), Reason: "the cell has no such file", Fix: "run the cell again with --rerun, recording it"}
 	}
-	return readChecked(r.Dir, name, sum)
+	return readAndVerify(r.Dir, name, sum)
 }
 
 // Load returns the rows of the cell's file load.csv.zst; nil if the cell has none.
@@ -98,7 +98,7 @@ func (r *Record) Scenario(c *scenario.Catalog) (*scenario.Scenario, error) {
 	}
 	version := r.Manifest.ModelVersion
 	if h := s.HashAt(version); h != r.Manifest.ConfigHash {
-		if !r.matchesModel(scenario.ModelVersion) {
+		if !r.matchesModelVersion(scenario.ModelVersion) {
 			return nil, &CorruptError{
 				File: file, Fix: "check out revision " + r.Manifest.Revision.String(),
 				Reason: fmt.Sprintf("was recorded with model version %d, whose topology or profiles differ from those of version %d", version, scenario.ModelVersion),
@@ -126,7 +126,7 @@ func newCorruptError(file, reason string) error {
 	return &CorruptError{File: file, Reason: reason, Fix: "move its cell away, or run the sweep with --rerun corrupt, which keeps it in superseded/"}
 }
 
-func readChecked(dir, name, sum string) ([]byte, error) {
+func readAndVerify(dir, name, sum string) ([]byte, error) {
 	path := filepath.Join(dir, filepath.FromSlash(name))
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -143,8 +143,8 @@ func readChecked(dir, name, sum string) ([]byte, error) {
 
 // cachedRecord is a record with the identity of the directory that it was read from.
 type cachedRecord struct {
-	dir    fs.FileInfo
-	record *Record
+	dirInfo fs.FileInfo
+	record  *Record
 }
 
 // Read returns a recorded cell, or fs.ErrNotExist. A Store reads and verifies each cell only once, because a cell's
@@ -157,7 +157,7 @@ func (s *Store) Read(id string) (*Record, error) {
 			return nil, err
 		}
 		if k, ok := s.recordCache.Load(id); ok {
-			if k := k.(cachedRecord); os.SameFile(k.dir, info) && k.dir.ModTime().Equal(info.ModTime()) {
+			if k := k.(cachedRecord); os.SameFile(k.dirInfo, info) && k.dirInfo.ModTime().Equal(info.ModTime()) {
 				return k.record, nil
 			}
 		}
@@ -178,7 +178,7 @@ func ReadCell(dir string) (*Record, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
 	}
-	sums, err := readSums(dir)
+	sums, err := readChecksums(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +201,7 @@ func ReadCell(dir string) (*Record, error) {
 			return nil, newCorruptError(path, err.Error())
 		}
 	}
-	if id := filepath.Base(dir); isID(id) && id != r.Manifest.Cell {
+	if id := filepath.Base(dir); isCellID(id) && id != r.Manifest.Cell {
 		return nil, newCorruptError(filepath.Join(dir, ManifestFile), fmt.Sprintf("describes cell %s", r.Manifest.Cell))
 	}
 	for name := range sums {
@@ -215,7 +215,7 @@ func ReadCell(dir string) (*Record, error) {
 	return r, nil
 }
 
-func readSums(dir string) (map[string]string, error) {
+func readChecksums(dir string) (map[string]string, error) {
 	path := filepath.Join(dir, SumsFile)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -247,7 +247,7 @@ func readSums(dir string) (map[string]string, error) {
 
 // Records returns every recorded cell in ascending order of id.
 func (s *Store) Records() ([]*Record, error) {
-	ids, err := s.ids()
+	ids, err := s.cellIDs()
 	if err != nil {
 		return nil, err
 	}
@@ -285,7 +285,8 @@ type CellStatus struct {
 	ID     string
 	Status Status
 	Reason string
-	// Stale is set if code that the result depends on has changed. Status then becomes "stale" only if it was "ok".
+	// Stale is set if code that the result depends on has changed. In that case a Status of "ok" becomes "stale", and any
+	// other Status is kept.
 	Stale  bool
 	Record *Record
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // shapeColumns returns the last columns of index.csv, which describe result.Shape. The prefix "shape_" distinguishes
-// them from axes such as radios. It returns nil if all results come from earlier releases: their index must not change,
-// because ARTIFACT.md publishes its checksum.
+// them from axes such as radios. The function returns nil if all results come from earlier releases: the index of such
+// results must not change, because ARTIFACT.md publishes its checksum.
 func shapeColumns(records []*Record) []indexColumn {
 	if !slices.ContainsFunc(records, func(r *Record) bool { return r.Result != nil && r.Result.Shape != nil }) {
 		return nil

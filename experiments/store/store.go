@@ -100,8 +100,8 @@ func (s *Store) Name() string { return filepath.Base(s.Dir) }
 // CellDir is where a cell is kept.
 func (s *Store) CellDir(id string) string { return filepath.Join(s.Dir, cellsDir, id) }
 
-// ids returns the ids of the recorded cells in ascending order.
-func (s *Store) ids() ([]string, error) {
+// cellIDs returns the ids of the recorded cells in ascending order.
+func (s *Store) cellIDs() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(s.Dir, cellsDir))
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (s *Store) ids() ([]string, error) {
 		if hidden.Is(e.Name()) { // includes unfinished cells
 			continue
 		}
-		if !e.IsDir() || !isID(e.Name()) {
+		if !e.IsDir() || !isCellID(e.Name()) {
 			return nil, &CorruptError{File: filepath.Join(s.Dir, cellsDir, e.Name()), Reason: "does not belong here", Fix: "move it away"}
 		}
 		ids = append(ids, e.Name())
@@ -120,7 +120,7 @@ func (s *Store) ids() ([]string, error) {
 	return ids, nil
 }
 
-func isID(s string) bool {
+func isCellID(s string) bool {
 	if len(s) != 12 {
 		return false
 	}

@@ -416,7 +416,7 @@ func TestFilesAreKeptWithTheCell(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("a"), 0o644))
 	old := openStore(t)
 	m := NewManifest(s, "suite", nil, env)
-	m.inputs = nil
+	m.inputFiles = nil
 	p, err := old.Begin(m)
 	require.NoError(t, err)
 	require.NoError(t, p.Commit(nil, result.Failed, "", false))

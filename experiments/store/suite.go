@@ -51,7 +51,7 @@ func (s *Store) WriteSuite(x Suite) error {
 	x.ModelVersion = cmp.Or(x.ModelVersion, scenario.ModelVersion)
 	// An unreadable suite is superseded without being archived.
 	if old, err := s.ReadSuite(); err == nil && old != nil && old.ModelVersion != x.ModelVersion {
-		if err := s.archiveModel(old); err != nil {
+		if err := s.archiveToModelDir(old); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // adaptEdgeOption removes the "edge" option from a cell whose protocol does not support it, so that a suite can set the
-// option for all protocols at once. It reports whether to keep the cell. The cell is dropped if an axis would wrongly
-// label it edge=true.
+// option for all protocols at once. The function reports whether to keep the cell. The cell is dropped if an axis would
+// wrongly label it edge=true.
 func (e *expander) adaptEdgeOption(cell *Cell, base, doc *strict.Document) (keep bool) {
 	isAxis := slices.ContainsFunc(cell.Axes, func(a scenario.Axis) bool { return a.Path == scenario.EdgeKey })
 	if !isAxis && !base.Has(scenario.EdgeKey) {

@@ -32,7 +32,7 @@ type Cell struct {
 	Axes     []scenario.Axis
 	// Run is the name of the entry of the suite's "runs" that the cell belongs to, or is "" for the main matrix.
 	Run string
-	// Shared are the later positions in the suite that resolve to the same scenario. The cell runs once and
+	// The field Shared lists the later positions in the suite that resolve to the same scenario. The cell runs once and
 	// belongs to all of them.
 	Shared []scenario.Position
 	// Repetition is the 1-based index of the cell's seed on the seed axis.
@@ -115,7 +115,7 @@ func (e *expander) expand() ([]*Cell, error) {
 	for _, r := range s.Runs {
 		doc := base.Clone()
 		for _, kv := range r.Set.pairs {
-			if err := assign(doc, kv.Key, kv.Value); err != nil {
+			if err := setScenarioKey(doc, kv.Key, kv.Value); err != nil {
 				return nil, s.doc.Errorf("runs", "run %s: %v", r.Name, err)
 			}
 		}
@@ -137,8 +137,8 @@ var keyAliases = map[string]string{
 	"devices": clientsPath, clientsPath: "devices", "radios": "client_hosts", "client_hosts": "radios",
 }
 
-// assign sets a scenario key, and removes its alias from the document.
-func assign(doc *strict.Document, key string, v *strict.Value) error {
+// setScenarioKey sets a scenario key, and removes its alias from the document.
+func setScenarioKey(doc *strict.Document, key string, v *strict.Value) error {
 	if other, ok := keyAliases[key]; ok {
 		doc.Delete(other)
 	}
@@ -185,7 +185,7 @@ func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, 
 			cell.Auto = &auto
 			first := auto.From.String()
 			if a.path == clientsPath {
-				first = strconv.Itoa(nominalClients)
+				first = strconv.Itoa(placeholderClientCount)
 				doc.Delete("devices")
 			}
 			if err := doc.Set(a.path, first, e.suite.doc.File); err != nil {
@@ -193,7 +193,7 @@ func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, 
 			}
 		case a.path == Variant:
 			for _, kv := range v.overrides {
-				if err := assign(doc, kv.Key, kv.Value); err != nil {
+				if err := setScenarioKey(doc, kv.Key, kv.Value); err != nil {
 					return kv.Value.Errorf("%v", err)
 				}
 			}
@@ -201,7 +201,7 @@ func (e *expander) expandMatrix(base *strict.Document, axes []axis, run string, 
 			if a.path == portalsPath && v.text == "0" { // without portals, leftover gateway keys would enable device gateways
 				doc.Delete("gateways")
 			}
-			if err := assign(doc, a.path, v.node); err != nil {
+			if err := setScenarioKey(doc, a.path, v.node); err != nil {
 				return v.node.Errorf("%v", err)
 			}
 		}
@@ -410,7 +410,7 @@ func (s *Suite) checkMatchKeys() error {
 	for k := range matchableFields {
 		known[k] = true
 	}
-	for _, m := range append([]Matrix{s.Matrix}, runMatrices(s.Runs)...) {
+	for _, m := range append([]Matrix{s.Matrix}, matricesOfRuns(s.Runs)...) {
 		for _, a := range m.axes {
 			known[a.path] = true
 		}
@@ -457,10 +457,10 @@ func (s *Suite) checkMatchKeys() error {
 		}
 	}
 	for i, f := range s.Figures {
-		if f.By != "" && !slices.Contains(series, standardKey(f.By)) {
+		if f.By != "" && !slices.Contains(series, canonicalKey(f.By)) {
 			return s.doc.Errorf(fmt.Sprintf("figures[%d].by", i), "%q is neither an axis nor a field that distinguishes series%s", f.By, strict.Suggest(f.By, series))
 		}
-		if f.PanelBy != "" && f.PanelBy != OnePanel && !slices.Contains(series, standardKey(f.PanelBy)) {
+		if f.PanelBy != "" && f.PanelBy != OnePanel && !slices.Contains(series, canonicalKey(f.PanelBy)) {
 			return s.doc.Errorf(fmt.Sprintf("figures[%d].panel_by", i), "%q is neither an axis nor a field that distinguishes panels%s", f.PanelBy, strict.Suggest(f.PanelBy, series))
 		}
 	}
@@ -506,7 +506,7 @@ func (s *Suite) checkMatchKeys() error {
 	return s.checkTuning(series, check)
 }
 
-func runMatrices(runs []Run) []Matrix {
+func matricesOfRuns(runs []Run) []Matrix {
 	var out []Matrix
 	for _, r := range runs {
 		out = append(out, r.Matrix)
@@ -627,7 +627,7 @@ func JSONSchema() map[string]any {
 func (s *Suite) AxisValues(path string) []string {
 	var out []string
 	seen := map[string]bool{}
-	for _, m := range append([]Matrix{s.Matrix}, runMatrices(s.Runs)...) {
+	for _, m := range append([]Matrix{s.Matrix}, matricesOfRuns(s.Runs)...) {
 		for _, a := range m.axes {
 			if a.path != path {
 				continue

@@ -24,14 +24,14 @@ type Figure struct {
 	Where Match  `key:"where" doc:"only cells that match"`
 	// Claims holds claim ids.
 	Claims []string `key:"claims" doc:"claims with for_each whose values are drawn, over the protocols (claims)"`
-	// Of holds the names of the figures that become the panels of a figure of kind "grid".
+	// The field Of holds the names of the figures that become the panels of a figure of kind "grid".
 	Of []string `key:"of" later:"1" doc:"figures of the suite that become the panels (grid)"`
 	// PanelBy is the name of the suite axis that gets one panel per value, or OnePanel.
 	PanelBy string `key:"panel_by" doc:"axis with one panel for each value; if left out, the workload and the topology where they differ; none draws one panel"`
 	// Cap is the latency cap for a figure of kind "peak-n"; 0 means no cap.
 	Cap   strict.Duration `key:"cap" doc:"latency cap of peak throughput; no cap if left out"`
 	Title string          `key:"title" doc:"caption"`
-	// Published holds reference points from other publications.
+	// The field Published holds reference points from other publications.
 	Published Curves `key:"published" doc:"published points [x, y] by series in the units of the axes, drawn as thin lines (tput-latency, metric-axis, gossip-upload)"`
 
 	Heading string `key:"heading" doc:"title at the top of the figure; papers use the caption instead"`
@@ -44,7 +44,7 @@ type Figure struct {
 	XMax *Limit `key:"x_max" doc:"maximum of the horizontal axis"`
 	YMin *Limit `key:"y_min" doc:"minimum of the vertical axis (of the top panel if there are several)"`
 	YMax *Limit `key:"y_max" doc:"maximum of the vertical axis"`
-	// Order, Names and Colours identify a series by its displayed name or by its axis value.
+	// The fields Order, Names and Colours identify a series by its displayed name or by its axis value.
 	Order   []string          `key:"order" doc:"names of series in the order of the legend; others follow"`
 	Names   map[string]string `key:"names" doc:"names of series in the figure, for example {pbft: PBFT}"`
 	Colours map[string]Colour `key:"colours" doc:"colours of series, for example {mine: black}; by default a protocol has the same colour in all figures"`
@@ -84,11 +84,11 @@ func ColourNames() []string {
 	return []string{"blue", "vermilion", "green", "purple", "orange", "sky", "black", "yellow", "wine", "olive", "indigo"}
 }
 
-var hexColour = regexp.MustCompile(`^#[0-9A-Fa-f]{6}$`)
+var hexColourPattern = regexp.MustCompile(`^#[0-9A-Fa-f]{6}$`)
 
 // ParseScalar implements strict.Scalar.
 func (c *Colour) ParseScalar(text string) error {
-	if !slices.Contains(ColourNames(), text) && !hexColour.MatchString(text) {
+	if !slices.Contains(ColourNames(), text) && !hexColourPattern.MatchString(text) {
 		return fmt.Errorf("%q is not a valid colour%s, or \"#RRGGBB\"", text, strict.Suggest(text, ColourNames()))
 	}
 	*c = Colour(text)
@@ -203,7 +203,7 @@ func (s *Suite) checkFigures() (map[string]bool, error) {
 	names := map[string]bool{}
 	for i := range s.Figures {
 		f, at := &s.Figures[i], fmt.Sprintf("figures[%d]", i)
-		f.By, f.PanelBy, f.X = standardKey(f.By), standardKey(f.PanelBy), standardKey(f.X)
+		f.By, f.PanelBy, f.X = canonicalKey(f.By), canonicalKey(f.PanelBy), canonicalKey(f.X)
 		if key, reason := f.check(); reason != "" {
 			if key != "" {
 				at += "." + key

@@ -48,8 +48,8 @@ func (s *Suite) checkGrids() error {
 	return nil
 }
 
-// pruneGrids updates the grid figures after an override. It drops their references to figures that were removed or
-// renamed, and deletes the grids that become empty. The parameter "before" holds the original figure names.
+// pruneGrids updates the grid figures after an override. It removes each grid's references to figures that were removed
+// or renamed, and deletes the grids that become empty. The parameter "before" holds the original figure names.
 func pruneGrids(doc *strict.Document, before []string) {
 	after := figureNames(doc)
 	deleteItems(child(doc.Root, "figures"), func(f *yaml.Node) bool {

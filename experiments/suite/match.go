@@ -43,7 +43,7 @@ func (m *Match) DecodeNode(v *strict.Value) error {
 		if len(values) == 0 {
 			return p.Value.Errorf("an empty list matches no cell; give at least one value")
 		}
-		(*m)[standardKey(p.Key)] = strings.Join(values, valueSeparator)
+		(*m)[canonicalKey(p.Key)] = strings.Join(values, valueSeparator)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 		for key, field := range matchableFields {
 			note(key, field(c.Scenario))
 		}
-		for clients := 1; c.SearchesClients() && clients < nominalClients; clients *= 2 {
+		for clients := 1; c.SearchesClients() && clients < placeholderClientCount; clients *= 2 {
 			note(clientsPath, fmt.Sprint(clients))
 		}
 		for _, p := range c.Positions() {
@@ -88,7 +88,7 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 		if !ok {
 			return fail("a condition is written key=value, for example protocol=pbft or protocol=pbft,rbft")
 		}
-		if key = standardKey(key); have[key] == nil {
+		if key = canonicalKey(key); have[key] == nil {
 			return fail("%q is neither an axis nor a field%s", key, strict.Suggest(key, slices.Sorted(maps.Keys(have))))
 		}
 		if _, repeated := m[key]; repeated {
@@ -148,7 +148,7 @@ func (s *Suite) assignedValues(key string) []string {
 	for _, r := range s.Runs {
 		pairs = append(pairs, r.Set.pairs...)
 	}
-	for _, m := range append(runMatrices(s.Runs), s.Matrix) {
+	for _, m := range append(matricesOfRuns(s.Runs), s.Matrix) {
 		for _, a := range m.axes {
 			for _, v := range a.values {
 				pairs = append(pairs, v.overrides...)

@@ -32,7 +32,7 @@ func (s *Suite) In(mode string) (*Suite, error) {
 	entry := slices.IndexFunc(s.Modes.byName, func(m profile) bool { return m.name == mode && mode != current })
 	if entry >= 0 {
 		for _, kv := range s.Modes.byName[entry].overrides {
-			if err := applyToSuite(doc, kv); err != nil {
+			if err := applyProfileOverride(doc, kv); err != nil {
 				return nil, err
 			}
 		}

@@ -12,8 +12,8 @@ import (
 // These functions edit the YAML of a suite that has been decoded, and so has the expected shape. They take single keys,
 // which may contain dots, whereas in the paths of strict.Document a dot separates two keys.
 
-// entries iterates over a mapping.
-func entries(m *yaml.Node) iter.Seq2[string, *yaml.Node] {
+// mappingEntries iterates over a mapping.
+func mappingEntries(m *yaml.Node) iter.Seq2[string, *yaml.Node] {
 	return func(yield func(string, *yaml.Node) bool) {
 		for pair := range slices.Chunk(m.Content, 2) {
 			if !yield(pair[0].Value, pair[1]) {
@@ -25,7 +25,7 @@ func entries(m *yaml.Node) iter.Seq2[string, *yaml.Node] {
 
 // child returns the value of a key, or a detached empty mapping if the key is absent.
 func child(m *yaml.Node, key string) *yaml.Node {
-	for k, value := range entries(m) {
+	for k, value := range mappingEntries(m) {
 		if k == key {
 			return value
 		}

@@ -19,7 +19,7 @@ import (
 // override is one assignment to a scenario key in all cells.
 type override struct {
 	key, value string
-	// origin names the assignment in errors.
+	// origin is the name of the assignment in error messages.
 	origin string
 	// isAxis is set if the value is a list of values to vary, or "auto", which requests a load search.
 	isAxis bool
@@ -31,10 +31,10 @@ type override struct {
 	needsOpenLoop bool
 }
 
-// With returns the suite with assignments of the form key=value applied to every cell. They take precedence over the
-// base, runs, variants and axes; if a list is assigned to a key that takes a single value, the list becomes an axis of
-// every run. Figures are updated to select the new values, and claims about replaced values are dropped. The returned
-// suite has a different name, and therefore its own result directory.
+// With returns the suite with assignments of the form key=value applied to every cell. The assignments take precedence
+// over the base, runs, variants and axes. If a list is assigned to a key that takes a single value, the list becomes an
+// axis of every run. Figures are updated to select the new values, and claims about replaced values are dropped. The
+// returned suite has a different name, and therefore its own result directory.
 func (s *Suite) With(assignments []string) (*Suite, error) {
 	if len(assignments) == 0 {
 		return s, nil
@@ -100,7 +100,7 @@ func parseOverride(assignment string) (*override, error) {
 	case o.key == "duration":
 		o.key = "window.measure"
 	}
-	o.key = standardKey(o.key)
+	o.key = canonicalKey(o.key)
 	o.displacedKeys = scenario.Displaced(o.key + "=" + o.value)
 	doc := strict.New(o.origin)
 	if err := doc.Set("value", o.value, o.origin); err != nil {
@@ -189,16 +189,17 @@ func (o *override) removeReplacedKeys(m *yaml.Node, prefix string) {
 		return
 	}
 	deleteKeys(m, func(key string) bool { return o.replaces(prefix + key) })
-	for key, value := range entries(m) {
+	for key, value := range mappingEntries(m) {
 		o.removeReplacedKeys(value, prefix+key+".")
 	}
 }
 
-// applyToSet applies the override to the "set" mapping of a run or variant, by removing the keys that it replaces. If
-// the mapping assigns a whole section that contains o.key, the override is also appended, so that it takes precedence.
+// applyToSet applies the override to the "set" mapping of a run or variant, by removing the keys that the override
+// replaces. If the mapping assigns a whole section that contains o.key, the override is also appended to the mapping,
+// so that the override takes precedence.
 func (o *override) applyToSet(set, value *yaml.Node) {
 	o.removeReplacedKeys(set, "")
-	for key := range entries(set) {
+	for key := range mappingEntries(set) {
 		if isNestedIn(o.key, key) && !o.isAxis {
 			setKey(set, o.key, value)
 			return
@@ -209,14 +210,14 @@ func (o *override) applyToSet(set, value *yaml.Node) {
 // applyToMatrix applies the override to the matrix of a run, or to the suite's main matrix.
 func (o *override) applyToMatrix(run, value *yaml.Node) error {
 	matrix, needsAxis := child(run, "matrix"), o.isAxis
-	for name, set := range entries(child(matrix, Variant)) {
+	for name, set := range mappingEntries(child(matrix, Variant)) {
 		if o.replaces("protocol") && (hasKey(set, "protocol") || hasKey(set, "compose")) {
 			return o.errorf("the variant %s would be named after another protocol; select protocols with --where", name)
 		}
 		o.applyToSet(set, value)
 	}
-	for path, values := range entries(matrix) {
-		needsAxis = needsAxis || standardKey(path) == o.key || isNestedIn(o.key, path)
+	for path, values := range mappingEntries(matrix) {
+		needsAxis = needsAxis || canonicalKey(path) == o.key || isNestedIn(o.key, path)
 		if path != Variant {
 			for _, v := range values.Content {
 				o.removeReplacedKeys(v, path+".")
@@ -234,7 +235,7 @@ func (o *override) applyToMatrix(run, value *yaml.Node) error {
 	return nil
 }
 
-var unsafeInName = regexp.MustCompile(`[^A-Za-z0-9]+`)
+var unsafeNameCharsPattern = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
 // labelWithOverrides appends a description of the overrides to the suite's name, question, documentation and figure
 // titles. It skips a text that already contains the description.
@@ -249,7 +250,7 @@ func labelWithOverrides(doc *strict.Document, overrides []*override) {
 			n.SetString(n.Value + suffix)
 		}
 	}
-	slug := strings.Trim(fmt.Sprintf("%.24s", unsafeInName.ReplaceAllString(text, "-")), "-")
+	slug := strings.Trim(fmt.Sprintf("%.24s", unsafeNameCharsPattern.ReplaceAllString(text, "-")), "-")
 	add(child(doc.Root, "suite"), fmt.Sprintf("-%s-%.3x", slug, sha256.Sum256([]byte(text))))
 	note := " (changed: " + text + ")"
 	add(child(doc.Root, "question"), note)

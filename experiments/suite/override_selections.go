@@ -55,7 +55,7 @@ func (o *override) invalidatesKnownResult(known *yaml.Node) bool {
 // removesAxis reports whether the override removes the axis at path, so that cells can no longer be selected by that
 // axis.
 func (o *override) removesAxis(path string) bool {
-	return standardKey(path) != o.key && o.replaces(path) && matchableFields[path] == nil
+	return canonicalKey(path) != o.key && o.replaces(path) && matchableFields[path] == nil
 }
 
 // retargetMatch updates a Match so that it still selects cells after the override. It removes the values that no cell
@@ -63,7 +63,7 @@ func (o *override) removesAxis(path string) bool {
 // unknown, the key is removed from the Match. The result is true in the last two cases.
 func (o *override) retargetMatch(match *yaml.Node) (changed bool) {
 	for i := 0; i < len(match.Content); i += 2 {
-		match.Content[i].Value = standardKey(match.Content[i].Value)
+		match.Content[i].Value = canonicalKey(match.Content[i].Value)
 	}
 	deleteKeys(match, func(key string) bool {
 		unknown := o.replaces(key) && (key != o.key || len(o.values) == 0)

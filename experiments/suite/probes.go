@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// nominalClients is the placeholder for "clients: auto" in the scenario from which a search's id is computed. It is
+// placeholderClientCount is the placeholder for "clients: auto" in the scenario from which a search's id is computed. It is
 // large enough for any value of client_hosts.
-const nominalClients = 4096
+const placeholderClientCount = 4096
 
 // SearchesClients reports whether the cell is a search over the clients of a closed loop. Other searches vary the rate.
 func (c *Cell) SearchesClients() bool {
@@ -23,7 +23,7 @@ func (c *Cell) SearchesClients() bool {
 }
 
 // At returns the cell that the search c runs to try the given rate.
-func (c *Cell) At(rate strict.Rate) (*Cell, error) { return c.probe(ratePath, rate.String()) }
+func (c *Cell) At(rate strict.Rate) (*Cell, error) { return c.newProbe(ratePath, rate.String()) }
 
 // WithClients returns the cell that the search c runs to try n clients, on at most n hosts. If the window is adaptive,
 // w gives the minimum lengths of the warm-up, the measurement and the cool-down.
@@ -33,10 +33,10 @@ func (c *Cell) WithClients(n int, w scenario.Window) (*Cell, error) {
 		set = append(set, "window.warmup="+w.Warmup.String(), "window.measure="+w.Measure.String(),
 			"window.cooldown="+w.Cooldown.String())
 	}
-	return c.probe(clientsPath, strconv.Itoa(n), set...)
+	return c.newProbe(clientsPath, strconv.Itoa(n), set...)
 }
 
-func (c *Cell) probe(path, load string, overrides ...string) (*Cell, error) {
+func (c *Cell) newProbe(path, load string, overrides ...string) (*Cell, error) {
 	s, err := c.Scenario.Clone(append(overrides, path+"="+load)...)
 	if err != nil {
 		return nil, err

@@ -8,8 +8,8 @@ import "github.com/edgebft/edgebft/internal/format/strict"
 // metric at different values of an axis.
 const MetricKey = "metric"
 
-// Published is a set of numbers from another publication, printed next to the suite's results. Unlike claims, they are
-// not bounds that the results must meet.
+// Published is a set of numbers from another publication, printed next to the suite's results. Unlike claims, these
+// numbers are not bounds that the results must meet.
 type Published struct {
 	// ID makes the numbers a target of the command "edgebft reproduce". Entries with the same ID belong to one published
 	// figure or table.

@@ -17,8 +17,8 @@ func (f *Figure) FigureName() string {
 	return f.Kind
 }
 
-// Needed returns a filter for the cells that the named claims, figures and published tables need. One name may match
-// more than one claim, figure or table.
+// Needed returns a filter for the cells that are needed by the named claims, figures and published tables. One name may
+// match more than one claim, figure or table.
 func (s *Suite) Needed(names []string) (func(*Cell) bool, error) {
 	var known []string
 	var tests []func(*Cell) bool

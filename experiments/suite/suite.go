@@ -98,8 +98,8 @@ const Variant = "variant"
 // The axes that may have the value "auto": the load of an open loop, and the load of a closed loop.
 const ratePath, clientsPath = "workload.rate", "clients"
 
-// standardKey returns the canonical name of a scenario key that has an alias. Results record the key under that name.
-func standardKey(key string) string {
+// canonicalKey returns the canonical name of a scenario key that has an alias. Results record the key under that name.
+func canonicalKey(key string) string {
 	if key == "devices" {
 		return clientsPath
 	}
@@ -114,7 +114,7 @@ func (m *Matrix) DecodeNode(v *strict.Value) error {
 	}
 	m.axes = nil
 	for _, p := range pairs {
-		p.Key = standardKey(p.Key)
+		p.Key = canonicalKey(p.Key)
 		a := axis{path: p.Key}
 		switch {
 		case p.Key == Variant:
@@ -318,7 +318,8 @@ func Names() []string {
 	return names
 }
 
-// Load reads a suite. name is either the name of an embedded suite or the path of a file. profile may be "".
+// Load reads a suite. The parameter name is either the name of an embedded suite or the path of a file. The profile may
+// be "".
 func Load(name, profile string) (*Suite, error) {
 	var doc *strict.Document
 	var err error
@@ -371,7 +372,7 @@ func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 			return nil, doc.Errorf("profiles", "unknown profile %q%s", profileName, protocols.Suggest(profileName, names))
 		}
 		for _, kv := range set {
-			if err := applyToSuite(doc, kv); err != nil {
+			if err := applyProfileOverride(doc, kv); err != nil {
 				return nil, err
 			}
 		}
@@ -384,9 +385,9 @@ func FromDocument(doc *strict.Document, profileName string) (*Suite, error) {
 	return s, s.check()
 }
 
-// applyToSuite applies one override of a profile. Axis names contain dots, so everything after "matrix." is a single
+// applyProfileOverride applies one override of a profile. Axis names contain dots, so everything after "matrix." is a single
 // key.
-func applyToSuite(doc *strict.Document, kv strict.Pair) error {
+func applyProfileOverride(doc *strict.Document, kv strict.Pair) error {
 	top, rest, _ := strings.Cut(kv.Key, ".")
 	if top != "matrix" || rest == "" {
 		return doc.SetNode(kv.Key, kv.Value.Node, "")

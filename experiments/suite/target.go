@@ -37,7 +37,7 @@ func (s *Suite) Targets() []Target {
 	return out
 }
 
-// Part describes the cells that one published number or claim needs: at least one cell for each Match.
+// Part describes the cells that are needed for one published number or one claim: at least one cell for each Match.
 type Part struct {
 	Name    string
 	Matches []Match

@@ -56,7 +56,7 @@ func (s *Suite) WithSettings(settings []Setting) (*Suite, error) {
 	return out, err
 }
 
-// checkTuning validates the suite's "tune" section. The parameter keys lists the valid entries of tune.by, and the
+// checkTuning validates the suite's "tune" section. The parameter "keys" lists the valid entries of tune.by, and the
 // callback checkMatch validates a Match.
 func (s *Suite) checkTuning(keys []string, checkMatch func(string, Match) error) error {
 	t := s.Tune

@@ -75,13 +75,13 @@ func (s *sweeper) loadOrRun(c *suite.Cell) (CellReport, error) {
 		}
 		return s.reportOf(c, st.Record), nil
 	}
-	if s.memory != nil {
+	if s.memoryBudget != nil {
 		_, need := s.Estimate(c)
 		need = min(max(need, 1), s.Memory)
-		if err := s.memory.Acquire(s.ctx, need); err != nil {
+		if err := s.memoryBudget.Acquire(s.ctx, need); err != nil {
 			return CellReport{}, err
 		}
-		defer s.memory.Release(need)
+		defer s.memoryBudget.Release(need)
 	}
 	m := store.NewManifest(c.Scenario, s.Suite.Name, c.Axes, s.Env)
 	m.Run, m.Shared, m.Repetition = c.Run, c.Shared, c.Repetition
@@ -182,8 +182,9 @@ func (s *sweeper) runWithRecover(ctx context.Context, c *suite.Cell) (out *resul
 	return out, err
 }
 
-// finishCell stores the report of a cell, and prints it immediately if the cell failed. fresh is set if the cell ran in
-// this sweep. Only fresh failures trigger FailFast; otherwise an old failure would stop every attempt to resume.
+// finishCell stores the report of a cell, and prints it immediately if the cell failed. The parameter fresh is true if
+// the cell ran in this sweep. Only fresh failures trigger FailFast; otherwise an old failure would stop every attempt
+// to resume.
 func (s *sweeper) finishCell(r CellReport, fresh bool) {
 	s.mu.Lock()
 	s.reports[r.ID] = r

@@ -28,13 +28,13 @@ func TestSearchClients(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var loads []int
-			found, err := searchClients(func(clients int, _ result.Fixed) (result.Fixed, error) {
+			found, err := searchClientCount(func(clients int, _ result.Fixed) (result.Fixed, error) {
 				loads = append(loads, clients)
 				return result.Fixed(c.goodput(clients)), nil
 			})
 			require.NoError(t, err)
 			require.Equal(t, c.loads, loads)
-			require.Equal(t, c.peak, found.peakClients)
+			require.Equal(t, c.peak, found.peakClientCount)
 			require.Equal(t, c.flat, found.reachedPlateau)
 		})
 	}
@@ -52,6 +52,6 @@ func TestSearchContinuesAfterLuckyShortWindow(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, []int{512}, confirmed)
-	require.EqualValues(t, 7000, found.goodput[found.peakClients])
+	require.EqualValues(t, 7000, found.goodputByClientCount[found.peakClientCount])
 	require.True(t, found.reachedPlateau)
 }

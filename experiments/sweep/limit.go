@@ -15,8 +15,8 @@ import (
 
 // runWithLimit runs a cell and shows its progress. It returns simwatch.ErrLimit if the cell exceeded CellLimit.
 func (s *sweeper) runWithLimit(c *suite.Cell) (*result.Outcome, error) {
-	cell := s.progress.begin(c.Label())
-	defer s.progress.end(cell)
+	cell := s.progress.beginCell(c.Label())
+	defer s.progress.endCell(cell)
 	ctx, release := simwatch.Limit(simwatch.With(s.ctx, s.progress.watcher(cell)), s.CellLimit)
 	defer release()
 	out, err := s.runWithRecover(ctx, c)

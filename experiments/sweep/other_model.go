@@ -14,8 +14,9 @@ import (
 )
 
 // Counterparts returns the results of [Statuses] and [Positions] for records of another model version. This program
-// cannot compute the ids of such records, so it matches them to cells by their scenario. If that fails, for example
-// because derived timeouts differ between the models, it matches them by their position in the suite.
+// cannot compute the ids of such records, so the function matches the records to cells by their scenario. If that
+// fails, for example because derived timeouts differ between the models, it matches the records by their position in
+// the suite.
 //
 // The parameter ids, if not nil, lists the cells of the recorded suite. A record that is not listed can then match only
 // a probe of a search.

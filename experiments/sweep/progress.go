@@ -28,26 +28,26 @@ const plainLineInterval = 10 * time.Second
 // progress shows a progress bar on a terminal, and otherwise prints plain lines periodically. One lock guards all
 // output, so that failure reports and progress lines do not interleave.
 type progress struct {
-	name          string
-	total         int
-	recordedCells int // cells that are recorded and not run again
-	w             io.Writer
-	quiet         bool
-	bar           *progressbar.ProgressBar
-	started       time.Time
+	name              string
+	totalCells        int
+	recordedCellCount int // cells that are recorded and not run again
+	w                 io.Writer
+	quiet             bool
+	bar               *progressbar.ProgressBar
+	startedAt         time.Time
 
-	mu                  sync.Mutex
-	cellsDone, cellsRun int
-	failed, invalid     int
-	pendingSearches     map[string]bool // ids of the unfinished searches
-	searchesRun         int             // how many of the cells that ran were searches
-	running             []*runningCell  // oldest first
-	quit                chan struct{}
-	stopped             sync.WaitGroup
+	mu                        sync.Mutex
+	cellsDone, cellsRun       int
+	failedCount, invalidCount int
+	pendingSearches           map[string]bool // ids of the unfinished searches
+	searchesRun               int             // how many of the cells that ran were searches
+	running                   []*runningCell  // oldest first
+	quit                      chan struct{}
+	printerDone               sync.WaitGroup
 }
 
 func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *progress {
-	p := &progress{name: name, total: total, w: w, quiet: quiet || w == io.Discard, started: time.Now(), quit: make(chan struct{})}
+	p := &progress{name: name, totalCells: total, w: w, quiet: quiet || w == io.Discard, startedAt: time.Now(), quit: make(chan struct{})}
 	p.bar = progressbar.NewOptions(total,
 		progressbar.OptionSetWriter(w),
 		progressbar.OptionSetVisibility(terminal && !p.quiet),
@@ -59,7 +59,7 @@ func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *pro
 		progressbar.OptionClearOnFinish(),
 	)
 	if !terminal && !p.quiet {
-		p.stopped.Add(1)
+		p.printerDone.Add(1)
 		go p.printPeriodically()
 	}
 	return p
@@ -78,11 +78,11 @@ func (p *progress) initETA(st *store.Store, cells []*suite.Cell, limit time.Dura
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.recordedCells, p.pendingSearches = known, searches
+	p.recordedCellCount, p.pendingSearches = known, searches
 }
 
 func (p *progress) printPeriodically() {
-	defer p.stopped.Done()
+	defer p.printerDone.Done()
 	t := time.NewTicker(plainLineInterval)
 	defer t.Stop()
 	for {
@@ -99,9 +99,9 @@ func (p *progress) printPeriodically() {
 
 // eta returns the remaining time as a part of a line, or "" if it is unknown. It is called with the lock held.
 func (p *progress) eta() string {
-	if due := p.total - p.cellsDone - max(p.recordedCells-(p.cellsDone-p.cellsRun), 0); p.cellsRun > 0 && due > 0 {
+	if due := p.totalCells - p.cellsDone - max(p.recordedCellCount-(p.cellsDone-p.cellsRun), 0); p.cellsRun > 0 && due > 0 {
 		extra := SearchWork - 1
-		eta := time.Since(p.started) / time.Duration(p.cellsRun+extra*p.searchesRun) *
+		eta := time.Since(p.startedAt) / time.Duration(p.cellsRun+extra*p.searchesRun) *
 			time.Duration(due+extra*len(p.pendingSearches))
 		return "  ETA " + eta.Round(time.Second).String()
 	}
@@ -110,15 +110,15 @@ func (p *progress) eta() string {
 
 // line returns the plain progress line. The caller must hold p.mu.
 func (p *progress) line() string {
-	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.cellsDone, p.total,
-		len(p.running), p.failed, p.invalid, p.eta())
+	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.cellsDone, p.totalCells,
+		len(p.running), p.failedCount, p.invalidCount, p.eta())
 	if len(p.running) > 0 {
 		s += "  [" + p.running[0].String() + "]"
 	}
 	return s
 }
 
-func (p *progress) begin(label string) *runningCell {
+func (p *progress) beginCell(label string) *runningCell {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c := &runningCell{label: label}
@@ -127,7 +127,7 @@ func (p *progress) begin(label string) *runningCell {
 	return c
 }
 
-func (p *progress) end(c *runningCell) {
+func (p *progress) endCell(c *runningCell) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.running = slices.DeleteFunc(p.running, func(x *runningCell) bool { return x == c })
@@ -146,8 +146,8 @@ func (p *progress) updateDescription() {
 			text = "" // drop the suite name to make room for the status of a long-running cell
 		}
 	}
-	if p.failed+p.invalid > 0 {
-		text = fmt.Sprintf("%d failed  %d invalid  %s", p.failed, p.invalid, text)
+	if p.failedCount+p.invalidCount > 0 {
+		text = fmt.Sprintf("%d failed  %d invalid  %s", p.failedCount, p.invalidCount, text)
 	}
 	text = strings.TrimSpace(text + p.eta() + "  " + current)
 	room := max(cmp.Or(terminalWidth(p.w), 80)-barWidth, 0)
@@ -169,9 +169,9 @@ func (p *progress) countFinishedCell(r CellReport, line string) {
 	switch {
 	case r.State == result.OK, r.Stopped:
 	case r.State == result.Invalid:
-		p.invalid++
+		p.invalidCount++
 	default:
-		p.failed++
+		p.failedCount++
 	}
 	p.printLocked(line)
 	p.updateDescription()
@@ -196,7 +196,7 @@ func (p *progress) printLocked(line string) {
 
 func (p *progress) finish() {
 	close(p.quit)
-	p.stopped.Wait()
+	p.printerDone.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_ = p.bar.Finish()

@@ -26,10 +26,10 @@ func TestETAIgnoresRecordedCells(t *testing.T) {
 		{"recorded cells came first", 8, 9, 1, "ETA 1m0s"},
 		{"only recorded ones are left", 8, 2, 2, ""},
 	} {
-		p := &progress{total: 10, recordedCells: c.known, cellsDone: c.done, cellsRun: c.ran}
-		due := p.total - max(c.known, 0) - c.ran
+		p := &progress{totalCells: 10, recordedCellCount: c.known, cellsDone: c.done, cellsRun: c.ran}
+		due := p.totalCells - max(c.known, 0) - c.ran
 		if due > 0 {
-			p.started = time.Now().Add(-time.Minute / time.Duration(due) * time.Duration(c.ran))
+			p.startedAt = time.Now().Add(-time.Minute / time.Duration(due) * time.Duration(c.ran))
 		}
 		if c.left == "" {
 			require.NotContains(t, p.line(), "ETA", c.name)
@@ -40,18 +40,18 @@ func TestETAIgnoresRecordedCells(t *testing.T) {
 }
 
 func TestStatusAdvancesAfterTheWindow(t *testing.T) {
-	require.Equal(t, "last requests, +12s: ", runStatus(&simwatch.Run{Now: 42 * time.Second, Total: 30 * time.Second}))
+	require.Equal(t, "last requests, +12s: ", describeRunProgress(&simwatch.Run{Now: 42 * time.Second, Total: 30 * time.Second}))
 }
 
 func TestETACountsSearchAsManyCells(t *testing.T) {
-	p := &progress{total: 1 + SearchWork, cellsDone: 1, cellsRun: 1, searchesRun: 1, started: time.Now().Add(-time.Hour)}
+	p := &progress{totalCells: 1 + SearchWork, cellsDone: 1, cellsRun: 1, searchesRun: 1, startedAt: time.Now().Add(-time.Hour)}
 	require.Contains(t, p.line(), "ETA 1h")
 }
 
 func TestProgressBarFitsEightyColumns(t *testing.T) {
 	var out strings.Builder
 	p := newProgress("marketplace", 1000, &out, true, false)
-	p.begin("scale quorum-gateway app=registrations n=16 clients=1024")
+	p.beginCell("scale quorum-gateway app=registrations n=16 clients=1024")
 	p.countFinishedCell(CellReport{State: result.Invalid}, "")
 	require.NoError(t, p.bar.RenderBlank())
 	require.Contains(t, out.String(), "|")

@@ -42,11 +42,11 @@ type Report struct {
 	Columns  []string // columns of the suite
 	Claims   []stats.ClaimVerdict
 	Breaches []stats.Breach
-	// Compared pairs the suite's published numbers with the measured numbers.
+	// The field Compared pairs the suite's published numbers with the measured numbers.
 	Compared []stats.Beside
 	// Cards are the scorecards that compare the suite's protocols. There is one card for each set of conditions.
 	Cards []stats.Card
-	// Simulated holds the simulated twins of cells that ran on real processes; the caller of Sweep may set it.
+	// The field Simulated holds the simulated twins of cells that ran on real processes; the caller of Sweep may set it.
 	Simulated []*stats.Group
 	// Scores is a copy of Cards[0].Scores, and SameConditions is a copy of Cards[0].SameLoads.
 	Scores         []stats.Score

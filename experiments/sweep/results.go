@@ -14,9 +14,9 @@ import (
 // textWidth is the column at which notes and conclusions are wrapped.
 const textWidth = 120
 
-// WriteResults prints one line per configuration, then the failed cells, the comparison of simulated and real results,
-// the scorecards, the published numbers and the verdicts on the claims. The conclusions come last, so that they stay on
-// the screen.
+// WriteResults prints one line for each configuration, then the failed cells, the comparison of simulated and real
+// results, the scorecards, the published numbers and the verdicts on the claims. The conclusions come last, so that
+// they stay on the screen.
 func WriteResults(w io.Writer, rep *Report) error {
 	if err := writeSections(w, stats.Sections(rep.Groups, rep.Columns...)); err != nil {
 		return err

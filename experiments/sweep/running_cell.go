@@ -24,12 +24,12 @@ func (p *progress) watcher(c *runningCell) simwatch.Func {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		updated, c.status = time.Now(), runStatus(r)
+		updated, c.status = time.Now(), describeRunProgress(r)
 		p.updateDescription()
 	}
 }
 
-func runStatus(r *simwatch.Run) string {
+func describeRunProgress(r *simwatch.Run) string {
 	if r.Now >= r.Total {
 		return fmt.Sprintf("last requests, +%v: ", (r.Now - r.Total).Round(100*time.Millisecond))
 	}

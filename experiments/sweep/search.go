@@ -16,15 +16,15 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// search searches for the load at which cell c saturates. It returns the state of the search and a description of that
-// load. The callback "record" runs one probe (a cell at one load), or looks up the probe's stored result. A probe that
-// was stopped at the CPU limit does not prove an overload, so it leaves the search undecided.
+// search finds the load at which cell c saturates. It returns the state of the search and a description of that load.
+// The callback "record" runs one probe (a cell at one load), or looks up the probe's stored result. A probe that was
+// stopped at the CPU limit does not prove an overload, so it leaves the search undecided.
 func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (result.State, string, error) {
 	var stopped string
 	state, text, err := searchKnee(c, func(probe *suite.Cell) (*store.Record, error) {
 		r, err := record(probe)
 		if r.Stopped() {
-			stopped = "the probe with " + probeLoad(c, probe) + " was " + r.Manifest.Reason
+			stopped = "the probe with " + describeProbeLoad(c, probe) + " was " + r.Manifest.Reason
 			return nil, simwatch.ErrLimit
 		}
 		return r, err
@@ -35,8 +35,8 @@ func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (res
 	return state, text, err
 }
 
-// probeLoad describes the load of a probe of the search c.
-func probeLoad(c, probe *suite.Cell) string {
+// describeProbeLoad describes the load of a probe of the search c.
+func describeProbeLoad(c, probe *suite.Cell) string {
 	if c.SearchesClients() {
 		return fmt.Sprint(probe.Scenario.Clients, " clients")
 	}
@@ -81,13 +81,13 @@ func searchKnee(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) 
 	switch {
 	case err != nil:
 		return result.Failed, "", err
-	case found.peakClients == 0:
+	case found.peakClientCount == 0:
 		return result.UndecidedState, "no load gave a steady and valid measurement", nil
 	case !found.reachedPlateau:
 		return result.OK, fmt.Sprintf("still rising at %d clients; no heavier load could be measured",
-			found.peakClients), nil
+			found.peakClientCount), nil
 	}
-	return result.OK, fmt.Sprintf("peak at %d clients", found.peakClients), nil
+	return result.OK, fmt.Sprintf("peak at %d clients", found.peakClientCount), nil
 }
 
 // failedFromOverload reports whether a probe failed only because its load was too high, which is expected in a search:

@@ -47,7 +47,7 @@ func statuses(cells []*suite.Cell, find statusLookup) ([]store.CellStatus, error
 				return nil, err
 			}
 			if ps.Record == nil {
-				cs.Status, cs.Reason = ps.Status, "the next probe has "+probeLoad(c, probe)
+				cs.Status, cs.Reason = ps.Status, "the next probe has "+describeProbeLoad(c, probe)
 				return nil, missing
 			}
 			if ps.Record.Stopped() {

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// The summary's maximum height and width. The height leaves four lines of a 40-line screen for progress, stale
+	// The summary's maximum height and width. On a 40-line screen, four lines remain for the progress, a note on stale
 	// results, the report's path and an error.
-	summaryLines, summaryWidth = 36, 100
+	maxSummaryLines, maxSummaryWidth = 36, 100
 	// minTableLines is the space reserved for a long table, however many sentences follow.
 	minTableLines = 18
 	// maxSentenceLines is the maximum height of one sentence, and maxCellWidth is the maximum width of one table cell.
@@ -45,17 +45,17 @@ func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report)
 	}
 	head := wrapParagraph(cmp.Or(s.Question, s.Doc, s.Name), "", 2)
 	foot := []string{""}
-	for _, text := range rep.verdicts() {
+	for _, text := range rep.verdictSentences() {
 		foot = append(foot, wrapParagraph(text, "  ", 2)...)
 	}
-	room := summaryLines - len(head) - len(foot)
+	room := maxSummaryLines - len(head) - len(foot)
 	body := bulletLines(sentences, room-len(tableLines(table, min(minTableLines, room)))-1) // a table reserves a line for its note
 	_, err := fmt.Fprintln(w, strings.Join(slices.Concat(head, tableLines(table, room-len(body)), body, foot), "\n"))
 	return err
 }
 
-// verdicts returns sentences on the cells, claims, thresholds and published numbers.
-func (r *Report) verdicts() []string {
+// verdictSentences returns sentences on the cells, claims, thresholds and published numbers.
+func (r *Report) verdictSentences() []string {
 	var states, claims, published, failing, known, out []string
 	var example *CellReport
 	for i, c := range r.Cells {
@@ -114,13 +114,13 @@ func (r *Report) verdicts() []string {
 	if len(warnings) > 0 {
 		out = append(out, fmt.Sprintf("Warnings: %d. The first: %s", len(warnings), warnings[0]))
 	}
-	return append(out, tally("Cells", states)+tally("Notes", notes)+tally("Claims", claims)+
-		tally("Published numbers", published)+"--details prints all tables.")
+	return append(out, formatCounts("Cells", states)+formatCounts("Notes", notes)+formatCounts("Claims", claims)+
+		formatCounts("Published numbers", published)+"--details prints all tables.")
 }
 
-// tally counts how often each word occurs, and formats the counts as in "Cells: 1 failed, 7 ok. ". It returns "" for no
+// formatCounts counts how often each word occurs, and formats the counts as in "Cells: 1 failed, 7 ok. ". It returns "" for no
 // words.
-func tally(subject string, words []string) string {
+func formatCounts(subject string, words []string) string {
 	if len(words) == 0 {
 		return ""
 	}
@@ -145,13 +145,13 @@ func clip(text string, width int) string {
 
 // wrapParagraph wraps a text into at most maxLines lines.
 func wrapParagraph(text, indent string, maxLines int) []string {
-	lines := strings.Split(wrap(text, summaryWidth, indent), "\n")
+	lines := strings.Split(wrap(text, maxSummaryWidth, indent), "\n")
 	if len(lines) > maxLines {
 		lines = lines[:maxLines]
 		lines[maxLines-1] += " …"
 	}
 	for i := range lines {
-		lines[i] = clip(lines[i], summaryWidth)
+		lines[i] = clip(lines[i], maxSummaryWidth)
 	}
 	return lines
 }
@@ -188,7 +188,7 @@ func tableLines(t stats.Section, maxLines int) []string {
 		for _, row := range rows {
 			width = max(width, min(utf8.RuneCountInString(row[columns]), maxCellWidth))
 		}
-		if utf8.RuneCountInString(lines[0])+2+width > summaryWidth {
+		if utf8.RuneCountInString(lines[0])+2+width > maxSummaryWidth {
 			break
 		}
 		format := "  %*s"

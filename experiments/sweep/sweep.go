@@ -44,18 +44,18 @@ type Config struct {
 	// Estimate forecasts the work and the memory (bytes) of a cell; it may be nil. Cells with the most work start first,
 	// so that the parallel jobs finish at about the same time.
 	Estimate func(*suite.Cell) (work float64, memory int64)
-	// Memory bounds the estimated memory of the running cells, in bytes; 0 is no
-	// bound. A cell that needs more runs alone.
+	// Memory bounds the estimated memory of the running cells, in bytes; 0 is no bound. A cell whose estimate exceeds
+	// this bound is run alone.
 	Memory int64
 	// Shard selects a part of the cells.
 	Shard suite.Shard
-	// Only, if not nil, filters the cells further.
+	// The callback Only, if not nil, filters the cells further.
 	Only func(*suite.Cell) bool
-	// Rerun lists the statuses that are run again: failed, invalid, stale, ...
+	// Rerun selects the recorded cells to run again, by their status, such as failed, invalid or stale.
 	Rerun    map[store.Status]bool
 	FailFast bool
-	// CellLimit bounds the CPU time of each simulated cell or probe; 0 is unlimited. A cell that exceeds it is recorded
-	// as undecided, does not fail the sweep, and is rerun by a sweep with a larger limit.
+	// CellLimit bounds the CPU time of each simulated cell or probe; 0 is unlimited. A cell that exceeds the limit is
+	// recorded as undecided, does not fail the sweep, and is rerun by a sweep with a larger limit.
 	CellLimit time.Duration
 	// Stop is set to interrupt the sweep, for example by NotifyInterrupt.
 	Stop *chansync.SetOnce
@@ -75,10 +75,10 @@ type Config struct {
 
 type sweeper struct {
 	Config
-	ctx      context.Context
-	stop     *chansync.SetOnce
-	memory   *semaphore.Weighted
-	progress *progress
+	ctx          context.Context
+	stop         *chansync.SetOnce
+	memoryBudget *semaphore.Weighted
+	progress     *progress
 
 	mu      sync.Mutex
 	reports map[string]CellReport
@@ -133,7 +133,7 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	defer cancel()
 	s := &sweeper{Config: cfg, stop: cfg.Stop, ctx: ctx, reports: map[string]CellReport{}}
 	if cfg.Memory > 0 && cfg.Estimate != nil {
-		s.memory = semaphore.NewWeighted(cfg.Memory)
+		s.memoryBudget = semaphore.NewWeighted(cfg.Memory)
 	}
 	// One goroutine turns the one-way stop signal into a cancelled context.
 	watched := make(chan struct{})

@@ -51,7 +51,7 @@ func infoFrom(b *debug.BuildInfo) Info {
 		}
 	}
 	if i.Revision == "" { // installed from a module proxy, so without VCS information
-		if m := pseudoVersion.FindStringSubmatch(i.Version); m != nil {
+		if m := pseudoVersionPattern.FindStringSubmatch(i.Version); m != nil {
 			i.Revision = m[2]
 		}
 	}
@@ -64,8 +64,8 @@ func infoFrom(b *debug.BuildInfo) Info {
 	return i
 }
 
-// pseudoVersion matches a Go pseudo-version, and captures the commit's time and abbreviated hash.
-var pseudoVersion = regexp.MustCompile(`^v[0-9].*[-.]([0-9]{14})-([0-9a-f]{12})$`)
+// pseudoVersionPattern matches a Go pseudo-version, and captures the commit's time and abbreviated hash.
+var pseudoVersionPattern = regexp.MustCompile(`^v[0-9].*[-.]([0-9]{14})-([0-9a-f]{12})$`)
 
 // Built returns the commit time of the running program, which is a lower bound for the current time. It is zero if the
 // toolchain did not record it.
@@ -85,7 +85,7 @@ func commitTime(b *debug.BuildInfo) time.Time {
 			}
 		}
 	}
-	if m := pseudoVersion.FindStringSubmatch(b.Main.Version); m != nil {
+	if m := pseudoVersionPattern.FindStringSubmatch(b.Main.Version); m != nil {
 		if t, err := time.Parse("20060102150405", m[1]); err == nil {
 			return t
 		}
@@ -95,7 +95,7 @@ func commitTime(b *debug.BuildInfo) time.Time {
 
 // Released reports whether this is a tagged release.
 func (i Info) Released() bool {
-	return releaseTagPattern.MatchString(i.Version) && !pseudoVersion.MatchString(i.Version)
+	return releaseTagPattern.MatchString(i.Version) && !pseudoVersionPattern.MatchString(i.Version)
 }
 
 var releaseTagPattern = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)

@@ -3,13 +3,14 @@
 // Package batcher turns the transactions of a portal into requests to the replicas, in the portal's process and in the
 // simulator. The HTTP gateway uses it with its own [Format] and senders.
 //
-// Create a [Batcher] with [New], and give it the portal's protocol clients with [Batcher.AddClient]. The node that
-// collects clock readings and submits the ticks that advance ledger time uses [Batcher.TickClient]. Run all these nodes
-// on one event loop. On that loop, call [Batcher.Add] for each transaction that has arrived, and then [Batcher.Flush].
+// Create a [Batcher] with [New], and give it the portal's protocol clients with [Batcher.AddClient]. One further node
+// collects clock readings, and submits the ticks that advance ledger time. That node uses [Batcher.TickClient]. Run all
+// these nodes on one event loop. On that loop, call [Batcher.Add] for each transaction that has arrived, and then
+// [Batcher.Flush].
 //
 // One event loop and one FIFO connection per replica make all replicas receive the requests in the same order, which
-// keeps the Quorum protocol from aborting. No protocol's safety depends on that order. Requests in flight may be
-// ordered either way, so the caller must keep at most one transaction per account in flight.
+// keeps the Quorum protocol from aborting. No protocol's safety depends on that order. The replicas may commit the
+// requests in flight in any order, so the caller must keep at most one transaction per account in flight.
 //
 // A batcher has no timer: a transaction waits only for requests in flight, as the [Window] decides.
 package batcher
@@ -54,8 +55,8 @@ type Config struct {
 	// CanBundle reports whether the ledger can execute bundles yet. While it returns false, each request carries a
 	// single operation.
 	CanBundle func() bool
-	// OnCommit, if set, is called for each committed request with the number of the view or instance that committed it,
-	// its number of operations (excluding clock ticks), and its size in bytes.
+	// OnCommit, if set, is called for each committed request. Its arguments are the number of the committing view or
+	// instance, the request's number of operations (excluding clock ticks), and the request's size in bytes.
 	OnCommit func(view uint64, operations, size int)
 }
 

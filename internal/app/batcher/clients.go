@@ -67,8 +67,9 @@ func (e *interceptingEnv) NewState() protocols.State { return protocols.NewState
 // TickClient returns the client through which the collector of clock readings submits clock ticks, one at a time. Each
 // tick goes into the next request of any sender.
 //
-// The ticks have no separate protocol client, because its requests would overlap with the senders' requests. A Backup
-// instance counts such overlap as contention, so the replicas would never switch back to the Quorum protocol.
+// The ticks have no separate protocol client, because such a client's requests would overlap with the senders'
+// requests. A Backup instance counts such overlap as contention, so the replicas would never switch back to the Quorum
+// protocol.
 func (b *Batcher) TickClient() protocols.Client { return &tickClient{batcher: b} }
 
 type tickClient struct {

@@ -12,10 +12,10 @@ import (
 const (
 	// WindowSize is the maximum number of batches in flight.
 	WindowSize = 8
-	// minOverlappingBatch is the minimum number of transactions in a batch that is sent while other batches are in
+	// minOverlappingBatchSize is the minimum number of transactions in a batch that is sent while other batches are in
 	// flight. A full batch is exempt. For fewer transactions, a request's messages and disk write cost more than the
 	// overlap saves.
-	minOverlappingBatch = 32
+	minOverlappingBatchSize = 32
 	// The protocol is considered stalled if nothing commits for stallFactor times the latency of the last request.
 	stallFactor = 4
 )
@@ -27,15 +27,15 @@ type Window struct {
 	Instances []string
 	// LowLatency lets small batches overlap while few transactions are in flight.
 	LowLatency bool
-	// Forwarded is set if requests go through another node, which acts as the protocol's client and handles failovers.
-	// That node may lose a request, so the window never makes one request wait for another.
+	// The field Forwarded is set if requests go through another node, which acts as the protocol's client and handles
+	// failovers. That node may lose a request, so the window never makes one request wait for another.
 	Forwarded bool
 
 	inFlight       int            // number of transactions in flight
 	peakInFlight   int            // recent maximum of inFlight; it decays with each commit
 	view           uint64         // the latest view or instance that has committed a request
 	viewReportedAt protocols.Time // when that view was first reported
-	latency        time.Duration  // latency of the last committed request
+	lastLatency    time.Duration  // latency of the last committed request
 	isViewStable   bool           // set if the last committed request reported no view change
 	lastProgressAt protocols.Time // when a request last committed, or entered the empty window
 }
@@ -43,7 +43,7 @@ type Window struct {
 // InFlight returns the number of transactions in all requests in flight.
 func (w *Window) InFlight() int { return w.inFlight }
 
-// Sent records a request with count transactions.
+// Sent records that a request with the given number of transactions was sent.
 func (w *Window) Sent(now protocols.Time, count int) {
 	if w.inFlight == 0 {
 		w.lastProgressAt = now
@@ -51,18 +51,18 @@ func (w *Window) Sent(now protocols.Time, count int) {
 	w.inFlight += count
 }
 
-// Committed records that a request with count transactions was committed in the given view or, in a composition, the
-// given instance.
+// Committed records that a request with the given number of transactions was committed in the given view or, in a
+// composition, the given instance.
 func (w *Window) Committed(now, sentAt protocols.Time, count int, view uint64) {
 	w.peakInFlight = max(w.peakInFlight*15/16, w.inFlight)
 	w.inFlight -= count
-	w.isViewStable = view <= w.view || w.latency == 0
+	w.isViewStable = view <= w.view || w.lastLatency == 0
 	// Instance numbers normally only grow, but a reconfiguration restarts the numbering. A lower number is therefore
 	// accepted if its request was sent after the current number was reported.
 	if view > w.view || view < w.view && sentAt >= w.viewReportedAt && len(w.Instances) > 0 {
 		w.view, w.viewReportedAt = view, now
 	}
-	w.latency, w.lastProgressAt = now.Sub(sentAt), now
+	w.lastLatency, w.lastProgressAt = now.Sub(sentAt), now
 }
 
 // allowsOverlap reports whether several requests may be in flight.
@@ -72,7 +72,7 @@ func (w *Window) allowsOverlap(now protocols.Time) bool {
 	}
 	// During a failover, send the backlog through one client: each additional client would have to find the new leader by
 	// itself.
-	if !w.isViewStable || w.inFlight > 0 && now.Sub(w.lastProgressAt) > stallFactor*w.latency {
+	if !w.isViewStable || w.inFlight > 0 && now.Sub(w.lastProgressAt) > stallFactor*w.lastLatency {
 		return false
 	}
 	// Replicas switch back to the Quorum protocol only if they see a single client, so requests must not overlap while
@@ -93,7 +93,7 @@ type Backlog struct {
 // transactions evenly among the senders, because one large batch among small batches would keep only one stage of the
 // pipeline busy.
 func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
-	overlap, load, smallest := w.allowsOverlap(now), b.Count+w.inFlight, minOverlappingBatch
+	overlap, load, smallest := w.allowsOverlap(now), b.Count+w.inFlight, minOverlappingBatchSize
 	if w.LowLatency {
 		// Size the batches for the recent peak load. Otherwise the first few transactions of a burst would occupy all
 		// senders, and the rest of the burst would have to wait and then be sent all at once.
@@ -104,7 +104,7 @@ func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
 	switch {
 	case w.inFlight > 0 && !w.Forwarded && (!overlap || b.Count < share && !b.Full):
 		return 0
-	case overlap && b.Count >= max(share, minOverlappingBatch)+minOverlappingBatch:
+	case overlap && b.Count >= max(share, minOverlappingBatchSize)+minOverlappingBatchSize:
 		return share
 	}
 	return min(b.Count, b.MaxBatch)

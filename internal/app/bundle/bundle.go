@@ -99,8 +99,8 @@ func AppendResult(dst, result []byte) []byte {
 // resultOK is the marketplace's result code 0.
 const resultOK = "\x00\x00"
 
-// Results splits the result of a bundle of count transactions. ok is false if the ledger rejected the whole bundle, or
-// the result is malformed.
+// Results splits the result of a bundle that has the given number of transactions. ok is false if the ledger rejected
+// the whole bundle, or the result is malformed.
 func Results(result []byte, count int) (each [][]byte, ok bool) {
 	rest, ok := bytes.CutPrefix(result, []byte(resultOK))
 	u, each := Unpacker{Rest: rest}, make([][]byte, count)

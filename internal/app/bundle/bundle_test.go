@@ -83,7 +83,7 @@ func TestDecodeEnforcesLimits(t *testing.T) {
 func packableRead(t *testing.T) []byte {
 	op := slices.Clone(sampleTransactions[0])
 	copy(op, "BFTMKT/read/v1")
-	copy(op[payloadAt+wordSize+2:], op[senderAt:nonceAt])
+	copy(op[payloadOffset+wordSize+2:], op[senderOffset:nonceOffset])
 	require.True(t, CanPack(op))
 	return op
 }

@@ -10,7 +10,7 @@ import (
 
 // Offsets in a marketplace transaction.
 const (
-	senderAt, nonceAt, expiryAt, feeAt, payloadSizeAt, payloadAt = 6, 14, 22, 30, 34, 36
+	senderOffset, nonceOffset, expiryOffset, feeOffset, payloadSizeOffset, payloadOffset = 6, 14, 22, 30, 34, 36
 	// signerSize is the size of the signature count plus the role and signer of the first signature.
 	signerSize = 1 + 1 + 8
 	wordSize   = 16
@@ -32,34 +32,34 @@ type word = [wordSize]byte
 // A general compressor is not used, because its output size would depend on the bytes of keys and signatures. Those
 // bytes differ between real and modelled cryptography.
 type Packer struct {
-	words          map[word]uint64
+	wordPositions  map[word]uint64
 	previousExpiry uint64 // expiry of the previous transaction
 }
 
 // CanPack reports whether tx has the layout that a Packer needs.
 func CanPack(tx []byte) bool {
-	if len(tx) < payloadAt {
+	if len(tx) < payloadOffset {
 		return false
 	}
-	size, rest := int(binary.BigEndian.Uint16(tx[payloadSizeAt:])), tx[payloadAt:]
+	size, rest := int(binary.BigEndian.Uint16(tx[payloadSizeOffset:])), tx[payloadOffset:]
 	return size >= wordSize && len(rest) >= size+signerSize && len(rest) < 1<<16 &&
-		bytes.Equal(rest[size+2:size+signerSize], tx[senderAt:nonceAt])
+		bytes.Equal(rest[size+2:size+signerSize], tx[senderOffset:nonceOffset])
 }
 
 // Append appends the packed form of a transaction for which CanPack is true.
 func (p *Packer) Append(dst, tx []byte) []byte {
-	end := payloadAt + int(binary.BigEndian.Uint16(tx[payloadSizeAt:]))
-	payload, signatures := tx[payloadAt:end], tx[end:]
+	end := payloadOffset + int(binary.BigEndian.Uint16(tx[payloadSizeOffset:]))
+	payload, signatures := tx[payloadOffset:end], tx[end:]
 	var shape word
-	copy(shape[:], tx[:senderAt])        // version, chain and type
-	copy(shape[6:], tx[feeAt:payloadAt]) // fee and payload size
-	copy(shape[12:], signatures[:2])     // number of signatures and first role
+	copy(shape[:], tx[:senderOffset])            // version, chain and type
+	copy(shape[6:], tx[feeOffset:payloadOffset]) // fee and payload size
+	copy(shape[12:], signatures[:2])             // number of signatures and first role
 	binary.BigEndian.PutUint16(shape[14:], uint16(len(signatures)-signerSize))
-	expiry := binary.BigEndian.Uint64(tx[expiryAt:])
+	expiry := binary.BigEndian.Uint64(tx[expiryOffset:])
 
 	dst = p.appendWord(dst, shape)
-	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[senderAt:]))
-	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[nonceAt:]))
+	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[senderOffset:]))
+	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[nonceOffset:]))
 	dst = binary.AppendVarint(dst, int64(expiry-p.previousExpiry))
 	dst = p.appendWord(dst, word(payload))
 	p.previousExpiry = expiry
@@ -67,13 +67,13 @@ func (p *Packer) Append(dst, tx []byte) []byte {
 }
 
 func (p *Packer) appendWord(dst []byte, w word) []byte {
-	if position := p.words[w]; position > 0 {
+	if position := p.wordPositions[w]; position > 0 {
 		return binary.AppendUvarint(dst, position)
 	}
-	if p.words == nil {
-		p.words = make(map[word]uint64)
+	if p.wordPositions == nil {
+		p.wordPositions = make(map[word]uint64)
 	}
-	p.words[w] = uint64(len(p.words)) + 1
+	p.wordPositions[w] = uint64(len(p.wordPositions)) + 1
 	return append(append(dst, 0), w[:]...)
 }
 
@@ -98,7 +98,7 @@ func (u *Unpacker) Transaction() []byte {
 	payload := u.Take(uint64(binary.BigEndian.Uint16(shape[10:])) - wordSize)
 	signatures := u.Take(uint64(binary.BigEndian.Uint16(shape[14:])))
 
-	var fields [feeAt - senderAt]byte
+	var fields [feeOffset - senderOffset]byte
 	for i, v := range [...]uint64{sender, nonce, u.previousExpiry} {
 		binary.BigEndian.PutUint64(fields[8*i:], v)
 	}

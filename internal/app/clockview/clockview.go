@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clockview shares a ledger's last tick (the transaction that last advanced ledger time) with monitoring, and
-// with the clock agents and the collectors of clock readings in package agents.
+// Package clockview shares a ledger's last tick (the transaction that last advanced ledger time) with three kinds of
+// reader: monitoring, the clock agents, and the collectors of clock readings. The last two are in package agents.
 package clockview
 
 import (
@@ -13,8 +13,8 @@ import (
 
 // Position describes the last tick of a ledger.
 type Position struct {
-	// Tick is the tick's number. Reading is the tick's time according to the validators' clocks, in ms. Paused is the
-	// total time for which ledger time has been paused, in ms.
+	// Tick is the tick's number. The field Reading is the tick's time according to the validators' clocks, in ms. Paused
+	// is the total time for which ledger time has been paused, in ms.
 	Tick, Reading, Paused uint64
 	// Interval is the longest regular time between two ticks.
 	Interval time.Duration
@@ -82,7 +82,7 @@ type Observation struct {
 	// measured by the portal's own clock. The collector uses Age only at startup, when this portal itself may have
 	// submitted the last tick.
 	Age time.Duration
-	// Submitted counts the operations that the portal has submitted, excluding clock ticks.
+	// The field Submitted counts the operations that the portal has submitted, excluding clock ticks.
 	Submitted uint64
 	// Paused is the total time for which ledger time has been paused, in ms.
 	Paused uint64

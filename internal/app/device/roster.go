@@ -21,14 +21,14 @@ const (
 // ErrUnsupported means that the cluster's application has no devices and executes no batches.
 var ErrUnsupported = errors.New("devices need an application over an edgebft.Store")
 
-// EncodePage returns a page of the roster. entries holds the page's encoded changes, next is the index of the first
-// change after the page, and total is the number of changes in the roster.
+// EncodePage returns a page of the roster. The parameter entries holds the page's encoded changes, next is the index of
+// the first change after the page, and total is the number of changes in the roster.
 func EncodePage(next, total uint64, entries []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(pagePrefix), next), total), entries...)
 }
 
-// ReadRoster skips the given number of changes, and passes the entries of all later changes to add, in order. It
-// returns the total number of changes that the caller has read, even after an error.
+// ReadRoster skips the given number of changes, and calls the callback add with the entries of all later changes, in
+// order. It returns the total number of changes that the caller has read, even after an error.
 func ReadRoster(changes uint64, invoke func(op []byte) ([]byte, error), add func([]Entry)) (uint64, error) {
 	for {
 		result, err := invoke(binary.BigEndian.AppendUint64([]byte(RosterPrefix), changes))

@@ -8,7 +8,7 @@ import (
 	"encoding/binary"
 )
 
-// MaxStoredResult is the maximum size of the result in a Session, in bytes. Of a longer result, only the hash is
+// MaxStoredResult is the maximum size of the result in a Session, in bytes. If a result is longer, only its hash is
 // stored.
 const MaxStoredResult = 1 << 10
 

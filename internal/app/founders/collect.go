@@ -26,8 +26,8 @@ type Description struct {
 	Vocabulary  founding.Vocabulary `key:"vocabulary" doc:"names for the ledger's numeric codes"`
 
 	doc *strict.Document
-	// skippedAccounts is the number of account numbers that are skipped after the validators' accounts.
-	skippedAccounts int
+	// skippedAccountCount is the number of account numbers that are skipped after the validators' accounts.
+	skippedAccountCount int
 }
 
 // Account holds a party's initial roles and funds.
@@ -155,7 +155,7 @@ func (c *genesisBuilder) assignAccount(path, name, flags string) (e *Entry, numb
 	}
 	number = int64(len(c.accountNumbers) + 1)
 	if len(c.accountNumbers) >= len(d.Validators) {
-		number += int64(d.skippedAccounts)
+		number += int64(d.skippedAccountCount)
 	}
 	c.accountNumbers[name] = number
 	names := c.file.Vocabulary.Organisations

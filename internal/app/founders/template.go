@@ -10,10 +10,10 @@ import (
 
 // Template returns a description for the user to fill in, with the given chain ID.
 func Template(chain uint32) []byte {
-	return fmt.Appendf(nil, template, chain, market.MaxRules())
+	return fmt.Appendf(nil, descriptionTemplate, chain, market.MaxRules())
 }
 
-const template = `# Genesis description. Fill it in, get an entry from each party named here, then build the genesis file with:
+const descriptionTemplate = `# Genesis description. Fill it in, get an entry from each party named here, then build the genesis file with:
 # edgebft portal genesis collect
 schema: 1
 chain: %d                   # random chain ID; every entry must use it

@@ -58,8 +58,9 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 	}
 	d := &Description{
 		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(trialAccounts),
-		// Before version 6 of the rules, new voters may fill only a third of a panel, so nine seats admit the three voters
-		// that a majority vote needs. Under later rules, nine seats raise the default quorum to at most five.
+		// Before version 6 of the rules, new voters may fill only a third of a panel, and a majority vote needs three
+		// voters. The panel therefore has nine seats. Under later rules, nine seats raise the default quorum to at most
+		// five.
 		Params: founding.Params{"panel_size": 9},
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
@@ -70,8 +71,9 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 		},
 	}
 	d.Accounts[0].Balance = int64(backing)
-	// The documentation's account numbers assume four validators. With fewer, as under XPaxos, skip numbers to match.
-	d.skippedAccounts = max(4-validators, 0)
+	// The documentation's account numbers assume four validators. With fewer validators, as under XPaxos, skip account
+	// numbers so that the other accounts keep their documented numbers.
+	d.skippedAccountCount = max(4-validators, 0)
 	var entries []*Entry
 	var parties []Party
 	add := func(name string, validator bool) error {

@@ -34,7 +34,7 @@ func EncodeResult(applied uint64, value []byte, p *Proof) []byte {
 	return slices.Concat(line, []byte("\n"), value)
 }
 
-// DecodeResult parses the result of an Operation, without verifying it. value is nil if the key is absent.
+// DecodeResult parses the result of an Operation, without verifying it. The returned value is nil if the key is absent.
 func DecodeResult(result []byte) (h Header, root protocols.Digest, value []byte, err error) {
 	if len(result) == 0 {
 		return h, root, nil, errors.New("only applications over an edgebft.Store have a proof per key")

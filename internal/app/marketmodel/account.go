@@ -19,7 +19,7 @@ func (a *account) hasRole(role uint16) bool { return a.roles&role != 0 }
 // value that the ledger parameter RepLossThirds had at the ledger position "opened".
 func (l *Ledger) reduceReputation(acct, opened uint64) {
 	a := l.accounts[acct]
-	a.reputation = a.reputation * l.param(market.RepLossThirds, opened) / 3
+	a.reputation = a.reputation * l.paramAt(market.RepLossThirds, opened) / 3
 }
 
 func (l *Ledger) accountOpen(p *market.AccountOpen) market.Code {
@@ -29,14 +29,14 @@ func (l *Ledger) accountOpen(p *market.AccountOpen) market.Code {
 	if l.accountWithKey(p.Key) != 0 {
 		return market.ErrKeyInUse
 	}
-	if l.nextAccount == math.MaxUint64 {
+	if l.nextAccountNumber == math.MaxUint64 {
 		return market.ErrLimit
 	}
-	l.accounts[l.nextAccount] = &account{
+	l.accounts[l.nextAccountNumber] = &account{
 		key: p.Key, firstKey: p.Key, roles: p.Roles, org: p.Org, reputation: l.currentParam(market.RepInit),
 	}
-	l.resultBody = encodeFields("", l.nextAccount)
-	l.nextAccount++
+	l.resultBody = encodeFields("", l.nextAccountNumber)
+	l.nextAccountNumber++
 	return market.OK
 }
 
@@ -53,29 +53,29 @@ func (l *Ledger) accountRekey(p *market.AccountRekey) market.Code {
 	case l.accountWithKey(p.Key) != 0:
 		return market.ErrKeyInUse
 	}
-	l.unschedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(p.Account))
+	l.cancelExpiry(a.pendingRekey.at, market.ExpireRekey, accountObjectID(p.Account))
 	a.pendingRekey.key, a.pendingRekey.at = market.Key{}, 0
 	if self {
 		a.key, a.keyChanged = p.Key, true
 		return market.OK
 	}
 	a.pendingRekey.key, a.pendingRekey.at = p.Key, satAdd(l.now, l.currentParam(market.RekeyMS))
-	l.schedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(p.Account))
+	l.scheduleExpiry(a.pendingRekey.at, market.ExpireRekey, accountObjectID(p.Account))
 	return market.OK
 }
 
-func (l *Ledger) objectToRekey(p *market.RekeyObject) market.Code {
+func (l *Ledger) cancelPendingRekey(p *market.RekeyObject) market.Code {
 	a := l.sender()
 	if a.pendingRekey.at == 0 || a.pendingRekey.key != p.Key {
 		return market.ErrNoRekey
 	}
-	l.unschedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(l.tx.Sender))
+	l.cancelExpiry(a.pendingRekey.at, market.ExpireRekey, accountObjectID(l.tx.Sender))
 	a.pendingRekey.key, a.pendingRekey.at = market.Key{}, 0
 	return market.OK
 }
 
-// applyPendingKey completes an account's pending key change, to which the account's owner has not objected. The account
-// keeps its old key if the new key is already in use.
+// applyPendingKey completes an account's pending key change. It is for a change that the account's owner has not
+// objected to. The account keeps its old key if the new key is already in use.
 func (l *Ledger) applyPendingKey(a *account) {
 	if l.accountWithKey(a.pendingRekey.key) == 0 {
 		a.key, a.keyChanged = a.pendingRekey.key, true
@@ -128,8 +128,8 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 	case p.EffectiveAt <= l.appliedCount:
 		return market.ErrPastHeight
 	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,
-		p.Key > market.RulesVersion && l.rules < 2, p.Key >= market.Tier && l.rules < 4,
-		p.Key >= market.HoldPrice && !l.hasRulesVersion5(), p.Key > market.EscrowMS && l.rules < 6:
+		p.Key > market.RulesVersion && l.rulesVersion < 2, p.Key >= market.Tier && l.rulesVersion < 4,
+		p.Key >= market.HoldPrice && !l.hasRulesVersion5(), p.Key > market.EscrowMS && l.rulesVersion < 6:
 		return market.ErrLimit
 	}
 	// if two settings have the same position, the later setting wins
@@ -147,21 +147,21 @@ func (l *Ledger) stakeDeposit(p *market.StakeDeposit) market.Code {
 	return market.OK
 }
 
-// maxWithdrawals is the maximum number of pending stake withdrawals per account.
-const maxWithdrawals = 4
+// maxPendingWithdrawals is the maximum number of pending stake withdrawals per account.
+const maxPendingWithdrawals = 4
 
 func (l *Ledger) stakeWithdraw(p *market.StakeWithdraw) market.Code {
 	a := l.sender()
 	switch {
 	case a.stake < p.Amount:
 		return market.ErrStakeLocked
-	case len(a.withdrawals) == maxWithdrawals:
+	case len(a.withdrawals) == maxPendingWithdrawals:
 		return market.ErrLimit
 	}
 	until := satAdd(l.now, l.currentParam(market.TUnbond))
 	a.stake -= p.Amount
 	a.withdrawals = append(a.withdrawals, withdrawal{p.Amount, until})
-	l.schedule(until, market.ExpireUnbonding, accountObjectID(l.tx.Sender))
+	l.scheduleExpiry(until, market.ExpireUnbonding, accountObjectID(l.tx.Sender))
 	return market.OK
 }
 
@@ -180,7 +180,7 @@ func (l *Ledger) payOutUnbondedStake(a *account) {
 type channel struct {
 	id               market.ID
 	payer, payee     uint64
-	key              market.Key // the payer's key when the channel was opened
+	payerKey         market.Key // the payer's key when the channel was opened
 	deposit          uint64     // locked amount
 	settlePeriodMS   uint64     // settlement period in ms
 	deadline         uint64
@@ -200,10 +200,10 @@ func (l *Ledger) channelOpen(p *market.ChannelOpen) market.Code {
 	case l.atObjectLimit(payer):
 		return market.ErrLimit
 	}
-	id := deriveID("BFTMKT/chan/v1", l.chain, payer, p.Payee, l.tx.Nonce)
+	id := deriveID("BFTMKT/chan/v1", l.ownChainID, payer, p.Payee, l.tx.Nonce)
 	l.sender().balance -= p.Deposit
 	l.channels[id] = &channel{
-		id: id, payer: payer, payee: p.Payee, key: l.sender().key, deposit: p.Deposit, settlePeriodMS: p.SettleMS,
+		id: id, payer: payer, payee: p.Payee, payerKey: l.sender().key, deposit: p.Deposit, settlePeriodMS: p.SettleMS,
 		state: market.ChannelOpened,
 	}
 	l.channels[id].payeeDeviceOwner, l.channels[id].price = l.deviceOwnerOf(p.Payee), p.Price
@@ -234,7 +234,7 @@ func (l *Ledger) channelClaim(p *market.ChannelClaim) market.Code {
 	case c.payee != l.tx.Sender && cmp.Or(c.payeeDeviceOwner, l.deviceOwnerOf(c.payee)) != l.tx.Sender:
 		return market.ErrWrongParty
 	case !l.verify(protocols.SigCheck{
-		Key: c.key, Message: encodeFields("BFTMKT/promise/v1", l.chain, p.Channel, p.Cum), Signature: slices.Clone(p.PayerSig[:]),
+		Key: c.payerKey, Message: encodeFields("BFTMKT/promise/v1", l.ownChainID, p.Channel, p.Cum), Signature: slices.Clone(p.PayerSig[:]),
 	}):
 		return market.ErrPromise
 	}
@@ -245,7 +245,7 @@ func (l *Ledger) channelClaim(p *market.ChannelClaim) market.Code {
 	case c.state == market.ChannelOpened:
 		c.payeeDeviceOwner, c.claimed, c.state, c.deadline =
 			owner, p.Cum, market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
-		l.schedule(c.deadline, market.ExpireChannelSettle, c.id)
+		l.scheduleExpiry(c.deadline, market.ExpireChannelSettle, c.id)
 	case p.Cum > c.claimed:
 		c.payeeDeviceOwner, c.claimed = owner, p.Cum
 	default:
@@ -263,7 +263,7 @@ func (l *Ledger) channelStartSettle(p *market.ChannelStartSettle) market.Code {
 		return market.ErrWrongParty
 	}
 	c.state, c.deadline = market.ChannelSettling, satAdd(l.now, c.settlePeriodMS)
-	l.schedule(c.deadline, market.ExpireChannelSettle, c.id)
+	l.scheduleExpiry(c.deadline, market.ExpireChannelSettle, c.id)
 	return market.OK
 }
 
@@ -281,10 +281,10 @@ func (l *Ledger) channelSettle(p *market.ChannelSettle) market.Code {
 
 // settleChannel closes a channel. It pays the earned amount to the payee and refunds the rest to the payer.
 func (l *Ledger) settleChannel(c *channel, earned uint64) {
-	l.unschedule(c.deadline, market.ExpireChannelSettle, c.id)
+	l.cancelExpiry(c.deadline, market.ExpireChannelSettle, c.id)
 	earned, c.claimed = max(earned, c.claimed), 0
 	l.accounts[cmp.Or(c.payeeDeviceOwner, c.payee)].balance += earned
 	l.accounts[c.payer].balance += c.deposit - earned
 	c.deposit, c.state = 0, market.ChannelClosed
-	l.schedule(l.pruneTime(), market.ExpirePrune, c.id)
+	l.scheduleExpiry(l.pruneTime(), market.ExpirePrune, c.id)
 }

@@ -25,13 +25,13 @@ type auction struct {
 	commitUntil, revealUntil      uint64 // deadlines of the commit and reveal phases
 	openPosition                  uint64
 	bids                          map[uint64]*bid
-	paymentRequests               uint64 // number of candidates that were asked to pay
+	paymentRequestCount           uint64 // number of candidates that were asked to pay
 	payer                         uint64 // the candidate that must pay now
 	deadline                      uint64 // end of the current phase
 	winner                        uint64 // in an English auction also the leading bidder
 	price                         uint64
 	escrow                        uint64
-	extensions                    uint64
+	extensionCount                uint64
 	hasV5Rules                    bool   // opened under version 5 of the rules
 	deposit                       uint64 // paid by the requester
 	depositCoversUntil            uint64 // end of the time that the deposit pays for
@@ -59,9 +59,9 @@ func (a *auction) biddingEnd() uint64 {
 
 func (a *auction) bidders() []uint64 { return slices.Sorted(maps.Keys(a.bids)) }
 
-// ranking returns the bidders that have revealed and can still win, highest amount first. A tie goes to the bidder with
+// rankedBidders returns the bidders that have revealed and can still win, highest amount first. A tie goes to the bidder with
 // the smaller hash of auction ID and account.
-func (a *auction) ranking() []uint64 {
+func (a *auction) rankedBidders() []uint64 {
 	var list []uint64
 	for _, acct := range a.bidders() {
 		if a.bids[acct].state == market.BidRevealed {
@@ -84,7 +84,7 @@ func (l *Ledger) checkAuctionable(id market.ID) market.Code {
 		return market.ErrRevoked
 	case !d.isCheckedIn:
 		return market.ErrNotCheckedIn
-	case d.auction != market.ID{}:
+	case d.liveAuction != market.ID{}:
 		return market.ErrAuctionLive
 	}
 	return market.OK
@@ -100,7 +100,7 @@ func (l *Ledger) checkBiddingWindows(mode market.AuctionMode, commit, reveal uin
 		return market.ErrPhase
 	case reveal-commit < l.currentParam(market.WMin):
 		return market.ErrWindowShort
-	case l.rules > 1 && last > satAdd(l.now, l.currentParam(market.AuctionMS)):
+	case l.rulesVersion > 1 && last > satAdd(l.now, l.currentParam(market.AuctionMS)):
 		return market.ErrLateEnd
 	}
 	return market.OK
@@ -108,7 +108,7 @@ func (l *Ledger) checkBiddingWindows(mode market.AuctionMode, commit, reveal uin
 
 // ownerTerms returns the duration of access to a device, and the owner's minimum price for that duration.
 func (l *Ledger) ownerTerms(d *device, term uint64) (ms, price uint64, code market.Code) {
-	if l.rules == 1 {
+	if l.rulesVersion == 1 {
 		return term, d.floorPrice, market.OK
 	}
 	longest := cmp.Or(d.maxTermMS, l.currentParam(market.GrantTerm))
@@ -129,7 +129,7 @@ func (l *Ledger) ownerTerms(d *device, term uint64) (ms, price uint64, code mark
 // isBondTooLow reports whether an auction in mode market.Bond demands too small a bond. The bond must cover the minimum
 // fine that an unrevealed bid would incur in mode market.Full.
 func (l *Ledger) isBondTooLow(mode market.AuctionMode, bond, reserve uint64) bool {
-	return l.rules > 1 && mode == market.Bond && bond < shareInBps(reserve, l.currentParam(market.NoRevealBps))
+	return l.rulesVersion > 1 && mode == market.Bond && bond < applyBps(reserve, l.currentParam(market.NoRevealBps))
 }
 
 // ownerTermsApply reports whether the sender is bound by the terms of the device's owner.
@@ -167,8 +167,8 @@ func (l *Ledger) openOnOwnerTerms(a auction) (id market.ID, code market.Code) {
 	return l.startAuction(a, l.tx.Sender, l.tx.Nonce), market.OK
 }
 
-// settleDeposit divides an auction's deposit between the requester and the device's owner. phase is the final phase of
-// the auction.
+// settleDeposit divides an auction's deposit between the requester and the device's owner. The parameter phase is the
+// final phase of the auction.
 func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 	var refund uint64
 	if b := a.bids[a.requester]; b != nil && (b.state == market.BidWon || b.state == market.BidLost) {
@@ -188,11 +188,11 @@ func (l *Ledger) settleDeposit(a *auction, phase market.Phase) {
 
 // startAuction opens an auction.
 func (l *Ledger) startAuction(a auction, sender, nonce uint64) market.ID {
-	a.id = deriveID("BFTMKT/auction/v1", l.chain, a.device.id, sender, nonce)
+	a.id = deriveID("BFTMKT/auction/v1", l.ownChainID, a.device.id, sender, nonce)
 	a.owner, a.phase, a.openPosition, a.bids = a.device.owner, market.PhaseCommit, l.appliedCount, make(map[uint64]*bid)
-	a.device.auction, a.hasV5Rules = a.id, l.hasRulesVersion5()
+	a.device.liveAuction, a.hasV5Rules = a.id, l.hasRulesVersion5()
 	l.auctions[a.id] = &a
-	l.schedule(a.biddingEnd(), market.ExpireAuctionClose, a.id)
+	l.scheduleExpiry(a.biddingEnd(), market.ExpireAuctionClose, a.id)
 	return a.id
 }
 
@@ -308,7 +308,7 @@ func (l *Ledger) bidReveal(p *market.BidReveal) market.Code {
 		return market.ErrEscrow
 	case p.Amount < a.reservePrice:
 		return market.ErrReserve
-	case hash("BFTMKT/bid/v1", l.chain, a.id, acct, p.Amount, p.Salt) != b.commitment:
+	case hash("BFTMKT/bid/v1", l.ownChainID, a.id, acct, p.Amount, p.Salt) != b.commitment:
 		return market.ErrCommitment
 	}
 	b.amount, b.state = p.Amount, market.BidRevealed
@@ -323,7 +323,7 @@ func (l *Ledger) bidOpen(p *market.BidOpen) market.Code {
 	least, funds := a.reservePrice, l.sender().balance
 	if a.winner != 0 {
 		least = max(least, satAdd(a.price, max(1,
-			shareInBps(a.price, l.param(market.EnglishIncrementBps, a.openPosition)))))
+			applyBps(a.price, l.paramAt(market.EnglishIncrementBps, a.openPosition)))))
 	}
 	if a.winner == acct { // the bidder's previous bid will be refunded
 		funds += a.price
@@ -339,26 +339,26 @@ func (l *Ledger) bidOpen(p *market.BidOpen) market.Code {
 		return market.ErrLimit
 	}
 	if a.winner != 0 {
-		l.refund(a, a.winner, market.BidLost)
+		l.refundBid(a, a.winner, market.BidLost)
 	}
 	l.sender().balance -= p.Amount
 	a.bids[acct] = &bid{lockedFunds: p.Amount, amount: p.Amount, state: market.BidRevealed}
 	a.winner, a.price = acct, p.Amount
-	if a.commitUntil-l.now <= l.param(market.EnglishWindow, a.openPosition) &&
-		a.extensions < l.param(market.EnglishCap, a.openPosition) && a.commitUntil < a.revealUntil {
-		if longer := min(satAdd(a.commitUntil, l.param(market.EnglishExtension, a.openPosition)),
+	if a.commitUntil-l.now <= l.paramAt(market.EnglishWindow, a.openPosition) &&
+		a.extensionCount < l.paramAt(market.EnglishCap, a.openPosition) && a.commitUntil < a.revealUntil {
+		if longer := min(satAdd(a.commitUntil, l.paramAt(market.EnglishExtension, a.openPosition)),
 			a.revealUntil); longer > a.commitUntil {
-			l.unschedule(a.commitUntil, market.ExpireAuctionClose, a.id)
+			l.cancelExpiry(a.commitUntil, market.ExpireAuctionClose, a.id)
 			a.commitUntil = longer
-			a.extensions++
-			l.schedule(a.commitUntil, market.ExpireAuctionClose, a.id)
+			a.extensionCount++
+			l.scheduleExpiry(a.commitUntil, market.ExpireAuctionClose, a.id)
 		}
 	}
 	return market.OK
 }
 
-// refund pays a bid's locked funds back to the bidder.
-func (l *Ledger) refund(a *auction, acct uint64, state market.BidState) {
+// refundBid pays a bid's locked funds back to the bidder.
+func (l *Ledger) refundBid(a *auction, acct uint64, state market.BidState) {
 	b := a.bids[acct]
 	l.accounts[acct].balance += b.lockedFunds
 	b.lockedFunds, b.state = 0, state
@@ -368,7 +368,7 @@ func (l *Ledger) refund(a *auction, acct uint64, state market.BidState) {
 func (l *Ledger) refundOpenBids(a *auction) {
 	for _, acct := range a.bidders() {
 		if s := a.bids[acct].state; s == market.BidCommitted || s == market.BidRevealed {
-			l.refund(a, acct, market.BidLost)
+			l.refundBid(a, acct, market.BidLost)
 		}
 	}
 }
@@ -388,20 +388,20 @@ func (l *Ledger) auctionClose(p *market.AuctionClose) market.Code {
 
 // closeBidding ends the bidding. A bidder that did not reveal forfeits part of its locked funds.
 func (l *Ledger) closeBidding(a *auction) {
-	l.unschedule(a.biddingEnd(), market.ExpireAuctionClose, a.id)
+	l.cancelExpiry(a.biddingEnd(), market.ExpireAuctionClose, a.id)
 	for _, acct := range a.bidders() {
 		if b := a.bids[acct]; b.state == market.BidCommitted {
-			fine := shareInBps(b.lockedFunds, l.param(market.NoRevealBps, a.openPosition))
+			fine := applyBps(b.lockedFunds, l.paramAt(market.NoRevealBps, a.openPosition))
 			b.lockedFunds -= fine
 			l.treasury += fine
-			l.refund(a, acct, market.BidUnrevealed)
+			l.refundBid(a, acct, market.BidUnrevealed)
 		}
 	}
 	if a.mode == market.Bond {
 		l.requestPayment(a)
 		return
 	}
-	ranking := a.ranking()
+	ranking := a.rankedBidders()
 	if len(ranking) == 0 {
 		l.finishAuction(a, market.PhaseFailed)
 		return
@@ -420,32 +420,32 @@ func (l *Ledger) closeBidding(a *auction) {
 // award declares the winner of an auction. It keeps the winner's payment in escrow until the access key is delivered,
 // and refunds all other bidders.
 func (l *Ledger) award(a *auction, winner, price uint64) {
-	l.refund(a, winner, market.BidWon)
+	l.refundBid(a, winner, market.BidWon)
 	l.refundOpenBids(a)
 	a.phase, a.winner, a.price, a.escrow = market.PhaseAwarded, winner, price, price
-	a.deadline = satAdd(l.now, l.param(market.KeyMS, a.openPosition))
-	l.schedule(a.deadline, market.ExpireKey, a.id)
+	a.deadline = satAdd(l.now, l.paramAt(market.KeyMS, a.openPosition))
+	l.scheduleExpiry(a.deadline, market.ExpireKey, a.id)
 }
 
 // requestPayment asks the highest remaining bidder to pay, and starts that bidder's payment period. If no candidate is
 // left, the auction fails.
 func (l *Ledger) requestPayment(a *auction) {
-	ranking := a.ranking()
-	if len(ranking) == 0 || a.paymentRequests >= l.param(market.Cascade, a.openPosition) {
+	ranking := a.rankedBidders()
+	if len(ranking) == 0 || a.paymentRequestCount >= l.paramAt(market.Cascade, a.openPosition) {
 		l.refundOpenBids(a)
 		l.finishAuction(a, market.PhaseFailed)
 		return
 	}
-	a.paymentRequests++
+	a.paymentRequestCount++
 	a.phase, a.payer, a.deadline = market.PhasePay, ranking[0], satAdd(l.now, a.payPeriodMS)
-	l.schedule(a.deadline, market.ExpirePay, a.id)
+	l.scheduleExpiry(a.deadline, market.ExpirePay, a.id)
 }
 
 // forfeitBond confiscates the bond of a candidate that did not pay, and requests payment from the next candidate.
 func (l *Ledger) forfeitBond(a *auction) {
-	l.unschedule(a.deadline, market.ExpirePay, a.id)
+	l.cancelExpiry(a.deadline, market.ExpirePay, a.id)
 	b := a.bids[a.payer]
-	damages := shareInBps(b.lockedFunds, l.param(market.BondOwnerBps, a.openPosition))
+	damages := applyBps(b.lockedFunds, l.paramAt(market.BondOwnerBps, a.openPosition))
 	l.accounts[a.owner].balance += damages
 	l.treasury += b.lockedFunds - damages
 	b.lockedFunds, b.state = 0, market.BidDefaulted
@@ -470,7 +470,7 @@ func (l *Ledger) awardPay(p *market.AwardPay) market.Code {
 	case l.sender().balance < p.Amount:
 		return market.ErrFunds
 	}
-	l.unschedule(a.deadline, market.ExpirePay, a.id)
+	l.cancelExpiry(a.deadline, market.ExpirePay, a.id)
 	l.sender().balance -= p.Amount
 	l.award(a, a.payer, p.Amount)
 	return market.OK
@@ -485,10 +485,10 @@ func (l *Ledger) keyDeliver(p *market.KeyDeliver) market.Code {
 		return market.ErrNotOwner
 	case l.now >= a.deadline:
 		return market.ErrKeyLate
-	case l.rules > 1 && len(p.SealedKey) != 80:
+	case l.rulesVersion > 1 && len(p.SealedKey) != 80:
 		return market.ErrSealed
 	}
-	fee := shareInBps(a.price, l.param(market.MarketFeeBps, a.openPosition))
+	fee := applyBps(a.price, l.paramAt(market.MarketFeeBps, a.openPosition))
 	l.accounts[a.owner].balance += a.escrow - fee
 	l.fees += fee
 	a.escrow = 0
@@ -498,14 +498,14 @@ func (l *Ledger) keyDeliver(p *market.KeyDeliver) market.Code {
 	} else {
 		g.end = max(g.end, satAdd(l.now, a.accessDurationMS))
 	}
-	if l.rules > 1 {
+	if l.rulesVersion > 1 {
 		g.sealedKey = string(p.SealedKey)
 	}
-	if l.rules >= 6 && l.tx.Sender != a.owner {
+	if l.rulesVersion >= 6 && l.tx.Sender != a.owner {
 		g.sealedKey = ""
 	}
 	l.grants[grantKey{a.device.id, a.winner}] = g
-	l.unschedule(a.deadline, market.ExpireKey, a.id)
+	l.cancelExpiry(a.deadline, market.ExpireKey, a.id)
 	l.finishAuction(a, market.PhaseDelivered)
 	return market.OK
 }
@@ -527,9 +527,9 @@ func (l *Ledger) cancelAward(a *auction) {
 
 // abandonAuction ends a live auction and returns all money.
 func (l *Ledger) abandonAuction(a *auction) {
-	l.unschedule(a.biddingEnd(), market.ExpireAuctionClose, a.id)
-	l.unschedule(a.deadline, market.ExpirePay, a.id)
-	l.unschedule(a.deadline, market.ExpireKey, a.id)
+	l.cancelExpiry(a.biddingEnd(), market.ExpireAuctionClose, a.id)
+	l.cancelExpiry(a.deadline, market.ExpirePay, a.id)
+	l.cancelExpiry(a.deadline, market.ExpireKey, a.id)
 	if a.phase == market.PhaseAwarded {
 		l.accounts[a.winner].balance += a.escrow
 		a.escrow = 0
@@ -541,12 +541,12 @@ func (l *Ledger) abandonAuction(a *auction) {
 // finishAuction moves an auction to its final phase and releases the device.
 func (l *Ledger) finishAuction(a *auction, phase market.Phase) {
 	l.settleDeposit(a, phase)
-	a.phase, a.device.auction = phase, market.ID{}
+	a.phase, a.device.liveAuction = phase, market.ID{}
 	wait := l.currentParam(market.TRetain)
-	if l.rules > 2 && len(a.bids) > 0 {
+	if l.rulesVersion > 2 && len(a.bids) > 0 {
 		wait = min(wait, bidRetentionMS)
 	}
-	l.schedule(satAdd(l.now, wait), market.ExpirePrune, a.id)
+	l.scheduleExpiry(satAdd(l.now, wait), market.ExpirePrune, a.id)
 }
 
 // bidRetentionMS is how long the bids of a finished auction are kept, from version 3 of the rules.
@@ -555,9 +555,9 @@ const bidRetentionMS = 24 * 60 * 60 * 1000
 // pruneAuction prunes a finished auction in up to two steps: first its bids, and then the auction itself.
 func (l *Ledger) pruneAuction(a *auction) {
 	rest := l.currentParam(market.TRetain)
-	if l.rules > 2 && len(a.bids) > 0 && rest > bidRetentionMS {
+	if l.rulesVersion > 2 && len(a.bids) > 0 && rest > bidRetentionMS {
 		a.bids = nil
-		l.schedule(satAdd(l.now, rest-bidRetentionMS), market.ExpirePrune, a.id)
+		l.scheduleExpiry(satAdd(l.now, rest-bidRetentionMS), market.ExpirePrune, a.id)
 		return
 	}
 	delete(l.auctions, a.id)

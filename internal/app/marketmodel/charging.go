@@ -42,7 +42,7 @@ func tariffPrice(t market.Tariff, wh, ms uint64) uint64 {
 	billed := times(up(number(wh), step), step)
 	sum := number(t.Flat)
 	sum.Add(sum, up(times(billed, t.KwhPrice), 1000))
-	sum.Add(sum, up(times(number(ms), t.HourPrice), 60*minute))
+	sum.Add(sum, up(times(number(ms), t.HourPrice), 60*minuteMS))
 	if !sum.IsUint64() {
 		return math.MaxUint64
 	}
@@ -111,7 +111,7 @@ func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 		return market.ErrLimit
 	}
 	s := &session{
-		id: deriveID("BFTMKT/session/v1", l.chain, l.tx.Sender, l.tx.Nonce), station: d, connector: p.Connector,
+		id: deriveID("BFTMKT/session/v1", l.ownChainID, l.tx.Sender, l.tx.Nonce), station: d, connector: p.Connector,
 		driver: l.tx.Sender, operator: d.owner, tariff: d.tariff, openPosition: l.appliedCount, maxCost: p.MaxCost,
 		noShowFee: l.noShowFee(d, p.Expires),
 	}
@@ -124,9 +124,9 @@ func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 
 // setSessionState sets a session's state and schedules the expiry of that state.
 func (l *Ledger) setSessionState(s *session, state market.SessionState, until uint64) {
-	l.unschedule(s.deadline, market.ExpireSession, s.id)
+	l.cancelExpiry(s.deadline, market.ExpireSession, s.id)
 	s.state, s.deadline = state, until
-	l.schedule(until, market.ExpireSession, s.id)
+	l.scheduleExpiry(until, market.ExpireSession, s.id)
 }
 
 // isSentByStation reports whether the sender may report on behalf of the session's station.
@@ -144,7 +144,7 @@ func (l *Ledger) sessionStart(p *market.SessionStart) market.Code {
 	}
 	s.start, s.noShowFee = *p, 0
 	l.setSessionState(s, market.SessionActive,
-		satAdd(satAdd(l.now, l.param(market.SessionMS, s.openPosition)), l.param(market.EVDispute, s.openPosition)))
+		satAdd(satAdd(l.now, l.paramAt(market.SessionMS, s.openPosition)), l.paramAt(market.EVDispute, s.openPosition)))
 	return market.OK
 }
 
@@ -162,14 +162,14 @@ func (l *Ledger) sessionStop(p *market.SessionStop) market.Code {
 	case stopped && !agreed:
 		return market.ErrSessionState
 	case p.MeterWh < s.start.MeterWh || p.Time < s.start.Time ||
-		!agreed && p.Time > satAdd(s.start.Time, l.param(market.SessionMS, s.openPosition)):
+		!agreed && p.Time > satAdd(s.start.Time, l.paramAt(market.SessionMS, s.openPosition)):
 		return market.ErrMeter
 	}
 	s.stop = *p
 	if agreed {
 		l.endSession(s, market.SessionClosed)
 	} else {
-		l.setSessionState(s, market.SessionStopped, satAdd(l.now, l.param(market.EVDispute, s.openPosition)))
+		l.setSessionState(s, market.SessionStopped, satAdd(l.now, l.paramAt(market.EVDispute, s.openPosition)))
 	}
 	return market.OK
 }

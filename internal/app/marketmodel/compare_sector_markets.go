@@ -79,7 +79,7 @@ func (l *Ledger) compareSectorMarkets(s *market.State) error {
 		got, _ := s.Slot(v.id)
 		want := got
 		want.Operator, want.Gate, want.Floor, want.Cap = v.operator, v.terms.Gate, v.terms.Floor, v.terms.Cap
-		want.State, want.Price, want.Due = v.state, v.price, v.deadline
+		want.State, want.Price, want.Due = v.state, v.clearingPrice, v.deadline
 		want.Opened, want.Balancing = v.openPosition, v.balancingFunds
 		same("slot", v.id, got, want)
 		same("the number of traders in slot", v.id, len(s.Traders(v.id)), len(v.traders))
@@ -100,7 +100,7 @@ func (l *Ledger) compareSectorMarkets(s *market.State) error {
 		got, _ := s.Shipment(v.terms.Parcel)
 		want := got
 		want.Buyer, want.Consignee, want.Shipper, want.Amount = v.buyer, v.terms.Consignee, v.shipper, v.terms.Amount
-		want.State, want.Excursions = v.state, v.tempExcursions
+		want.State, want.Excursions = v.state, v.temperatureExcursionCount
 		want.Opened, want.Payee, want.Deposit = v.openPosition, v.terms.Payee, v.deposit
 		same("the escrow of parcel", v.terms.Parcel, got, want)
 	}

@@ -16,7 +16,7 @@ type device struct {
 	key            market.Key
 	rekeyPosition  uint64 // ledger position of the last key change
 	model          market.ID
-	oem            uint64
+	maker          uint64
 	owner          uint64
 	ownerChainHead market.Hash // head of the chain of owners
 	floorPrice     uint64
@@ -27,7 +27,7 @@ type device struct {
 	metadata       metadata
 	isCheckedIn    bool
 	revoked        bool
-	auction        market.ID // the live auction, if any
+	liveAuction    market.ID // the live auction, if any
 	readingCount   uint64
 	lastReadingAt  uint64
 	firmware       market.Firmware
@@ -37,10 +37,10 @@ type device struct {
 
 // metadata is the published description of a device.
 type metadata struct {
-	description  market.Hash
-	lat, lon     int32
-	capabilities uint32
-	attrs        []market.Attr
+	descriptionHash market.Hash
+	lat, lon        int32
+	capabilities    uint32
+	attrs           []market.Attr
 }
 
 func (l *Ledger) modelPut(p *market.ModelPut) market.Code {
@@ -76,8 +76,8 @@ func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 // the maker.
 func (l *Ledger) addDevice(key market.Key, model market.ID, owner uint64) *device {
 	oem := l.makerByModel[model]
-	d := &device{id: deriveID("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
-	d.ownerChainHead = hash("BFTMKT/link/v1", l.chain, d.id, oem)
+	d := &device{id: deriveID("", key), key: key, model: model, maker: oem, owner: oem, features: make(map[uint16]market.Feature)}
+	d.ownerChainHead = hash("BFTMKT/link/v1", l.ownChainID, d.id, oem)
 	if owner != oem {
 		l.transferDevice(d, owner)
 	}
@@ -113,8 +113,8 @@ func (l *Ledger) deviceCheckOut(p *market.DeviceCheckOut) market.Code {
 	case d.owner != l.tx.Sender:
 		return market.ErrNotOwner
 	}
-	if a := l.auctions[d.auction]; a != nil {
-		if l.rules == 1 || len(a.bids) > 0 {
+	if a := l.auctions[d.liveAuction]; a != nil {
+		if l.rulesVersion == 1 || len(a.bids) > 0 {
 			return market.ErrBusy
 		}
 		l.abandonAuction(a)
@@ -132,7 +132,7 @@ func (l *Ledger) deviceDescribe(p *market.DeviceDescribe) market.Code {
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case d.auction != market.ID{}:
+	case d.liveAuction != market.ID{}:
 		return market.ErrBusy
 	}
 	d.metadata = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
@@ -150,7 +150,7 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case d.auction != market.ID{}, len(l.servicesUsingDevice(d)) > 0, l.rules >= 6 && l.accountWithKey(d.key) == d.owner:
+	case d.liveAuction != market.ID{}, len(l.servicesUsingDevice(d)) > 0, l.rulesVersion >= 6 && l.accountWithKey(d.key) == d.owner:
 		return market.ErrBusy
 	case l.accounts[p.To].balance < p.Price:
 		return market.ErrFunds
@@ -158,7 +158,7 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 		return market.ErrTermsChanged
 	}
 	if l.hasRulesVersion5() {
-		l.endSellersRights(d)
+		l.revokeSellerRights(d)
 	}
 	l.accounts[p.To].balance -= p.Price
 	l.sender().balance += p.Price
@@ -172,8 +172,8 @@ func (l *Ledger) topicsOf(d *device) []market.ID {
 	return slices.DeleteFunc(all, func(id market.ID) bool { return l.topics[id].Device != d.id })
 }
 
-// isEncumbered reports whether a third party holds an access grant, for the device or one of its topics, that lasts
-// longer than the buyer is willing to accept.
+// isEncumbered reports whether a third party holds an access grant that lasts longer than the buyer is willing to
+// accept. The grant may be for the device or for one of its topics.
 func (l *Ledger) isEncumbered(d *device, p *market.OwnershipTransfer) bool {
 	limit := max(l.now, cmp.Or(p.GrantsUntil, satAdd(l.now, l.currentParam(market.GrantTerm))))
 	for _, object := range append(l.topicsOf(d), d.id) {
@@ -186,9 +186,9 @@ func (l *Ledger) isEncumbered(d *device, p *market.OwnershipTransfer) bool {
 	return false
 }
 
-// endSellersRights is called when a device is sold. It ends the seller's access to the device and to the device's
+// revokeSellerRights is called when a device is sold. It ends the seller's access to the device and to the device's
 // topics, removes the device's gateway, and invalidates the prices that the seller has set.
-func (l *Ledger) endSellersRights(d *device) {
+func (l *Ledger) revokeSellerRights(d *device) {
 	for _, object := range append(l.topicsOf(d), d.id) {
 		if g := l.grants[grantKey{object, d.owner}]; g.end > l.now {
 			g.end = l.now
@@ -226,13 +226,13 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 		return market.ErrDeviceUnknown
 	case d.owner == l.tx.Sender && len(l.servicesUsingDevice(d)) > 0:
 		return market.ErrBusy
-	case d.oem == l.tx.Sender:
+	case d.maker == l.tx.Sender:
 	case l.hasRulesVersion5() && d.owner != l.tx.Sender, !l.hasRulesVersion5() && !l.sender().hasRole(market.Registrar):
 		return market.ErrRole
-	case l.hasRulesVersion5() && d.auction != market.ID{}:
+	case l.hasRulesVersion5() && d.liveAuction != market.ID{}:
 		return market.ErrBusy
 	}
-	if a := l.auctions[d.auction]; a != nil && !d.revoked {
+	if a := l.auctions[d.liveAuction]; a != nil && !d.revoked {
 		l.abandonAuction(a)
 	}
 	for _, v := range l.servicesUsingDevice(d) {
@@ -288,7 +288,7 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 		return market.ErrTimestamp
 	}
 	d.readingCount, d.lastReadingAt = p.Seq, p.Time
-	if l.rules > 1 {
+	if l.rulesVersion > 1 {
 		all := append(l.readings[d.id], market.Reading{Seq: p.Seq, Time: p.Time, Value: p.Value, Unit: p.Unit})
 		l.readings[d.id] = all[len(all)-min(len(all), int(l.currentParam(market.ReadingsKept))):]
 	}
@@ -308,7 +308,7 @@ func (l *Ledger) topicPut(p *market.TopicPut) market.Code {
 	case l.hasRulesVersion5() && p.Kind == market.Live && p.UnitMS == 0:
 		return market.ErrUnits
 	}
-	id := deriveID("BFTMKT/topic/v1", l.chain, p.Device, p.Topic)
+	id := deriveID("BFTMKT/topic/v1", l.ownChainID, p.Device, p.Topic)
 	old, known := l.topics[id]
 	if l.hasRulesVersion5() && !known && len(l.topicsOf(d)) >= 256 {
 		return market.ErrLimit
@@ -338,19 +338,19 @@ func (l *Ledger) accessBuy(p *market.AccessBuy) market.Code {
 		return market.ErrTermsChanged
 	case p.Units == 0 || p.Units < uint32(t.MinUnits):
 		return market.ErrUnits
-	case !productFits(t.UnitPrice, uint64(p.Units)) || price > p.MaxTotal:
+	case !productFitsUint64(t.UnitPrice, uint64(p.Units)) || price > p.MaxTotal:
 		return market.ErrMaximumTotal
 	case l.sender().balance < price:
 		return market.ErrFunds
-	case l.rules > 1 && len(p.Cred) != 0 && len(p.Cred) != 80:
+	case l.rulesVersion > 1 && len(p.Cred) != 0 && len(p.Cred) != 80:
 		return market.ErrSealed
-	case !productFits(t.UnitMS, uint64(p.Units)) || g.end+time < g.end:
+	case !productFitsUint64(t.UnitMS, uint64(p.Units)) || g.end+time < g.end:
 		return market.ErrOverflow
 	}
 	l.sender().balance -= price
 	l.accounts[d.owner].balance += price
 	g.end += time
-	if l.rules > 1 && len(p.Cred) > 0 {
+	if l.rulesVersion > 1 && len(p.Cred) > 0 {
 		g.sealedKey = string(p.Cred)
 	}
 	l.grants[grantKey{p.Topic, l.tx.Sender}] = g
@@ -367,4 +367,4 @@ func (l *Ledger) currentGrant(object market.ID, consumer uint64) grant {
 	return grant{l.now, l.now, g.sealedKey}
 }
 
-func productFits(a, b uint64) bool { return b == 0 || a <= ^uint64(0)/b }
+func productFitsUint64(a, b uint64) bool { return b == 0 || a <= ^uint64(0)/b }

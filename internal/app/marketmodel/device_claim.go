@@ -16,7 +16,7 @@ func (l *Ledger) deviceClaim(p *market.DeviceClaim) market.Code {
 	case !known:
 		return market.ErrModel
 	case maker == nil, !maker.hasRole(market.OEM), !l.verify(protocols.SigCheck{
-		Key: maker.key, Message: encodeFields("BFTMKT/device/v1", l.chain, p.Model, p.DeviceKey),
+		Key: maker.key, Message: encodeFields("BFTMKT/device/v1", l.ownChainID, p.Model, p.DeviceKey),
 		Signature: slices.Clone(p.Certificate[:]),
 	}):
 		return market.ErrOEMMismatch

@@ -14,7 +14,7 @@ func needsDeviceKeyRules(p market.Payload) bool {
 // deviceWithKey returns the device whose current key is key, or nil. Before version 6 of the rules, it always returns
 // nil.
 func (l *Ledger) deviceWithKey(key market.Key) *device {
-	if l.rules < 6 {
+	if l.rulesVersion < 6 {
 		return nil
 	}
 	if d := l.devices[deriveID("", key)]; d != nil && d.key == key {
@@ -58,7 +58,7 @@ func (l *Ledger) deviceRekey(p *market.DeviceRekey) market.Code {
 	}
 	if acct := l.accountWithKey(d.key); acct != 0 && l.isKeyBoundToDevice(acct) {
 		a := l.accounts[acct]
-		l.unschedule(a.pendingRekey.at, market.ExpireRekey, accountObjectID(acct))
+		l.cancelExpiry(a.pendingRekey.at, market.ExpireRekey, accountObjectID(acct))
 		a.pendingRekey.key = p.Key
 		l.applyPendingKey(a)
 	}

@@ -18,7 +18,7 @@ type energySlot struct {
 	terms             market.SlotOpen
 	state             market.SlotState
 	deadline          uint64 // deadline of the current state
-	price             uint32 // clearing price
+	clearingPrice     uint32 // clearing price
 	traders           map[uint64]*trader
 	openPosition      uint64 // ledger position at opening; 0 before version 5 of the rules
 	balancingFunds    uint64 // charges collected for shortfalls, minus credits paid for surpluses
@@ -32,12 +32,12 @@ type trader struct {
 }
 
 // order is an order to buy or sell energy. If wh is 0, no order was placed.
-type order struct{ wh, price, filled uint32 }
+type order struct{ wh, price, filledWh uint32 }
 
 const (
-	maxTraders      = 65_536
-	meterWindowMS   = 24 * 60 * minute // period in which meters may report
-	orderPruneBatch = 1024             // maximum number of traders whose orders are pruned at once
+	maxTraders          = 65_536
+	meterWindowMS       = 24 * 60 * minuteMS // period in which meters may report
+	orderPruneBatchSize = 1024               // maximum number of traders whose orders are pruned at once
 )
 
 // buyerCost returns the cost of energy at a price per kWh, rounded up. sellerIncome rounds the same amount down.
@@ -58,8 +58,8 @@ func (t *trader) orderOnSide(side market.Side) *order {
 
 func (s *energySlot) accounts() []uint64 { return slices.Sorted(maps.Keys(s.traders)) }
 
-// ranking returns the buy orders by descending price, or the sell orders by ascending price.
-func (s *energySlot) ranking(side market.Side) []*order {
+// rankedOrders returns the buy orders by descending price, or the sell orders by ascending price.
+func (s *energySlot) rankedOrders(side market.Side) []*order {
 	var out []*order
 	for _, acct := range s.accounts() {
 		if o := s.traders[acct].orderOnSide(side); o.wh > 0 {
@@ -81,9 +81,9 @@ func slotID(neighbourhood uint32, number uint64) market.ID {
 
 // setSlotState sets a slot's state and schedules the expiry of that state.
 func (l *Ledger) setSlotState(s *energySlot, state market.SlotState, until uint64) {
-	l.unschedule(s.deadline, market.ExpireSlot, s.id)
+	l.cancelExpiry(s.deadline, market.ExpireSlot, s.id)
 	s.state, s.deadline = state, until
-	l.schedule(until, market.ExpireSlot, s.id)
+	l.scheduleExpiry(until, market.ExpireSlot, s.id)
 }
 
 // isOperatedByOthers reports whether the energy market with the given number has slots, and the sender operates none of
@@ -93,8 +93,8 @@ func (l *Ledger) isOperatedByOthers(number uint32) bool {
 	return len(slots) > 0 && !slices.ContainsFunc(slots, func(s *energySlot) bool { return s.operator == l.tx.Sender })
 }
 
-// collateral returns the amount that a seller must lock to offer wh watt-hours.
-func (s *energySlot) collateral(wh uint32) uint64 {
+// collateralFor returns the amount that a seller must lock to offer wh watt-hours.
+func (s *energySlot) collateralFor(wh uint32) uint64 {
 	if s.openPosition == 0 {
 		return 0
 	}
@@ -116,7 +116,7 @@ func (l *Ledger) slotOpen(p *market.SlotOpen) market.Code {
 		return market.ErrLimit
 	}
 	l.slots[id] = &energySlot{
-		isShortfallCapped: l.rules >= 6, id: id, operator: l.tx.Sender, terms: *p, traders: make(map[uint64]*trader),
+		isShortfallCapped: l.rulesVersion >= 6, id: id, operator: l.tx.Sender, terms: *p, traders: make(map[uint64]*trader),
 	}
 	l.slots[id].openPosition = l.zeroBeforeV5(l.appliedCount)
 	l.setSlotState(l.slots[id], market.SlotOpened, p.Gate)
@@ -132,7 +132,7 @@ func (l *Ledger) energyOrder(p *market.EnergyOrder) market.Code {
 	if !known {
 		t = &trader{}
 	}
-	o, lock := order{wh: p.Wh, price: p.Price}, s.collateral(p.Wh)
+	o, lock := order{wh: p.Wh, price: p.Price}, s.collateralFor(p.Wh)
 	if p.Side == market.Buy {
 		lock = o.lockedAmount()
 	}
@@ -147,7 +147,7 @@ func (l *Ledger) energyOrder(p *market.EnergyOrder) market.Code {
 	}
 	l.sender().balance -= lock
 	*t.orderOnSide(p.Side) = o
-	t.collateral = s.collateral(t.sell.wh)
+	t.collateral = s.collateralFor(t.sell.wh)
 	s.traders[l.tx.Sender] = t
 	return market.OK
 }
@@ -166,25 +166,25 @@ func (l *Ledger) slotClear(p *market.SlotClear) market.Code {
 
 // matchOrders matches a slot's buy and sell orders, and settles them at the clearing price.
 func (l *Ledger) matchOrders(s *energySlot) {
-	buys, sells := s.ranking(market.Buy), s.ranking(market.Sell)
+	buys, sells := s.rankedOrders(market.Buy), s.rankedOrders(market.Sell)
 	for len(buys) > 0 && len(sells) > 0 && buys[0].price >= sells[0].price {
 		buy, sell := buys[0], sells[0]
-		wh := min(buy.wh-buy.filled, sell.wh-sell.filled)
-		buy.filled += wh
-		sell.filled += wh
-		s.price = sell.price + (buy.price-sell.price)/2
-		if buy.filled == buy.wh {
+		wh := min(buy.wh-buy.filledWh, sell.wh-sell.filledWh)
+		buy.filledWh += wh
+		sell.filledWh += wh
+		s.clearingPrice = sell.price + (buy.price-sell.price)/2
+		if buy.filledWh == buy.wh {
 			buys = buys[1:]
 		}
-		if sell.filled == sell.wh {
+		if sell.filledWh == sell.wh {
 			sells = sells[1:]
 		}
 	}
 	var paid, earned uint64
 	for _, acct := range s.accounts() {
 		t := s.traders[acct]
-		cost, income := buyerCost(uint64(t.buy.filled), s.price), sellerIncome(uint64(t.sell.filled), s.price)
-		released := t.collateral - s.collateral(t.sell.filled)
+		cost, income := buyerCost(uint64(t.buy.filledWh), s.clearingPrice), sellerIncome(uint64(t.sell.filledWh), s.clearingPrice)
+		released := t.collateral - s.collateralFor(t.sell.filledWh)
 		t.collateral -= released
 		l.accounts[acct].balance += t.buy.lockedAmount() - cost + income + released
 		paid += cost
@@ -224,10 +224,10 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 	t, a := s.traders[acct], l.accounts[acct]
 	a.balance += t.collateral
 	t.hasMeterReport, t.collateral = true, 0
-	if over := int64(p.Wh) - (int64(t.sell.filled) - int64(t.buy.filled)); over < 0 {
+	if over := int64(p.Wh) - (int64(t.sell.filledWh) - int64(t.buy.filledWh)); over < 0 {
 		charge := min(buyerCost(min(uint64(-over), l.currentParam(market.SlotWh)), s.terms.Cap), a.balance)
 		if s.isShortfallCapped && acct != l.tx.Sender {
-			charge = min(charge, s.collateral(t.sell.filled))
+			charge = min(charge, s.collateralFor(t.sell.filledWh))
 		}
 		a.balance -= charge
 		l.treasury += charge
@@ -255,7 +255,7 @@ func (l *Ledger) expireSlot(s *energySlot) {
 	case s.state == market.SlotArchived && len(s.traders) == 0:
 		delete(l.slots, s.id)
 	default:
-		for _, acct := range s.accounts()[:min(len(s.traders), orderPruneBatch)] {
+		for _, acct := range s.accounts()[:min(len(s.traders), orderPruneBatchSize)] {
 			l.treasury += s.traders[acct].collateral
 			delete(s.traders, acct)
 		}

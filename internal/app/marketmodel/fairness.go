@@ -4,10 +4,10 @@ package marketmodel
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-const hour = 60 * minute
+const hourMS = 60 * minuteMS
 
 // hasRulesVersion5 reports whether the ledger runs version 5 or later of the rules; see docs/reference/ledger-rules.md.
-func (l *Ledger) hasRulesVersion5() bool { return l.rules >= 5 }
+func (l *Ledger) hasRulesVersion5() bool { return l.rulesVersion >= 5 }
 
 // zeroBeforeV5 returns its argument under version 5 or later of the rules, and 0 under earlier versions. It is used for
 // the fields that version 5 added to the ledger's records.
@@ -23,7 +23,7 @@ func (l *Ledger) reservationCost(ms uint64) uint64 { return l.reservationCostAt(
 
 // reservationCostAt is like reservationCost, but uses the price that applied at the given ledger position.
 func (l *Ledger) reservationCostAt(ms, position uint64) uint64 {
-	return l.zeroBeforeV5(mulDiv(ms/hour+min(ms%hour, 1), l.param(market.HoldPrice, position), 1))
+	return l.zeroBeforeV5(mulDiv(ms/hourMS+min(ms%hourMS, 1), l.paramAt(market.HoldPrice, position), 1))
 }
 
 // needsVersion5 reports whether a payload has a type or field that rules before version 5 cannot decode.

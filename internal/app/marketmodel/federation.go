@@ -11,24 +11,26 @@ import (
 
 // peer is another ledger of the federation: either this ledger's hub, or one of this ledger's sites.
 type peer struct {
-	chain      uint32
-	localChain uint32 // this ledger's chain ID when it registered the peer
-	terms      federation.Terms
-	epoch      uint64
-	validators market.Hash
+	chainID        uint32
+	localChainID   uint32 // this ledger's chain ID when it registered the peer
+	terms          federation.Terms
+	epoch          uint64
+	validatorsHash market.Hash
 
 	sent, received federation.Stream
 	unackedPackets []federation.Row // sent packets that the peer has not acknowledged, oldest first
 
-	backing, unclaimed uint64
-	frozen             bool
+	backingFunds, unclaimedFunds uint64
+	frozen                       bool
 }
 
-func (p *peer) isSite() bool { return p.terms.Hub.Chain == p.localChain }
+func (p *peer) isSiteOfThisHub() bool { return p.terms.Hub.Chain == p.localChainID }
 
 func (p *peer) ackedCount() uint64 { return p.sent.Count - uint64(len(p.unackedPackets)) }
 
-func (p *peer) freeze() { p.frozen, p.backing, p.unclaimed = true, 0, p.unclaimed+p.backing }
+func (p *peer) freeze() {
+	p.frozen, p.backingFunds, p.unclaimedFunds = true, 0, p.unclaimedFunds+p.backingFunds
+}
 
 // checkUsable returns OK, or an error code if the peer is unknown (nil) or frozen.
 func (p *peer) checkUsable() market.Code {
@@ -53,7 +55,7 @@ func needsFederationRules(p market.Payload) bool {
 // itself had an earlier chain ID.
 func (l *Ledger) peer(chain uint32) *peer {
 	for _, p := range l.peers {
-		if p.chain == chain && p.localChain == l.chain {
+		if p.chainID == chain && p.localChainID == l.ownChainID {
 			return p
 		}
 	}
@@ -64,7 +66,7 @@ func (l *Ledger) peer(chain uint32) *peer {
 // chain ID changes only when the ledger is restored from a backup.
 func (l *Ledger) freezeFormerPeers() {
 	for _, p := range l.peers {
-		if p.localChain != l.chain {
+		if p.localChainID != l.ownChainID {
 			p.freeze()
 		}
 	}
@@ -76,16 +78,16 @@ func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
 		Site:    federation.Identity{Chain: p.Site, Epoch: p.SiteEpoch, Validators: p.SiteValidators},
 		Backing: p.Backing, Window: p.Window,
 	}
-	asHub, other, backing := p.Hub == l.chain, terms.Hub, uint64(0)
+	asHub, other, backing := p.Hub == l.ownChainID, terms.Hub, uint64(0)
 	if asHub {
 		other, backing = terms.Site, p.Backing
 	}
 	// A ledger keeps its role as hub or site forever. A site can join a new hub only if all its earlier hubs are frozen.
-	conflicts := func(old *peer) bool { return old.isSite() != asHub || !asHub && !old.frozen }
+	conflicts := func(old *peer) bool { return old.isSiteOfThisHub() != asHub || !asHub && !old.frozen }
 	switch {
 	case !l.signedByAdmins():
 		return market.ErrRole
-	case p.Hub == p.Site, !asHub && p.Site != l.chain, p.Window < 1, p.Window > 65_536:
+	case p.Hub == p.Site, !asHub && p.Site != l.ownChainID, p.Window < 1, p.Window > 65_536:
 		return market.ErrPeerTerms
 	case l.peer(other.Chain) != nil, slices.ContainsFunc(l.peers, conflicts):
 		return market.ErrPeerExists
@@ -96,8 +98,8 @@ func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
 	}
 	l.sender().balance -= backing
 	l.peers = append(l.peers, &peer{
-		chain: other.Chain, localChain: l.chain, terms: terms, epoch: other.Epoch, validators: other.Validators,
-		backing: backing,
+		chainID: other.Chain, localChainID: l.ownChainID, terms: terms, epoch: other.Epoch, validatorsHash: other.Validators,
+		backingFunds: backing,
 	})
 	return market.OK
 }
@@ -105,7 +107,7 @@ func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
 func (l *Ledger) remoteTransfer(p *market.RemoteTransfer) market.Code {
 	via := l.peer(p.Chain)
 	for _, hub := range l.peers { // a site sends everything to its newest hub
-		if !hub.isSite() && hub.localChain == l.chain && p.Chain != l.chain {
+		if !hub.isSiteOfThisHub() && hub.localChainID == l.ownChainID && p.Chain != l.ownChainID {
 			via = hub
 		}
 	}
@@ -121,17 +123,17 @@ func (l *Ledger) remoteTransfer(p *market.RemoteTransfer) market.Code {
 	}
 	l.sender().balance -= p.Amount
 	via.send(federation.Packet{
-		Kind: federation.Payment, From: l.chain, Account: l.tx.Sender, Nonce: l.tx.Nonce,
+		Kind: federation.Payment, From: l.ownChainID, Account: l.tx.Sender, Nonce: l.tx.Nonce,
 		To: p.Chain, Key: p.Key, Amount: p.Amount,
 	})
 	return market.OK
 }
 
-// pendingPayments counts an account's payments that an unfrozen peer has yet to acknowledge.
-func (l *Ledger) pendingPayments(acct uint64) (n uint64) {
+// pendingPaymentCount counts an account's payments that an unfrozen peer has yet to acknowledge.
+func (l *Ledger) pendingPaymentCount(acct uint64) (n uint64) {
 	for _, p := range l.peers {
 		for i := range p.unackedPackets {
-			if x := &p.unackedPackets[i]; !p.frozen && x.Kind == federation.Payment && x.From == l.chain &&
+			if x := &p.unackedPackets[i]; !p.frozen && x.Kind == federation.Payment && x.From == l.ownChainID &&
 				x.Account == acct {
 				n++
 			}
@@ -152,10 +154,10 @@ func (l *Ledger) peerFreeze(p *market.PeerFreeze) market.Code {
 }
 
 func (l *Ledger) unclaimedPay(p *market.UnclaimedPay) market.Code {
-	sources := slices.DeleteFunc(l.sortedPeers(), func(x *peer) bool { return x.chain != p.Peer })
+	sources := slices.DeleteFunc(l.sortedPeers(), func(x *peer) bool { return x.chainID != p.Peer })
 	available := uint64(0)
 	for _, x := range sources {
-		available += x.unclaimed
+		available += x.unclaimedFunds
 	}
 	switch {
 	case !l.signedByAdmins():
@@ -168,8 +170,8 @@ func (l *Ledger) unclaimedPay(p *market.UnclaimedPay) market.Code {
 	l.accounts[p.To].balance += p.Amount
 	due := p.Amount
 	for _, x := range sources {
-		paid := min(due, x.unclaimed)
-		x.unclaimed -= paid
+		paid := min(due, x.unclaimedFunds)
+		x.unclaimedFunds -= paid
 		due -= paid
 	}
 	return market.OK

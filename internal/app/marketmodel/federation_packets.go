@@ -7,7 +7,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// extendStream returns the state of the packet stream s after packet x is appended. from and to are chain IDs.
+// extendStream returns the state of the packet stream s after packet x is appended. The parameters "from" and "to" are
+// chain IDs.
 func extendStream(s federation.Stream, from, to uint32, x federation.Packet) federation.Stream {
 	s.Count++
 	s.Amount += x.Amount
@@ -32,10 +33,10 @@ func (p *peer) checkCanSend(kind federation.Kind) market.Code {
 }
 
 func (p *peer) send(x federation.Packet) {
-	p.sent = extendStream(p.sent, p.localChain, p.chain, x)
+	p.sent = extendStream(p.sent, p.localChainID, p.chainID, x)
 	p.unackedPackets = append(p.unackedPackets, federation.Row{Packet: x, Head: p.sent.Head})
-	if p.isSite() {
-		p.backing += x.Amount
+	if p.isSiteOfThisHub() {
+		p.backingFunds += x.Amount
 	}
 }
 
@@ -49,10 +50,10 @@ func (l *Ledger) provesByzantine(p *peer, x federation.Packet) bool {
 	switch {
 	case x.Amount == 0, x.From == x.To:
 		return true
-	case p.isSite():
-		return first != p.chain || x.Amount > p.backing
+	case p.isSiteOfThisHub():
+		return first != p.chainID || x.Amount > p.backingFunds
 	}
-	return last != l.chain || satAdd(l.totalMoney(), x.Amount) > market.MaxSupply
+	return last != l.ownChainID || satAdd(l.totalMoney(), x.Amount) > market.MaxSupply
 }
 
 // returnKindByReason maps the reason why the hub cannot forward a payment to the kind of packet that returns the
@@ -65,18 +66,18 @@ var returnKindByReason = map[market.Code]federation.Kind{
 
 // receivePacket processes the next packet of a peer.
 func (l *Ledger) receivePacket(from *peer, x federation.Packet) federation.Outcome {
-	from.received = extendStream(from.received, from.chain, l.chain, x)
-	if from.isSite() {
-		from.backing -= x.Amount
+	from.received = extendStream(from.received, from.chainID, l.ownChainID, x)
+	if from.isSiteOfThisHub() {
+		from.backingFunds -= x.Amount
 	}
 	if x.Kind != federation.Payment {
-		return l.receiveReturn(from, x)
+		return l.receiveRefund(from, x)
 	}
 	switch onward := l.peer(x.To).checkCanSend(x.Kind); {
-	case x.To == l.chain && l.accountWithKey(x.Key) != 0:
+	case x.To == l.ownChainID && l.accountWithKey(x.Key) != 0:
 		l.accounts[l.accountWithKey(x.Key)].balance += x.Amount
 		return federation.Credited
-	case x.To == l.chain:
+	case x.To == l.ownChainID:
 		x.Kind = federation.ReturnUnknownKey
 	case onward == market.OK:
 		l.peer(x.To).send(x)
@@ -84,26 +85,26 @@ func (l *Ledger) receivePacket(from *peer, x federation.Packet) federation.Outco
 	default:
 		x.Kind = returnKindByReason[onward]
 	}
-	return from.sendReturn(x, federation.Returned)
+	return from.sendRefund(x, federation.Returned)
 }
 
-func (l *Ledger) receiveReturn(from *peer, x federation.Packet) federation.Outcome {
-	if a := l.accounts[x.Account]; x.From == l.chain && a != nil {
+func (l *Ledger) receiveRefund(from *peer, x federation.Packet) federation.Outcome {
+	if a := l.accounts[x.Account]; x.From == l.ownChainID && a != nil {
 		a.balance += x.Amount
 		return federation.Refunded
 	}
 	if origin := l.peer(x.From); origin != nil {
-		return origin.sendReturn(x, federation.Forwarded)
+		return origin.sendRefund(x, federation.Forwarded)
 	}
-	from.unclaimed += x.Amount
+	from.unclaimedFunds += x.Amount
 	return federation.LeftUnclaimed
 }
 
-// sendReturn sends a packet that returns a payment to the peer. If the peer cannot accept it, the amount is recorded as
-// unclaimed.
-func (p *peer) sendReturn(x federation.Packet, ifSent federation.Outcome) federation.Outcome {
+// sendRefund sends the peer a packet that refunds a payment. If the peer cannot accept the packet, the amount is
+// recorded as unclaimed.
+func (p *peer) sendRefund(x federation.Packet, ifSent federation.Outcome) federation.Outcome {
 	if p.checkCanSend(x.Kind) != market.OK {
-		p.unclaimed += x.Amount
+		p.unclaimedFunds += x.Amount
 		return federation.LeftUnclaimed
 	}
 	p.send(x)

@@ -23,13 +23,13 @@ func (l *Ledger) applyRelayed(o federation.Operation) market.Code {
 func (l *Ledger) sourcePeer(h *federation.Header, hasNews func(*peer) bool) (*peer, market.Code) {
 	p := l.peer(h.Receiver.Remote)
 	switch {
-	case h.Receiver.Local != l.chain:
+	case h.Receiver.Local != l.ownChainID:
 		return nil, market.ErrPeerUnknown
 	case p.checkUsable() != market.OK:
 		return nil, p.checkUsable()
 	case h.Validators.Record.Epoch < p.epoch, !hasNews(p):
 		return nil, market.ErrRelayStale
-	case validatorsDigest(h.Validators) != p.validators:
+	case validatorsDigest(h.Validators) != p.validatorsHash:
 		return nil, market.ErrRelayProof
 	}
 	return p, market.OK
@@ -47,7 +47,7 @@ func (l *Ledger) applyUpdate(u *federation.Update) market.Code {
 		}
 		v.Record = &u.Links[i].Record
 	}
-	p.epoch, p.validators = v.Record.Epoch, validatorsDigest(v)
+	p.epoch, p.validatorsHash = v.Record.Epoch, validatorsDigest(v)
 	return market.OK
 }
 
@@ -98,13 +98,13 @@ func (l *Ledger) applyDelivery(d *federation.Delivery) market.Code {
 // isDeliveryProven verifies a delivery against the certified state root of the sending ledger. The Merkle proofs must
 // cover both the record d.Sender and the unprocessed packets.
 func (l *Ledger) isDeliveryProven(p *peer, d *federation.Delivery) bool {
-	root, key := d.Certificate.Root, encodeFields("", p.chain, l.chain)
+	root, key := d.Certificate.Root, encodeFields("", p.chainID, l.ownChainID)
 	if d.SenderProof.Verify(root, peerTable, key, d.Sender.Append(nil)) != nil {
 		return false
 	}
 	stream, lastRow := p.received, []byte(nil)
 	for _, x := range unprocessedPackets(p, d) {
-		stream = extendStream(stream, p.chain, l.chain, x)
+		stream = extendStream(stream, p.chainID, l.ownChainID, x)
 		lastRow = encodeFields("", packetBytes(x), stream.Head[:])
 	}
 	switch stream.Count {

@@ -261,8 +261,8 @@ func (w *testFederation) reconnect(hub, site *member) {
 func (w *testFederation) restore(m *member) {
 	var backup bytes.Buffer
 	require.NoError(w.t, m.Snapshot(&backup))
-	m.model.chain, m.cluster = w.newChain()
-	m.genesis.Successors = append(m.genesis.Successors, m.model.chain)
+	m.model.ownChainID, m.cluster = w.newChain()
+	m.genesis.Successors = append(m.genesis.Successors, m.model.ownChainID)
 	var err error
 	m.State, err = market.New(m.genesis)
 	require.NoError(w.t, err)

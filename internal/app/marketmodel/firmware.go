@@ -39,7 +39,7 @@ func (l *Ledger) featureUnlock(p *market.FeatureUnlock) market.Code {
 	if d == nil {
 		return market.ErrDeviceUnknown
 	}
-	owner, maker := l.signedBy(d.owner), l.signedBy(d.oem)
+	owner, maker := l.signedBy(d.owner), l.signedBy(d.maker)
 	switch {
 	case !owner && !maker, p.Price > 0 && (!owner || !maker):
 		return market.ErrNotOwner
@@ -49,7 +49,7 @@ func (l *Ledger) featureUnlock(p *market.FeatureUnlock) market.Code {
 		return market.ErrFunds
 	}
 	l.accounts[d.owner].balance -= p.Price
-	l.accounts[d.oem].balance += p.Price
+	l.accounts[d.maker].balance += p.Price
 	f := d.features[p.Feature]
 	if maker {
 		f.Until, f.Granted = max(f.Until, p.Until), max(f.Granted, p.Until)

@@ -16,10 +16,10 @@ import (
 // New returns the model in its genesis state. Package market must already have validated g.
 func New(g *market.Genesis) *Ledger {
 	l := &Ledger{
-		rules: max(uint64(g.Rules), 1), usesCofactoredRule: g.Cofactored, readings: make(map[market.ID][]market.Reading),
-		chain: g.Chain, replicaAccounts: g.Replicas, f: g.F, usesMinClockReport: g.Minimum,
+		rulesVersion: max(uint64(g.Rules), 1), usesCofactoredVerification: g.Cofactored, readings: make(map[market.ID][]market.Reading),
+		ownChainID: g.Chain, replicaAccounts: g.Replicas, f: g.F, usesMinClockReport: g.Minimum,
 		adminQuorum: max(g.AdminQuorum, 1),
-		treasury:    g.Kitty, nextAccount: g.FirstAccount,
+		treasury:    g.Kitty, nextAccountNumber: g.FirstAccount,
 		enclaveMeasurements: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]paramSetting),
 		accounts: make(map[uint64]*account), makerByModel: make(map[market.ID]uint64),
 		devices: make(map[market.ID]*device), lastSlotBySite: make(map[uint32]uint64),
@@ -30,9 +30,9 @@ func New(g *market.Genesis) *Ledger {
 		slots:   make(map[market.ID]*energySlot),
 		parcels: make(map[market.ID]*parcel), shipments: make(map[market.ID]*shipment), policies: make(map[market.ID]*policy),
 		expiryQueue: make(map[expiry]bool),
-		beacon:      beacon{commits: make(map[commitment]market.Hash), reveals: make(map[uint16]market.Hash)},
+		beacon:      beacon{commits: make(map[beaconCommitmentKey]market.Hash), reveals: make(map[uint16]market.Hash)},
 	}
-	if l.rules >= 4 {
+	if l.rulesVersion >= 4 {
 		l.params[market.Tier] = []paramSetting{{0, 2}} // a default, which g.Params may override
 	}
 	for _, p := range g.Params {
@@ -46,20 +46,20 @@ func New(g *market.Genesis) *Ledger {
 		}
 		l.accounts[a.ID] = &account{
 			key: a.Key, firstKey: a.Key, roles: a.Roles, org: a.Org, balance: a.Balance, stake: a.FreeStake,
-			score: a.Score, reputation: rep,
+			credibilityScore: a.Score, reputation: rep,
 		}
 		if a.Roles&market.Admin != 0 {
 			l.adminCount++
 		}
 		if g.FirstAccount == 0 {
-			l.nextAccount = max(l.nextAccount, a.ID+1)
+			l.nextAccountNumber = max(l.nextAccountNumber, a.ID+1)
 		}
 	}
-	l.nextAccount = max(l.nextAccount, 1)
+	l.nextAccountNumber = max(l.nextAccountNumber, 1)
 	for _, r := range g.Replicas {
 		l.accounts[r].roles |= market.Replica
 	}
-	l.schedule(l.currentParam(market.BeaconEpoch), market.ExpireBeaconEpoch, market.ID{})
+	l.scheduleExpiry(l.currentParam(market.BeaconEpoch), market.ExpireBeaconEpoch, market.ID{})
 	for _, b := range g.Brokers {
 		l.brokers = append(l.brokers, broker{b.Account, b.From, b.Until})
 	}
@@ -82,12 +82,12 @@ func New(g *market.Genesis) *Ledger {
 			provider: x.Provider, verdicts: make(map[uint32]*verdict),
 			offers: map[uint64]*offer{x.Provider: {price: x.Price, nextPrice: x.Price, stake: x.Stake, endEpoch: uint64(x.Post.Epochs), qualityHistory: []uint64{uint64(x.Q)}}},
 		}
-		v.hasV5Rules, v.hasV6Rules, v.quorum = l.hasRulesVersion5(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
+		v.hasV5Rules, v.hasV6Rules, v.quorum = l.hasRulesVersion5(), l.rulesVersion >= 6, l.chooseQuorum(x.Client, &x.Post)
 		v.offers[x.Provider].device = x.Device
 		v.beginEpoch(x.Start)
 		v.auditor, _ = l.chooseAuditor(x.Client, &x.Post)
 		l.services[x.ID] = v
-		l.schedule(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
+		l.scheduleExpiry(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
 	}
 	for _, p := range g.Panels {
 		voters := slices.Compact(slices.Sorted(slices.Values(p.Voters)))
@@ -104,12 +104,12 @@ func New(g *market.Genesis) *Ledger {
 	for i := range g.Topics {
 		t := g.Topics[i].Topic
 		t.Device = g.Topics[i].Device
-		l.topics[deriveID("BFTMKT/topic/v1", l.chain, t.Device, g.Topics[i].Name)] = t
+		l.topics[deriveID("BFTMKT/topic/v1", l.ownChainID, t.Device, g.Topics[i].Name)] = t
 	}
 	for _, x := range g.Channels {
-		id := deriveID("BFTMKT/chan/v1", l.chain, x.Payer, x.Payee, uint64(0))
+		id := deriveID("BFTMKT/chan/v1", l.ownChainID, x.Payer, x.Payee, uint64(0))
 		l.channels[id] = &channel{
-			id: id, payer: x.Payer, payee: x.Payee, key: l.accounts[x.Payer].key, deposit: x.Deposit,
+			id: id, payer: x.Payer, payee: x.Payee, payerKey: l.accounts[x.Payer].key, deposit: x.Deposit,
 			settlePeriodMS: x.Settle, state: market.ChannelOpened,
 		}
 	}
@@ -135,7 +135,7 @@ func (l *Ledger) Compare(s *market.State) error {
 		got, _ := s.Account(acct)
 		want := market.Account{
 			Key: a.key, Balance: a.balance, Nonce: a.nonce, Roles: a.roles, Org: a.org, FreeStake: a.stake,
-			Score: a.score, Rep: uint16(a.reputation),
+			Score: a.credibilityScore, Rep: uint16(a.reputation),
 			Open: got.Open, Unbonds: uint8(len(a.withdrawals)),
 		}
 		keys := market.KeyChange{Next: a.pendingRekey.key, At: a.pendingRekey.at}
@@ -167,7 +167,7 @@ func (l *Ledger) Compare(s *market.State) error {
 	}
 	for _, d := range sortedByID(l.devices) {
 		got, _ := s.Device(d.id)
-		if x := (metadata{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.description != d.metadata.description || x.lat != d.metadata.lat || x.lon != d.metadata.lon ||
+		if x := (metadata{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.descriptionHash != d.metadata.descriptionHash || x.lat != d.metadata.lat || x.lon != d.metadata.lon ||
 			x.capabilities != d.metadata.capabilities || !slices.Equal(x.attrs, d.metadata.attrs) {
 			return fmt.Errorf("device %x is described by %+v; it should be %+v", d.id, x, d.metadata)
 		}
@@ -203,7 +203,7 @@ func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
 func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte {
 	if c := j.DueCommittee(); c != nil { // the model follows an upgrade of the rules, but not a change of validators
 		j.model.hasValidatorCommittee = true
-		j.model.rules = max(j.model.rules, uint64(min(c.Rules, market.MaxRules())))
+		j.model.rulesVersion = max(j.model.rulesVersion, uint64(min(c.Rules, market.MaxRules())))
 	}
 	result := j.State.ApplyEach(op, verify, onResult)
 	if j.err != nil {

@@ -61,14 +61,14 @@ func encodeEnvelope(x *market.Tx) []byte {
 // randomStream generates the random numbers with which voter panels are drawn. It reads SHA-256(seed ‖ counter) as
 // big-endian 64-bit integers.
 type randomStream struct {
-	seed  market.Hash
-	count uint64
+	seed      market.Hash
+	drawCount uint64
 }
 
 func (n *randomStream) next() uint64 {
-	block := hash("", n.seed, uint32(n.count/4))
-	v := binary.BigEndian.Uint64(block[8*(n.count%4):])
-	n.count++
+	block := hash("", n.seed, uint32(n.drawCount/4))
+	v := binary.BigEndian.Uint64(block[8*(n.drawCount%4):])
+	n.drawCount++
 	return v
 }
 

@@ -22,7 +22,7 @@ func (c *policy) isLive() bool {
 	return c.state == market.CoverOpened || c.state == market.CoverClosing
 }
 
-const minute = 60_000 // ms
+const minuteMS = 60_000 // ms
 
 func (l *Ledger) coverOpen(p *market.CoverOpen) market.Code {
 	d := l.devices[p.Device]
@@ -40,7 +40,7 @@ func (l *Ledger) coverOpen(p *market.CoverOpen) market.Code {
 	case l.atObjectLimit(l.tx.Sender):
 		return market.ErrLimit
 	}
-	id := deriveID("BFTMKT/cover/v1", l.chain, l.tx.Sender, l.tx.Nonce)
+	id := deriveID("BFTMKT/cover/v1", l.ownChainID, l.tx.Sender, l.tx.Nonce)
 	l.sender().balance -= p.Sum
 	l.policies[id] = &policy{
 		id: id, insurer: l.tx.Sender, terms: *p, state: market.CoverOpened,
@@ -63,7 +63,7 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 		return market.ErrTermsChanged
 	case c.terms.Gateway == 0 && l.devices[c.terms.Device].rekeyPosition > c.openPosition:
 		return market.ErrTermsChanged
-	case p.Minutes == 0 || max(c.paidUntil, l.now)-l.now+uint64(p.Minutes)*minute > 31*24*60*minute:
+	case p.Minutes == 0 || max(c.paidUntil, l.now)-l.now+uint64(p.Minutes)*minuteMS > 31*24*60*minuteMS:
 		return market.ErrUnits
 	}
 	premium := mulDiv(c.terms.MinutePrice, uint64(p.Minutes), 1)
@@ -73,8 +73,8 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 	if owner == l.tx.Sender {
 		places = 512
 	} else if c.openPosition != 0 && len(running) >= 128 {
-		hours := (max(c.paidUntil, l.now)%hour + uint64(p.Minutes)*minute) / hour
-		rent = hours * l.param(market.HoldPrice, c.openPosition)
+		hours := (max(c.paidUntil, l.now)%hourMS + uint64(p.Minutes)*minuteMS) / hourMS
+		rent = hours * l.paramAt(market.HoldPrice, c.openPosition)
 	}
 	if l.sender().balance < satAdd(premium, rent) {
 		return market.ErrFunds
@@ -89,7 +89,7 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 	l.sender().balance -= premium + rent
 	l.accounts[owner].balance += rent
 	l.accounts[c.insurer].balance += premium
-	c.paidUntil = satAdd(max(c.paidUntil, l.now), uint64(p.Minutes)*minute)
+	c.paidUntil = satAdd(max(c.paidUntil, l.now), uint64(p.Minutes)*minuteMS)
 	return market.OK
 }
 
@@ -113,7 +113,7 @@ func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
 		return market.OK
 	}
 	c.state = market.CoverClosing
-	l.schedule(c.paidUntil, market.ExpireCover, c.id)
+	l.scheduleExpiry(c.paidUntil, market.ExpireCover, c.id)
 	return market.OK
 }
 
@@ -136,10 +136,10 @@ func (l *Ledger) payTriggeredPolicies(p *market.ReadingAppend) {
 
 // endPolicy ends a policy and pays its sum to the given account, which is the insurer or the insured.
 func (l *Ledger) endPolicy(c *policy, state market.CoverState, to uint64) {
-	l.unschedule(c.paidUntil, market.ExpireCover, c.id)
+	l.cancelExpiry(c.paidUntil, market.ExpireCover, c.id)
 	l.accounts[to].balance += c.terms.Sum
 	c.state = state
-	l.schedule(l.pruneTime(), market.ExpireCover, c.id)
+	l.scheduleExpiry(l.pruneTime(), market.ExpireCover, c.id)
 }
 
 func (l *Ledger) expirePolicy(c *policy) {

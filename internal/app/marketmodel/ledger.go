@@ -27,8 +27,8 @@ import (
 
 // Ledger is the model's state of the marketplace.
 type Ledger struct {
-	rules                   uint64 // version of the ledger rules
-	chain                   uint32
+	rulesVersion            uint64 // version of the ledger rules
+	ownChainID              uint32
 	replicaAccounts         []uint64
 	hasValidatorCommittee   bool // if set, validators have separate clock keys and may rekey their accounts
 	f                       int
@@ -41,8 +41,8 @@ type Ledger struct {
 	now                uint64 // ledger time in ms
 	wallClockMS        uint64 // ledger time plus the duration of all outages
 	possibleClockLagMS uint64 // how far ledger time may lag after the last tick, because of a slow validator clock
-	tick               uint64
-	nextAccount        uint64 // number of the next account to be opened
+	tickNumber         uint64
+	nextAccountNumber  uint64 // number of the next account to be opened
 	params             map[market.Param][]paramSetting
 
 	treasury, fees uint64
@@ -76,24 +76,24 @@ type Ledger struct {
 	tx     *market.Tx
 	verify protocols.Verify
 
-	usesCofactoredRule bool // market.Genesis.Cofactored
-	resultBody         []byte
+	usesCofactoredVerification bool // market.Genesis.Cofactored
+	resultBody                 []byte
 }
 
 type account struct {
-	key          market.Key
-	roles        uint16
-	org          uint32
-	balance      uint64
-	nonce        uint64
-	stake        uint64 // stake that is not locked
-	withdrawals  []withdrawal
-	score        uint32
-	reputation   uint64
-	lastReceipt  market.Receipt
-	firstKey     market.Key
-	keyChanged   bool     // the key has been changed at least once
-	pendingRekey struct { // pending key change, requested by a registrar
+	key              market.Key
+	roles            uint16
+	org              uint32
+	balance          uint64
+	nonce            uint64
+	stake            uint64 // stake that is not locked
+	withdrawals      []withdrawal
+	credibilityScore uint32
+	reputation       uint64
+	lastReceipt      market.Receipt
+	firstKey         market.Key
+	keyChanged       bool     // the key has been changed at least once
+	pendingRekey     struct { // pending key change, requested by a registrar
 		key market.Key
 		at  uint64
 	}
@@ -120,8 +120,8 @@ type (
 
 const fullBps = 10_000 // 100 % in basis points; also the maximum reputation and quality
 
-// param returns the value that a parameter has at a ledger position. A position is a count of applied operations.
-func (l *Ledger) param(p market.Param, position uint64) uint64 {
+// paramAt returns the value that a parameter has at a ledger position. A position is a count of applied operations.
+func (l *Ledger) paramAt(p market.Param, position uint64) uint64 {
 	value, latest := p.Default(), uint64(0)
 	for _, s := range l.params[p] {
 		if s.effectiveAt <= position && s.effectiveAt >= latest {
@@ -131,15 +131,15 @@ func (l *Ledger) param(p market.Param, position uint64) uint64 {
 	return value
 }
 
-func (l *Ledger) currentParam(p market.Param) uint64 { return l.param(p, l.appliedCount) }
+func (l *Ledger) currentParam(p market.Param) uint64 { return l.paramAt(p, l.appliedCount) }
 
 // pruneTime returns the time at which an object that ends now will be pruned.
 func (l *Ledger) pruneTime() uint64 { return satAdd(l.now, l.currentParam(market.TRetain)) }
 
-// Apply applies an operation and returns its result. known is false for reads, which the model
-// does not answer.
+// Apply applies an operation and returns its result. The result "known" is false for reads, which the model does not
+// answer.
 func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known bool) {
-	if transactions, ok := market.DecodeBundle(op); ok && l.rules >= 7 {
+	if transactions, ok := market.DecodeBundle(op); ok && l.rulesVersion >= 7 {
 		result = binary.BigEndian.AppendUint16(nil, uint16(market.OK))
 		for _, tx := range transactions {
 			one, _ := l.Apply(tx, verify)
@@ -153,10 +153,10 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 		return nil, false
 	}
 	l.resultBody, l.verify = nil, func(c protocols.SigCheck) bool {
-		c.Cofactored = l.usesCofactoredRule || l.rules >= 5
+		c.Cofactored = l.usesCofactoredVerification || l.rulesVersion >= 5
 		return verify(c)
 	}
-	code := l.run(op)
+	code := l.applyOperation(op)
 	result = binary.BigEndian.AppendUint16(nil, uint16(code))
 	if code == market.OK {
 		result = append(result, l.resultBody...)
@@ -164,22 +164,22 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 	return result, true
 }
 
-func (l *Ledger) run(op []byte) market.Code {
-	if o, err := federation.Decode(op); err == nil && l.rules >= 7 {
+func (l *Ledger) applyOperation(op []byte) market.Code {
+	if o, err := federation.Decode(op); err == nil && l.rulesVersion >= 7 {
 		return l.applyRelayed(o)
 	}
 	tx, p, err := market.DecodeTx(op)
-	if err != nil || l.rules == 1 && needsVersion2(p) || !l.hasRulesVersion5() && needsVersion5(p) ||
-		l.currentParam(market.Tier) < 2 && isSectorMarketTx(p) || l.rules < 7 && needsFederationRules(p) {
+	if err != nil || l.rulesVersion == 1 && needsVersion2(p) || !l.hasRulesVersion5() && needsVersion5(p) ||
+		l.currentParam(market.Tier) < 2 && isSectorMarketTx(p) || l.rulesVersion < 7 && needsFederationRules(p) {
 		return market.ErrEncoding
 	}
-	if l.rules < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
+	if l.rulesVersion < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
 		return market.ErrEncoding
 	}
-	if post, ok := p.(*market.ServicePost); ok && post.Device != (market.ID{}) && l.rules < 7 {
+	if post, ok := p.(*market.ServicePost); ok && post.Device != (market.ID{}) && l.rulesVersion < 7 {
 		return market.ErrEncoding
 	}
-	if tick, ok := p.(*market.ClockTick); ok && tick.IdleMS != 0 && l.rules < 6 {
+	if tick, ok := p.(*market.ClockTick); ok && tick.IdleMS != 0 && l.rulesVersion < 6 {
 		return market.ErrEncoding
 	}
 	l.tx = tx
@@ -193,7 +193,7 @@ func (l *Ledger) run(op []byte) market.Code {
 		l.fees += uint64(tx.Fee)
 	}
 	code := l.execute(p)
-	if l.rules > 1 && tx.Type != market.TypeClockTick {
+	if l.rulesVersion > 1 && tx.Type != market.TypeClockTick {
 		last := market.Receipt{Tx: hash("BFTMKT/txid/v1", encodeEnvelope(tx), tx.Payload), Code: code}
 		if code == market.OK && tx.Type != market.TypeAuctionBatchOpen { // a batch's result lists codes, not an ID
 			copy(last.Made[16-len(l.resultBody):], l.resultBody)
@@ -235,7 +235,7 @@ func (l *Ledger) checkEnvelope(p market.Payload) market.Code {
 	switch {
 	case tx.Version != 1:
 		return market.ErrVersion
-	case tx.Chain != l.chain:
+	case tx.Chain != l.ownChainID:
 		return market.ErrChain
 	}
 	clock := tx.Type == market.TypeClockTick
@@ -284,7 +284,7 @@ func (l *Ledger) checkEnvelope(p market.Payload) market.Code {
 			return market.ErrSignature
 		}
 	}
-	last := l.tick
+	last := l.tickNumber
 	if !clock {
 		last = l.accounts[tx.Sender].nonce
 	}
@@ -377,7 +377,7 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 	case *market.AccountRekey:
 		return l.accountRekey(p)
 	case *market.RekeyObject:
-		return l.objectToRekey(p)
+		return l.cancelPendingRekey(p)
 	case *market.ModelPut:
 		return l.modelPut(p)
 	case *market.DeviceRegister:
@@ -511,7 +511,7 @@ func (l *Ledger) sender() *account { return l.accounts[l.tx.Sender] }
 //   - its services, offers, channels and remote payments
 //   - its unsettled objects in the sector markets (tier 2)
 func (l *Ledger) atObjectLimit(acct uint64) bool {
-	open := l.pendingPayments(acct)
+	open := l.pendingPaymentCount(acct)
 	count := func(yes bool) {
 		if yes {
 			open++
@@ -565,8 +565,8 @@ func satAdd(at, ms uint64) uint64 {
 	return math.MaxUint64
 }
 
-// shareInBps returns ⌊v·bps/10⁴⌋ for an amount of money v. The total supply is below 2^62.
-func shareInBps(v, bps uint64) uint64 { return mulDiv(v, bps, fullBps) }
+// applyBps returns ⌊v·bps/10⁴⌋ for an amount of money v. The total supply is below 2^62.
+func applyBps(v, bps uint64) uint64 { return mulDiv(v, bps, fullBps) }
 
 // mulDiv returns ⌊v·a/b⌋, saturating at math.MaxUint64.
 func mulDiv(v, a, b uint64) uint64 {

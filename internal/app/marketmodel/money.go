@@ -71,7 +71,7 @@ func (l *Ledger) totalMoney() (total uint64) {
 		}
 	}
 	for _, p := range l.peers {
-		total += p.backing + p.unclaimed
+		total += p.backingFunds + p.unclaimedFunds
 	}
 	return total
 }

@@ -14,13 +14,13 @@ import (
 type seat struct {
 	voter, bond           uint64
 	firstEpoch, lastEpoch int64
-	missedVotes           int
+	missedVoteCount       int
 }
 
 // noLastEpoch is the value of seat.lastEpoch for a voter that has not left.
 const noLastEpoch = math.MaxInt64
 
-func (x *seat) covers(epoch uint32) bool {
+func (x *seat) includesEpoch(epoch uint32) bool {
 	return x.firstEpoch <= int64(epoch) && int64(epoch) <= x.lastEpoch
 }
 
@@ -33,7 +33,7 @@ func (v *service) currentEpoch() int64 {
 }
 
 func (l *Ledger) chooseQuorum(client uint64, p *market.ServicePost) int {
-	if l.rules < 6 || p.Mechanism != market.Voting || p.Quorum > 0 && l.rules == 6 {
+	if l.rulesVersion < 6 || p.Mechanism != market.Voting || p.Quorum > 0 && l.rulesVersion == 6 {
 		return int(p.Quorum)
 	}
 	orgs, voters := make(map[uint32]bool), 0
@@ -45,7 +45,7 @@ func (l *Ledger) chooseQuorum(client uint64, p *market.ServicePost) int {
 	}
 	delete(orgs, l.accounts[client].org)
 	quorum := max(int(p.Quorum), int(l.currentParam(market.PanelSize))/2+1)
-	if voters <= 256 || l.rules >= 7 {
+	if voters <= 256 || l.rulesVersion >= 7 {
 		quorum = min(quorum, len(orgs)/2+1)
 	}
 	return max(2, quorum)
@@ -61,7 +61,7 @@ func (l *Ledger) voterEnrol(p *market.VoterEnrol) market.Code {
 	}
 	own := slices.DeleteFunc(slices.Clone(v.seats), func(x *seat) bool { return l.accounts[x.voter].org != a.org })
 	taken := slices.DeleteFunc(slices.Clone(v.seats), func(x *seat) bool { return x.lastEpoch != noLastEpoch })
-	bond := l.param(market.VoterStake, v.openPosition)
+	bond := l.paramAt(market.VoterStake, v.openPosition)
 	switch {
 	case len(own) > 1 || len(own) == 1 && own[0].lastEpoch == noLastEpoch:
 		return market.ErrSeatTaken
@@ -107,7 +107,7 @@ func (l *Ledger) returnBonds(v *service) {
 // organisation.
 func (l *Ledger) eligibleVoters(v *service, provider uint64) (panel []uint64) {
 	for _, x := range v.seats {
-		if x.covers(v.epoch) && l.accounts[x.voter].org != l.accounts[provider].org {
+		if x.includesEpoch(v.epoch) && l.accounts[x.voter].org != l.accounts[provider].org {
 			panel = append(panel, x.voter)
 		}
 	}
@@ -157,7 +157,7 @@ func (l *Ledger) settleIfQuorum(v *service, j *verdict) bool {
 		}
 		slices.Sort(qualities)
 		quality := uint64(qualities[j.quorum-1])
-		if l.param(market.QMode, v.openPosition) == 1 {
+		if l.paramAt(market.QMode, v.openPosition) == 1 {
 			quality = map[market.Verdict]uint64{market.Pass: fullBps}[result]
 		}
 		l.payVoters(v, j, winners, qualities)
@@ -184,13 +184,13 @@ func (l *Ledger) payVoters(v *service, j *verdict, winners []uint64, qualities [
 	for _, acct := range winners {
 		a := l.accounts[acct]
 		a.balance += pool / uint64(len(winners))
-		a.score = min(a.score, math.MaxUint32-1) + 1
+		a.credibilityScore = min(a.credibilityScore, math.MaxUint32-1) + 1
 	}
 	l.treasury += pool % uint64(len(winners))
 }
 
 func (l *Ledger) fineVote(acct uint64, x *vote) (fine uint64) {
-	l.accounts[acct].score = uint32(uint64(l.accounts[acct].score) * 2 / 3)
+	l.accounts[acct].credibilityScore = uint32(uint64(l.accounts[acct].credibilityScore) * 2 / 3)
 	fine, x.lockedStake = x.lockedStake, 0
 	return fine
 }
@@ -198,15 +198,15 @@ func (l *Ledger) fineVote(acct uint64, x *vote) (fine uint64) {
 // panelSeats returns the seats of an epoch's panel.
 func (v *service) panelSeats(j *verdict) []*seat {
 	return slices.DeleteFunc(slices.Clone(v.seats), func(x *seat) bool {
-		return !x.covers(j.epoch) || !slices.Contains(j.panel, x.voter)
+		return !x.includesEpoch(j.epoch) || !slices.Contains(j.panel, x.voter)
 	})
 }
 
 func (v *service) countMissedVotes(j *verdict) {
 	for _, x := range v.panelSeats(j) {
 		if cast := j.votes[x.voter]; cast != nil && cast.result.verdict != market.None {
-			x.missedVotes = 0
-		} else if x.missedVotes++; x.missedVotes >= 3 {
+			x.missedVoteCount = 0
+		} else if x.missedVoteCount++; x.missedVoteCount >= 3 {
 			x.lastEpoch = min(x.lastEpoch, v.currentEpoch())
 		}
 	}

@@ -19,11 +19,11 @@ type expiry struct {
 	id       market.ID
 }
 
-func (l *Ledger) schedule(deadline uint64, kind market.ExpiryKind, id market.ID) {
+func (l *Ledger) scheduleExpiry(deadline uint64, kind market.ExpiryKind, id market.ID) {
 	l.expiryQueue[expiry{deadline, kind, id}] = true
 }
 
-func (l *Ledger) unschedule(deadline uint64, kind market.ExpiryKind, id market.ID) {
+func (l *Ledger) cancelExpiry(deadline uint64, kind market.ExpiryKind, id market.ID) {
 	delete(l.expiryQueue, expiry{deadline, kind, id})
 }
 
@@ -43,7 +43,7 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	var times []uint64
 	for _, r := range p.Reports {
 		if int(r.Replica) < len(l.replicaAccounts) && l.verify(protocols.SigCheck{
-			Key: l.accounts[l.replicaAccounts[r.Replica]].firstKey, Message: encodeFields("BFTMKT/clock/v1", l.chain, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
+			Key: l.accounts[l.replicaAccounts[r.Replica]].firstKey, Message: encodeFields("BFTMKT/clock/v1", l.ownChainID, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
 		}) {
 			times = append(times, r.Time)
 		}
@@ -61,14 +61,14 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	}
 	passed, saved := times[at]-l.wallClockMS, uint64(0)
 	// cap the step; any excess counts as an outage
-	if limit := l.currentParam(market.MaxTickMS); l.rules >= 6 && limit != 0 {
+	if limit := l.currentParam(market.MaxTickMS); l.rulesVersion >= 6 && limit != 0 {
 		limit = satAdd(max(limit, 2*l.currentParam(market.TickPeriod)), satAdd(l.possibleClockLagMS, min(p.IdleMS, l.currentParam(market.IdleTickMS))))
 		passed = min(passed, limit)
 		if l.usesMinClockReport && limit != market.Forever {
 			saved = min(limit-passed, times[l.f]-times[0])
 		}
 	}
-	l.now, l.wallClockMS, l.possibleClockLagMS, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
+	l.now, l.wallClockMS, l.possibleClockLagMS, l.tickNumber = l.now+passed, times[at], saved, l.tx.Nonce
 	for range l.currentParam(market.ExpiryBatch) {
 		e, ok := l.nextExpiry()
 		if !ok || e.deadline > l.now {
@@ -129,12 +129,12 @@ func (l *Ledger) expire(e expiry) {
 type beacon struct {
 	epoch   uint32
 	value   market.Hash
-	commits map[commitment]market.Hash
+	commits map[beaconCommitmentKey]market.Hash
 	reveals map[uint16]market.Hash // values revealed in this epoch, by replica
 }
 
-// commitment identifies a replica's beacon commitment for an epoch.
-type commitment struct {
+// beaconCommitmentKey identifies a replica's beacon commitment for an epoch.
+type beaconCommitmentKey struct {
 	replica uint16
 	epoch   uint32
 }
@@ -149,16 +149,16 @@ func (l *Ledger) beaconReveal(p *market.BeaconReveal) market.Code {
 		return market.ErrBeaconEpoch
 	}
 	r := uint16(i)
-	promised, committed := b.commits[commitment{r, b.epoch}]
-	_, again := b.commits[commitment{r, b.epoch + 1}]
+	promised, committed := b.commits[beaconCommitmentKey{r, b.epoch}]
+	_, again := b.commits[beaconCommitmentKey{r, b.epoch + 1}]
 	opens := p.Reveal == market.Hash{} // a replica that has made no commitment must reveal the zero hash
 	if committed {
-		opens = hash("BFTMKT/beacon/v1", l.chain, b.epoch, r, p.Reveal) == promised
+		opens = hash("BFTMKT/beacon/v1", l.ownChainID, b.epoch, r, p.Reveal) == promised
 	}
 	if again || !opens {
 		return market.ErrBeaconReveal
 	}
-	b.commits[commitment{r, b.epoch + 1}] = p.CommitNext
+	b.commits[beaconCommitmentKey{r, b.epoch + 1}] = p.CommitNext
 	if !committed {
 		return market.OK
 	}
@@ -180,7 +180,7 @@ func (l *Ledger) endBeaconEpoch(deadline uint64) {
 	passed := (l.now-deadline)/length + 1
 	l.beacon.epoch += uint32(passed)
 	clear(l.beacon.reveals)
-	l.schedule(satAdd(deadline, mulDiv(length, passed, 1)), market.ExpireBeaconEpoch, market.ID{})
+	l.scheduleExpiry(satAdd(deadline, mulDiv(length, passed, 1)), market.ExpireBeaconEpoch, market.ID{})
 	if n := uint64(len(l.replicaAccounts)); n > 0 {
 		for _, r := range l.replicaAccounts {
 			l.accounts[r].balance += l.fees / n

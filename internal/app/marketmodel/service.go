@@ -23,7 +23,7 @@ type service struct {
 	provider            uint64 // current provider, or 0
 	epoch               uint32 // current epoch
 	providerChangeEpoch uint32 // epoch of the last change of provider
-	idleEpochs          uint32 // epoch boundaries that have passed without a provider
+	idleEpochCount      uint32 // epoch boundaries that have passed without a provider
 	verdicts            map[uint32]*verdict
 
 	hasV5Rules bool   // posted under version 5 of the rules
@@ -51,7 +51,7 @@ type offer struct {
 	qualityHistory         []uint64
 	device                 market.ID
 	hasGivenNotice         bool
-	failures               int // failed epochs since the last passed epoch
+	consecutiveFailures    int // failed epochs since the last passed epoch
 	queuePosition          uint64
 	paidHistory            []bool // whether each settled epoch was paid
 	finesPaid, lastFinedAt uint64
@@ -69,7 +69,7 @@ type verdict struct {
 	panel          []uint64
 	votes          map[uint64]*vote
 	firstRevealer  uint64 // the first voter that revealed
-	open           bool
+	isOpen         bool
 	settled        bool
 	isInconclusive bool // the verifiers answered, but agreed on neither pass nor fail
 	startedLate    bool // verification started too late to penalise any party
@@ -116,12 +116,12 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	each := p.PriceMax + p.PanelFee
 	rate, deposit := l.servicePriceAndDeposit(p)
 	switch {
-	case each < p.PriceMax || !productFits(each, uint64(p.Epochs)) || p.Budget < each*uint64(p.Epochs):
+	case each < p.PriceMax || !productFitsUint64(each, uint64(p.Epochs)) || p.Budget < each*uint64(p.Epochs):
 		return market.ErrBudget
 	case l.sender().balance < p.Budget, l.sender().balance-p.Budget < deposit:
 		return market.ErrFunds
 	case p.EpochMS < 10 || p.Epochs == 0 || p.QMin > fullBps || p.UptimeBps > fullBps || l.atObjectLimit(l.tx.Sender),
-		hasInvalidRequirements(p), l.rules >= 7 && p.EpochMS > 24*hour &&
+		hasInvalidRequirements(p), l.rulesVersion >= 7 && p.EpochMS > 24*hourMS &&
 			uint64(p.EpochMS) > 64*l.currentParam(market.TickPeriod) &&
 			(p.Hire || p.Mechanism == market.Voting):
 		return market.ErrLimit
@@ -130,17 +130,17 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	if !ok {
 		return market.ErrRole
 	}
-	id := deriveID("BFTMKT/service/v1", l.chain, l.tx.Sender, l.tx.Nonce)
+	id := deriveID("BFTMKT/service/v1", l.ownChainID, l.tx.Sender, l.tx.Nonce)
 	l.sender().balance -= p.Budget + deposit
 	l.services[id] = &service{
 		id: id, client: l.tx.Sender, terms: *p, openPosition: l.appliedCount, state: market.ServiceOpen,
 		budget: p.Budget,
 		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), hasV5Rules: l.hasRulesVersion5(),
 		auditor:    auditor,
-		hasV6Rules: l.rules >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
-		hasV7Rules: l.rules >= 7, postedAt: l.now, hourlyKeepOpenPrice: rate, deposit: deposit,
+		hasV6Rules: l.rulesVersion >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
+		hasV7Rules: l.rulesVersion >= 7, postedAt: l.now, hourlyKeepOpenPrice: rate, deposit: deposit,
 	}
-	l.schedule(satAdd(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
+	l.scheduleExpiry(satAdd(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
 	l.resultBody = id[:]
 	return market.OK
 }
@@ -169,7 +169,7 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 		return l.checkOfferDevice(v, acct, p.Device)
 	case old != nil && old.device != p.Device:
 		return market.ErrTermsChanged
-	case old != nil && (l.rules == 1 || old.leaving && !v.hasV7Rules):
+	case old != nil && (l.rulesVersion == 1 || old.leaving && !v.hasV7Rules):
 		return market.ErrStake
 	case p.Stake < v.terms.MinStake || p.Stake < held || p.Stake-held > l.sender().stake:
 		return market.ErrStake
@@ -185,7 +185,7 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 	}
 	l.sender().stake -= p.Stake - held
 	if old != nil { // an updated offer keeps its history, and its price for this epoch
-		o.price, o.qualityHistory, o.failures = old.price, old.qualityHistory, old.failures
+		o.price, o.qualityHistory, o.consecutiveFailures = old.price, old.qualityHistory, old.consecutiveFailures
 	}
 	if v.hasV7Rules {
 		v.enqueueOffer(o, old, p.Q)
@@ -208,14 +208,14 @@ func (o *offer) meanQuality() uint64 {
 // providerScore rates a provider by its quality, reputation and stake per unit of price.
 func (l *Ledger) providerScore(v *service, acct uint64) uint64 {
 	o := v.offers[acct]
-	stake := min(mulDiv(o.stake, fullBps, l.param(market.StakeRef, v.openPosition)), fullBps)
+	stake := min(mulDiv(o.stake, fullBps, l.paramAt(market.StakeRef, v.openPosition)), fullBps)
 	return (5*o.meanQuality() + 3*l.accounts[acct].reputation + 2*stake) * 1000 / max(o.price, 1)
 }
 
 // switchProvider makes an account the active provider, and ends the previous provider's offer. From version 7, the
 // previous provider stays in the queue unless it has failed.
 func (l *Ledger) switchProvider(v *service, acct uint64) {
-	if v.provider != 0 && (!v.hasV7Rules || v.hasFailed(v.offers[v.provider])) {
+	if v.provider != 0 && (!v.hasV7Rules || v.hasProviderFailed(v.offers[v.provider])) {
 		l.endOffer(v, v.provider)
 	}
 	v.provider, v.providerChangeEpoch = acct, v.epoch
@@ -225,7 +225,7 @@ func (l *Ledger) switchProvider(v *service, acct uint64) {
 // on all epochs that the provider has served.
 func (l *Ledger) endOffer(v *service, acct uint64) {
 	o := v.offers[acct]
-	wait := l.param(market.TUnbond, v.openPosition)
+	wait := l.paramAt(market.TUnbond, v.openPosition)
 	if v.provider == acct {
 		v.provider, wait = 0, max(wait, l.windowMS(v, market.FinalTenths))
 	}
@@ -236,7 +236,7 @@ func (l *Ledger) endOffer(v *service, acct uint64) {
 	if v.hasV7Rules {
 		o.unlockAt = l.lastVerdictDeadline(v, acct)
 	}
-	l.schedule(o.unlockAt, market.ExpireUnbonding, v.id)
+	l.scheduleExpiry(o.unlockAt, market.ExpireUnbonding, v.id)
 }
 
 // releaseStakes frees the stakes of the ended offers whose unlock time has passed.
@@ -257,7 +257,7 @@ func (l *Ledger) releaseStakes(v *service, at uint64) {
 // windowMS returns the length of one of a service's time windows in ms. The argument "tenths" selects the ledger
 // parameter that holds this length, in tenths of the service's epoch.
 func (l *Ledger) windowMS(v *service, tenths market.Param) uint64 {
-	return uint64(v.terms.EpochMS) * l.param(tenths, v.openPosition) / 10
+	return uint64(v.terms.EpochMS) * l.paramAt(tenths, v.openPosition) / 10
 }
 
 // advanceEpoch ends an epoch of a service and begins the next one.
@@ -266,7 +266,7 @@ func (l *Ledger) advanceEpoch(v *service, at uint64) {
 		return
 	}
 	if v.state == market.ServiceActive {
-		l.openVerdict(v, at)
+		l.startVerification(v, at)
 		if v.epoch++; v.epoch == v.terms.Epochs {
 			l.endIfSettled(v)
 			return
@@ -278,7 +278,7 @@ func (l *Ledger) advanceEpoch(v *service, at uint64) {
 		if !o.leaving && (o.endEpoch <= uint64(v.epoch) || v.failedTooOften(o) || l.checkOfferDevice(v, acct, o.device) != market.OK) {
 			l.endOffer(v, acct)
 		}
-		if !o.leaving && l.now-o.lastFinedAt >= l.param(market.TUnbond, v.openPosition) {
+		if !o.leaving && l.now-o.lastFinedAt >= l.paramAt(market.TUnbond, v.openPosition) {
 			o.finesPaid = 0
 		}
 	}
@@ -289,9 +289,9 @@ func (l *Ledger) advanceEpoch(v *service, at uint64) {
 	best := l.bestReplacement(v)
 	switch {
 	case best == 0, v.hasV7Rules && v.provider != 0 && !v.isSettledBefore(v.providerChangeEpoch+1):
-	case v.provider == 0, v.hasV6Rules && v.hasFailed(v.offers[v.provider]), v.offers[v.provider].countUnpaid(1) > 0:
+	case v.provider == 0, v.hasV6Rules && v.hasProviderFailed(v.offers[v.provider]), v.offers[v.provider].countUnpaid(1) > 0:
 		l.switchProvider(v, best)
-	case uint64(v.epoch-v.providerChangeEpoch) >= l.param(market.CooldownEpochs, v.openPosition)<<min(v.cooldownDoublings, 6):
+	case uint64(v.epoch-v.providerChangeEpoch) >= l.paramAt(market.CooldownEpochs, v.openPosition)<<min(v.cooldownDoublings, 6):
 		if v.hasV7Rules {
 			best = l.bestChallenger(v)
 		}
@@ -303,22 +303,22 @@ func (l *Ledger) advanceEpoch(v *service, at uint64) {
 	if v.state == market.ServiceOpen {
 		if v.provider != 0 {
 			v.state = market.ServiceActive
-		} else if v.idleEpochs++; v.idleEpochs == v.terms.Epochs {
+		} else if v.idleEpochCount++; v.idleEpochCount == v.terms.Epochs {
 			l.endService(v)
 			return
 		}
 	}
-	l.schedule(satAdd(at, uint64(v.terms.EpochMS)), market.ExpireServiceEpoch, v.id)
+	l.scheduleExpiry(satAdd(at, uint64(v.terms.EpochMS)), market.ExpireServiceEpoch, v.id)
 }
 
-// openVerdict starts the verification of the epoch that is ending.
-func (l *Ledger) openVerdict(v *service, at uint64) {
+// startVerification starts the verification of the epoch that is ending.
+func (l *Ledger) startVerification(v *service, at uint64) {
 	j := v.verdicts[v.epoch]
 	if j == nil {
 		j = &verdict{votes: make(map[uint64]*vote)}
 		v.verdicts[v.epoch] = j
 	}
-	j.epoch, j.epochEnd, j.provider, j.open = v.epoch, at, v.provider, true
+	j.epoch, j.epochEnd, j.provider, j.isOpen = v.epoch, at, v.provider, true
 	j.startedLate = v.hasV7Rules && l.now > satAdd(at, l.windowMS(v, market.CommitTenths)/2)
 	if v.provider == 0 {
 		l.settleEpoch(v, j, market.None, 0)
@@ -328,7 +328,7 @@ func (l *Ledger) openVerdict(v *service, at uint64) {
 	if v.terms.Hire && l.devices[v.offers[v.provider].device].revoked {
 		j.cause = market.CauseRevoked
 	}
-	if l.rules > 1 {
+	if l.rulesVersion > 1 {
 		j.panel = slices.DeleteFunc(slices.Clone(j.panel), func(acct uint64) bool { return l.isAffiliated(v, j, acct) })
 	}
 	switch {
@@ -340,7 +340,7 @@ func (l *Ledger) openVerdict(v *service, at uint64) {
 	case v.terms.Mechanism == market.Voting && len(j.panel) == 0:
 		j.panel = l.drawPanel(v)
 	}
-	l.schedule(satAdd(at, l.windowMS(v, market.FinalTenths)), market.ExpireVerdict, v.id)
+	l.scheduleExpiry(satAdd(at, l.windowMS(v, market.FinalTenths)), market.ExpireVerdict, v.id)
 }
 
 // drawPanel draws the voters for the epoch that is ending, weighted by stake. It takes at most one voter per
@@ -351,17 +351,17 @@ func (l *Ledger) drawPanel(v *service) []uint64 {
 	var pool, panel []uint64
 	for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
 		a := l.accounts[acct]
-		if a.hasRole(market.Voter) && a.stake > 0 && a.stake >= l.param(market.VoterStake, v.openPosition) &&
+		if a.hasRole(market.Voter) && a.stake > 0 && a.stake >= l.paramAt(market.VoterStake, v.openPosition) &&
 			!slices.Contains(parties, a.org) {
 			pool = append(pool, acct)
 		}
 	}
-	seats := int(l.param(market.PanelSize, v.openPosition))
+	seats := int(l.paramAt(market.PanelSize, v.openPosition))
 	unknown := seats / 3
 	draw := randomStream{seed: hash("BFTMKT/panel/v1", v.id, v.epoch, l.beacon.value)}
 	for len(panel) < seats {
 		if unknown == 0 {
-			pool = slices.DeleteFunc(pool, func(acct uint64) bool { return l.accounts[acct].score < 9 })
+			pool = slices.DeleteFunc(pool, func(acct uint64) bool { return l.accounts[acct].credibilityScore < 9 })
 		}
 		all := uint64(0)
 		for _, acct := range pool {
@@ -376,7 +376,7 @@ func (l *Ledger) drawPanel(v *service) []uint64 {
 		}
 		drawn := l.accounts[pool[i]]
 		panel = append(panel, pool[i])
-		if drawn.score < 9 {
+		if drawn.credibilityScore < 9 {
 			unknown--
 		}
 		pool = slices.DeleteFunc(pool, func(acct uint64) bool { return l.accounts[acct].org == drawn.org })
@@ -402,9 +402,9 @@ func (l *Ledger) settleEpoch(v *service, j *verdict, result market.Verdict, qual
 		j.cause = market.NoCause
 		p := l.accounts[j.provider]
 		client.balance += v.terms.PriceMax - j.price
-		p.reputation += (fullBps - p.reputation) / l.param(market.RepGainDivisor, v.openPosition)
-		bonus := min(max(shareInBps(l.treasury, l.param(market.KittyBps, v.openPosition)),
-			l.param(market.KittyMin, v.openPosition)), l.treasury)
+		p.reputation += (fullBps - p.reputation) / l.paramAt(market.RepGainDivisor, v.openPosition)
+		bonus := min(max(applyBps(l.treasury, l.paramAt(market.KittyBps, v.openPosition)),
+			l.paramAt(market.KittyMin, v.openPosition)), l.treasury)
 		if v.hasV5Rules {
 			bonus = min(bonus, v.bonusPool)
 			v.bonusPool -= bonus
@@ -414,12 +414,12 @@ func (l *Ledger) settleEpoch(v *service, j *verdict, result market.Verdict, qual
 	case market.Fail:
 		client.balance += v.terms.PriceMax
 		if o := v.offers[j.provider]; o != nil {
-			l.fineOffer(v, o, shareInBps(o.stake, l.param(market.SlashBps, v.openPosition)))
+			l.fineOffer(v, o, applyBps(o.stake, l.paramAt(market.SlashBps, v.openPosition)))
 		}
 		l.reduceReputation(j.provider, v.openPosition)
 	}
-	l.unschedule(satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)), market.ExpireVerdict, v.id)
-	j.open, j.settled = false, true
+	l.cancelExpiry(satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)), market.ExpireVerdict, v.id)
+	j.isOpen, j.settled = false, true
 	if v.hasV7Rules && j.provider != 0 {
 		l.requeue(v, j.provider, result)
 	}
@@ -428,9 +428,9 @@ func (l *Ledger) settleEpoch(v *service, j *verdict, result market.Verdict, qual
 		o.verdictCount++
 		running := v.state == market.ServiceActive && v.epoch < v.terms.Epochs && v.provider == j.provider
 		if result == market.Pass {
-			o.failures = 0
+			o.consecutiveFailures = 0
 		} else if v.hasV6Rules {
-			o.failures++
+			o.consecutiveFailures++
 			l.handleProviderFailure(v, o, running, short)
 		}
 		if !v.hasV6Rules && running && (result == market.Fail || o.meanQuality() < uint64(v.terms.QMin)) {
@@ -477,11 +477,11 @@ func (l *Ledger) endService(v *service) {
 			l.endOffer(v, acct)
 		}
 		if retire = max(retire, o.unlockAt); o.finesPaid > 0 && !o.isStakeRetained {
-			retire = max(retire, satAdd(o.unlockAt, l.param(market.TUnbond, v.openPosition)))
+			retire = max(retire, satAdd(o.unlockAt, l.paramAt(market.TUnbond, v.openPosition)))
 		}
 	}
-	if l.rules > 2 {
-		l.schedule(retire, market.ExpirePrune, v.id)
+	if l.rulesVersion > 2 {
+		l.scheduleExpiry(retire, market.ExpirePrune, v.id)
 	}
 }
 
@@ -489,7 +489,7 @@ func (l *Ledger) endService(v *service) {
 // awaits verification by mechanism m.
 func (l *Ledger) pendingVerdict(id market.ID, epoch uint32, m market.Mechanism) (*service, *verdict) {
 	v := l.services[id]
-	if v == nil || v.terms.Mechanism != m || v.verdicts[epoch] == nil || !v.verdicts[epoch].open {
+	if v == nil || v.terms.Mechanism != m || v.verdicts[epoch] == nil || !v.verdicts[epoch].isOpen {
 		return v, nil
 	}
 	return v, v.verdicts[epoch]
@@ -501,7 +501,7 @@ func (l *Ledger) verdictCommit(p *market.VerdictCommit) market.Code {
 	if j == nil || l.now >= satAdd(j.epochEnd, l.windowMS(v, market.CommitTenths)) {
 		return market.ErrWindow
 	}
-	stake := l.param(market.VoterStake, v.openPosition)
+	stake := l.paramAt(market.VoterStake, v.openPosition)
 	switch {
 	case !slices.Contains(j.panel, acct):
 		return market.ErrNotInPanel
@@ -541,14 +541,14 @@ func (l *Ledger) verdictReveal(p *market.VerdictReveal) market.Code {
 
 func (l *Ledger) verdictFinalize(p *market.VerdictFinalize) market.Code {
 	v := l.services[p.Service]
-	if v == nil || v.verdicts[p.Epoch] == nil || !v.verdicts[p.Epoch].open {
+	if v == nil || v.verdicts[p.Epoch] == nil || !v.verdicts[p.Epoch].isOpen {
 		return market.ErrNotDue
 	}
 	j := v.verdicts[p.Epoch]
 	final := l.now >= satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths))
 	reveal := satAdd(j.epochEnd, l.windowMS(v, market.CommitTenths))
 	closed := l.now >= satAdd(reveal, l.windowMS(v, market.RevealTenths)) || l.now >= reveal && !slices.ContainsFunc(j.voters(), func(acct uint64) bool { return !j.votes[acct].revealed })
-	if v.terms.Mechanism == market.Voting && (closed || final) && l.tally(v, j) {
+	if v.terms.Mechanism == market.Voting && (closed || final) && l.tallyAndSettle(v, j) {
 		return market.OK
 	}
 	if !final {
@@ -562,10 +562,10 @@ func (l *Ledger) verdictFinalize(p *market.VerdictFinalize) market.Code {
 func (l *Ledger) expireVerdict(v *service, deadline uint64) {
 	for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
 		j := v.verdicts[e]
-		if !j.open || satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)) != deadline {
+		if !j.isOpen || satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)) != deadline {
 			continue
 		}
-		if v.terms.Mechanism != market.Voting || !l.tally(v, j) {
+		if v.terms.Mechanism != market.Voting || !l.tallyAndSettle(v, j) {
 			l.settleWithoutResult(v, j)
 		}
 		return
@@ -596,18 +596,18 @@ func votingWeight(score uint32) uint64 { return max(uint64(score/3), 3) - 1 }
 // countedBallot returns a vote's ballot as it enters the tally. If the ledger parameter QMode is 1, the ballot's
 // quality is ignored.
 func (l *Ledger) countedBallot(v *service, x *vote) ballot {
-	if l.param(market.QMode, v.openPosition) == 1 {
+	if l.paramAt(market.QMode, v.openPosition) == 1 {
 		return ballot{verdict: x.result.verdict}
 	}
 	return x.result
 }
 
-// tally counts the votes on a service epoch, and settles the epoch if one result has enough support. It reports whether
+// tallyAndSettle counts the votes on a service epoch, and settles the epoch if one result has enough support. It reports whether
 // the epoch was settled.
 //
 // The support g of a result is the product of its voters' weights. A result wins if g/(1+Σg) > 1 - 1/trust, where Σg is
-// summed over all results and trust is set in the service's terms.
-func (l *Ledger) tally(v *service, j *verdict) bool {
+// summed over all results and "trust" is a parameter in the service's terms.
+func (l *Ledger) tallyAndSettle(v *service, j *verdict) bool {
 	if v.quorum > 0 {
 		return l.settleIfQuorum(v, j)
 	}
@@ -620,7 +620,7 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 				products[b] = big.NewInt(1)
 				results = append(results, b)
 			}
-			products[b].Mul(products[b], new(big.Int).SetUint64(votingWeight(l.accounts[acct].score)))
+			products[b].Mul(products[b], new(big.Int).SetUint64(votingWeight(l.accounts[acct].credibilityScore)))
 		}
 	}
 	for _, b := range results {
@@ -643,20 +643,20 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 	for _, acct := range voted {
 		x, a := j.votes[acct], l.accounts[acct]
 		if x.revealed && l.countedBallot(v, x) == result {
-			log[acct] = uint64(bits.Len64(votingWeight(a.score)) - 1)
+			log[acct] = uint64(bits.Len64(votingWeight(a.credibilityScore)) - 1)
 			logs += log[acct]
 			a.stake += x.lockedStake
-			if len(voted) > 1 && a.score < 1<<32-1 {
-				a.score++
+			if len(voted) > 1 && a.credibilityScore < 1<<32-1 {
+				a.credibilityScore++
 			}
 		} else {
 			pool += x.lockedStake
-			a.score = uint32(uint64(a.score) * 2 / 3)
+			a.credibilityScore = uint32(uint64(a.credibilityScore) * 2 / 3)
 		}
 		x.lockedStake = 0
 	}
 	quality := uint64(result.quality)
-	if l.param(market.QMode, v.openPosition) == 1 && result.verdict == market.Pass {
+	if l.paramAt(market.QMode, v.openPosition) == 1 && result.verdict == market.Pass {
 		quality = fullBps
 	}
 	l.settleEpoch(v, j, result.verdict, quality)
@@ -697,17 +697,17 @@ func (l *Ledger) isAffiliated(v *service, j *verdict, acct uint64) bool {
 // retainedVerdict returns the verdict on an epoch, or nil if it was pruned. From version 3 of the rules, the ledger
 // keeps only the last 64 settled verdicts.
 func (l *Ledger) retainedVerdict(v *service, epoch uint32) *verdict {
-	if l.rules > 2 && v.isSettledBefore(epoch+65) {
+	if l.rulesVersion > 2 && v.isSettledBefore(epoch+65) {
 		return nil
 	}
 	return v.verdicts[epoch]
 }
 
-// checkDelay checks the delay in a report. late is true if the delay exceeds the service's bound. missing is true if
-// the service has a bound but the report has no delay.
+// checkDelay checks the delay in a report. The result "late" is true if the delay exceeds the service's bound. The
+// result "missing" is true if the service has a bound but the report has no delay.
 func (l *Ledger) checkDelay(v *service, delay uint16) (late, missing bool) {
 	bound := v.terms.DelayMS
-	if l.rules == 1 || bound == 0 {
+	if l.rulesVersion == 1 || bound == 0 {
 		return false, false
 	}
 	return delay > bound, delay == 0
@@ -720,7 +720,7 @@ func (l *Ledger) sampleReport(p *market.SampleReport) market.Code {
 		return market.ErrRole
 	case v == nil:
 		return market.ErrNotDue
-	case l.rules > 1 && l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), l.tx.Sender):
+	case l.rulesVersion > 1 && l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), l.tx.Sender):
 		return market.ErrRole
 	case p.K != v.terms.SampleK || p.Fails > p.K:
 		return market.ErrSampleSize
@@ -735,13 +735,13 @@ func (l *Ledger) sampleReport(p *market.SampleReport) market.Code {
 	if p.K > 0 {
 		quality = uint64(p.K-p.Fails) * fullBps / uint64(p.K)
 	}
-	return l.settleByReport(v, j, p.Cause, late, uint64(p.Fails) <= l.param(market.SampleC, v.openPosition), quality)
+	return l.settleByReport(v, j, p.Cause, late, uint64(p.Fails) <= l.paramAt(market.SampleC, v.openPosition), quality)
 }
 
 func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 	v, j := l.pendingVerdict(p.Service, p.Epoch, market.TEE)
 	biased := func(acct uint64) bool {
-		return l.rules > 1 && v != nil && l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), acct)
+		return l.rulesVersion > 1 && v != nil && l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), acct)
 	}
 	if biased(l.tx.Sender) || v.excludesReporter(l.tx.Sender) {
 		return market.ErrRole
@@ -791,7 +791,7 @@ func (l *Ledger) uptimeReport(p *market.UptimeReport) market.Code {
 	if l.isAffiliated(v, l.retainedVerdict(v, p.Epoch), l.tx.Sender) || v.excludesReporter(l.tx.Sender) {
 		return market.ErrRole
 	}
-	if j == nil || !j.open || p.UpMS > p.TotalMS || p.TotalMS != uint64(v.terms.EpochMS) ||
+	if j == nil || !j.isOpen || p.UpMS > p.TotalMS || p.TotalMS != uint64(v.terms.EpochMS) ||
 		!v.isSettledBefore(p.Epoch) {
 		return market.ErrReportGap
 	}

@@ -108,7 +108,7 @@ func (l *Ledger) serviceNotice(p *market.ServiceNotice) market.Code {
 // epochs among the last eight. Under earlier rules the limit is three failures in a row, and the services in the
 // genesis state are exempt.
 func (v *service) failedTooOften(o *offer) bool {
-	return !v.hasV7Rules && o.failures >= 3 && v.openPosition > 0 || o.countUnpaid(8) >= 3
+	return !v.hasV7Rules && o.consecutiveFailures >= 3 && v.openPosition > 0 || o.countUnpaid(8) >= 3
 }
 
 // handleProviderFailure replaces a service's failed provider, but only during the first quarter of the current epoch.

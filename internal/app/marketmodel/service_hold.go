@@ -14,18 +14,18 @@ func billedUnits(amount, unit uint64) uint64 { return (max(amount, 1)-1)/unit + 
 // servicePriceAndDeposit returns the hourly price of keeping a new service open, and the deposit that the client locks
 // to pay that price.
 func (l *Ledger) servicePriceAndDeposit(p *market.ServicePost) (rate, deposit uint64) {
-	if l.rules < 7 {
+	if l.rulesVersion < 7 {
 		return 0, 0
 	}
 	rate = mulDiv(l.currentParam(market.HoldPrice), billedUnits(p.MinStake, l.currentParam(market.StakeRef)), 1)
 	rate = mulDiv(rate, billedUnits(l.currentParam(market.TickPeriod), max(uint64(p.EpochMS), 1)), 1)
 	life := mulDiv(uint64(p.EpochMS), 20*uint64(p.Epochs)+l.currentParam(market.FinalTenths), 10)
-	return rate, mulDiv(rate, billedUnits(life, hour), 1)
+	return rate, mulDiv(rate, billedUnits(life, hourMS), 1)
 }
 
 // keepOpenCost returns the price of keeping the service open for ms milliseconds, billed per started hour.
 func (v *service) keepOpenCost(ms uint64) uint64 {
-	return mulDiv(v.hourlyKeepOpenPrice, billedUnits(ms, hour), 1)
+	return mulDiv(v.hourlyKeepOpenPrice, billedUnits(ms, hourMS), 1)
 }
 
 // isSolvent reports whether a provider's stake is at least twice the cost of keeping the service open for one epoch.
@@ -53,7 +53,7 @@ func (l *Ledger) fineOffer(v *service, o *offer, amount uint64) {
 func (l *Ledger) lastVerdictDeadline(v *service, acct uint64) uint64 {
 	at := satAdd(l.now, 1)
 	for epoch := range v.epoch {
-		if j := v.verdicts[epoch]; j.open && j.provider == acct {
+		if j := v.verdicts[epoch]; j.isOpen && j.provider == acct {
 			at = max(at, satAdd(j.epochEnd, l.windowMS(v, market.FinalTenths)))
 		}
 	}
@@ -68,8 +68,8 @@ func (l *Ledger) retainStake(v *service, acct uint64) {
 		l.accounts[acct].stake += o.stake - o.finesPaid
 		o.stake = o.finesPaid
 	}
-	o.isStakeRetained, o.unlockAt = true, satAdd(o.unlockAt, l.param(market.TUnbond, v.openPosition))
-	l.schedule(o.unlockAt, market.ExpireUnbonding, v.id)
+	o.isStakeRetained, o.unlockAt = true, satAdd(o.unlockAt, l.paramAt(market.TUnbond, v.openPosition))
+	l.scheduleExpiry(o.unlockAt, market.ExpireUnbonding, v.id)
 }
 
 func (l *Ledger) reportInconclusive(v *service, j *verdict) market.Code {
@@ -78,7 +78,7 @@ func (l *Ledger) reportInconclusive(v *service, j *verdict) market.Code {
 		return b.account == acct && b.from <= l.now && l.now < b.until
 	})
 	switch {
-	case j == nil || !j.open:
+	case j == nil || !j.isOpen:
 		return market.ErrWindow
 	case v.excludesReporter(acct), v.auditor == 0 && !attests, !l.sender().hasRole(market.Auditor),
 		l.isAffiliated(v, j, acct):

@@ -21,11 +21,11 @@ func (o *offer) countUnpaid(last int) (n int) {
 	return n
 }
 
-func (v *service) hasFailed(o *offer) bool {
-	return o.failures > 0 || o.meanQuality() < uint64(v.terms.QMin)
+func (v *service) hasProviderFailed(o *offer) bool {
+	return o.consecutiveFailures > 0 || o.meanQuality() < uint64(v.terms.QMin)
 }
 
-// enqueueOffer places a new offer in the queue. old is the provider's previous offer, or nil.
+// enqueueOffer places a new offer in the queue. The parameter "old" is the provider's previous offer, or nil.
 func (v *service) enqueueOffer(o, old *offer, promised uint16) {
 	if o.queuePosition = uint64(v.currentEpoch() + 1); old == nil {
 		return

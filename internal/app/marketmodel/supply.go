@@ -12,12 +12,12 @@ import (
 type parcel struct {
 	id                          market.ID
 	custodian, receiver, sensor uint64
-	contents                    contents
+	contents                    parcelContents
 	eventChainHead              market.Hash // head of the hash chain of all events
 	events                      []event     // events that have not been pruned
 }
 
-type contents struct {
+type parcelContents struct {
 	root  market.Hash
 	count uint16
 }
@@ -29,13 +29,13 @@ type event struct {
 
 // shipment is the escrow that holds the payment for a parcel.
 type shipment struct {
-	buyer, shipper uint64
-	terms          market.ShipmentEscrow
-	state          market.ShipmentState
-	tempExcursions uint32
-	openPosition   uint64 // ledger position at opening; 0 before version 5 of the rules
-	deposit        uint64
-	pruneAt        uint64 // when an escrow that has ended is pruned
+	buyer, shipper            uint64
+	terms                     market.ShipmentEscrow
+	state                     market.ShipmentState
+	temperatureExcursionCount uint32
+	openPosition              uint64 // ledger position at opening; 0 before version 5 of the rules
+	deposit                   uint64
+	pruneAt                   uint64 // time at which the escrow is pruned, once it has ended
 }
 
 // awaitsDelivery reports whether an escrow, which may be nil, still waits for the delivery.
@@ -49,7 +49,7 @@ func (s *shipment) isShipperUnconfirmed(p *market.EpcisAnchor) bool {
 	return s.openPosition != 0 && s.terms.Payee == 0 && p.ReadPoint != s.shipper
 }
 
-const eventPruneBatch = 256 // maximum number of events that are pruned at once
+const eventPruneBatchSize = 256 // maximum number of events that are pruned at once
 
 // changesContents reports whether an event changes a parcel's contents.
 func changesContents(p *market.EpcisAnchor, v *parcel) bool {
@@ -59,14 +59,14 @@ func changesContents(p *market.EpcisAnchor, v *parcel) bool {
 	case v == nil:
 		return false
 	}
-	listed := contents{p.EpcRoot, p.EpcCount}
-	return p.EventType == market.AggregationEvent && p.Action == market.ActionAdd || listed != contents{} && listed != v.contents
+	listed := parcelContents{p.EpcRoot, p.EpcCount}
+	return p.EventType == market.AggregationEvent && p.Action == market.ActionAdd || listed != parcelContents{} && listed != v.contents
 }
 
 // isFirstPacking reports whether, in event p, the custodian fills a parcel that is empty and not in transit.
 func (l *Ledger) isFirstPacking(p *market.EpcisAnchor, v *parcel) bool {
 	packs := p.BizStep == market.Commissioning && p.EventType == market.AggregationEvent && p.Action == market.ActionAdd
-	empty := v != nil && v.contents == contents{}
+	empty := v != nil && v.contents == parcelContents{}
 	return l.hasRulesVersion5() && packs && p.EpcCount > 0 && empty && v.custodian == l.tx.Sender && v.receiver == 0
 }
 
@@ -88,7 +88,7 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	// ReadPoint holds an account number in a shipping event (the receiver), and optionally in a commissioning event
 	// (the sensor).
 	names := p.BizStep == market.Shipping || p.BizStep == market.Commissioning && p.ReadPoint != 0
-	escrow, fee := l.shipments[p.Parent], l.reservationCost(hour)
+	escrow, fee := l.shipments[p.Parent], l.reservationCost(hourMS)
 	switch {
 	case v != nil && slices.ContainsFunc(v.events, func(e event) bool { return e.hash == p.EventHash }):
 		return market.ErrDuplicateEvent
@@ -107,12 +107,12 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	switch p.BizStep {
 	case market.Commissioning:
 		if v != nil {
-			v.contents = contents{p.EpcRoot, p.EpcCount}
+			v.contents = parcelContents{p.EpcRoot, p.EpcCount}
 			break
 		}
 		l.sender().balance -= fee
 		l.treasury += fee
-		v = &parcel{id: p.Parent, custodian: acct, sensor: p.ReadPoint, contents: contents{p.EpcRoot, p.EpcCount}}
+		v = &parcel{id: p.Parent, custodian: acct, sensor: p.ReadPoint, contents: parcelContents{p.EpcRoot, p.EpcCount}}
 		l.parcels[v.id] = v
 	case market.Shipping:
 		v.receiver = p.ReadPoint
@@ -122,7 +122,7 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 	}
 	v.eventChainHead = hash("BFTMKT/event/v1", v.id, v.eventChainHead, acct, uint16(p.BizStep), p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, l.now)
 	if len(v.events) == 0 {
-		l.schedule(l.pruneTime(), market.ExpireParcel, v.id)
+		l.scheduleExpiry(l.pruneTime(), market.ExpireParcel, v.id)
 	}
 	v.events = append(v.events, event{p.EventHash, l.now})
 	if s := l.shipments[v.id]; s != nil && s.state == market.ShipmentLocked {
@@ -139,11 +139,11 @@ func (l *Ledger) applyEventToEscrow(s *shipment, p *market.EpcisAnchor) {
 	case p.BizStep == market.Shipping && s.shipper == 0:
 		s.shipper = l.tx.Sender
 	case p.BizStep == market.SensorReporting && int(p.Disposition)-1000 > int(s.terms.MaxTemp):
-		s.tempExcursions++
+		s.temperatureExcursionCount++
 	case p.BizStep == market.Receiving && l.tx.Sender == s.terms.Consignee && !s.isShipperUnconfirmed(p):
 		earned := s.terms.Amount
-		if s.tempExcursions > 0 {
-			earned -= shareInBps(earned, uint64(s.terms.PenaltyBps))
+		if s.temperatureExcursionCount > 0 {
+			earned -= applyBps(earned, uint64(s.terms.PenaltyBps))
 		}
 		l.accounts[s.shipper].balance += earned
 		l.endShipment(s, market.ShipmentDelivered, s.terms.Amount-earned)
@@ -153,11 +153,11 @@ func (l *Ledger) applyEventToEscrow(s *shipment, p *market.EpcisAnchor) {
 // pruneEvents deletes a parcel's events whose retention period has ended, and schedules the next pruning.
 func (l *Ledger) pruneEvents(v *parcel) {
 	due := func() uint64 { return satAdd(v.events[0].time, l.currentParam(market.TRetain)) }
-	for n := 0; n < eventPruneBatch && len(v.events) > 0 && due() <= l.now; n++ {
+	for n := 0; n < eventPruneBatchSize && len(v.events) > 0 && due() <= l.now; n++ {
 		v.events = v.events[1:]
 	}
 	if len(v.events) > 0 {
-		l.schedule(max(due(), satAdd(l.now, 1)), market.ExpireParcel, v.id)
+		l.scheduleExpiry(max(due(), satAdd(l.now, 1)), market.ExpireParcel, v.id)
 	}
 }
 
@@ -178,7 +178,7 @@ func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
 		return market.ErrLimit
 	}
 	if old != nil {
-		l.unschedule(old.pruneAt, market.ExpirePurchaseOrder, p.Parcel)
+		l.cancelExpiry(old.pruneAt, market.ExpirePurchaseOrder, p.Parcel)
 	}
 	s := &shipment{
 		buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked, openPosition: l.zeroBeforeV5(l.appliedCount),
@@ -189,18 +189,18 @@ func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
 	}
 	l.sender().balance -= p.Amount + deposit
 	l.shipments[p.Parcel] = s
-	l.schedule(p.Deadline, market.ExpirePurchaseOrder, p.Parcel)
+	l.scheduleExpiry(p.Deadline, market.ExpirePurchaseOrder, p.Parcel)
 	return market.OK
 }
 
 // endShipment ends an escrow, and refunds to the buyer the amount that the shipper has not earned.
 func (l *Ledger) endShipment(s *shipment, state market.ShipmentState, rest uint64) {
-	l.unschedule(s.terms.Deadline, market.ExpirePurchaseOrder, s.terms.Parcel)
+	l.cancelExpiry(s.terms.Deadline, market.ExpirePurchaseOrder, s.terms.Parcel)
 	refund := min(s.deposit, s.terms.Amount-rest)
 	l.accounts[s.buyer].balance += rest + refund
 	l.treasury += s.deposit - refund
 	s.state, s.pruneAt = state, l.pruneTime()
-	l.schedule(l.pruneTime(), market.ExpirePurchaseOrder, s.terms.Parcel)
+	l.scheduleExpiry(l.pruneTime(), market.ExpirePurchaseOrder, s.terms.Parcel)
 }
 
 func (l *Ledger) expireShipment(s *shipment) {
