@@ -61,11 +61,11 @@ func (c *conn) checkDestination(f *protocols.Frame, size int) (to destination, e
 	if c.h.isGuest(c.peer.member) && (f.To != c.h.self.First || f.Type.Seal != protocols.SealNone) {
 		return to, violationf("a leaf may not send a %s to node %d", f.Type.Name, f.To)
 	}
-	if !c.peer.local {
+	if !c.peer.isSelf {
 		c.uncountedFrames++
 		c.uncountedBytes += uint64(size)
 	}
-	if to = c.h.destination(f.To); to.keys == nil {
+	if to = c.h.destinationOf(f.To); to.keys == nil {
 		return to, violationf("a %s is for node %d, which is not in this process", f.Type.Name, f.To)
 	}
 	return to, nil
@@ -116,7 +116,7 @@ func (c *conn) addToBatch(f *protocols.Frame, to destination, size int) error {
 }
 
 // collectSignatures queues a message's signatures for verifySignatures. It also queues prechecks: signatures that the
-// message's handler is likely to verify.
+// message's handler is likely to verify, and that are verified ahead of time.
 func (c *conn) collectSignatures(f *protocols.Frame, batch, item int32, good bool) {
 	for i := range c.authParts {
 		if c.authParts[i].Kind == protocols.PartSignature {
@@ -137,8 +137,9 @@ func (c *conn) collectSignatures(f *protocols.Frame, batch, item int32, good boo
 	}
 }
 
-// precheckPause is how long a connection stops verifying signatures ahead of the handler (prechecks) after one of them
-// was invalid. The handler may simply ignore such a peer, in which case further prechecks would be wasted work.
+// precheckPause is how long a connection stops verifying signatures ahead of the handler (prechecks) after a precheck
+// has found an invalid signature. The handler may simply ignore such a peer, in which case further prechecks would be
+// wasted work.
 const precheckPause = time.Minute
 
 // verifySignatures verifies all collected signatures together, which is cheaper than verifying them individually. It
@@ -184,7 +185,7 @@ func (c *conn) deliver() error {
 	}
 	c.h.counters.framesIn[c.class].Add(c.uncountedFrames)
 	c.h.counters.bytesIn[c.class].Add(c.uncountedBytes)
-	c.uncountedFrames, c.uncountedBytes, c.batchArrivedAt = 0, 0, 0
+	c.uncountedFrames, c.uncountedBytes, c.batchArrivedAtMicros = 0, 0, 0
 	for i := range c.laneBatches {
 		if b := &c.laneBatches[i]; len(b.items) > 0 {
 			b.lane.pushAll(queueByClass[c.class], b.items)
@@ -199,7 +200,7 @@ func (c *conn) deliver() error {
 func (c *conn) reportGap(n uint64) {
 	from := c.peer.member.First
 	if c.h.isGuest(c.peer.member) {
-		if to := c.h.destination(c.h.self.First); to.keys != nil {
+		if to := c.h.destinationOf(c.h.self.First); to.keys != nil {
 			c.h.notices.add(noticeKey{to.lane, to.nodeIndex, from, protocols.Lost}, n)
 		}
 		return
@@ -210,7 +211,7 @@ func (c *conn) reportGap(n uint64) {
 	for _, a := range c.h.agents {
 		c.h.notices.add(noticeKey{a.lane, 0, from, protocols.Lost}, n)
 	}
-	for _, p := range c.h.pools {
+	for _, p := range c.h.clientPools {
 		for i := range p.nodes {
 			c.h.notices.add(noticeKey{p.lane, int32(i), from, protocols.Lost}, n)
 		}
@@ -225,7 +226,7 @@ type destination struct {
 	keys      auth.Keys // nil if the node is not in this process
 }
 
-func (h *Host) destination(to protocols.NodeID) destination {
+func (h *Host) destinationOf(to protocols.NodeID) destination {
 	if h.replica != nil && to == h.self.First {
 		return destination{lane: h.replica.lanes[0], isReplica: true, keys: h.keys}
 	}
@@ -234,7 +235,7 @@ func (h *Host) destination(to protocols.NodeID) destination {
 			return destination{lane: a.lane, keys: a.env.keys}
 		}
 	}
-	for _, p := range h.pools {
+	for _, p := range h.clientPools {
 		if i := to - p.spec.First; i >= 0 && int(i) < p.spec.Count {
 			return destination{lane: p.lane, nodeIndex: int32(i), keys: p.envs[i].keys}
 		}
@@ -289,11 +290,11 @@ func (h *Host) checkInParallel(n int, check func(i int) bool) (bad []int, checke
 	var group sync.WaitGroup
 	var stops atomic.Bool
 	work := func(w int) {
-		if h.verifierPool.Acquire(h.ctx, 1) != nil {
+		if h.verifierSlots.Acquire(h.ctx, 1) != nil {
 			stops.Store(true)
 			return
 		}
-		defer h.verifierPool.Release(1)
+		defer h.verifierSlots.Release(1)
 		for i := w; i < n; i += workers {
 			if !check(i) {
 				mu.Lock()
@@ -315,9 +316,9 @@ func (h *Host) checkInParallel(n int, check func(i int) bool) (bad []int, checke
 // the same peer.
 const noticePeriod = time.Second
 
-// maxNotices bounds the number of entries in noticeThrottle.byKey. Once that map is full, an event with a new key
+// maxNoticeKeys bounds the number of entries in noticeThrottle.byKey. Once that map is full, an event with a new key
 // causes no notice, but is still counted in the statistics.
-const maxNotices = 1 << 14
+const maxNoticeKeys = 1 << 14
 
 type noticeKey struct {
 	lane      *lane
@@ -328,7 +329,7 @@ type noticeKey struct {
 
 type noticeState struct {
 	nextAllowedAt     time.Time
-	count             uint64
+	pendingCount      uint64
 	deliveryScheduled bool
 }
 
@@ -344,7 +345,7 @@ func (n *noticeThrottle) add(k noticeKey, count uint64) {
 	defer n.mu.Unlock()
 	st := n.byKey[k]
 	if st == nil {
-		if len(n.byKey) >= maxNotices {
+		if len(n.byKey) >= maxNoticeKeys {
 			return
 		}
 		if n.byKey == nil {
@@ -356,7 +357,7 @@ func (n *noticeThrottle) add(k noticeKey, count uint64) {
 			n.h.logger.Warn("messages from a peer failed authentication", "peer", k.peer, "node", n.h.self.String())
 		}
 	}
-	st.count += count
+	st.pendingCount += count
 	if st.deliveryScheduled {
 		return
 	}
@@ -375,8 +376,8 @@ func (n *noticeThrottle) add(k noticeKey, count uint64) {
 }
 
 func (n *noticeThrottle) deliver(k noticeKey, st *noticeState) {
-	m := &protocols.Notice{Kind: k.kind, Peer: k.peer, Count: st.count}
-	st.count, st.nextAllowedAt = 0, time.Now().Add(noticePeriod)
+	m := &protocols.Notice{Kind: k.kind, Peer: k.peer, Count: st.pendingCount}
+	st.pendingCount, st.nextAllowedAt = 0, time.Now().Add(noticePeriod)
 	k.lane.push(queueLocal, item{kind: itemLocal, nodeIndex: k.nodeIndex, fromLane: -1, msg: m})
 }
 

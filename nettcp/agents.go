@@ -57,7 +57,7 @@ func (h *Host) AddAgent(spec AgentSpec) error {
 }
 
 func (a *agent) start() {
-	boot := incarnationAt(a.lane.h.clock())
+	boot := incarnationAt(a.lane.h.wallClock())
 	a.lane.push(queueLocal, item{kind: itemCall, call: func() { a.lane.node.Start(a.lane.wrappedEnv, boot) }})
 	a.lane.h.spawn(a.lane.run)
 }

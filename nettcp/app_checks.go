@@ -16,21 +16,21 @@ import (
 type signatureChecks struct {
 	mu    sync.Mutex
 	queue checkqueue.Queue[verificationRequester]
-	// workerStarting is true while a new worker waits for a free core. No other worker is started meanwhile: the waiting
-	// worker starts the next worker itself if signatures remain in the queue.
+	// workerStarting is true while a new worker waits for a free core. No other worker is started meanwhile. Once the
+	// waiting worker has a core, it starts the next worker if signatures remain in the queue.
 	workerStarting bool
 	busyWorkers    int // number of workers that are verifying a batch
 }
 
 type verificationRequester struct {
-	env *env
-	id  uint64
+	env     *env
+	checkID uint64
 }
 
 // Check implements protocols.Env. The results of several calls may arrive in any order.
 func (e *env) Check(id uint64, checks []protocols.SigCheck) {
 	h := e.lane.h
-	e.lane.control.trackWork(1)
+	e.lane.controller.trackWork(1)
 	for range checks {
 		e.auth.Charge(protocols.OpAppVerify, 0)
 	}
@@ -52,7 +52,7 @@ func (h *Host) startSignatureWorker() {
 // verifySignatureBatch waits for a free core, then takes one batch of signatures from the queue and verifies it. It
 // delivers the results to the requesting nodes, unless the host is stopping.
 func (h *Host) verifySignatureBatch() {
-	running := h.verifierPool.Acquire(h.ctx, 1) == nil
+	running := h.verifierSlots.Acquire(h.ctx, 1) == nil
 	c := &h.signatureChecks
 	c.mu.Lock()
 	batch := c.queue.Take(runtime.GOMAXPROCS(0) - c.busyWorkers)
@@ -63,7 +63,7 @@ func (h *Host) verifySignatureBatch() {
 	var invalid []int
 	if running {
 		invalid = edverify.VerifyAll(batch.Checks)
-		h.verifierPool.Release(1)
+		h.verifierSlots.Release(1)
 	}
 
 	c.mu.Lock()
@@ -73,11 +73,11 @@ func (h *Host) verifySignatureBatch() {
 	for _, job := range complete {
 		e := job.Caller.env
 		if h.ctx.Err() == nil { // during shutdown, workers skip verification, so the result may be wrong
-			answer := &protocols.Checked{ID: job.Caller.id, Bad: job.Invalid}
+			answer := &protocols.Checked{ID: job.Caller.checkID, Bad: job.Invalid}
 			e.lane.push(queueLocal, item{
 				kind: itemLocal, nodeIndex: e.nodeIndex, from: e.self, fromLane: -1, path: e.path, msg: answer,
 			})
 		}
-		e.lane.control.trackWork(-1)
+		e.lane.controller.trackWork(-1)
 	}
 }

@@ -51,7 +51,7 @@ func appendBundle(dst []byte, list []frame, charge auth.Charge) []byte {
 	for i := range list {
 		size += entryHeaderSize + len(list[i].payload.body)
 	}
-	dst = appendControl(dst, controlBundle, bundleHeaderSize+len(first.path)+protocols.MACSize+size)
+	dst = appendControlHeader(dst, controlBundle, bundleHeaderSize+len(first.path)+protocols.MACSize+size)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(first.from))
 	dst = append(dst, byte(len(first.path)))
 	dst = append(dst, first.path...)
@@ -71,10 +71,10 @@ func appendBundle(dst []byte, list []frame, charge auth.Charge) []byte {
 
 // bundle is a received bundle.
 type bundle struct {
-	from    protocols.NodeID
-	path    string
-	mac     []byte
-	entries []byte
+	from           protocols.NodeID
+	path           string
+	mac            []byte
+	encodedEntries []byte
 }
 
 // bundleEntry is one message of a bundle.
@@ -91,19 +91,19 @@ func parseBundle(b []byte) (x bundle, ok bool) {
 	x.from = protocols.NodeID(binary.BigEndian.Uint32(b))
 	path := b[bundleHeaderSize:][:b[4]]
 	b = b[bundleHeaderSize+len(path):]
-	x.path, x.mac, x.entries = string(path), b[:protocols.MACSize], b[protocols.MACSize:]
+	x.path, x.mac, x.encodedEntries = string(path), b[:protocols.MACSize], b[protocols.MACSize:]
 	return x, true
 }
 
 // popEntry removes and returns the first message of a non-empty bundle. ok is false if the message is truncated.
 func (x *bundle) popEntry() (e bundleEntry, ok bool) {
-	b := x.entries
+	b := x.encodedEntries
 	if len(b) < entryHeaderSize || uint64(len(b)-entryHeaderSize) < uint64(binary.BigEndian.Uint32(b[6:])) {
 		return e, false
 	}
 	e.to, e.tag = protocols.NodeID(binary.BigEndian.Uint32(b)), protocols.Tag(binary.BigEndian.Uint16(b[4:]))
 	end := entryHeaderSize + int(binary.BigEndian.Uint32(b[6:]))
-	e.body, x.entries = b[entryHeaderSize:end], b[end:]
+	e.body, x.encodedEntries = b[entryHeaderSize:end], b[end:]
 	return e, true
 }
 
@@ -116,14 +116,14 @@ func (c *conn) unbundle(b []byte) error {
 	if !c.peer.member.Has(x.from) {
 		return violationf("a bundle names node %d as its sender", x.from)
 	}
-	first := protocols.NodeID(binary.BigEndian.Uint32(x.entries))
-	to := c.h.destination(first)
+	first := protocols.NodeID(binary.BigEndian.Uint32(x.encodedEntries))
+	to := c.h.destinationOf(first)
 	if to.keys == nil {
 		return violationf("a bundle is for node %d, which is not in this process", first)
 	}
-	sum := auth.SealSum(to.keys, c.countCryptoOp, protocols.SealMAC, x.entries)
+	sum := auth.SealSum(to.keys, c.countCryptoOp, protocols.SealMAC, x.encodedEntries)
 	good := auth.CheckSeal(to.keys, c.countCryptoOp, &bundleType, x.path, x.from, sum, x.mac)
-	for len(x.entries) > 0 {
+	for len(x.encodedEntries) > 0 {
 		e, ok := x.popEntry()
 		if !ok {
 			return violationf("truncated message in a bundle")

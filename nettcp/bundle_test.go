@@ -82,7 +82,7 @@ func TestNoBundlesForOlderReleases(t *testing.T) {
 		c.startAll()
 		c.startClients(0, 50, 16).wait(t)
 		for _, h := range c.hosts {
-			k := h.route(protocols.FirstClient, protocols.ClassClient)
+			k := h.existingLinkTo(protocols.FirstClient, protocols.ClassClient)
 			k.mu.Lock()
 			require.Equal(t, !former, k.conn.supportsBundles)
 			k.mu.Unlock()
@@ -97,14 +97,14 @@ func FuzzBundle(f *testing.F) {
 		if !ok {
 			return
 		}
-		left := len(x.entries)
-		for len(x.entries) > 0 {
+		left := len(x.encodedEntries)
+		for len(x.encodedEntries) > 0 {
 			e, ok := x.popEntry()
 			if !ok {
 				return
 			}
 			left -= entryHeaderSize + len(e.body)
-			require.Len(t, x.entries, left)
+			require.Len(t, x.encodedEntries, left)
 		}
 	})
 }

@@ -64,7 +64,7 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 	case spec.New == nil:
 		return fmt.Errorf("nettcp: ClientsSpec.New is missing")
 	}
-	for _, p := range h.pools {
+	for _, p := range h.clientPools {
 		if spec.First < p.spec.First+protocols.NodeID(p.spec.Count) && p.spec.First <= last {
 			return fmt.Errorf("nettcp: some of the clients %d to %d already exist", spec.First, last)
 		}
@@ -83,7 +83,7 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 		spec.Seed = binary.BigEndian.Uint64(b[:])
 	}
 	p := &clientPool{h: h, spec: spec, lane: newLane(h, 0, spec.First), queuedCalls: protocols.Turns{Outstanding: spec.Outstanding, Open: make([]int32, spec.Count)}}
-	p.lane.pool, p.lane.nodeLanes = p, []*lane{p.lane}
+	p.lane.clientPool, p.lane.nodeLanes = p, []*lane{p.lane}
 	keys, err := h.newKeyRing()
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 		p.unwrappedClients, p.envs = append(p.unwrappedClients, c), append(p.envs, e)
 		p.wrappedEnvs, p.nodes = append(p.wrappedEnvs, outer), append(p.nodes, n)
 	}
-	h.pools = append(h.pools, p)
+	h.clientPools = append(h.clientPools, p)
 	h.lanes = append(h.lanes, p.lane)
 	return nil
 }
@@ -119,12 +119,12 @@ func (p *clientPool) start(boot protocols.Boot) {
 }
 
 // StartLoads starts the load generators that have ClientsSpec.Hold set. If a callback is given, StartLoads calls it
-// with the start time before any of them runs.
+// with the start time before any generator runs.
 func (h *Host) StartLoads(began func(at protocols.Time)) {
 	if began != nil {
 		began(h.now())
 	}
-	for _, p := range h.pools {
+	for _, p := range h.clientPools {
 		if p.spec.Load != nil && p.spec.Hold {
 			p.lane.push(queueLocal, item{kind: itemCall, call: func() { p.spec.Load.Start(p, len(p.nodes)) }})
 		}
@@ -208,7 +208,7 @@ func (p *clientPool) Record(x protocols.Sample) {
 // Do runs f on the event loop of the pool that contains the given client, and waits until f returns. It returns false
 // if the host stops first.
 func (h *Host) Do(client protocols.NodeID, f func(env protocols.LoadEnv)) bool {
-	for _, p := range h.pools {
+	for _, p := range h.clientPools {
 		if client < p.spec.First || int(client-p.spec.First) >= p.spec.Count {
 			continue
 		}

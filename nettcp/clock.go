@@ -8,9 +8,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// clock returns the wall-clock time. The host uses it only to validate certificates and to choose the first timestamp
-// of clients without a stored incarnation (see incarnationAt). Timeouts, timers and deadlines use the monotonic clock.
-func (h *Host) clock() time.Time {
+// wallClock returns the wall-clock time. The host uses it only to validate certificates and to choose the first
+// timestamp of clients without a stored incarnation (see incarnationAt). Timeouts, timers and deadlines use the
+// monotonic clock.
+func (h *Host) wallClock() time.Time {
 	if f := h.cfg.Clock; f != nil {
 		return f()
 	}
@@ -18,7 +19,7 @@ func (h *Host) clock() time.Time {
 }
 
 // wallTime returns the wall-clock time in the form that nodes use.
-func (h *Host) wallTime() protocols.Time { return protocols.Time(h.clock().UnixNano()) }
+func (h *Host) wallTime() protocols.Time { return protocols.Time(h.wallClock().UnixNano()) }
 
 // elapsed returns the real monotonic time since the host was created, even if a Controller sets the time of its nodes.
 func (h *Host) elapsed() protocols.Time { return protocols.Time(time.Since(h.createdAt)) }

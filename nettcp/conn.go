@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// rawDial opens a TCP connection to a replica.
-func (h *Host) rawDial(ctx context.Context, to *Member) (net.Conn, error) {
+// dialTCP opens a TCP connection to a replica.
+func (h *Host) dialTCP(ctx context.Context, to *Member) (net.Conn, error) {
 	if h.cfg.Address != nil {
 		moved := *to
 		moved.Address = cmp.Or(h.cfg.Address(to.First), to.Address)
@@ -31,7 +31,7 @@ func (h *Host) rawDial(ctx context.Context, to *Member) (net.Conn, error) {
 		return h.cfg.Dial(ctx, to)
 	}
 	d := net.Dialer{KeepAliveConfig: keepAlive, Control: func(_, _ string, socket syscall.RawConn) error {
-		return limitRetransmission(socket, max(h.limits.Write, keepAlive.Idle+time.Duration(keepAlive.Count)*keepAlive.Interval))
+		return setRetransmissionTimeout(socket, max(h.limits.Write, keepAlive.Idle+time.Duration(keepAlive.Count)*keepAlive.Interval))
 	}}
 	return netaddr.Dial(ctx, &d, to.Address)
 }
@@ -62,11 +62,11 @@ func (h *Host) listen() error {
 		}
 	}
 	h.conns.add(ln)
-	h.spawn(func() { h.accept(ln) })
+	h.spawn(func() { h.acceptLoop(ln) })
 	return nil
 }
 
-func (h *Host) accept(ln net.Listener) {
+func (h *Host) acceptLoop(ln net.Listener) {
 	for {
 		raw, err := ln.Accept()
 		if err != nil {
@@ -172,7 +172,7 @@ func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.inboundConns > 0 && p.nonce != x.nonce {
+	if p.inboundConnCount > 0 && p.nonce != x.nonce {
 		if x.startUnixNano < p.startUnixNano && !h.isGuest(m) { // skipped for guests, whose clocks may be wrong
 			return nil, fmt.Sprintf("a newer process with the identity of %s is connected; every process needs its own identity", m)
 		}
@@ -184,7 +184,7 @@ func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
 		}
 	}
 	p.nonce, p.startUnixNano = x.nonce, x.startUnixNano
-	p.inboundConns++
+	p.inboundConnCount++
 	return p, ""
 }
 
@@ -194,19 +194,19 @@ func (h *Host) unregisterConn(p *peer, _ *conn) {
 	defer h.mu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.inboundConns--
-	if p.inboundConns == 0 && !p.member.First.IsReplica() {
+	p.inboundConnCount--
+	if p.inboundConnCount == 0 && !p.member.First.IsReplica() {
 		h.removeClient(p, io.EOF)
 	}
 }
 
 // conn is a connection that has completed the handshake.
 type conn struct {
-	h     *Host
-	peer  *peer
-	class protocols.Class
-	net   net.Conn
-	nonce uint64
+	h         *Host
+	peer      *peer
+	class     protocols.Class
+	net       net.Conn
+	peerNonce uint64
 
 	closed     atomic.Bool
 	closedCh   chan struct{} // closed together with the connection
@@ -226,7 +226,7 @@ type conn struct {
 	// frame.
 	finalFrameDue, finalFrameSent bool
 	successor                     *conn
-	finalFrameWritten             chan struct{} // closed when finalFrameSent is set
+	finalFrameSentCh              chan struct{} // closed when finalFrameSent is set
 	successorUnblocked            chan struct{} // closed when a successor connection may take over
 	unblockOnce                   sync.Once     // ensures that successorUnblocked is closed only once
 
@@ -238,19 +238,19 @@ type conn struct {
 
 	uncountedFrames, uncountedBytes uint64 // not yet added to the host's counters
 
-	envelope         protocols.Envelope
-	authParts        []protocols.Part
-	sealedBytes      []byte
-	auth             *auth.Auth // verifies the MACs and signatures inside messages, with the keys of authNode
-	authNode         protocols.NodeID
-	signatures       []protocols.Part // unverified signatures of the batched messages
-	signatureRefs    []signatureRef   // the message and part of each signature
-	precheckFailedAt time.Time        // when a signature that was verified ahead of its handler was last found invalid
-	countCryptoOp    auth.Charge
-	batchArrivedAt   uint32 // arrival time of the first batched request; 0 if none
-	requestKeys      []protocols.RequestKey
+	envelope             protocols.Envelope
+	authParts            []protocols.Part
+	sealedBytes          []byte
+	auth                 *auth.Auth // verifies the MACs and signatures inside messages, with the keys of authNode
+	authNode             protocols.NodeID
+	signatures           []protocols.Part // unverified signatures of the batched messages
+	signatureRefs        []signatureRef   // the message and part of each signature
+	precheckFailedAt     time.Time        // when a signature that was verified ahead of its handler was last found invalid
+	countCryptoOp        auth.Charge
+	batchArrivedAtMicros uint32 // arrival time of the first batched request; 0 if none
+	requestKeys          []protocols.RequestKey
 
-	lastHeartbeatSent uint64 // the value of Host.heartbeats when the writer last sent the height
+	lastHeartbeatSent uint64 // the value of Host.heartbeatCount when the writer last sent the height
 }
 
 // signatureRef locates a queued signature: it holds the indices of the batch in conn.laneBatches, of the message in
@@ -267,7 +267,7 @@ type laneBatch struct {
 func (h *Host) newUnshapedConn(t net.Conn, p *peer, class protocols.Class) *conn {
 	c := &conn{
 		h: h, countCryptoOp: h.counters.newOpCounter(), peer: p, class: class, net: t,
-		closedCh: make(chan struct{}), finalFrameWritten: make(chan struct{}), successorUnblocked: make(chan struct{}),
+		closedCh: make(chan struct{}), finalFrameSentCh: make(chan struct{}), successorUnblocked: make(chan struct{}),
 	}
 	c.credit.init(p.limits.creditFrames, p.limits.creditBytes)
 	return c
@@ -298,10 +298,10 @@ func (c *conn) close(why error) {
 		return
 	}
 	close(c.closedCh)
-	if !c.peer.local {
+	if !c.peer.isSelf {
 		c.h.counters.disconnects.Add(1)
 	}
-	c.credit.end()
+	c.credit.markClosed()
 	_ = c.net.Close() // the connection is unusable even if Close fails
 	switch {
 	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errPartitioned),
@@ -378,7 +378,7 @@ func (c *conn) read() error {
 
 func (c *conn) readFrames() error {
 	limits := c.peer.limits
-	buf := make([]byte, limits.bufferBytes)
+	buf := make([]byte, limits.readBufferBytes)
 	start, end := 0, 0
 	// Two variables describe a partly received frame:
 	//   - began: the arrival time of its first bytes.
@@ -389,8 +389,8 @@ func (c *conn) readFrames() error {
 		whole := 0 // total size of the frame at buf[start:]; 0 until known
 		if end-start >= 4 {
 			n := binary.BigEndian.Uint32(buf[start:])
-			if n > uint32(limits.frameBytes-4) || n < 2 {
-				return violationf("invalid frame length of %d bytes; 2 to %d are allowed", n, limits.frameBytes-4)
+			if n > uint32(limits.maxFrameBytes-4) || n < 2 {
+				return violationf("invalid frame length of %d bytes; 2 to %d are allowed", n, limits.maxFrameBytes-4)
 			}
 			whole = 4 + int(n)
 		}
@@ -413,8 +413,8 @@ func (c *conn) readFrames() error {
 		switch {
 		case start == end:
 			start, end = 0, 0
-			if len(buf) > 16*limits.bufferBytes {
-				buf = make([]byte, limits.bufferBytes)
+			if len(buf) > 16*limits.readBufferBytes {
+				buf = make([]byte, limits.readBufferBytes)
 			}
 		case start > 0 && (end == len(buf) || whole > len(buf)-start):
 			end = copy(buf, buf[start:end])
@@ -524,7 +524,7 @@ func (d *pendingRefund) flush() {
 	*d = pendingRefund{}
 }
 
-func (k *credit) end() {
+func (k *credit) markClosed() {
 	k.mu.Lock()
 	k.closed = true
 	k.mu.Unlock()

@@ -27,8 +27,8 @@ var (
 	errMaxAge     = errors.New("the connection reached its maximum age")
 )
 
-// rotate waits until an outbound connection is due for rotation, and opens its successor.
-func (h *Host) rotate(c *conn) {
+// rotateWhenDue waits until an outbound connection is due for rotation, and opens its successor.
+func (h *Host) rotateWhenDue(c *conn) {
 	t := time.NewTimer(withJitter(h.limits.Life))
 	defer t.Stop()
 	for failed := false; ; failed = true {
@@ -62,8 +62,8 @@ func (h *Host) rotate(c *conn) {
 // once.
 func withJitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// requestFinalFrame asks the writer to send the final frame on c and then switch to c's successor. The parameter next
-// is that successor, or nil if the peer opens it. requestFinalFrame returns false if the link no longer uses c.
+// requestFinalFrame asks the writer to send the final frame on c and then switch to c's successor, next. If the peer
+// opens the successor, next is nil. requestFinalFrame returns false if the link no longer uses c.
 func (k *link) requestFinalFrame(c, next *conn) bool {
 	k.mu.Lock()
 	ok := k.conn == c && !k.stopped
@@ -83,7 +83,7 @@ func (k *link) onFinalFrameSent(c *conn) {
 		k.conn = c.successor
 	}
 	k.mu.Unlock()
-	close(c.finalFrameWritten)
+	close(c.finalFrameSentCh)
 }
 
 // answerFinalFrame replies to the dialling side's final frame, and waits for that side to close the connection.
@@ -92,7 +92,7 @@ func (c *conn) answerFinalFrame() error {
 		return errReplaced
 	}
 	select {
-	case <-c.finalFrameWritten:
+	case <-c.finalFrameSentCh:
 	case <-c.closedCh:
 		return errReplaced
 	}

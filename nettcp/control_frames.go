@@ -25,14 +25,14 @@ const (
 	controlBundle
 )
 
-func appendControl(dst []byte, kind byte, size int) []byte {
+func appendControlHeader(dst []byte, kind byte, size int) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(2+1+size))
 	dst = binary.BigEndian.AppendUint16(dst, tagControl)
 	return append(dst, kind)
 }
 
 func appendGap(dst []byte, lost uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendControl(dst, controlGap, 8), lost)
+	return binary.BigEndian.AppendUint64(appendControlHeader(dst, controlGap, 8), lost)
 }
 
 // appendStatus appends the control frames that report to a peer this replica's watermark (durable log position) and
@@ -41,17 +41,17 @@ func appendGap(dst []byte, lost uint64) []byte {
 // The writer must call it after dequeuing the next messages. A message is queued only once its log records are durable,
 // so the watermark then covers all those messages.
 func (k *link) appendStatus(buf []byte, c *conn) []byte {
-	if !k.peer.member.First.IsReplica() || k.peer.local {
+	if !k.peer.member.First.IsReplica() || k.peer.isSelf {
 		return buf
 	}
 	if m := k.h.watermarks.own.Load(); m != nil && m.durableLSN != c.sentLSN {
 		c.sentLSN = m.durableLSN
-		buf = m.append(appendControl(buf, controlWatermark, watermarkSize))
+		buf = m.append(appendControlHeader(buf, controlWatermark, watermarkSize))
 	}
 	if f := k.h.cfg.Height; f != nil && k.class == protocols.ClassOrder {
-		if height, beat := f(), k.h.heartbeats.Load(); height != c.sentHeight || beat != c.lastHeartbeatSent {
+		if height, beat := f(), k.h.heartbeatCount.Load(); height != c.sentHeight || beat != c.lastHeartbeatSent {
 			c.sentHeight, c.lastHeartbeatSent = height, beat
-			buf = binary.BigEndian.AppendUint64(appendControl(buf, controlHeight, 8), height)
+			buf = binary.BigEndian.AppendUint64(appendControlHeader(buf, controlHeight, 8), height)
 		}
 	}
 	return buf
@@ -81,7 +81,7 @@ func (c *conn) onControlFrame(b []byte) error {
 		c.h.counters.reportedGaps.Add(1)
 		c.reportGap(max(binary.BigEndian.Uint64(b), 1))
 	case controlWatermark:
-		c.h.watermarks.update(c.peer.member.First, parseWatermark(b))
+		c.h.watermarks.updatePeer(c.peer.member.First, parseWatermark(b))
 	case controlHeight:
 		c.peer.height.Store(binary.BigEndian.Uint64(b))
 	case controlFinal:

@@ -155,8 +155,8 @@ func (c *Controller) interceptMessages(l *lane, queue int, its []item) {
 	defer c.mu.Unlock()
 	for _, it := range its {
 		to := l.self
-		if l.pool != nil {
-			to = l.pool.spec.First + protocols.NodeID(it.nodeIndex)
+		if l.clientPool != nil {
+			to = l.clientPool.spec.First + protocols.NodeID(it.nodeIndex)
 		}
 		c.pendingDeliveries = append(c.pendingDeliveries, &Delivery{From: it.from, To: to, Path: it.path, Type: it.msgType, Message: it.msg, lane: l, queue: queue, item: it})
 	}

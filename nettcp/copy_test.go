@@ -110,7 +110,7 @@ func backUpLargeState(t testing.TB, size, requests int, measure time.Duration) (
 	defer c.stop(h)
 	during, took = rate(func() bool { return len(came) > 0 })
 	cert := <-came
-	_, err = smr.Revive(h.pools[0].envs[0].Auth(), cfg, c.entry.Outstanding, state, cert.State)
+	_, err = smr.Revive(h.clientPools[0].envs[0].Auth(), cfg, c.entry.Outstanding, state, cert.State)
 	require.NoError(t, err)
 	state.Release()
 	return used.Load(), took, before, during

@@ -43,12 +43,12 @@ func (c *credentials) onlyAddsCAsTo(old *credentials) bool {
 // that a machine that boots with an old date does not reject all its peers. Moving the time forward is safe: keys are
 // pinned in the directory, so a certificate's NotBefore adds no protection.
 func (h *Host) certValidationTime() time.Time {
-	now := h.clock()
+	now := h.wallClock()
 	if now.Before(h.cfg.Since) {
 		now = h.cfg.Since
 	}
 	now = now.Add(-h.cfg.Back)
-	// The real time cannot be earlier than the start of this process's own certificate.
+	// The real time cannot be earlier than the NotBefore date of this process's own certificate.
 	if c := h.credentials.Load(); c != nil && now.Before(c.ownCert.NotBefore) {
 		now = c.ownCert.NotBefore
 	}

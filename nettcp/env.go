@@ -188,7 +188,7 @@ func (e *env) Emit(ev protocols.Event) {
 			l.stop()
 		}
 		reason := "this replica cannot start: " + ev.Note
-		if e.lane.h.startingLanes.Load() == 0 {
+		if e.lane.h.startingLaneCount.Load() == 0 {
 			reason = "this replica cannot continue: " + ev.Note
 		} else if o := e.lane.h.storage; o != nil && o.boot.Kind == protocols.Recovered {
 			reason = fmt.Sprintf("the log is intact, but this replica cannot recover from it: %s. Nothing was changed: "+
@@ -209,10 +209,10 @@ func (e *env) Emit(ev protocols.Event) {
 }
 
 func (e *env) Complete(c protocols.Completion) {
-	if e.lane.pool == nil {
+	if e.lane.clientPool == nil {
 		e.lane.panicf("node %d completes operation %d but is not a client", e.self, c.ID)
 	}
-	e.lane.pool.queueCompletion(e.nodeIndex, c)
+	e.lane.clientPool.queueCompletion(e.nodeIndex, c)
 }
 
 func (e *env) Sub(label string) protocols.Env {

@@ -17,9 +17,9 @@ import (
 // must be safe for concurrent use.
 //
 // A replica that has missed membership changes may be unable to connect for two reasons. It rejects the keys of new
-// members, and it may know fewer current members than Config.Confirm requires. A host therefore periodically offers an
-// exchange to every member that it is not connected to. The exchange needs only a certificate from the cluster's CA,
-// because membership proofs authenticate themselves.
+// members, and it may know too few current members to collect the watermarks that Config.Confirm requires. A host
+// therefore periodically offers an exchange to every member that it is not connected to. The exchange needs only a
+// certificate from the cluster's CA, because membership proofs authenticate themselves.
 type Epochs interface {
 	// Current returns the number of the last known epoch.
 	Current() uint64
@@ -32,7 +32,7 @@ type Epochs interface {
 const (
 	epochExchangeProtocol = "edgebft-epochs/1" // ALPN name
 	maxEpochProofBytes    = 8 << 20
-	exchangeTimeout       = time.Minute
+	epochExchangeTimeout  = time.Minute
 	minExchangePause      = 2 * time.Second
 	maxExchangePause      = 30 * time.Second
 )
@@ -86,7 +86,7 @@ func (h *Host) offerEpochExchanges(p *peer) {
 func (h *Host) dialEpochExchange(m *Member) bool {
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()
-	raw, err := h.rawDial(ctx, m)
+	raw, err := h.dialTCP(ctx, m)
 	if err != nil || !h.conns.add(raw) {
 		return false
 	}
@@ -115,7 +115,7 @@ func (h *Host) acceptEpochExchange(t *tls.Conn) {
 func (h *Host) exchangeEpochs(t *tls.Conn) {
 	defer t.Close()
 	own, other := h.cfg.Epochs.Current(), uint64(0)
-	if t.SetDeadline(time.Now().Add(exchangeTimeout)) != nil || binary.Write(t, binary.BigEndian, own) != nil || binary.Read(t, binary.BigEndian, &other) != nil {
+	if t.SetDeadline(time.Now().Add(epochExchangeTimeout)) != nil || binary.Write(t, binary.BigEndian, own) != nil || binary.Read(t, binary.BigEndian, &other) != nil {
 		return
 	}
 	if own == other || !h.allowEpochProof(t, own, other) {

@@ -87,7 +87,7 @@ func (s *manualPeer) awaitClose() {
 
 func (c *cluster) helloOf(id protocols.NodeID, life int64) hello {
 	m := c.dir.Member(id)
-	return hello{versions: Speaks, class: byte(protocols.ClassClient), cluster: 7, schemaHashes: slices.Clone(c.hosts[0].schemaHashes), firstNode: m.First, nodeCount: uint32(m.Count), startUnixNano: life, nonce: uint64(life)}
+	return hello{versions: Speaks, class: byte(protocols.ClassClient), clusterID: 7, schemaHashes: slices.Clone(c.hosts[0].schemaHashes), firstNode: m.First, nodeCount: uint32(m.Count), startUnixNano: life, nonce: uint64(life)}
 }
 
 // requireServed runs the clients of a process and fails the test unless all their requests complete.
@@ -146,7 +146,7 @@ func TestHellosThatAreRefused(t *testing.T) {
 		change func(x *hello)
 		answer string
 	}{
-		{"another cluster", func(x *hello) { x.cluster = 8 }, "it belongs to cluster 8, this is cluster 7"},
+		{"another cluster", func(x *hello) { x.clusterID = 8 }, "it belongs to cluster 8, this is cluster 7"},
 		{"another node", func(x *hello) { x.firstNode++ }, "but its key belongs to clients 1048576 to 1048576"},
 		{"more clients than granted", func(x *hello) { x.nodeCount = 100 }, "it claims to be node 1048576 and 99 more"},
 		{"another protocol", func(x *hello) { x.schemaHashes[len(x.schemaHashes)-1]++ }, "it runs another protocol"},
@@ -317,7 +317,7 @@ func TestPeerThatStopsReading(t *testing.T) {
 	e := newEnv(h.replica.lanes[0], 0, 0, h.keys, "")
 	testenv.Eventually(t, "the connection is closed", func() bool {
 		pl := e.encodePayload(reply, nil)
-		if k := h.route(protocols.FirstClient, protocols.ClassClient); k != nil {
+		if k := h.existingLinkTo(protocols.FirstClient, protocols.ClassClient); k != nil {
 			k.add(pl, protocols.FirstClient)
 			k.wakeWriter()
 		}
@@ -346,7 +346,7 @@ func TestTwoProcessesWithOneIdentity(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, again.sendHello(c.helloOf(protocols.FirstClient, 10)), "a newer process with the identity of clients 1048576 to 1048576 is connected")
 	require.NoError(t, second.raw.Close())
-	testenv.Eventually(t, "the newer process is disconnected", func() bool { return c.hosts[0].route(protocols.FirstClient, protocols.ClassClient) == nil })
+	testenv.Eventually(t, "the newer process is disconnected", func() bool { return c.hosts[0].existingLinkTo(protocols.FirstClient, protocols.ClassClient) == nil })
 	again, err = c.dialManually(0, id)
 	require.NoError(t, err)
 	require.Empty(t, again.sendHello(c.helloOf(protocols.FirstClient, 10)), "a clock that was set back must not lock out the client")
@@ -382,7 +382,7 @@ func TestFloodOfOneProcess(t *testing.T) {
 }
 
 func FuzzReadHello(f *testing.F) {
-	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemaHashes: []uint64{8, 9}, firstNode: protocols.FirstClient, nodeCount: 9, startUnixNano: 10, nonce: 11, refusal: "no"}
+	x := hello{versions: Versions{3, 4}, class: 1, clusterID: 7, schemaHashes: []uint64{8, 9}, firstNode: protocols.FirstClient, nodeCount: 9, startUnixNano: 10, nonce: 11, refusal: "no"}
 	f.Add(x.append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		x, former, err := readHello(bytes.NewReader(b))

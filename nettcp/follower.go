@@ -87,7 +87,7 @@ func (h *Host) closeWhenIdle(p *peer) {
 			return
 		}
 		k.mu.Lock()
-		wait = timeout - h.elapsed().Sub(max(k.writes.firstQueuedAt, protocols.Time(p.lastReadAt.Load())))
+		wait = timeout - h.elapsed().Sub(max(k.writeHistory.firstQueuedAt, protocols.Time(p.lastReadAt.Load())))
 		k.mu.Unlock()
 	}
 	h.mu.Lock()

@@ -94,7 +94,7 @@ func (e *endpoint) expectConnections(t *testing.T, n uint64) {
 }
 
 func (e *endpoint) send(to protocols.NodeID, m protocols.WireMessage) {
-	e.Do(e.self.First, func(protocols.LoadEnv) { e.pools[0].envs[0].Send(to, m) })
+	e.Do(e.self.First, func(protocols.LoadEnv) { e.clientPools[0].envs[0].Send(to, m) })
 }
 
 // newRelayCluster returns a directory with one replica and two relays.

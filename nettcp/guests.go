@@ -18,22 +18,22 @@ const defaultMaxGuests = 512
 
 // peerLimits bounds the memory of one link and its connection. Sizes are in bytes.
 type peerLimits struct {
-	queueBytes, frameBytes    int
+	queueBytes, maxFrameBytes int
 	creditFrames, creditBytes int
-	bufferBytes               int // initial read buffer size; idle buffers over 16 times this size are freed
+	readBufferBytes           int // initial read buffer size; idle buffers over 16 times this size are freed
 }
 
 // limitsOf returns the memory limits for a peer. Both ends of a connection between a leaf and a relay use lower limits.
-// The relay needs them because it serves hundreds of leaves, which send at most one operation per frame. The leaf needs
-// them because it has little memory.
+// A relay serves hundreds of leaves, and a leaf has little memory. The lower limits suffice, because a leaf sends at
+// most one operation per frame.
 func (h *Host) limitsOf(m *Member) peerLimits {
 	l := peerLimits{h.limits.Queue, protocols.MaxFrame, h.limits.CreditFrames, h.limits.CreditBytes, readBufferSize}
 	switch {
 	case h.isGuest(m):
-		l.queueBytes, l.frameBytes, l.bufferBytes = min(l.queueBytes, 2<<20), protocols.MaxOperation+4<<10, 2<<10
+		l.queueBytes, l.maxFrameBytes, l.readBufferBytes = min(l.queueBytes, 2<<20), protocols.MaxOperation+4<<10, 2<<10
 		l.creditFrames, l.creditBytes = min(l.creditFrames, 64), min(l.creditBytes, 256<<10)
 	case h.isLeaf():
-		l.queueBytes, l.frameBytes, l.bufferBytes = min(l.queueBytes, 8<<20), 8<<20, 8<<10
+		l.queueBytes, l.maxFrameBytes, l.readBufferBytes = min(l.queueBytes, 8<<20), 8<<20, 8<<10
 		l.creditBytes = min(l.creditBytes, 2<<20)
 	}
 	return l

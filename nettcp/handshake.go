@@ -58,16 +58,16 @@ const (
 // hello is the handshake message in which each side describes itself.
 type hello struct {
 	versions Versions
-	// epoch is the membership epoch, and member is the sender's permanent number. Currently the epoch is always 0, and
-	// member is the id of the process's first node.
-	epoch, member uint64
-	cluster       uint64
-	genesis       protocols.Digest
-	class         byte
-	firstNode     protocols.NodeID
-	nodeCount     uint32
-	startUnixNano int64
-	nonce         uint64
+	// epoch is the membership epoch, and memberNumber is the sender's permanent number. Currently the epoch is always 0,
+	// and memberNumber is the id of the process's first node.
+	epoch, memberNumber uint64
+	clusterID           uint64
+	genesis             protocols.Digest
+	class               byte
+	firstNode           protocols.NodeID
+	nodeCount           uint32
+	startUnixNano       int64
+	nonce               uint64
 	// receiverWatermark is the latest position of the receiver's log that the sender has stored.
 	receiverWatermark watermark
 	// schemaHashes holds a hash of the message types for each supported version.
@@ -90,8 +90,8 @@ func (x *hello) append(dst []byte) []byte {
 	b := binary.BigEndian.AppendUint16(nil, x.versions.Oldest)
 	b = binary.BigEndian.AppendUint16(b, x.versions.Newest)
 	b = binary.BigEndian.AppendUint64(b, x.epoch)
-	b = binary.BigEndian.AppendUint64(b, x.member)
-	b = binary.BigEndian.AppendUint64(b, x.cluster)
+	b = binary.BigEndian.AppendUint64(b, x.memberNumber)
+	b = binary.BigEndian.AppendUint64(b, x.clusterID)
 	b = append(b, x.genesis[:]...)
 	b = append(b, x.class)
 	b = binary.BigEndian.AppendUint32(b, uint32(x.firstNode))
@@ -134,7 +134,7 @@ func parseHello(b []byte) (x hello, err error) {
 	}
 	u16, u32, u64 := binary.BigEndian.Uint16, binary.BigEndian.Uint32, binary.BigEndian.Uint64
 	x.versions = Versions{u16(b), u16(b[2:])}
-	x.epoch, x.member, x.cluster = u64(b[4:]), u64(b[12:]), u64(b[20:])
+	x.epoch, x.memberNumber, x.clusterID = u64(b[4:]), u64(b[12:]), u64(b[20:])
 	b = b[28:]
 	x.genesis = protocols.Digest(b)
 	b = b[protocols.DigestSize:]
@@ -178,7 +178,7 @@ func schemaHash(t *protocols.MessageTable, version uint16) uint64 {
 // helloFor returns this process's hello for a peer.
 func (h *Host) helloFor(to *peer, class byte) hello {
 	x := hello{
-		versions: h.versions, member: uint64(h.self.First), cluster: h.cfg.Directory.Cluster, class: class,
+		versions: h.versions, memberNumber: uint64(h.self.First), clusterID: h.cfg.Directory.Cluster, class: class,
 		firstNode: h.self.First, nodeCount: uint32(h.self.Count), startUnixNano: h.createdAt.UnixNano(), nonce: h.nonce, schemaHashes: h.schemaHashes,
 		supportsFinalFrame: !h.cfg.legacyHello, supportsBundles: !h.cfg.legacyHello,
 	}
@@ -193,8 +193,8 @@ func (h *Host) helloFor(to *peer, class byte) hello {
 
 // checkHello returns the reason for refusing an authenticated member's hello, or "" if the hello is acceptable.
 func (h *Host) checkHello(x *hello, m *Member) string {
-	if x.cluster != h.cfg.Directory.Cluster {
-		return fmt.Sprintf("it belongs to cluster %d, this is cluster %d", x.cluster, h.cfg.Directory.Cluster)
+	if x.clusterID != h.cfg.Directory.Cluster {
+		return fmt.Sprintf("it belongs to cluster %d, this is cluster %d", x.clusterID, h.cfg.Directory.Cluster)
 	}
 	version := h.versions.newestCommonVersion(x.versions)
 	switch {
@@ -371,7 +371,7 @@ func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 		h.unregisterConn(p, nil)
 		return nil, nil, err.Error()
 	}
-	c.nonce, c.inbound, c.supportsFinalFrame, c.isReplacement, c.supportsBundles = x.nonce, true, x.supportsFinalFrame, x.isReplacement, x.supportsBundles
+	c.peerNonce, c.inbound, c.supportsFinalFrame, c.isReplacement, c.supportsBundles = x.nonce, true, x.supportsFinalFrame, x.isReplacement, x.supportsBundles
 	c.version = h.versions.newestCommonVersion(x.versions)
 	return c, p, ""
 }

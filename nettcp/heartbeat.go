@@ -11,9 +11,9 @@ import (
 // An open connection does not show that a peer is alive, because the kernel keeps a frozen process's connections open.
 // Replicas therefore periodically send their height (number of executed requests) as a heartbeat.
 const (
-	heartbeatInterval = 10 * time.Second
-	heartbeatTimeout  = 25 * time.Second
-	heartbeatVersion  = 2 // the first wire protocol version with heartbeats
+	heartbeatInterval   = 10 * time.Second
+	heartbeatTimeout    = 25 * time.Second
+	minHeartbeatVersion = 2 // the first wire protocol version with heartbeats
 )
 
 // Heights returns the number of executed requests that each replica last reported, or 0 if unknown. The entry for this
@@ -52,12 +52,12 @@ func (p *peer) isSilent(now protocols.Time) bool {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.conn != nil && k.conn.version >= heartbeatVersion && now.Sub(protocols.Time(p.lastReadAt.Load())) > heartbeatTimeout
+	return k.conn != nil && k.conn.version >= minHeartbeatVersion && now.Sub(protocols.Time(p.lastReadAt.Load())) > heartbeatTimeout
 }
 
-// reportHeight sends the replica's number of executed requests to its peers, even on idle links. It does so within a
-// second of each change, and once per heartbeatInterval.
-func (h *Host) reportHeight() {
+// reportHeightPeriodically sends the replica's number of executed requests to its peers, even on idle links. It does so
+// within a second of each change, and once per heartbeatInterval.
+func (h *Host) reportHeightPeriodically() {
 	poll, beat := time.NewTicker(time.Second), time.NewTicker(heartbeatInterval)
 	defer poll.Stop()
 	defer beat.Stop()
@@ -69,7 +69,7 @@ func (h *Host) reportHeight() {
 				h.broadcastStatus()
 			}
 		case <-beat.C:
-			h.heartbeats.Add(1)
+			h.heartbeatCount.Add(1)
 			h.broadcastStatus()
 		case <-h.stopSignal.Done():
 			return

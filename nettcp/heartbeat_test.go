@@ -12,7 +12,7 @@ import (
 )
 
 func TestPeerIsSilentOnlyIfItOwesHeartbeats(t *testing.T) {
-	for version, want := range map[uint16]bool{1: false, heartbeatVersion: true} {
+	for version, want := range map[uint16]bool{1: false, minHeartbeatVersion: true} {
 		p := new(peer)
 		p.links[protocols.ClassOrder] = &link{conn: &conn{version: version}}
 		require.False(t, p.isSilent(protocols.Time(heartbeatTimeout)))

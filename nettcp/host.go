@@ -94,9 +94,9 @@ type Config struct {
 	// Storage holds a replica's write-ahead log. If it is nil, nothing is persisted.
 	Storage *Storage
 	// Confirm is the number of peers that must report their watermark for this replica before the replica participates. A
-	// watermark is the last log position that the replica announced to a peer. If it lies beyond the end of the local
-	// log, the replica has lost records. These peers and the replica together should form a quorum. With 0, the local log
-	// is trusted.
+	// watermark is the last log position that the replica announced to a peer. If a watermark is beyond the end of the
+	// local log, the replica has lost records. The reporting peers and the replica together should form a quorum. With 0,
+	// the local log is trusted.
 	Confirm int
 	// Height, if set, returns the number of requests that the replica has executed. The host reports it to peers about
 	// once a second.
@@ -114,8 +114,8 @@ type Config struct {
 	Clock func() time.Time
 	// Since and Back adjust the time at which certificates are validated. The field Since is a time known to be in the
 	// past, such as the build time; the host uses it if the wall clock shows an earlier time. The duration Back is then
-	// subtracted, so that recently expired certificates still pass. The result is never earlier than the start of this
-	// process's own certificate.
+	// subtracted, so that recently expired certificates still pass. The result is never earlier than the NotBefore date
+	// of this process's own certificate.
 	Since time.Time
 	Back  time.Duration
 	// Logger receives the host's logs; nil means slog.Default.
@@ -157,10 +157,10 @@ type Host struct {
 
 	credentials atomic.Pointer[credentials]
 
-	replica *replica
-	pools   []*clientPool
-	agents  []*agent
-	lanes   []*lane
+	replica     *replica
+	clientPools []*clientPool
+	agents      []*agent
+	lanes       []*lane
 
 	durableLSN            atomic.Uint64
 	diskLostMarkerCleared atomic.Bool
@@ -172,7 +172,7 @@ type Host struct {
 	earlyWatermarks   map[protocols.NodeID]watermark // received before the replica started; guarded by logConfirmMu
 	watermarkReports  watermarkReports
 	replicaStarted    chan struct{} // closed when the replica has replayed its log and started
-	startingLanes     atomic.Int32  // number of lanes that are still starting
+	startingLaneCount atomic.Int32  // number of lanes that are still starting
 	logConfirmed      latch
 	// prevents logConfirmed from being set while a peer's watermark is being checked
 	logConfirmMu sync.Mutex
@@ -180,7 +180,7 @@ type Host struct {
 	recordLossProven bool
 	failed           atomic.Bool         // the host cannot continue
 	storageClosed    atomic.Bool         // the storage was closed, or is about to be
-	verifierPool     *semaphore.Weighted // limits the verification workers
+	verifierSlots    *semaphore.Weighted // limits the verification workers
 	signatureChecks  signatureChecks
 	signatureCache   auth.Known // cache of valid signatures
 
@@ -210,7 +210,7 @@ type Host struct {
 
 	refusalLog throttledLog
 
-	heartbeats atomic.Uint64 // number of heartbeat intervals since the start
+	heartbeatCount atomic.Uint64 // number of heartbeat intervals since the start
 }
 
 // New returns a host without nodes.
@@ -245,7 +245,7 @@ func New(cfg Config) (*Host, error) {
 	}
 	h.logger = h.logger.With("process", h.self.String())
 	h.counters.sentByType = newTypeCounts(cfg.Table, h.logger)
-	h.verifierPool = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
+	h.verifierSlots = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
 	h.pendingConns = pendingConns{conns: make(map[net.Conn]struct{}), limit: h.limits.Pending}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.notices.h = h
@@ -386,12 +386,12 @@ func (h *Host) Start() (err error) {
 			return err
 		}
 	}
-	if len(h.pools) > 0 {
+	if len(h.clientPools) > 0 {
 		life, err := h.beginIncarnation()
 		if err != nil {
 			return fmt.Errorf("nettcp: %w", err)
 		}
-		for _, p := range h.pools {
+		for _, p := range h.clientPools {
 			p.start(life)
 		}
 	}
@@ -413,7 +413,7 @@ func (h *Host) Start() (err error) {
 		h.spawn(h.scrubPeriodically)
 	}
 	if h.cfg.Height != nil {
-		h.spawn(h.reportHeight)
+		h.spawn(h.reportHeightPeriodically)
 	}
 	if h.replica != nil {
 		h.spawn(h.measureRoundTrips)
@@ -471,8 +471,8 @@ func (h *Host) ConnectedOf(replicas protocols.Group) int {
 	return n
 }
 
-// watermarkSyncSeconds is the interval at which the host persists its peers' watermarks if the replica is native, that
-// is, manages its own log. Normally the watermarks are written together with the replica's log records. A native
+// watermarkSyncSeconds is the interval at which the host persists its peers' watermarks for a native replica (a replica
+// that manages its own log). Normally the watermarks are written together with the replica's log records. A native
 // replica writes no records to the host's log, so a timer is needed instead.
 const watermarkSyncSeconds = 60
 
@@ -568,12 +568,12 @@ func (h *Host) startReplica(boot protocols.Boot, records []wal.Record) error {
 	if h.cfg.Begins != nil {
 		h.cfg.Begins(boot.Kind)
 	}
-	h.startingLanes.Store(int32(len(h.replica.lanes)))
+	h.startingLaneCount.Store(int32(len(h.replica.lanes)))
 	for i, l := range h.replica.lanes {
 		l.push(queueLocal, item{kind: itemCall, call: func() {
 			l.node.Start(l.wrappedEnv, boots[i])
 			boots[i] = protocols.Boot{} // release the records, which may hold a large state
-			if !l.nodeFailed.Load() && h.startingLanes.Add(-1) == 0 {
+			if !l.nodeFailed.Load() && h.startingLaneCount.Add(-1) == 0 {
 				close(h.replicaStarted)
 			}
 		}})
@@ -673,4 +673,4 @@ func (h *Host) Stop(ctx context.Context) error {
 }
 
 // Replaying reports whether the replica is still in its Start handler, where it replays its log.
-func (h *Host) Replaying() bool { return h.startingLanes.Load() > 0 }
+func (h *Host) Replaying() bool { return h.startingLaneCount.Load() > 0 }

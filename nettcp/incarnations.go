@@ -21,8 +21,9 @@ import (
 )
 
 // A request is identified by its client and timestamp. Replicas treat a second request with the same pair as a
-// duplicate and reply with the first result. They treat a timestamp older than all stored ones as already executed, and
-// do not reply at all. Each incarnation of a client must therefore use higher timestamps than all earlier incarnations.
+// duplicate and reply with the first result. If a request's timestamp is older than all of the client's stored
+// timestamps, replicas treat it as already executed, and do not reply at all. Each incarnation of a client must
+// therefore use higher timestamps than all earlier incarnations.
 
 // An incarnation derived from the clock consists of the number of quarter seconds since 2024 (Incarnation) and the
 // microsecond within that quarter second (Offset). Each microsecond spans offsetsPerMicrosecond timestamps, more than a
@@ -45,10 +46,10 @@ func incarnationAt(at time.Time) protocols.Boot {
 	}
 }
 
-// nextIncarnation starts and stores a new incarnation of the clients in dir. Its number is higher than those of all
-// earlier incarnations stored there, regardless of the clock. No other process can start an incarnation until the
+// beginStoredIncarnation starts and stores a new incarnation of the clients in dir. Its number is higher than those of
+// all earlier incarnations stored there, regardless of the clock. No other process can start an incarnation until the
 // returned lock is closed.
-func nextIncarnation(dir string, now time.Time) (boot protocols.Boot, lock *os.File, err error) {
+func beginStoredIncarnation(dir string, now time.Time) (boot protocols.Boot, lock *os.File, err error) {
 	boot = incarnationAt(now)
 	if lock, err = disk.Lock(filepath.Join(dir, lockFile)); errors.Is(err, disk.ErrLocked) {
 		return boot, nil, fmt.Errorf("the clients of %s are in use by another process (%w); wait until it has exited, or give this process its own identity", dir, err)
@@ -103,9 +104,9 @@ func (h *Host) beginIncarnation() (boot protocols.Boot, err error) {
 	}
 	dir := h.cfg.Identity.Dir
 	if dir == "" {
-		return incarnationAt(h.clock()), nil
+		return incarnationAt(h.wallClock()), nil
 	}
-	boot, h.incarnationLock, err = nextIncarnation(dir, h.clock())
+	boot, h.incarnationLock, err = beginStoredIncarnation(dir, h.wallClock())
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		h.logger.Warn("cannot store the incarnation number of these clients; only the clock distinguishes their requests from earlier ones", "error", err)
 		return boot, nil

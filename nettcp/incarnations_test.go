@@ -23,7 +23,7 @@ func TestStoredIncarnationsIncreaseDespiteTheClock(t *testing.T) {
 		now.Add(time.Microsecond), now.Add(time.Microsecond), now.Add(-time.Hour), time.Unix(0, 0), now.Add(time.Hour),
 		time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC), now.Add(2 * time.Hour),
 	} {
-		boot, lock, err := nextIncarnation(dir, at)
+		boot, lock, err := beginStoredIncarnation(dir, at)
 		require.NoError(t, err)
 		require.Greater(t, boot.Timestamp(), last, "at %v", at)
 		last = boot.Timestamp() + 1<<31 // even after this many requests, the next incarnation starts higher
@@ -44,12 +44,12 @@ func TestIncarnationsFromTheClock(t *testing.T) {
 // A second process with the identity of a running process is refused.
 func TestIncarnationLockIsExclusive(t *testing.T) {
 	dir := t.TempDir()
-	_, lock, err := nextIncarnation(dir, time.Now())
+	_, lock, err := beginStoredIncarnation(dir, time.Now())
 	require.NoError(t, err)
-	_, _, err = nextIncarnation(dir, time.Now())
+	_, _, err = beginStoredIncarnation(dir, time.Now())
 	require.ErrorContains(t, err, "in use by another process")
 	require.NoError(t, lock.Close())
-	_, lock, err = nextIncarnation(dir, time.Now())
+	_, lock, err = beginStoredIncarnation(dir, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, lock.Close())
 }
@@ -59,7 +59,7 @@ func TestInvalidIncarnationFileIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	for _, text := range []string{"", "many", "-1", "4294967295"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, incarnationFile), []byte(text), 0o600))
-		_, _, err := nextIncarnation(dir, time.Now())
+		_, _, err := beginStoredIncarnation(dir, time.Now())
 		require.ErrorContains(t, err, "not a valid incarnation number")
 	}
 }

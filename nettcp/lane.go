@@ -29,8 +29,9 @@ var queueByClass = [protocols.NumClasses]int{
 	protocols.ClassBulk: queueBulk, protocols.ClassGossip: queueGossip,
 }
 
-// itemsPerTurn is the maximum number of items handled from one queue before higher-priority queues are checked again.
-const itemsPerTurn = 64
+// maxItemsPerTurn is the maximum number of items handled from one queue before higher-priority queues are checked
+// again.
+const maxItemsPerTurn = 64
 
 type itemKind uint8
 
@@ -72,7 +73,7 @@ type lane struct {
 	node                 protocols.Node   // the replica or agent; unset if the lane runs a client pool
 	nodeLanes            []*lane          // all lanes of the node
 	wrappedEnv           protocols.Env
-	pool                 *clientPool
+	clientPool           *clientPool
 	time                 protocols.Time
 	timers               timerHeap
 	timersByID           map[protocols.TimerID]*timer
@@ -90,7 +91,7 @@ type lane struct {
 	reportsBacklog atomic.Bool
 	dequeued       [numQueues]dequeuedItems
 
-	control *Controller // nil unless a test controls the host
+	controller *Controller // nil unless a test controls the host
 
 	// Outputs that are held back until the lane's earlier log records are durable, oldest first.
 	heldMu         sync.Mutex
@@ -99,14 +100,14 @@ type lane struct {
 }
 
 func newLane(h *Host, idx int, self protocols.NodeID) *lane {
-	l := &lane{h: h, countCryptoOp: h.counters.newOpCounter(), idx: idx, self: self, wake: make(chan struct{}, 1), timersByID: make(map[protocols.TimerID]*timer), control: h.cfg.Control}
-	l.control.registerLane(l)
+	l := &lane{h: h, countCryptoOp: h.counters.newOpCounter(), idx: idx, self: self, wake: make(chan struct{}, 1), timersByID: make(map[protocols.TimerID]*timer), controller: h.cfg.Control}
+	l.controller.registerLane(l)
 	return l
 }
 
 // push puts an item into the inbox.
 func (l *lane) push(queue int, it item) {
-	l.control.trackWork(1)
+	l.controller.trackWork(1)
 	l.mu.Lock()
 	l.queues[queue] = append(l.queues[queue], it)
 	asleep := l.asleep
@@ -119,8 +120,8 @@ func (l *lane) push(queue int, it item) {
 
 // pushAll puts several items of one queue into the inbox.
 func (l *lane) pushAll(queue int, its []item) {
-	if l.control != nil {
-		l.control.interceptMessages(l, queue, its)
+	if l.controller != nil {
+		l.controller.interceptMessages(l, queue, its)
 		return
 	}
 	l.mu.Lock()
@@ -152,8 +153,8 @@ type dequeuedItems struct {
 	next  int
 }
 
-// takeItems moves the items of each inbox queue to l.dequeued, provided that the items previously taken from that queue
-// have all been handled. It returns false if no items are waiting.
+// takeItems moves the items of each inbox queue to l.dequeued, if the loop has handled all items that it took from that
+// queue before. It returns false if no items are waiting.
 func (l *lane) takeItems() bool {
 	any := false
 	for q := range l.queues {
@@ -168,7 +169,7 @@ func (l *lane) takeItems() bool {
 
 // run handles items and timers until the lane is stopped.
 func (l *lane) run() {
-	alarm := newLaneTimer(l.pool != nil)
+	alarm := newLaneTimer(l.clientPool != nil)
 	defer alarm.close()
 	for {
 		l.mu.Lock()
@@ -179,7 +180,7 @@ func (l *lane) run() {
 		}
 		if !any {
 			l.time = l.h.now()
-			if l.control == nil && len(l.timers) > 0 && l.timers[0].at <= l.time {
+			if l.controller == nil && len(l.timers) > 0 && l.timers[0].at <= l.time {
 				l.mu.Unlock()
 				l.fireTimers()
 				l.flush()
@@ -188,7 +189,7 @@ func (l *lane) run() {
 			l.asleep = true
 			l.mu.Unlock()
 			var due <-chan time.Time
-			if l.control == nil && len(l.timers) > 0 {
+			if l.controller == nil && len(l.timers) > 0 {
 				alarm.set(l.time, l.timers[0].at)
 				due = alarm.fired
 			}
@@ -210,7 +211,7 @@ func (l *lane) run() {
 		var owed pendingRefund
 		for q := range l.dequeued {
 			t := &l.dequeued[q]
-			n := min(len(t.items)-t.next, itemsPerTurn)
+			n := min(len(t.items)-t.next, maxItemsPerTurn)
 			handled += n
 			for range n {
 				it := &t.items[t.next]
@@ -223,14 +224,14 @@ func (l *lane) run() {
 			more = more || t.next < len(t.items)
 		}
 		owed.flush()
-		if l.control == nil {
+		if l.controller == nil {
 			l.fireTimers()
 		}
 		l.flush()
 		if more {
 			runtime.Gosched() // yield to the link writers, because other nodes wait for their messages
 		}
-		l.control.trackWork(-handled)
+		l.controller.trackWork(-handled)
 		if l.h.log != nil && l.h.log.Full() {
 			// The disk is lagging, so wait until this lane's records are durable. An error can be ignored: the records then
 			// never become durable, so the outputs that depend on them are never sent.
@@ -245,14 +246,14 @@ func (l *lane) handle(it *item) {
 		it.call()
 	} else {
 		node, self := l.node, l.self
-		if l.pool != nil {
-			node, self = l.pool.nodes[it.nodeIndex], l.pool.spec.First+protocols.NodeID(it.nodeIndex)
+		if l.clientPool != nil {
+			node, self = l.clientPool.nodes[it.nodeIndex], l.clientPool.spec.First+protocols.NodeID(it.nodeIndex)
 		}
 		l.envelope = protocols.Envelope{From: it.from, To: self, Path: it.path, Type: it.msgType, Local: it.kind == itemLocal, FromLane: int(it.fromLane), Size: int(it.size)}
 		node.Receive(&l.envelope, it.msg, it.verdicts)
 	}
-	if l.pool != nil {
-		l.pool.runQueuedCalls()
+	if l.clientPool != nil {
+		l.clientPool.runQueuedCalls()
 	}
 }
 
@@ -268,13 +269,13 @@ func (l *lane) fireTimers() {
 			t.call()
 		} else {
 			node := l.node
-			if l.pool != nil {
-				node = l.pool.nodes[t.env.nodeIndex]
+			if l.clientPool != nil {
+				node = l.clientPool.nodes[t.env.nodeIndex]
 			}
 			node.Timeout(protocols.Timer{ID: t.id, Path: t.env.path, Kind: t.kind, Arg: t.arg})
 		}
-		if l.pool != nil {
-			l.pool.runQueuedCalls()
+		if l.clientPool != nil {
+			l.clientPool.runQueuedCalls()
 		}
 	}
 }
@@ -357,7 +358,7 @@ func (l *lane) dispatchOrHold(o output) {
 	l.heldMu.Lock()
 	defer l.heldMu.Unlock()
 	if l.firstHeldIndex < len(l.heldOutputs) || o.lsn > l.h.durableLSN.Load() {
-		l.control.trackWork(1)
+		l.controller.trackWork(1)
 		l.heldOutputs = append(l.heldOutputs, o)
 		return
 	}
@@ -371,7 +372,7 @@ func (l *lane) releaseOutputs(lsn uint64) {
 	at := l.firstHeldIndex
 	for at < len(l.heldOutputs) && l.heldOutputs[at].lsn <= lsn {
 		l.dispatch(&l.heldOutputs[at], false)
-		l.control.trackWork(-1)
+		l.controller.trackWork(-1)
 		l.heldOutputs[at] = output{}
 		at++
 	}
@@ -411,7 +412,7 @@ func (l *lane) enqueueCopy(pl *payload, to protocols.NodeID, onLoop bool) {
 		l.h.counters.noRoute.Add(1)
 		return
 	}
-	l.control.trackWork(1)
+	l.controller.trackWork(1)
 	switch full := k.add(pl, to); {
 	case !onLoop || full:
 		k.wakeWriter()

@@ -10,7 +10,7 @@ import (
 
 // laneTimer wakes a lane at a deadline, optionally with a high-resolution timer. Go's timers can be a millisecond late
 // in an idle process. That is negligible for replica timeouts. It matters for clients that send on a schedule, because
-// a whole request takes about as long.
+// a whole request also takes about a millisecond.
 type laneTimer struct {
 	fired       <-chan time.Time
 	coarseTimer *time.Timer

@@ -113,8 +113,8 @@ func (pl *payload) append(dst []byte, to protocols.NodeID, charge auth.Charge) [
 	return dst
 }
 
-// maxMessagesPerFlush is the number of messages queued for one peer at which the link's writer is woken, even though
-// the sending lane is still busy. The simulator uses the same limit.
+// maxMessagesPerFlush is the number of messages that a busy lane may queue for one peer before the link's writer is
+// woken. The simulator uses the same limit.
 const maxMessagesPerFlush = 16
 
 // frame is an entry in a link's send queue: a message and one of its receivers.
@@ -140,7 +140,7 @@ type link struct {
 	partitioned      bool // an injected partition blocks the link
 	statusDue        bool // the writer must send any new log position or height, even if the queue is empty
 	wake             chan struct{}
-	writes           writeHistory
+	writeHistory     writeHistory
 
 	countCryptoOp auth.Charge // counts the writer's cryptographic operations
 
@@ -164,7 +164,7 @@ func (k *link) add(pl *payload, to protocols.NodeID) bool {
 	}
 	pl.refs.Add(1)
 	if len(k.queue) == 0 {
-		k.writes.firstQueuedAt = k.h.elapsed()
+		k.writeHistory.firstQueuedAt = k.h.elapsed()
 	}
 	k.queue = append(k.queue, frame{pl, to})
 	k.queuedBytes += n
@@ -261,7 +261,7 @@ func (k *link) writeLoop() {
 	var buf []byte
 	for {
 		k.mu.Lock()
-		k.writes.writing = false
+		k.writeHistory.writing = false
 		for !k.stopped && (k.conn == nil ||
 			len(k.queue) == 0 && k.unreportedLosses == 0 && !k.statusDue && !k.conn.finalFrameDue) {
 			k.writerAsleep = true
@@ -280,7 +280,7 @@ func (k *link) writeLoop() {
 		c, lost := k.conn, k.unreportedLosses
 		last := c.finalFrameDue
 		taken, k.queue = k.queue, taken[:0]
-		k.writes.beginBatch(k.queuedBytes)
+		k.writeHistory.beginBatch(k.queuedBytes)
 		k.queuedBytes, k.queuedSinceWake, k.unreportedLosses, k.statusDue = 0, 0, 0, false
 		k.mu.Unlock()
 
@@ -320,17 +320,17 @@ func (k *link) writeLoop() {
 			rest = rest[n:]
 		}
 		if last {
-			buf = appendControl(buf, controlFinal, 0)
+			buf = appendControlHeader(buf, controlFinal, 0)
 		}
 		if err == nil && len(buf) > 0 {
 			bytes += uint64(len(buf))
 			err = c.send(buf)
 		}
-		if !k.peer.local {
+		if !k.peer.isSelf {
 			k.h.counters.framesOut[k.class].Add(frames)
 			k.h.counters.bytesOut[k.class].Add(bytes)
 		}
-		if cap(buf) > 16*k.peer.limits.bufferBytes {
+		if cap(buf) > 16*k.peer.limits.readBufferBytes {
 			buf = nil
 		}
 		if err != nil {
@@ -363,13 +363,13 @@ type peer struct {
 	links   [protocols.NumClasses]*link
 	limits  peerLimits
 
-	local           bool // the peer is this process
+	isSelf          bool // the peer is this process
 	isDialledClient bool // the peer is a client process that this side dials; guarded by Host.mu
 
-	mu            sync.Mutex
-	nonce         uint64 // random number that identifies the peer's current incarnation
-	startUnixNano int64
-	inboundConns  int // number of open inbound connections
+	mu               sync.Mutex
+	nonce            uint64 // random number that identifies the peer's current incarnation
+	startUnixNano    int64
+	inboundConnCount int // number of open inbound connections
 	blockedConnCancels
 
 	membership atomic.Int32 // peerActive, peerDeparted or peerRemoved
@@ -414,8 +414,8 @@ func (p *peer) startWriters(h *Host) {
 	}
 }
 
-// route returns the link to a node, or nil if the node is not connected and this host cannot dial it.
-func (h *Host) route(to protocols.NodeID, class protocols.Class) *link {
+// existingLinkTo returns the link to a node, or nil if the node is not connected and this host cannot dial it.
+func (h *Host) existingLinkTo(to protocols.NodeID, class protocols.Class) *link {
 	if to >= protocols.FirstAgent {
 		to = Home(to)
 	}
@@ -439,14 +439,14 @@ func (h *Host) route(to protocols.NodeID, class protocols.Class) *link {
 	return nil
 }
 
-// linkTo is like route, but also creates the links that exist only on demand.
+// linkTo is like existingLinkTo, but also creates the links that exist only on demand.
 func (h *Host) linkTo(to protocols.NodeID, class protocols.Class) *link {
-	switch k := h.route(to, class); {
+	switch k := h.existingLinkTo(to, class); {
 	case k != nil:
 		return k
 	case h.isLeaf():
 		return h.dialOnDemand(to, class)
-	case len(h.agents) > 0 && h.destination(to).keys != nil:
+	case len(h.agents) > 0 && h.destinationOf(to).keys != nil:
 		return h.localLink(class)
 	}
 	return nil
@@ -481,7 +481,7 @@ func (h *Host) dialLoop(p *peer, class protocols.Class) {
 			p.links[class].attach(c)
 			for c != nil {
 				current := c
-				h.spawn(func() { h.rotate(current) })
+				h.spawn(func() { h.rotateWhenDue(current) })
 				// Enforce a maximum age in case the rotation fails. It fails, for example, if this side no longer trusts the
 				// peer.
 				old := time.AfterFunc(withJitter(h.limits.Stay), func() { current.close(errMaxAge) })
@@ -531,7 +531,7 @@ func (h *Host) connect(p *peer, class protocols.Class, replaces bool) (*conn, er
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()
-	raw, err := h.rawDial(ctx, cmp.Or(h.member(p.member.First), p.member))
+	raw, err := h.dialTCP(ctx, cmp.Or(h.member(p.member.First), p.member))
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 
 // loadTimer wakes the load generator of a client pool at precise times. The Go runtime rounds an idle process's sleep
 // up to a whole millisecond, which is longer than a request takes. With Go's timers, an open-loop load generator would
-// send late and count the delay as latency.
+// send requests late and count the delay as latency.
 type loadTimer struct {
 	pool  *clientPool
 	timer *preciseTimer
@@ -23,7 +23,7 @@ type loadTimer struct {
 // newLoadTimer returns nil if the pool has no load generator, a Controller schedules the timers, or the system has no
 // high-resolution timer.
 func (p *clientPool) newLoadTimer() *loadTimer {
-	if p.spec.Load == nil || p.lane.control != nil {
+	if p.spec.Load == nil || p.lane.controller != nil {
 		return nil
 	}
 	m := &loadTimer{pool: p, timer: newPreciseTimer()}

@@ -56,6 +56,6 @@ func TestLoadsAreWokenOnTime(t *testing.T) {
 	require.Zero(t, m.earlyWakeUps)
 	h.Do(protocols.FirstClient, func(env protocols.LoadEnv) { env.WakeAt(env.Now().Add(time.Hour)) })
 	c.stop(h)
-	h.pools[0].WakeAt(1) // the event loop may still call WakeAt while the host stops
-	require.Equal(t, runtime.GOOS == "linux", h.pools[0].loadTimer != nil)
+	h.clientPools[0].WakeAt(1) // the event loop may still call WakeAt while the host stops
+	require.Equal(t, runtime.GOOS == "linux", h.clientPools[0].loadTimer != nil)
 }

@@ -17,7 +17,7 @@ func (h *Host) localLink(class protocols.Class) *link {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.localLinks[class] == nil && !h.stopSignal.IsSet() {
-		p := &peer{member: h.self, shaping: new(shapedPath), limits: h.limitsOf(h.self), local: true}
+		p := &peer{member: h.self, shaping: new(shapedPath), limits: h.limitsOf(h.self), isSelf: true}
 		k := newLink(h, p, class)
 		p.links[class], h.localLinks[class] = k, k
 		p.startWriters(h)

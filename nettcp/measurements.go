@@ -88,7 +88,7 @@ func (h *Host) measureRoundTrips() {
 			if c == nil {
 				continue
 			}
-			if took, ok := roundTrip(c.net); ok {
+			if took, ok := roundTripTime(c.net); ok {
 				p.roundTrips.add(took)
 			}
 		}

@@ -31,10 +31,10 @@ const streamBacklog = 64
 // nativeStreamSet tracks the connections that carry a native protocol's own wire format. It is created when a node
 // first calls Native.
 type nativeStreamSet struct {
-	accepted chan *nativeStream
-	mu       sync.Mutex
-	open     map[*nativeStream]*peer
-	onStop   []func()
+	acceptQueue chan *nativeStream
+	mu          sync.Mutex
+	open        map[*nativeStream]*peer
+	onStop      []func()
 }
 
 // logPosition holds the position at which a native replica's log ended at startup, and the position at which it ends
@@ -53,13 +53,13 @@ type nativeHost struct {
 // Native implements protocols.NativeEnv. It is called in handlers of replicas only.
 func (e *env) Native() protocols.NativeHost {
 	h := e.lane.h
-	if h.replica == nil || e.lane.pool != nil {
+	if h.replica == nil || e.lane.clientPool != nil {
 		return nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.streams == nil {
-		h.streams = &nativeStreamSet{accepted: make(chan *nativeStream, streamBacklog), open: make(map[*nativeStream]*peer)}
+		h.streams = &nativeStreamSet{acceptQueue: make(chan *nativeStream, streamBacklog), open: make(map[*nativeStream]*peer)}
 	}
 	return &nativeHost{h, e.lane}
 }
@@ -127,7 +127,7 @@ func (h *Host) serveStream(t net.Conn, p *peer) {
 	old := time.AfterFunc(withJitter(h.limits.Stay), func() { _ = s.Close() }) // the protocol then opens a new stream
 	defer old.Stop()
 	select {
-	case h.nativeStreams().accepted <- s:
+	case h.nativeStreams().acceptQueue <- s:
 	default:
 		_ = s.Close() // the backlog is full; the peer will retry
 	}
@@ -213,7 +213,7 @@ func (n *nativeHost) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWr
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, min(timeout, h.limits.Handshake))
 	defer cancel()
-	raw, err := h.rawDial(ctx, h.member(p.member.First))
+	raw, err := h.dialTCP(ctx, h.member(p.member.First))
 	if err != nil {
 		return nil, err
 	}
@@ -227,7 +227,7 @@ func (n *nativeHost) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWr
 // Accept implements protocols.NativeHost.
 func (n *nativeHost) Accept() (io.ReadWriteCloser, error) {
 	select {
-	case s := <-n.h.nativeStreams().accepted:
+	case s := <-n.h.nativeStreams().acceptQueue:
 		return s, nil
 	case <-n.h.stopSignal.Done():
 		return nil, io.EOF

@@ -39,7 +39,7 @@ func TestOutputsWaitForDurability(t *testing.T) {
 	l.nodeLanes, h.lanes = []*lane{l}, []*lane{l}
 	require.NoError(t, h.AddReplica(ReplicaSpec{New: func() []protocols.Node { return nil }}))
 	e := newEnv(l, 0, 0, h.keys, "")
-	queued := func(to protocols.NodeID) int { return len(h.route(to, protocols.ClassClient).queue) }
+	queued := func(to protocols.NodeID) int { return len(h.existingLinkTo(to, protocols.ClassClient).queue) }
 	m := &protocols.Request{Client: protocols.FirstClient, Timestamp: 1}
 
 	e.Send(1, m)

@@ -19,8 +19,8 @@ import (
 // ownerFile identifies the owner of a data directory. The log also records the owner.
 const ownerFile = "identity"
 
-// ownerVersion is the format version of the data directory. Version 1 recorded no owner.
-const ownerVersion = 2
+// dataFormatVersion is the format version of the data directory. Version 1 recorded no owner.
+const dataFormatVersion = 2
 
 // Unfit is the error for stored data that was not written by this replica with its current configuration. Retrying does
 // not help. The data is left unchanged.
@@ -64,7 +64,7 @@ func (o dataOwner) check(in *dataOwner, dir string) error {
 
 // String returns the contents of ownerFile.
 func (o dataOwner) String() string {
-	text := fmt.Sprintf("format %d\ncluster %d\nmember %d\ngenesis %x\n", ownerVersion, o.cluster, o.member, o.genesis[:])
+	text := fmt.Sprintf("format %d\ncluster %d\nmember %d\ngenesis %x\n", dataFormatVersion, o.cluster, o.member, o.genesis[:])
 	return fmt.Sprintf("%schecksum %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
@@ -85,7 +85,7 @@ func readOwner(path string) (*dataOwner, error) {
 	var version int
 	var o dataOwner
 	var genesis []byte
-	if _, err := fmt.Sscanf(text, "format %d\n", &version); err != nil || version > ownerVersion {
+	if _, err := fmt.Sscanf(text, "format %d\n", &version); err != nil || version > dataFormatVersion {
 		return nil, newerFormatError(path, version)
 	}
 	if _, err := fmt.Sscanf(text, "format %d\ncluster %d\nmember %d\ngenesis %x\n", &version, &o.cluster, &o.member, &genesis); err != nil || len(genesis) != len(o.genesis) {
@@ -96,19 +96,19 @@ func readOwner(path string) (*dataOwner, error) {
 }
 
 func newerFormatError(path string, version int) error {
-	return &Unfit{fmt.Sprintf("%s: the data has format %d, but this release supports formats up to %d; start the release that wrote it, or a later one", path, version, ownerVersion)}
+	return &Unfit{fmt.Sprintf("%s: the data has format %d, but this release supports formats up to %d; start the release that wrote it, or a later one", path, version, dataFormatVersion)}
 }
 
 // append appends the owner in the log's encoding: version (u8), cluster (u64), member (u64) and genesis.
 func (o dataOwner) append(dst []byte) []byte {
-	dst = append(dst, ownerVersion)
+	dst = append(dst, dataFormatVersion)
 	dst = binary.BigEndian.AppendUint64(dst, o.cluster)
 	dst = binary.BigEndian.AppendUint64(dst, o.member)
 	return append(dst, o.genesis[:]...)
 }
 
 func parseOwner(b []byte) (*dataOwner, error) {
-	if len(b) > 0 && b[0] > ownerVersion {
+	if len(b) > 0 && b[0] > dataFormatVersion {
 		return nil, newerFormatError("the log", int(b[0]))
 	}
 	if len(b) != 1+8+8+protocols.DigestSize {

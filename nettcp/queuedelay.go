@@ -58,9 +58,9 @@ func (k *link) queueDelay(now protocols.Time) time.Duration {
 	unsent := unsentBytes(c.net)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	since, ok := k.writes.oldestUnsentTime(unsent)
+	since, ok := k.writeHistory.oldestUnsentTime(unsent)
 	if !ok && len(k.queue) > 0 {
-		since, ok = k.writes.firstQueuedAt, true
+		since, ok = k.writeHistory.firstQueuedAt, true
 	}
 	if !ok || now.Sub(since) < minQueueDelay {
 		return 0
@@ -73,7 +73,7 @@ func (k *link) queueDelay(now protocols.Time) time.Duration {
 func (e *env) QueueDelay(to protocols.NodeID) (delay time.Duration) {
 	now := e.lane.h.elapsed()
 	for class := range protocols.NumClasses {
-		if k := e.lane.h.route(to, class); k != nil {
+		if k := e.lane.h.existingLinkTo(to, class); k != nil {
 			delay = max(delay, k.queueDelay(now))
 		}
 	}

@@ -35,7 +35,7 @@ func TestQueueDelayShowsASlowUplink(t *testing.T) {
 	c, _ := newPartitionCluster(t, 1)
 	testenv.Eventually(t, "connected", func() bool { return c.hosts[0].Connected() == 3 })
 	delay := func() time.Duration {
-		return c.hosts[0].route(1, protocols.ClassOrder).queueDelay(c.hosts[0].elapsed())
+		return c.hosts[0].existingLinkTo(1, protocols.ClassOrder).queueDelay(c.hosts[0].elapsed())
 	}
 	require.NoError(t, c.hosts[0].Shape(Shape{Up: 8000}))
 	d := c.startClients(0, 1, 50_000)

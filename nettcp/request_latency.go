@@ -16,8 +16,8 @@ import (
 // until the outputs of its execution may be sent. The measurement is invisible to the protocol.
 //
 // Each arriving request is hashed to a slot in a lock-free table. If the slot is occupied, the request is not measured;
-// that does not bias the histogram, because it is independent of the request's own latency. A slot can be reused after
-// slotExpiry, because some requests are never executed.
+// that does not bias the histogram, because such a collision is independent of the request's own latency. A slot can be
+// reused after slotExpiry, because some requests are never executed.
 type requestTimes struct {
 	slots     [1 << slotIndexBits]atomic.Uint64 // a request's fingerprint and arrival time; 0 if free
 	latencies histogram
@@ -33,8 +33,8 @@ const (
 
 // executedRequest is a request whose reply waits for a log record to become durable.
 type executedRequest struct {
-	arrivedAt uint32 // in µs; see toMicros
-	lsn       uint64
+	arrivedAtMicros uint32 // in µs; see toMicros
+	lsn             uint64
 }
 
 // slotOf returns a request's index in requestTimes.slots, and the fingerprint (mark) to store there. The low 32 bits of
@@ -98,7 +98,7 @@ func (r *requestTimes) recordLatencies(h *Host, lsn uint64) {
 			keep = append(keep, x)
 			continue
 		}
-		took := time.Duration(now-x.arrivedAt) * time.Microsecond
+		took := time.Duration(now-x.arrivedAtMicros) * time.Microsecond
 		r.latencies.buckets[bucketOf(took)].Add(1)
 		sum += took
 	}
@@ -113,11 +113,11 @@ func (c *conn) recordArrivals(m protocols.Message) {
 	if !ok || c.h.requestTimes == nil {
 		return
 	}
-	if c.batchArrivedAt == 0 {
-		c.batchArrivedAt = toMicros(c.h.now())
+	if c.batchArrivedAtMicros == 0 {
+		c.batchArrivedAtMicros = toMicros(c.h.now())
 	}
 	c.requestKeys = x.Brings(c.requestKeys[:0])
 	for _, k := range c.requestKeys {
-		c.h.requestTimes.recordArrival(k, c.batchArrivedAt)
+		c.h.requestTimes.recordArrival(k, c.batchArrivedAtMicros)
 	}
 }

@@ -93,7 +93,7 @@ func BenchmarkRequestTimes(b *testing.B) {
 		k := protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(n&1023), Timestamp: uint64(n >> 10)}
 		h.requestTimes.recordArrival(k, uint32(n))
 		at, _ := h.requestTimes.takeArrival(k)
-		if done = append(done, executedRequest{arrivedAt: at}); len(done) == batch {
+		if done = append(done, executedRequest{arrivedAtMicros: at}); len(done) == batch {
 			h.requestTimes.onExecuted(h, done)
 			done = done[:0]
 		}

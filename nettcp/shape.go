@@ -144,9 +144,9 @@ func (w *shapedPath) isPartitioned() bool {
 
 // shaper holds a host's traffic shaping state.
 type shaper struct {
-	paths    map[protocols.NodeID]*shapedPath // keyed by the process's first node id; guarded by mu
-	up, down rateLimiter
-	changeMu sync.Mutex // serializes calls of Host.Shape
+	paths                          map[protocols.NodeID]*shapedPath // keyed by the process's first node id; guarded by mu
+	uploadLimiter, downloadLimiter rateLimiter
+	changeMu                       sync.Mutex // serializes calls of Host.Shape
 
 	mu         sync.Mutex
 	streams    map[*shapedStream]struct{}
@@ -221,8 +221,8 @@ func (h *Host) Shape(s Shape) error {
 	}
 	h.shaper.changeMu.Lock()
 	defer h.shaper.changeMu.Unlock()
-	uplink := h.shaper.up.setRate(s.Up)
-	h.shaper.down.setRate(s.Down)
+	uplink := h.shaper.uploadLimiter.setRate(s.Up)
+	h.shaper.downloadLimiter.setRate(s.Down)
 	rateChanged, reschedule := make(map[*shapedPath]bool), make(map[*shapedPath]bool)
 	h.shaper.mu.Lock()
 	shapedPaths := maps.Clone(h.shaper.paths)
@@ -244,7 +244,7 @@ func (h *Host) Shape(s Shape) error {
 		if reschedule[x.shaping] {
 			x.reschedule(h.elapsed(), rateChanged[x.shaping])
 		}
-		x.alarm.poke()
+		x.writeAlarm.poke()
 		x.readAlarm.poke()
 	}
 	h.shaper.mu.Unlock()
@@ -296,14 +296,14 @@ type shapedStream struct {
 	shaping   *shapedPath
 	onFailure func(error) // closes the connection
 	// framed is true if the data consists of frames, each of which is one message. Otherwise each write is one message.
-	framed bool
-	alarm  alarm
-	done   chan struct{} // closed by Close
+	framed     bool
+	writeAlarm alarm
+	done       chan struct{} // closed by Close
 
 	shapingActive    atomic.Bool // data may be in flight, so Write must take the slow path
 	mu               sync.Mutex
 	hasSpace         sync.Cond
-	started          bool
+	writeLoopStarted bool
 	closed           bool
 	chunks           []chunk
 	writeBuf         []byte         // scratch buffer of writeLoop
@@ -317,12 +317,12 @@ type shapedStream struct {
 
 // chunk is a piece of data in flight.
 type chunk struct {
-	departure, due protocols.Time // when it leaves the rate limiters, and when it arrives
-	data           []byte
+	departsAt, dueAt protocols.Time // when it leaves the rate limiters, and when it arrives
+	data             []byte
 }
 
-// maxWriteAhead bounds how early shapedStream.Write returns: at most this long before the emulated transmission of its
-// data ends. The caller can then write again in time to keep the emulated link busy.
+// maxWriteAhead is how long before the end of the emulated transmission shapedStream.Write may return. The caller can
+// then write again in time to keep the emulated link busy.
 const maxWriteAhead = 5 * time.Millisecond
 
 // Rate-limited data is split into chunks that take about chunkDuration to transmit. The chunk size is at least
@@ -335,7 +335,7 @@ const (
 func (h *Host) newShapedStream(c net.Conn, p *peer) *shapedStream {
 	s := &shapedStream{Conn: c, h: h, shaping: p.shaping, done: make(chan struct{})}
 	s.hasSpace.L = &s.mu
-	s.alarm.init()
+	s.writeAlarm.init()
 	s.readAlarm.init()
 	h.shaper.mu.Lock()
 	h.shaper.streams[s] = struct{}{}
@@ -379,12 +379,12 @@ func (s *shapedStream) Write(b []byte) (int, error) {
 	s.shapingActive.Store(true)
 	now := s.h.elapsed()
 	left := s.schedule(append([]byte(nil), b...), path, now)
-	if !s.started {
-		s.started = true
+	if !s.writeLoopStarted {
+		s.writeLoopStarted = true
 		s.h.spawn(s.writeLoop)
 	}
 	s.mu.Unlock()
-	s.alarm.poke()
+	s.writeAlarm.poke()
 	if wait := left.Sub(now) - maxWriteAhead; wait > 0 {
 		t := time.NewTimer(wait)
 		defer t.Stop()
@@ -408,7 +408,7 @@ func (s *shapedStream) schedule(b []byte, path *Path, now protocols.Time) protoc
 		return now
 	}
 	piece, left := len(b), now
-	for _, w := range []*rateLimiter{&s.h.shaper.up, &s.shaping.limiter} {
+	for _, w := range []*rateLimiter{&s.h.shaper.uploadLimiter, &s.shaping.limiter} {
 		if rate := w.rate.Load(); rate > 0 {
 			piece = min(piece, max(int(rate/8/int64(time.Second/chunkDuration)), minChunkBytes))
 		}
@@ -421,7 +421,7 @@ func (s *shapedStream) schedule(b []byte, path *Path, now protocols.Time) protoc
 			}
 		}
 		n := min(piece, len(b), s.messageBytesLeft)
-		left = s.shaping.limiter.reserve(n, s.h.shaper.up.reserve(n, now))
+		left = s.shaping.limiter.reserve(n, s.h.shaper.uploadLimiter.reserve(n, now))
 		s.lastDueAt = max(s.lastDueAt, left.Add(s.messageDelay))
 		s.chunks = append(s.chunks, chunk{left, s.lastDueAt, b[:n:n]})
 		b = b[n:]
@@ -443,12 +443,12 @@ func (s *shapedStream) reschedule(now protocols.Time, rateChanged bool) {
 	last := protocols.Time(0)
 	for i := range s.chunks {
 		p := &s.chunks[i]
-		if rateChanged && p.departure > now {
-			p.departure = min(p.departure, s.shaping.limiter.reserve(len(p.data), s.h.shaper.up.reserve(len(p.data), now)))
+		if rateChanged && p.departsAt > now {
+			p.departsAt = min(p.departsAt, s.shaping.limiter.reserve(len(p.data), s.h.shaper.uploadLimiter.reserve(len(p.data), now)))
 		}
-		left := max(p.departure, now)
-		last = max(last, min(p.due, left.Add(path.drawDelay(s.shaping.seed, left))))
-		p.due = last
+		left := max(p.departsAt, now)
+		last = max(last, min(p.dueAt, left.Add(path.drawDelay(s.shaping.seed, left))))
+		p.dueAt = last
 	}
 	s.lastDueAt = last
 }
@@ -473,7 +473,7 @@ func (s *shapedStream) writeLoop() {
 		path := s.shaping.path.Load()
 		wait := time.Duration(-1)
 		if len(s.chunks) > 0 && (path == nil || !path.Stall) {
-			if wait = s.chunks[0].due.Sub(s.h.elapsed()); path == nil || wait < 0 {
+			if wait = s.chunks[0].dueAt.Sub(s.h.elapsed()); path == nil || wait < 0 {
 				wait = 0
 			}
 		}
@@ -482,7 +482,7 @@ func (s *shapedStream) writeLoop() {
 		}
 		if wait != 0 {
 			s.mu.Unlock()
-			s.alarm.sleep(wait)
+			s.writeAlarm.sleep(wait)
 			s.mu.Lock()
 			continue
 		}
@@ -505,7 +505,7 @@ func (s *shapedStream) writeLoop() {
 // targetWriteBytes bytes.
 func (s *shapedStream) takeDueChunks(path *Path) []byte {
 	now, n, size := s.h.elapsed(), 1, len(s.chunks[0].data)
-	for n < len(s.chunks) && (path == nil || s.chunks[n].due <= now) && size+len(s.chunks[n].data) <= targetWriteBytes {
+	for n < len(s.chunks) && (path == nil || s.chunks[n].dueAt <= now) && size+len(s.chunks[n].data) <= targetWriteBytes {
 		size += len(s.chunks[n].data)
 		n++
 	}
@@ -539,12 +539,12 @@ const minReadSleep = 50 * time.Microsecond
 // Read implements net.Conn.
 func (s *shapedStream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
-	if rate := s.h.shaper.down.rate.Load(); n > 0 && rate > 0 {
-		end := s.h.shaper.down.reserve(n, s.h.elapsed())
-		for wait := end.Sub(s.h.elapsed()); wait > minReadSleep && s.h.shaper.down.rate.Load() > 0; wait = end.Sub(s.h.elapsed()) {
+	if rate := s.h.shaper.downloadLimiter.rate.Load(); n > 0 && rate > 0 {
+		end := s.h.shaper.downloadLimiter.reserve(n, s.h.elapsed())
+		for wait := end.Sub(s.h.elapsed()); wait > minReadSleep && s.h.shaper.downloadLimiter.rate.Load() > 0; wait = end.Sub(s.h.elapsed()) {
 			// the download rate has changed, so recompute when the wait ends
-			if now := s.h.shaper.down.rate.Load(); now != rate {
-				rate, end = now, min(end, s.h.shaper.down.reserve(n, s.h.elapsed()))
+			if now := s.h.shaper.downloadLimiter.rate.Load(); now != rate {
+				rate, end = now, min(end, s.h.shaper.downloadLimiter.reserve(n, s.h.elapsed()))
 				continue
 			}
 			select {
@@ -573,7 +573,7 @@ func (s *shapedStream) Close() error {
 	s.h.shaper.mu.Lock()
 	delete(s.h.shaper.streams, s)
 	s.h.shaper.mu.Unlock()
-	s.alarm.close()
+	s.writeAlarm.close()
 	s.readAlarm.close()
 	return s.Conn.Close()
 }

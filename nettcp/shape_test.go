@@ -136,9 +136,9 @@ func TestFasterPathSpeedsUpDataInFlight(t *testing.T) {
 			testenv.Eventually(t, "the data is in flight", func() bool {
 				streams[0].mu.Lock()
 				defer streams[0].mu.Unlock()
-				h.shaper.down.mu.Lock()
-				defer h.shaper.down.mu.Unlock()
-				return streams[0].bytesInFlight > 0 || h.shaper.down.busyUntil > 0
+				h.shaper.downloadLimiter.mu.Lock()
+				defer h.shaper.downloadLimiter.mu.Unlock()
+				return streams[0].bytesInFlight > 0 || h.shaper.downloadLimiter.busyUntil > 0
 			})
 			require.NoError(t, h.Shape(tc.fast))
 			testenv.Eventually(t, "the data arrives", func() bool { return len(arrived) == 1 })
@@ -208,7 +208,7 @@ func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 		for i := range delays {
 			now := protocols.Time(i) * protocols.Time(period)
 			s.schedule([]byte{0}, path, now)
-			delays[i], s.chunks = s.chunks[0].due.Sub(now), s.chunks[:0]
+			delays[i], s.chunks = s.chunks[0].dueAt.Sub(now), s.chunks[:0]
 		}
 		slices.Sort(delays)
 		require.InEpsilon(t, declared.Quantile(500_000), delays[500_000], 0.1, "median, period %v", period)
@@ -219,7 +219,7 @@ func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 // dueTimes returns the arrival times of the chunks in flight.
 func dueTimes(s *shapedStream) (out []protocols.Time) {
 	for _, x := range s.chunks {
-		out = append(out, x.due)
+		out = append(out, x.dueAt)
 	}
 	return out
 }

@@ -15,8 +15,8 @@ import (
 // The limit is needed because the kernel's estimate for an idle connection is stale.
 const maxAckAgeMillis = 1000
 
-// roundTrip returns the smoothed round trip of a connection, if something was acknowledged in the last second.
-func roundTrip(c net.Conn) (time.Duration, bool) {
+// roundTripTime returns the smoothed round trip of a connection, if something was acknowledged in the last second.
+func roundTripTime(c net.Conn) (time.Duration, bool) {
 	info := tcpInfo(c)
 	if info == nil {
 		return 0, false
@@ -55,9 +55,10 @@ func tcpInfo(c net.Conn) *unix.TCPInfo {
 	return info
 }
 
-// limitRetransmission closes a connection whose data stays unacknowledged for the timeout. Keepalive covers only idle
-// connections, so a peer that lost power or changed its address would otherwise be redialled after up to 15 minutes.
-func limitRetransmission(socket syscall.RawConn, timeout time.Duration) error {
+// setRetransmissionTimeout makes the kernel close a connection whose data stays unacknowledged for the timeout.
+// Keepalive covers only idle connections, so a peer that lost power or changed its address would otherwise not be
+// redialled for up to 15 minutes.
+func setRetransmissionTimeout(socket syscall.RawConn, timeout time.Duration) error {
 	return socket.Control(func(fd uintptr) {
 		// some emulators lack this option
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))

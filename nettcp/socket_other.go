@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// roundTrip is implemented only on Linux.
-func roundTrip(net.Conn) (time.Duration, bool) { return 0, false }
+// roundTripTime is implemented only on Linux.
+func roundTripTime(net.Conn) (time.Duration, bool) { return 0, false }
 
 // unsentBytes is implemented only on Linux.
 func unsentBytes(net.Conn) int { return 0 }
 
-// limitRetransmission does nothing outside Linux, so the system's default retransmission timeout applies.
-func limitRetransmission(syscall.RawConn, time.Duration) error { return nil }
+// setRetransmissionTimeout does nothing outside Linux, so the system's default retransmission timeout applies.
+func setRetransmissionTimeout(syscall.RawConn, time.Duration) error { return nil }

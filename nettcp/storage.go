@@ -85,8 +85,8 @@ type openedStorage struct {
 	log      *wal.Log
 	boot     protocols.Boot // Boot.Records is left empty
 	recovery *wal.Recovery
-	// ownerUnknown is true if the data comes from a release that recorded no owner, so its genesis is not yet known to
-	// match the cluster's.
+	// ownerUnknown is true if the data comes from a release that recorded no owner. The data's genesis may then differ
+	// from the cluster's genesis.
 	ownerUnknown bool
 }
 

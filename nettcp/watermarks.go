@@ -19,9 +19,9 @@ import (
 // A replica cannot detect locally that its log lost its tail, that its directory is an old copy, or that it has run
 // before despite a directory that now looks new. Its peers can detect these cases, because the replica's messages carry
 // a watermark with the replica's log position. Each peer stores the latest watermark in its own log, ahead of any
-// record that depends on those messages, and reports it when the replica reconnects. The replica sends no messages
-// until Config.Confirm peers have reported. A watermark includes a MAC from the replica that created it, so a peer
-// cannot forge one.
+// record that depends on those messages, and reports the watermark when the replica reconnects. The replica sends no
+// messages until Config.Confirm peers have reported. A watermark includes a MAC from the replica that created it, so a
+// peer cannot forge one.
 
 // watermark is an authenticated position in a replica's log.
 type watermark struct {
@@ -59,7 +59,7 @@ type watermarks struct {
 	incarnation uint64 // this process's incarnation
 	generation  uint64 // the local log's generation
 	mu          sync.Mutex
-	mac         hash.Hash
+	macHash     hash.Hash
 	peers       []watermark // indexed by replica; the zero value means none
 	dirty       bool        // the slice "peers" has changed since it was last written to the log
 }
@@ -68,7 +68,7 @@ func (x *watermarks) init(cluster uint64, seed [32]byte) {
 	key := hmac.New(sha256.New, seed[:])
 	key.Write([]byte("edgebft marks"))
 	key.Write(binary.BigEndian.AppendUint64(nil, cluster))
-	x.mac = hmac.New(sha256.New, key.Sum(nil))
+	x.macHash = hmac.New(sha256.New, key.Sum(nil))
 }
 
 // publish advances the watermark that accompanies outgoing messages.
@@ -87,9 +87,9 @@ func (x *watermarks) computeMAC(m *watermark) (proof [watermarkMACSize]byte) {
 	var room [watermarkSize + sha256.Size]byte
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.mac.Reset()
-	x.mac.Write(m.append(room[:0])[:watermarkSize-watermarkMACSize])
-	copy(proof[:], x.mac.Sum(room[:0]))
+	x.macHash.Reset()
+	x.macHash.Write(m.append(room[:0])[:watermarkSize-watermarkMACSize])
+	copy(proof[:], x.macHash.Sum(room[:0]))
 	return proof
 }
 
@@ -106,8 +106,8 @@ func (x *watermarks) watermarkOf(id protocols.NodeID) watermark {
 	return x.peers[id]
 }
 
-// update stores a replica's watermark if it is newer than the stored one.
-func (x *watermarks) update(id protocols.NodeID, m watermark) {
+// updatePeer stores a replica's watermark if it is newer than the stored one.
+func (x *watermarks) updatePeer(id protocols.NodeID, m watermark) {
 	if !id.IsReplica() {
 		return
 	}

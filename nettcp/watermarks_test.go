@@ -81,8 +81,8 @@ func TestWatermarksAreAuthenticated(t *testing.T) {
 	again.durableLSN++
 	require.NotEqual(t, m.mac, own.computeMAC(&again))
 
-	own.update(2, m)
-	own.update(2, watermark{incarnation: 1, generation: 2, durableLSN: 2})
+	own.updatePeer(2, m)
+	own.updatePeer(2, watermark{incarnation: 1, generation: 2, durableLSN: 2})
 	require.Equal(t, m, own.watermarkOf(2))
 	written := own.encodeIfDirty()
 	require.Nil(t, own.encodeIfDirty(), "nothing is new")
@@ -185,7 +185,7 @@ func TestWaitingConnections(t *testing.T) {
 		p := h.replicaPeers()[3]
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.inboundConns <= 1
+		return p.inboundConnCount <= 1
 	})
 	require.False(t, h.logConfirmed.IsSet())
 }

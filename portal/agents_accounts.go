@@ -9,7 +9,7 @@ type (
 	AccountHolder = agent.AccountHolder
 	// AccountSummary is the public state of an account.
 	AccountSummary = agent.AccountSummary
-	// ReplacedChannel is a payment channel whose deposit a replaced key can still spend.
+	// ReplacedChannel is a payment channel whose deposit can still be spent with the account's former key.
 	ReplacedChannel = agent.ReplacedChannel
 	// Maker adds device models and certifies devices.
 	Maker = agent.Maker

@@ -38,15 +38,15 @@ func (p *process) watchConsensus(ctx context.Context) {
 		}
 		if cluster != nil {
 			_, f := cluster.Size()
-			reports := validatorReports(ctx, cluster)
+			reports := fetchValidatorReports(ctx, cluster)
 			p.monitor.Observe(time.Now(), f, reports)
 		}
 	})
 }
 
-// validatorReports fetches the status of each validator. It returns nil if the validators' node files are missing or no
-// status address is reachable.
-func validatorReports(ctx context.Context, c *deploy.Cluster) (reports []monitor.Validator) {
+// fetchValidatorReports fetches the status of each validator. It returns nil if the validators' node files are missing
+// or no status address is reachable.
+func fetchValidatorReports(ctx context.Context, c *deploy.Cluster) (reports []monitor.Validator) {
 	list, err := c.Status(ctx)
 	reachable := false
 	for _, s := range list {

@@ -27,7 +27,7 @@ type visitors struct {
 	lastVisitAt  time.Time
 }
 
-func (v *visitors) add(n int) {
+func (v *visitors) addOpenRequests(n int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.openRequests, v.lastVisitAt = v.openRequests+n, time.Now()
@@ -46,8 +46,8 @@ func (v *visitors) countVisits(next http.Handler, onWake func(context.Context)) 
 		background := r.Header.Get(BackgroundHeader) != "" || r.URL.Path == fedapi.ExchangePath
 		if !background && r.Header.Get("Upgrade") != "websocket" {
 			idle := v.isIdle(time.Now())
-			v.add(1)
-			defer v.add(-1)
+			v.addOpenRequests(1)
+			defer v.addOpenRequests(-1)
 			if idle {
 				onWake(r.Context())
 			}
@@ -75,7 +75,7 @@ func (p *process) minTickPeriod() time.Duration {
 	return period
 }
 
-// servicePhaseBeginsIn reports whether a service starts a new epoch, or the window for revealing votes, in the time
+// servicePhaseBeginsIn reports whether one of a service's epochs, or its window for revealing votes, begins in the time
 // interval (from, to]. If so, the service's verifiers need an immediate clock tick.
 func servicePhaseBeginsIn(s *market.Service, commitTenths, from, to uint64) bool {
 	epoch := uint64(s.EpochMS)

@@ -39,8 +39,8 @@ func isLocalHost(host string) bool {
 	return host == "" || host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// brokerKey reads the broker's private key, or generates it on the first start.
-func (p *process) brokerKey() (*ecdh.PrivateKey, error) {
+// loadOrCreateBrokerKey reads the broker's private key, or generates it on the first start.
+func (p *process) loadOrCreateBrokerKey() (*ecdh.PrivateKey, error) {
 	path := filepath.Join(p.Dir, brokerKeyFile)
 	seed, err := founders.ReadSeed(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -60,7 +60,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	if p.MQTT == "" {
 		return nil, nil, nil
 	}
-	key, err := p.brokerKey()
+	key, err := p.loadOrCreateBrokerKey()
 	if err != nil {
 		return nil, nil, err
 	}

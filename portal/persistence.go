@@ -72,25 +72,25 @@ func (p *process) initialLedger(w *workloads.Workload) (*ledger.Ledger, error) {
 	return l, l.Adopt(&smr.Certificate{Applied: state.Version(), Root: state.Root()}, state)
 }
 
-// openStore enables the on-disk log of blocks if the cluster certifies its blocks. Without certificates, the portal
-// saves only snapshots.
-func (p *process) openStore() {
+// openBlockStore enables the on-disk log of blocks if the cluster certifies its blocks. Without certificates, the
+// portal saves only snapshots.
+func (p *process) openBlockStore() {
 	if p.cluster.CertifiesBlocks(p.cluster.Record()) {
-		p.store = followhost.NewStore(filepath.Join(p.Dir, ledgerFile), p.SaveEvery, p.save)
+		p.store = followhost.NewStore(filepath.Join(p.Dir, ledgerFile), p.SaveEvery, p.saveLedger)
 	}
 }
 
 // saveAtShutdown writes a current snapshot. The connection to the cluster (p.clusterLink) must have stopped.
 func (p *process) saveAtShutdown() error {
 	if p.store == nil {
-		return p.save()
+		return p.saveLedger()
 	}
 	return p.store.Close()
 }
 
 // savePeriodically saves the ledger at intervals until ctx is done.
 func (p *process) savePeriodically(ctx context.Context) {
-	period, save := p.SaveEvery, p.save
+	period, save := p.SaveEvery, p.saveLedger
 	if p.store != nil {
 		period, save = min(period, time.Second), func() error { return p.store.Save(time.Now()) }
 	}
@@ -108,8 +108,8 @@ func (p *process) savePeriodically(ctx context.Context) {
 	}
 }
 
-// save atomically replaces the stored copy of the ledger.
-func (p *process) save() error {
+// saveLedger atomically replaces the stored copy of the ledger.
+func (p *process) saveLedger() error {
 	return disk.WriteAtomic(filepath.Join(p.Dir, ledgerFile), disk.AtomicOptions{Perm: 0o666}, func(f io.Writer) error {
 		w := bufio.NewWriterSize(f, 1<<20)
 		if err := p.ledger.Save(w); err != nil {

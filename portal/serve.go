@@ -81,9 +81,9 @@ type Options struct {
 	Logger    *slog.Logger
 	// Ready, if set, is called with the listen address once the portal serves requests.
 	Ready func(address string)
-	// IdleTick, if set, is the time between clock ticks after a minute without HTTP requests. It saves disk writes but
-	// delays the ledger's timers, so use it only on a cluster's sole portal. From version 6 of the rules, the
-	// parameter idle_tick_ms bounds it.
+	// IdleTick, if set, is the time between clock ticks after a minute without HTTP requests. Slower ticking saves disk
+	// writes but delays the ledger's timers, so set IdleTick only on a cluster's sole portal. From version 6 of the
+	// rules, the ledger parameter idle_tick_ms bounds IdleTick.
 	IdleTick time.Duration
 	// AccountName, if set, returns the display name of an account that the genesis does not name, or "".
 	AccountName func(account uint64) string
@@ -156,20 +156,20 @@ type process struct {
 	scenario cluster.ScenarioPortal // set only if the portal runs as part of an experiment scenario
 	store    *followhost.Store      // nil if the validators certify no blocks
 	directory
-	ledger      *ledger.Ledger
-	clusterLink *link.Link
-	visitors    visitors
-	monitor     *monitor.Monitor
-	txQueue     *order.Queue
-	relay       relay.Relay
-	peerPortals *thing.Peers
-	uplink      *exchange.Uplink
-	hubCAs      *x509.CertPool
-	server      *http.Server
-	control     *node.Control
-	broker      broker.Broker
-	started     bool
-	fail        context.CancelCauseFunc
+	ledger        *ledger.Ledger
+	clusterLink   *link.Link
+	visitors      visitors
+	monitor       *monitor.Monitor
+	txQueue       *order.Queue
+	relay         relay.Relay
+	peerPortals   *thing.Peers
+	uplink        *exchange.Uplink
+	hubCAs        *x509.CertPool
+	server        *http.Server
+	controlServer *node.Control
+	broker        broker.Broker
+	started       bool
+	fail          context.CancelCauseFunc
 }
 
 // open loads the portal's configuration and its saved ledger.
@@ -185,9 +185,9 @@ func (p *process) open() (err error) {
 
 // start connects to the cluster and serves.
 func (p *process) start(ctx context.Context) (err error) {
-	p.visitors.add(0) // startup counts as a visit
+	p.visitors.addOpenRequests(0) // startup counts as a visit
 	p.monitor = monitor.New(p.cluster.Resolved().Protocol, p.cluster.Resolved().Entry().Instances)
-	p.openStore()
+	p.openBlockStore()
 	if p.clusterLink, err = link.New(link.Config{
 		Store:   p.store,
 		Cluster: p.cluster, Node: p.node, Portal: p.portalIndex, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger,
@@ -196,7 +196,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	}); err != nil {
 		return err
 	}
-	if p.control, err = p.clusterLink.Control(p.Dir, p.Logger); err != nil {
+	if p.controlServer, err = p.clusterLink.Control(p.Dir, p.Logger); err != nil {
 		return err
 	}
 	if err := p.clusterLink.Start(); err != nil {
@@ -414,8 +414,8 @@ func (p *process) close() error {
 	if p.started {
 		errs = append(errs, withShutdownTimeout(p.clusterLink.Stop))
 	}
-	if p.control != nil {
-		errs = append(errs, p.control.Close())
+	if p.controlServer != nil {
+		errs = append(errs, p.controlServer.Close())
 	}
 	if p.started {
 		errs = append(errs, p.saveAtShutdown())

@@ -28,8 +28,8 @@ func (s *State) ReadInBackground(decode func(io.ReaderAt)) {
 	})
 }
 
-// startBackgroundWork runs the given function in the background, and marks the state as busy until it returns. The
-// parameter size estimates how many bytes the function appends. An error from the function fails the log.
+// startBackgroundWork runs the given function in the background, and marks the state as busy until the function
+// returns. The parameter size estimates how many bytes the function appends. An error from the function fails the log.
 func (s *State) startBackgroundWork(size int64, work func() error) {
 	s.waitUntilIdle()
 	done := make(chan struct{})
@@ -88,7 +88,7 @@ func (w backgroundAccess) Write(b []byte) (written int, err error) {
 			if err = s.file.Sync(); err != nil {
 				err = s.fail(err)
 			}
-			time.Sleep(s.pauseAfterChunk(runtime.GOMAXPROCS(0)))
+			time.Sleep(s.nextChunkPause(runtime.GOMAXPROCS(0)))
 		}
 	}
 	return written, err
@@ -98,9 +98,9 @@ func (w backgroundAccess) Write(b []byte) (written int, err error) {
 // handled. Without the pause, requests would run only when Go preempts the snapshot encoder.
 const chunkPause = 10 * time.Millisecond
 
-// pauseAfterChunk returns chunkPause if there is one core and the node has logged a record since the last pause.
+// nextChunkPause returns chunkPause if there is one core and the node has logged a record since the last pause.
 // Otherwise it returns 0.
-func (s *State) pauseAfterChunk(cores int) time.Duration {
+func (s *State) nextChunkPause(cores int) time.Duration {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 	if cores > 1 || s.logIndexAtPause == s.log.nextIndex {

@@ -121,9 +121,9 @@ func TestStatePausesOnlyForABusyNodeOnOneCore(t *testing.T) {
 	s := l.NewState()
 	for range 2 {
 		l.Append(newRecord("a", Sync, "request"))
-		require.Zero(t, s.pauseAfterChunk(2))
-		require.Equal(t, chunkPause, s.pauseAfterChunk(1))
-		require.Zero(t, s.pauseAfterChunk(1), "the node is idle, or waits for the state")
+		require.Zero(t, s.nextChunkPause(2))
+		require.Equal(t, chunkPause, s.nextChunkPause(1))
+		require.Zero(t, s.nextChunkPause(1), "the node is idle, or waits for the state")
 	}
 	s.Release()
 	require.NoError(t, l.Close())

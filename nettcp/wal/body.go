@@ -63,7 +63,7 @@ func (l *Log) appendWithExternalBody(r *Record) uint64 {
 	b := &pendingBody{fileNumber: l.nextIndex, data: r.Body}
 	r.Kind |= flagExternalBody
 	r.Body = fileRef{fileNumber: b.fileNumber, size: uint64(len(b.data))}.append(nil)
-	l.pendingBodies, l.bodyBytes = append(l.pendingBodies, b), l.bodyBytes+len(b.data)
+	l.pendingBodies, l.pendingBodyBytes = append(l.pendingBodies, b), l.pendingBodyBytes+len(b.data)
 	index := l.append(r)
 	b.refOffset = len(l.buf) - fileRefSize
 	return index
@@ -74,12 +74,12 @@ func (l *Log) appendWithExternalBody(r *Record) uint64 {
 func writeBodies(d disk.Disk, dir string, g *batch) error {
 	for _, b := range g.bodies {
 		if b.state != nil {
-			if err := b.state.persist(fileName(dir, b.fileNumber, bodySuffix)); err != nil {
+			if err := b.state.persist(numberedFilePath(dir, b.fileNumber, bodySuffix)); err != nil {
 				return fmt.Errorf("cannot store a state of %d bytes: %w", b.state.size, err)
 			}
 			continue
 		}
-		sum, err := writeBody(d, fileName(dir, b.fileNumber, bodySuffix), b.data)
+		sum, err := writeBody(d, numberedFilePath(dir, b.fileNumber, bodySuffix), b.data)
 		if err != nil {
 			return fmt.Errorf("a state of %d bytes cannot be written: %w", len(b.data), err)
 		}
@@ -157,7 +157,7 @@ func readBody(dir string, r *Record) ([]byte, error) {
 	if err != nil {
 		return nil, corruptionError{err}
 	}
-	path := fileName(dir, x.fileNumber, bodySuffix)
+	path := numberedFilePath(dir, x.fileNumber, bodySuffix)
 	data, err := readFile(path)
 	if err != nil {
 		return nil, err

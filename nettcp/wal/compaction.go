@@ -18,10 +18,10 @@ func (l *Log) removeDeadFiles(gone []segment, bodies []uint64) {
 	}
 	var paths []string
 	for _, s := range gone {
-		paths = append(paths, fileName(l.dir, s.number, segmentSuffix))
+		paths = append(paths, numberedFilePath(l.dir, s.number, segmentSuffix))
 	}
 	for _, n := range bodies {
-		paths = append(paths, fileName(l.dir, n, bodySuffix))
+		paths = append(paths, numberedFilePath(l.dir, n, bodySuffix))
 	}
 	var size int64
 	for _, path := range paths {
@@ -65,7 +65,7 @@ func (l *Log) rewriteOldRecords() {
 			l.append(r)
 		}
 		l.liveIndex.deadBodyFiles = slices.DeleteFunc(l.liveIndex.deadBodyFiles, func(n uint64) bool {
-			return slices.ContainsFunc(o.refs, func(x recordRef) bool { return x.bodyFile == n })
+			return slices.ContainsFunc(o.refs, func(x recordRef) bool { return x.bodyFileNumber == n })
 		})
 	}
 }
@@ -87,7 +87,7 @@ func (l *Log) loadRecords(refs []recordRef) ([]indexedRecord, error) {
 		if len(wanted) == 0 {
 			continue
 		}
-		data, err := readFile(fileName(l.dir, s.number, segmentSuffix))
+		data, err := readFile(numberedFilePath(l.dir, s.number, segmentSuffix))
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +120,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 	var bodies []recordRef
 	for _, o := range l.liveIndex.owners {
 		for _, x := range o.refs {
-			if x.bodyFile != 0 && x.index <= l.durableIndex {
+			if x.bodyFileNumber != 0 && x.index <= l.durableIndex {
 				bodies = append(bodies, x)
 			}
 		}
@@ -140,7 +140,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 		}
 	}
 	for _, s := range list {
-		data, err := readFile(fileName(l.dir, s.number, segmentSuffix))
+		data, err := readFile(numberedFilePath(l.dir, s.number, segmentSuffix))
 		if err != nil && !errors.As(err, new(corruptionError)) {
 			continue
 		}
@@ -162,9 +162,9 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 		}
 	}
 	for _, x := range bodies {
-		if err := checkBody(fileName(l.dir, x.bodyFile, bodySuffix), x.bodySize); errors.As(err, new(corruptionError)) {
+		if err := checkBody(numberedFilePath(l.dir, x.bodyFileNumber, bodySuffix), x.bodySize); errors.As(err, new(corruptionError)) {
 			l.mu.Lock()
-			needed := l.liveIndex.refersTo(x.bodyFile)
+			needed := l.liveIndex.refersToBodyFile(x.bodyFileNumber)
 			l.mu.Unlock()
 			if needed {
 				return err

@@ -430,7 +430,7 @@ func TestMetadataSurvivesRestarts(t *testing.T) {
 
 func FuzzSegment(f *testing.F) {
 	r := newRecord("a/b", Sync, "body")
-	g := group{firstIndex: 7, count: 1}
+	g := group{firstIndex: 7, recordCount: 1}
 	f.Add(append(appendSegmentHeader(nil, 3, 9), g.seal(r.append(make([]byte, groupHeaderSize)), 9)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c := readSegment(b, 3)

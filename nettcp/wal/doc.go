@@ -7,7 +7,8 @@
 // All lanes and instances share one sequence of records. A single goroutine writes them with group commit: records
 // accumulate while it waits for the disk, and the next write stores them as one group with one sync. A lazy record
 // triggers no sync, and becomes durable with the next sync. Bodies of a megabyte or more are stored in separate files.
-// So are service snapshots, which are written in chunks ([Log.NewState]) before a record refers to them.
+// Service snapshots also have their own files, which are written in chunks ([Log.NewState]) before a record refers to
+// them.
 //
 // A Compact record supersedes the earlier records of its owner (a lane and a path), which become dead. The oldest
 // segments are removed once they hold only dead records. The live records of an idle owner would keep an old segment

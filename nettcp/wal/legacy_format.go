@@ -34,7 +34,7 @@ import (
 const (
 	legacyMagic            = 0x58eb6b0d
 	legacyHeaderSize       = 32
-	legacyFrameSize        = 8
+	legacyFrameHeaderSize  = 8
 	legacyRecordHeaderSize = 4 + 8 + 1 + 1 + 2 + 1
 
 	frameTypeEntry  = 1
@@ -43,8 +43,8 @@ const (
 )
 
 // findLegacyLog looks for a log of format 1. Such a log takes precedence over the journal (the current format), because
-// an earlier release may have appended to it. Ignoring the journal is safe: the node sends nothing that relies on the
-// journal until RemoveFormer has removed the legacy log.
+// an earlier release may have appended to the legacy log. Ignoring the journal is safe: the node sends nothing that
+// relies on the journal until RemoveFormer has removed the legacy log.
 func (l *Log) findLegacyLog() error {
 	entries, err := os.ReadDir(l.root)
 	if err != nil {
@@ -92,7 +92,7 @@ func (l *Log) readLegacyLog() (*Recovery, error) {
 	first, last := all[0].index, all[len(all)-1].index
 	// Drop the kindIncarnationStart records: buildRecovery would discard everything before them, which is wrong for
 	// format 1. They still count in Recovery.First and Recovery.Last, which show that the node has run. That matters for
-	// a protocol that manages its own log, because it leaves no other records in this log.
+	// a protocol that manages its own log, because such a protocol leaves no other records in this log.
 	rec, err := l.buildRecovery(slices.DeleteFunc(all, func(r indexedRecord) bool { return r.Kind == kindIncarnationStart }))
 	if err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func readLegacySegment(data []byte, s legacySegment) (list []indexedRecord, whol
 		from, crcFrom = end, end
 	}
 	// The rest is a torn write or corruption. A complete group further on proves corruption.
-	for at := from; at+legacyFrameSize <= len(data); at += 8 {
+	for at := from; at+legacyFrameHeaderSize <= len(data); at += 8 {
 		if data[at] != frameTypeEntry {
 			continue
 		}
@@ -187,22 +187,22 @@ func readLegacySegment(data []byte, s legacySegment) (list []indexedRecord, whol
 // readLegacyGroup reads the entries from the given offset to the next commit frame. That frame's checksum covers the
 // bytes from offset sumFrom on. The second result is the offset after the last well-formed frame.
 func readLegacyGroup(data []byte, at, sumFrom int) (list []indexedRecord, end int, ok bool) {
-	for at+legacyFrameSize <= len(data) {
+	for at+legacyFrameHeaderSize <= len(data) {
 		kind, n := data[at], int(binary.LittleEndian.Uint32(data[at+4:]))
 		if kind == frameTypeCommit {
-			return list, at + legacyFrameSize, len(list) > 0 && crc32.Checksum(data[sumFrom:at], castagnoli) == uint32(n)
+			return list, at + legacyFrameHeaderSize, len(list) > 0 && crc32.Checksum(data[sumFrom:at], castagnoli) == uint32(n)
 		}
-		if kind != frameTypeEntry && kind != frameTypeIndex || n < 0 || n > len(data)-at-legacyFrameSize {
+		if kind != frameTypeEntry && kind != frameTypeIndex || n < 0 || n > len(data)-at-legacyFrameHeaderSize {
 			break
 		}
 		if kind == frameTypeEntry {
-			r, err := readLegacyEntry(data[at+legacyFrameSize : at+legacyFrameSize+n])
+			r, err := readLegacyEntry(data[at+legacyFrameHeaderSize : at+legacyFrameHeaderSize+n])
 			if err != nil {
 				break
 			}
 			list = append(list, r)
 		}
-		at += legacyFrameSize + paddedSize(n)
+		at += legacyFrameHeaderSize + paddedSize(n)
 	}
 	return nil, at, false
 }

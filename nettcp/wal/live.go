@@ -22,10 +22,10 @@ const (
 
 // recordRef describes a live record.
 type recordRef struct {
-	index    uint64
-	size     int
-	bodyFile uint64 // number of the file that holds its body, or 0
-	bodySize uint64 // in bytes
+	index          uint64
+	size           int
+	bodyFileNumber uint64 // number of the file that holds its body, or 0
+	bodySize       uint64 // in bytes
 }
 
 // ownerRecords holds the live records of one owner in ascending order.
@@ -64,7 +64,7 @@ func (a *liveIndex) add(r *Record, index uint64) {
 	x := recordRef{index: index, size: r.size()}
 	if r.Kind&fileFlags != 0 {
 		if b, err := r.fileRef(); err == nil { // an error is reported when the body is read
-			x.bodyFile, x.bodySize = b.fileNumber, b.size
+			x.bodyFileNumber, x.bodySize = b.fileNumber, b.size
 		}
 	}
 	o.refs = append(o.refs, x)
@@ -74,18 +74,18 @@ func (a *liveIndex) add(r *Record, index uint64) {
 
 func (a *liveIndex) drop(o *ownerRecords) {
 	for _, x := range o.refs {
-		if x.bodyFile != 0 {
-			a.deadBodyFiles = append(a.deadBodyFiles, x.bodyFile)
+		if x.bodyFileNumber != 0 {
+			a.deadBodyFiles = append(a.deadBodyFiles, x.bodyFileNumber)
 		}
 	}
 	a.liveBytes -= o.bytes
 	o.refs, o.bytes = o.refs[:0], 0
 }
 
-// refersTo reports whether a live record refers to a body file.
-func (a *liveIndex) refersTo(body uint64) bool {
+// refersToBodyFile reports whether a live record refers to a body file.
+func (a *liveIndex) refersToBodyFile(body uint64) bool {
 	for _, o := range a.owners {
-		if slices.ContainsFunc(o.refs, func(x recordRef) bool { return x.bodyFile == body }) {
+		if slices.ContainsFunc(o.refs, func(x recordRef) bool { return x.bodyFileNumber == body }) {
 			return true
 		}
 	}
@@ -134,9 +134,9 @@ func decodeRecords(groups []group) ([]indexedRecord, error) {
 			out = append(out, indexedRecord{r, index})
 			rest = after
 		}
-		if index != g.firstIndex+uint64(g.count) {
+		if index != g.firstIndex+uint64(g.recordCount) {
 			return nil, corruptionf("the group of record %d has %d records, not %d",
-				g.firstIndex, index-g.firstIndex, g.count)
+				g.firstIndex, index-g.firstIndex, g.recordCount)
 		}
 	}
 	return out, nil

@@ -17,8 +17,8 @@ import (
 const (
 	// journalDir holds segments and bodies.
 	journalDir = "journal"
-	// currentFile is the file that, in format 1, holds the name of the authoritative directory. Releases that use format
-	// 1 read this file first, and refuse to start if it holds downgradeGuardText.
+	// currentFile holds the name of the authoritative directory in format 1. Releases that use format 1 read this file
+	// first, and refuse to start if it holds downgradeGuardText.
 	currentFile = "current"
 	// downgradeGuardText is written to currentFile, instead of a directory number, once the log has the current format.
 	// It keeps older releases from starting; see Log.recover.
@@ -131,7 +131,7 @@ func (l *Log) recover() (*Recovery, error) {
 		return nil, err
 	}
 	if len(list) > 0 {
-		l.lastSegment = list[len(list)-1]
+		l.lastSegmentNumber = list[len(list)-1]
 	}
 	needed, err := l.readLiveSegments(list)
 	if err != nil {
@@ -196,7 +196,7 @@ func (l *Log) readLiveSegments(list []uint64) ([]segmentContent, error) {
 	var trailing segmentContent // the first of the empty segments at the end of the log
 	front := uint64(0)
 	for i := len(list) - 1; i >= 0 && (len(out) == 0 || list[i] >= front); i-- {
-		data, err := readFile(fileName(l.dir, list[i], segmentSuffix))
+		data, err := readFile(numberedFilePath(l.dir, list[i], segmentSuffix))
 		if err != nil {
 			return nil, err
 		}
@@ -233,7 +233,7 @@ func (l *Log) readLiveSegments(list []uint64) ([]segmentContent, error) {
 		}
 		for j := range s.groups {
 			g := &s.groups[j]
-			if last != nil && (g.previousChecksum != last.checksum || g.firstIndex != last.firstIndex+uint64(last.count)) {
+			if last != nil && (g.previousChecksum != last.checksum || g.firstIndex != last.firstIndex+uint64(last.recordCount)) {
 				return nil, corruptionf("segment %d: record %d does not follow the previous group", s.number, g.firstIndex)
 			}
 			last = g
@@ -291,7 +291,7 @@ func (l *Log) beginIncarnation(rec *Recovery) error {
 		if err := errors.Join(os.RemoveAll(l.dir), os.Mkdir(l.dir, 0o700)); err != nil {
 			return err
 		}
-		l.lastSegment, l.lastChecksum = 0, 0
+		l.lastSegmentNumber, l.lastChecksum = 0, 0
 	}
 	l.generation, l.nextIndex, l.durableIndex = rec.Birth, rec.Last+1, rec.Last
 	l.append(&Record{Kind: kindIncarnationStart})
@@ -318,7 +318,7 @@ func (l *Log) beginIncarnation(rec *Recovery) error {
 	}
 	l.recoveredRecords = nil
 	l.w.dir = l.dir
-	if err := l.w.start(l.lastSegment+1, l.lastChecksum); err != nil {
+	if err := l.w.start(l.lastSegmentNumber+1, l.lastChecksum); err != nil {
 		return err
 	}
 	g := l.takeBatch()
@@ -364,18 +364,18 @@ func (l *Log) removeUnusedFiles() error {
 	}
 	for _, n := range list {
 		if n < l.w.segmentNumber {
-			err = errors.Join(err, os.Remove(fileName(l.dir, n, segmentSuffix)))
+			err = errors.Join(err, os.Remove(numberedFilePath(l.dir, n, segmentSuffix)))
 		}
 	}
 	bodies, e := fileNumbers(l.dir, bodySuffix)
 	for _, n := range bodies {
-		if !l.liveIndex.refersTo(n) {
-			e = errors.Join(e, os.Remove(fileName(l.dir, n, bodySuffix)))
+		if !l.liveIndex.refersToBodyFile(n) {
+			e = errors.Join(e, os.Remove(numberedFilePath(l.dir, n, bodySuffix)))
 		}
 	}
 	states, f := fileNumbers(l.dir, stateSuffix)
 	for _, n := range states {
-		f = errors.Join(f, os.Remove(fileName(l.dir, n, stateSuffix)))
+		f = errors.Join(f, os.Remove(numberedFilePath(l.dir, n, stateSuffix)))
 	}
 	return errors.Join(err, e, f)
 }

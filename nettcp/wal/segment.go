@@ -47,7 +47,7 @@ const (
 	bodySuffix    = ".body"
 )
 
-func fileName(dir string, number uint64, suffix string) string {
+func numberedFilePath(dir string, number uint64, suffix string) string {
 	return filepath.Join(dir, fmt.Sprintf("%016x%s", number, suffix))
 }
 
@@ -119,7 +119,7 @@ func (e *LaterError) Error() string {
 // group holds the records of one group commit (one write and one sync) and the fields of the group's header.
 type group struct {
 	firstIndex         uint64 // number of its first record
-	count              uint32
+	recordCount        uint32
 	flags              uint32
 	firstNeededSegment uint64
 	previousChecksum   uint32
@@ -136,7 +136,7 @@ func (g *group) seal(b []byte, s salt) []byte {
 	binary.BigEndian.PutUint32(b, s.magic())
 	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-groupHeaderSize))
 	binary.BigEndian.PutUint64(b[8:], g.firstIndex)
-	binary.BigEndian.PutUint32(b[16:], g.count)
+	binary.BigEndian.PutUint32(b[16:], g.recordCount)
 	binary.BigEndian.PutUint32(b[20:], g.flags)
 	binary.BigEndian.PutUint64(b[24:], g.firstNeededSegment)
 	binary.BigEndian.PutUint32(b[32:], g.previousChecksum)
@@ -158,7 +158,7 @@ func readGroup(b []byte, s salt) (g group, size int, ok bool) {
 		return g, 0, false
 	}
 	g = group{
-		firstIndex: binary.BigEndian.Uint64(b[8:]), count: binary.BigEndian.Uint32(b[16:]), flags: binary.BigEndian.Uint32(b[20:]),
+		firstIndex: binary.BigEndian.Uint64(b[8:]), recordCount: binary.BigEndian.Uint32(b[16:]), flags: binary.BigEndian.Uint32(b[20:]),
 		firstNeededSegment: binary.BigEndian.Uint64(b[24:]), previousChecksum: binary.BigEndian.Uint32(b[32:]), checksum: binary.BigEndian.Uint32(b[36:]),
 		records: b[groupHeaderSize : groupHeaderSize+n : groupHeaderSize+n],
 	}
@@ -196,14 +196,14 @@ func readSegment(data []byte, number uint64) segmentContent {
 			continue
 		}
 		at += groupAlign
-		at += leadingZeros(data[min(at, len(data)):]) &^ (groupAlign - 1)
+		at += leadingZeroBytes(data[min(at, len(data)):]) &^ (groupAlign - 1)
 	}
 	return c
 }
 
-// leadingZeros counts the zero bytes at the start of b. It must be fast, because the unused part of a segment consists
-// of megabytes of zeros.
-func leadingZeros(b []byte) int {
+// leadingZeroBytes counts the zero bytes at the start of b. It must be fast, because the unused part of a segment
+// consists of megabytes of zeros.
+func leadingZeroBytes(b []byte) int {
 	var zeros [512]byte
 	rest := b
 	for bytes.HasPrefix(rest, zeros[:]) {

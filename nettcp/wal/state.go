@@ -31,8 +31,8 @@ type State struct {
 	complete   bool   // further writes are rejected
 	logged     bool
 	fileNumber uint64 // assigned when the state is logged
-	// refCount counts the users of the state: its creator, any background work, and the log until the state's record is
-	// durable.
+	// refCount counts the users of the state: its creator, any background work, and the log. The log drops its reference
+	// once the state's record is durable.
 	refCount atomic.Int32
 
 	buf        []byte // a checksum, then the chunk that is being written or was read last
@@ -48,7 +48,7 @@ var _ protocols.BackgroundState = (*State)(nil)
 
 // NewState creates an empty state. A disk error while writing it fails the log, as it would for a record.
 func (l *Log) NewState() *State {
-	s := &State{log: l, path: fileName(l.dir, l.statesCreated.Add(1), stateSuffix), buf: make([]byte, 4+chunkSize)}
+	s := &State{log: l, path: numberedFilePath(l.dir, l.statesCreated.Add(1), stateSuffix), buf: make([]byte, 4+chunkSize)}
 	s.refCount.Store(1)
 	var err error
 	if s.file, err = l.w.disk.Create(s.path, 0); err != nil {
@@ -178,7 +178,7 @@ func (l *Log) appendState(r *Record) uint64 {
 		s.logged, s.fileNumber = true, l.nextIndex
 		s.refCount.Add(1)
 		l.pendingBodies = append(l.pendingBodies, &pendingBody{fileNumber: s.fileNumber, state: s})
-	} else if !l.liveIndex.refersTo(s.fileNumber) {
+	} else if !l.liveIndex.refersToBodyFile(s.fileNumber) {
 		l.err = fmt.Errorf("wal: %s: a record refers to a state that has been removed with an earlier record", l.root)
 		l.durableChanged.Broadcast()
 		l.wake.Signal()
@@ -207,7 +207,7 @@ func (l *Log) openState(r *Record) error {
 	if err != nil {
 		return corruptionError{err}
 	}
-	path := fileName(l.dir, x.fileNumber, bodySuffix)
+	path := numberedFilePath(l.dir, x.fileNumber, bodySuffix)
 	f, err := os.Open(path)
 	if err != nil {
 		return classifyReadError(err)

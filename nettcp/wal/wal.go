@@ -73,7 +73,7 @@ type Log struct {
 
 	// Owned by the caller of Open, and afterwards by the writer goroutine.
 	w                       writer
-	lastSegment             uint64
+	lastSegmentNumber       uint64
 	lastChecksum            uint32   // checksum of the last group
 	recoveredRecords        []Record // recovered live records, in their stored form
 	generation, incarnation uint64
@@ -82,9 +82,9 @@ type Log struct {
 	mu                  sync.Mutex
 	wake                sync.Cond
 	buf                 []byte         // the next group: space for its header, then records
-	pendingRecords      int            // number of records in buf
+	pendingRecordCount  int            // number of records in buf
 	pendingBodies       []*pendingBody // external bodies and states of the records in buf
-	bodyBytes           int            // total size of the external bodies
+	pendingBodyBytes    int            // total size of the external bodies
 	spareBuf            []byte         // the previous group's buffer, for reuse
 	lastNonLazyIndex    uint64         // index of the last record that is not lazy
 	syncUpTo            uint64         // records up to this index must be synced now
@@ -98,7 +98,7 @@ type Log struct {
 
 	liveIndex liveIndex
 	segments  []segment // in ascending order
-	syncs     uint64
+	syncCount uint64
 
 	statesCreated atomic.Uint64 // number of states created in this incarnation
 	done          chan struct{}
@@ -149,7 +149,7 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("wal: %s: %w", dir, err)
 	}
-	go l.run()
+	go l.writeLoop()
 	return l, rec, nil
 }
 
@@ -205,11 +205,11 @@ func (l *Log) append(r *Record) uint64 {
 	if l.err != nil {
 		return index
 	}
-	if l.pendingRecords == 0 {
+	if l.pendingRecordCount == 0 {
 		l.buf, l.spareBuf = append(l.spareBuf[:0], make([]byte, groupHeaderSize)...), nil
 	}
 	l.buf = r.append(l.buf)
-	l.pendingRecords++
+	l.pendingRecordCount++
 	l.liveIndex.add(r, index)
 	if r.Kind&^fileFlags != Lazy {
 		l.lastNonLazyIndex = index
@@ -221,7 +221,7 @@ func (l *Log) append(r *Record) uint64 {
 }
 
 // pendingBytes returns the number of bytes that wait to be written.
-func (l *Log) pendingBytes() int { return len(l.buf) + l.bodyBytes }
+func (l *Log) pendingBytes() int { return len(l.buf) + l.pendingBodyBytes }
 
 // requestSync wakes the writer goroutine to make the records up to index durable.
 func (l *Log) requestSync(index uint64) {
@@ -274,7 +274,7 @@ func (l *Log) Durable() uint64 {
 func (l *Log) Syncs() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.syncs
+	return l.syncCount
 }
 
 // Size returns two sizes in bytes: the total of all written and pending records, and the total of the live records.
@@ -359,7 +359,7 @@ func (l *Log) Abandon() error {
 		if l.crashSimulatingDisk != nil {
 			l.crashSimulatingDisk.Dead.Store(true)
 		}
-		l.buf, l.pendingRecords, l.pendingBodies, l.bodyBytes = nil, 0, nil, 0
+		l.buf, l.pendingRecordCount, l.pendingBodies, l.pendingBodyBytes = nil, 0, nil, 0
 		if l.err == nil {
 			l.err = errAbandoned
 		}
@@ -389,8 +389,8 @@ type batch struct {
 // this group supersedes. This is safe, because the header and the superseding records become durable together.
 func (l *Log) takeBatch() *batch {
 	b := &batch{buf: l.buf, bodies: l.pendingBodies, deadBodyFiles: l.liveIndex.deadBodyFiles}
-	b.firstIndex, b.count = l.nextIndex-uint64(l.pendingRecords), uint32(l.pendingRecords)
-	l.buf, l.pendingRecords, l.pendingBodies, l.bodyBytes, l.liveIndex.deadBodyFiles = nil, 0, nil, 0, nil
+	b.firstIndex, b.recordCount = l.nextIndex-uint64(l.pendingRecordCount), uint32(l.pendingRecordCount)
+	l.buf, l.pendingRecordCount, l.pendingBodies, l.pendingBodyBytes, l.liveIndex.deadBodyFiles = nil, 0, nil, 0, nil
 	b.firstNeededSegment = l.w.segmentFor(len(b.buf))
 	if least := l.liveIndex.minIndex(b.firstIndex); least < b.firstIndex {
 		for _, s := range l.segments {
@@ -402,23 +402,23 @@ func (l *Log) takeBatch() *batch {
 	return b
 }
 
-// run writes groups until the log is closed or the disk fails.
-func (l *Log) run() {
+// writeLoop writes groups until the log is closed or the disk fails.
+func (l *Log) writeLoop() {
 	defer close(l.done)
 	for {
 		l.mu.Lock()
 		for l.syncUpTo <= l.durableIndex && !l.closing && l.err == nil {
 			l.wake.Wait()
 		}
-		if l.pendingRecords > 0 && l.err == nil {
+		if l.pendingRecordCount > 0 && l.err == nil {
 			l.rewriteOldRecords()
 			l.appendMetadata()
 		}
-		if l.pendingRecords == 0 || l.err != nil {
+		if l.pendingRecordCount == 0 || l.err != nil {
 			err, ended := l.err, l.abandoned
 			l.mu.Unlock()
 			if err != nil && !ended {
-				l.fail(err)
+				l.reportFailure(err)
 			}
 			return // the log is closing, or has failed, for example on an oversized record
 		}
@@ -438,7 +438,7 @@ func (l *Log) run() {
 			l.err = fmt.Errorf("wal: %s: %w", l.root, err)
 			l.durableChanged.Broadcast()
 			l.mu.Unlock()
-			l.fail(l.err)
+			l.reportFailure(l.err)
 			return
 		}
 		gone := l.markDurable(b)
@@ -452,7 +452,7 @@ func (l *Log) run() {
 	}
 }
 
-func (l *Log) fail(err error) {
+func (l *Log) reportFailure(err error) {
 	if l.opt.Failed != nil {
 		l.opt.Failed(err)
 	}
@@ -471,8 +471,8 @@ func (l *Log) appendMetadata() {
 // markDurable updates the log's state after a group has become durable, and returns the segments that are no longer
 // needed.
 func (l *Log) markDurable(b *batch) (gone []segment) {
-	l.durableIndex = b.firstIndex + uint64(b.count) - 1
-	l.syncs++
+	l.durableIndex = b.firstIndex + uint64(b.recordCount) - 1
+	l.syncCount++
 	if cap(b.buf) <= maxReusedBufferBytes && l.spareBuf == nil {
 		l.spareBuf = b.buf[:0]
 	}

@@ -37,7 +37,7 @@ type preparedSegment struct {
 
 // createSegment creates a segment and makes its name and header durable.
 func (w *writer) createSegment(number uint64) (m preparedSegment, err error) {
-	name := fileName(w.dir, number, segmentSuffix)
+	name := numberedFilePath(w.dir, number, segmentSuffix)
 	f, err := w.disk.Create(name, w.segmentSize)
 	if err != nil {
 		return m, fmt.Errorf("cannot create a new segment: %w", err)

@@ -25,9 +25,9 @@ type Account struct {
 	client *Client
 	mu     sync.Mutex
 	wallet market.Wallet
-	// ledgerTime is the ledger time in ms that was fetched at the local time refreshedAt.
-	ledgerTime  uint64
-	refreshedAt time.Time
+	// ledgerTimeMS is the ledger time in ms that was fetched at the local time refreshedAt.
+	ledgerTimeMS uint64
+	refreshedAt  time.Time
 }
 
 // Account returns the account whose key is derived from seed.
@@ -63,9 +63,9 @@ type Receipt struct {
 }
 
 const (
-	// maxValidity is the longest period, in ledger time, for which a transaction is valid, so that a withheld transaction
-	// expires.
-	maxValidity = time.Minute
+	// maxTxValidity is the longest period, in ledger time, for which a transaction is valid, so that a withheld
+	// transaction expires.
+	maxTxValidity = time.Minute
 	// validityJitter bounds the random amount by which each transaction's validity is shortened.
 	validityJitter = 30 * time.Second
 	retryInterval  = 250 * time.Millisecond
@@ -100,7 +100,7 @@ func (a *Account) Fee() uint32 {
 // Without it, two programs that send the same payload from one account at the same time would produce identical bytes,
 // which count as one transaction.
 func (a *Account) nextExpiry() uint64 {
-	return a.ledgerTime + uint64((time.Since(a.refreshedAt) + maxValidity).Milliseconds()) - rand.Uint64N(uint64(validityJitter.Milliseconds()))
+	return a.ledgerTimeMS + uint64((time.Since(a.refreshedAt) + maxTxValidity).Milliseconds()) - rand.Uint64N(uint64(validityJitter.Milliseconds()))
 }
 
 // refresh fetches the minimum fee and the ledger time. The time is refetched because the local estimate of it falls
@@ -110,7 +110,7 @@ func (a *Account) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.ledgerTime, a.refreshedAt, a.wallet.Chain = s.Time, time.Now(), s.Chain
+	a.ledgerTimeMS, a.refreshedAt, a.wallet.Chain = s.Time, time.Now(), s.Chain
 	var rules struct {
 		Params struct {
 			Fee uint32 `json:"minimum_fee,string"`
@@ -137,7 +137,7 @@ func (a *Account) checkFee() error {
 func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	nonce, err := a.lastNonce(ctx)
+	nonce, err := a.fetchLastNonce(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err er
 	return w.Tx(p)
 }
 
-func (a *Account) lastNonce(ctx context.Context) (uint64, error) {
+func (a *Account) fetchLastNonce(ctx context.Context) (uint64, error) {
 	var now struct {
 		Nonce uint64 `json:",string"`
 	}
@@ -173,11 +173,11 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 		if err := a.checkFee(); err != nil {
 			return nil, err
 		}
-		proved := a.client.portals.provedLedger.Load() != nil
+		proved := a.client.selector.provedLedger.Load() != nil
 		// Fetch the current nonce before sending. If a portal rejected an outdated nonce, the client could not verify that
 		// rejection.
 		if proved {
-			if nonce, err := a.lastNonce(ctx); err == nil {
+			if nonce, err := a.fetchLastNonce(ctx); err == nil {
 				a.wallet.Nonce = nonce
 			}
 		}
@@ -196,9 +196,9 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 			a.wallet.Nonce = refusal.NextNonce - 1
 		}
 		if c := market.Code(refusal.Code); (c == market.ErrExpired || c == market.ErrFee) && !refreshed {
-			// Retry with the current fee and ledger time. There is one exception, which applies if the client verifies
-			// responses. If the fee has not risen, ErrFee means only that the sender could not afford the fee. The rejected
-			// transaction can then still execute later, so signing a second transaction could pay twice.
+			// Retry with the current fee and ledger time. A client that verifies responses does not retry after ErrFee unless
+			// the fee has risen, because the error otherwise means only that the sender could not afford the fee. The
+			// rejected transaction can then still execute later, so signing a second transaction could pay twice.
 			if refreshed = a.refresh(ctx) == nil; refreshed && (!proved || c == market.ErrExpired || a.wallet.Fee > fee) {
 				continue
 			}
@@ -231,7 +231,7 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 		p := asProblem(err)
 		switch {
 		case err == nil && r.Certified:
-			c.portals.observeHeight(r.Applied)
+			c.selector.observeHeight(r.Applied)
 			return r, nil
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
@@ -244,7 +244,7 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 			warn.Printf(ctx, "the transaction is unconfirmed; retrying until interrupted: %.500q", err)
 		}
 		// The transaction is pending or the portal is down. Resending the same bytes is safe and gives the same result.
-		if err := pause(ctx, wait); err != nil {
+		if err := sleep(ctx, wait); err != nil {
 			return nil, err
 		}
 	}

@@ -30,7 +30,7 @@ func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingO
 		if o.Price = c.fetchPriceFromDevice(ctx, device); o.Price > 0 {
 			err = c.applyLedgerTerms(ctx, device, &o)
 		}
-	} else if err == nil && c.portals.provedLedger.Load() != nil {
+	} else if err == nil && c.selector.provedLedger.Load() != nil {
 		err = c.applyLedgerTerms(ctx, device, &o)
 	}
 	return o, err
@@ -91,13 +91,13 @@ type Channel struct {
 	ID market.ID
 	ChannelRecord
 	// MaxPrice limits the price of a reading. It defaults to the price at the time the channel was opened. If the ledger
-	// did not record that price, MaxPrice is 0 until the device quotes a price, and then takes that value.
+	// did not record that price, MaxPrice starts at 0 and is set to the first price that the device quotes.
 	MaxPrice uint64
 	// OnRetry, if set, is called with the cause before Pay retries.
 	OnRetry func(error)
 
 	account  *Account
-	chain    uint32
+	chainID  uint32
 	lastSale Sale
 	direct   directPath
 }
@@ -173,7 +173,7 @@ func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
 				return nil, err
 			}
 			// List entries have no proofs, so fetch the channel again on its own to verify it.
-			if x.Payer == a.Number && x.State != "closed" && a.client.portals.provedLedger.Load() != nil {
+			if x.Payer == a.Number && x.State != "closed" && a.client.selector.provedLedger.Load() != nil {
 				x.ChannelRecord = ChannelRecord{}
 				if err := a.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", id), &x.ChannelRecord); err != nil {
 					return nil, err
@@ -193,7 +193,7 @@ func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
 func (a *Account) newChannel(id market.ID, r ChannelRecord) *Channel {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return &Channel{ID: id, ChannelRecord: r, MaxPrice: r.Price, account: a, chain: a.wallet.Chain}
+	return &Channel{ID: id, ChannelRecord: r, MaxPrice: r.Price, account: a, chainID: a.wallet.Chain}
 }
 
 func parseChannelID(text string) (id market.ID, err error) {
@@ -246,7 +246,7 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 		if c.OnRetry != nil {
 			c.OnRetry(err)
 		}
-		if err := pause(ctx, retryInterval); err != nil {
+		if err := sleep(ctx, retryInterval); err != nil {
 			return Sale{}, err
 		}
 	}
@@ -282,7 +282,7 @@ var errReplyMismatch = errors.New("the device's reply does not match your promis
 // total, the reply must include the payer's own signature for that total.
 func (c *Channel) sendPromise(ctx context.Context, route string, cum uint64) (Sale, error) {
 	w := &c.account.wallet
-	p := market.SignPromise(w.Scheme, w.Seed, c.chain, c.ID, cum)
+	p := market.SignPromise(w.Scheme, w.Seed, c.chainID, c.ID, cum)
 	var reply struct {
 		Sale
 		Signature string
@@ -293,7 +293,7 @@ func (c *Channel) sendPromise(ctx context.Context, route string, cum uint64) (Sa
 	}
 	sig, err := hex.DecodeString(reply.Signature)
 	if err != nil || reply.Price == 0 || reply.Cum < cum ||
-		reply.Cum > cum && !w.Scheme.Verify(w.Scheme.Public(w.Seed), market.PromiseMessage(c.chain, c.ID, reply.Cum), sig) {
+		reply.Cum > cum && !w.Scheme.Verify(w.Scheme.Public(w.Seed), market.PromiseMessage(c.chainID, c.ID, reply.Cum), sig) {
 		return Sale{}, errReplyMismatch
 	}
 	if c.lastSale = reply.Sale; c.MaxPrice == 0 {

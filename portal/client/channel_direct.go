@@ -27,9 +27,9 @@ type directPath struct {
 	lookedUpAt, failedAt time.Time
 }
 
-// findDevice looks up the device's address at most once per directRetryInterval. It keeps the last result while the
-// portals are down.
-func (c *Channel) findDevice(ctx context.Context) {
+// lookUpDeviceAddress looks up the device's address at most once per directRetryInterval. It keeps the last result
+// while the portals are down.
+func (c *Channel) lookUpDeviceAddress(ctx context.Context) {
 	d, api := &c.direct, c.account.client
 	if time.Since(d.lookedUpAt) < directRetryInterval {
 		return
@@ -55,7 +55,7 @@ func (c *Channel) findDevice(ctx context.Context) {
 // post sends a promise to the device, directly if possible and otherwise through the portal. A promise that arrives
 // over both paths is paid only once.
 func (c *Channel) post(ctx context.Context, route string, body []byte, into any) error {
-	c.findDevice(ctx)
+	c.lookUpDeviceAddress(ctx)
 	d, path := &c.direct, fmt.Sprintf("%x/%s", c.ID, route)
 	if d.link != nil && time.Since(d.failedAt) > directRetryInterval {
 		request, cancel := context.WithTimeout(ctx, directRequestTimeout)

@@ -85,7 +85,7 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 		return 0, errors.New("the portal gave no proof")
 	}
 	p := answer.Proof
-	validators, err := k.validators(ctx, c, p.Certificate.Epoch)
+	validators, err := k.validatorsOfEpoch(ctx, c, p.Certificate.Epoch)
 	if err != nil {
 		return 0, err
 	}

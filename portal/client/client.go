@@ -27,16 +27,16 @@ import (
 
 // Client talks to the portals of one marketplace.
 type Client struct {
-	portals *portalSelector
-	http    *http.Client
+	selector *portalSelector
+	http     *http.Client
 }
 
 // New returns a client of the portal at a URL such as http://127.0.0.1:8080. Given several URLs separated by commas,
 // the client starts with the first, and switches to another when its portal is down, hangs or lags behind the ledger.
-// It then also verifies records and outcomes against the validators' certificates, so that one correct portal suffices.
-// docs/marketplace/outages.md lists the exceptions.
+// With several URLs, the client also verifies records and outcomes against the validators' certificates, so that one
+// correct portal suffices. docs/marketplace/outages.md lists the exceptions.
 func New(url string) *Client {
-	return &Client{portals: newPortalSelector(url), http: &http.Client{}}
+	return &Client{selector: newPortalSelector(url), http: &http.Client{}}
 }
 
 // Problem is an error response from a portal.
@@ -146,8 +146,8 @@ func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	return s, err
 }
 
-// pause sleeps for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
+// sleep sleeps for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

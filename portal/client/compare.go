@@ -52,7 +52,7 @@ func Compare(ctx context.Context, first, second *Client, list string) ([]Differe
 	if !slices.Contains(Lists, name) {
 		return nil, fmt.Errorf("%w: %q is not one of %s", ErrNoList, name, strings.Join(Lists, ", "))
 	}
-	if err := checkSameMarket(ctx, first, second); err != nil {
+	if err := checkSameMarketplace(ctx, first, second); err != nil {
 		return nil, err
 	}
 	var found []Difference
@@ -73,7 +73,7 @@ func Compare(ctx context.Context, first, second *Client, list string) ([]Differe
 	return found, nil
 }
 
-func checkSameMarket(ctx context.Context, first, second *Client) error {
+func checkSameMarketplace(ctx context.Context, first, second *Client) error {
 	a, err := first.Status(ctx)
 	if err != nil {
 		return err
@@ -169,7 +169,7 @@ func (c *Client) fetchList(ctx context.Context, list string, applied, otherCount
 			if time.Now().After(until) {
 				return l, fmt.Errorf("%s is lagging: it has applied %d operations, the other portal %d", c.URL(), page.Applied, applied)
 			}
-			if err := pause(ctx, retryInterval/10); err != nil {
+			if err := sleep(ctx, retryInterval/10); err != nil {
 				return l, err
 			}
 			continue

@@ -69,8 +69,7 @@ func (a *Account) Draft(ctx context.Context, p market.Payload) (id market.Hash, 
 	}
 	id = x.ID()
 	signature := x.Signatures[0].Sig
-	// Strip the signature, the role and signer fields that go with it (9 bytes), and the preceding signature count (1
-	// byte).
+	// Strip the signature, its role and signer fields (9 bytes), and the preceding signature count (1 byte).
 	unsigned := op[:len(op)-len(signature)-9-1]
 	if _, err := a.client.do(ctx, http.MethodPost, "/v1/drafts", unsigned, new(struct{})); err != nil {
 		return id, err

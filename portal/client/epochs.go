@@ -30,8 +30,8 @@ type epochLink struct {
 	Signatures    []signature
 }
 
-// validators returns the validator set of the requested epoch, or of a later epoch that was already verified.
-func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoch.Record, error) {
+// validatorsOfEpoch returns the validator set of the requested epoch, or of a later epoch that was already verified.
+func (k *Checker) validatorsOfEpoch(ctx context.Context, c *Client, want uint64) (*epoch.Record, error) {
 	r := k.latestEpoch.Load()
 	if r == nil {
 		n := len(k.Validators)
@@ -57,13 +57,13 @@ func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoc
 			if r, err = k.verifyEpochLink(r, &answer.Links[i]); err != nil {
 				return nil, err
 			}
-			k.storeEpoch(r)
+			k.storeEpochIfNewer(r)
 		}
 	}
 	return r, nil
 }
 
-func (k *Checker) storeEpoch(r *epoch.Record) {
+func (k *Checker) storeEpochIfNewer(r *epoch.Record) {
 	for {
 		if old := k.latestEpoch.Load(); old != nil && old.Epoch >= r.Epoch || k.latestEpoch.CompareAndSwap(old, r) {
 			return

@@ -55,7 +55,7 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 				after = ""
 				continue
 			}
-			wantsMore, err := c.stream(ctx, query, &after, func(e Event) bool { return yield(e, nil) })
+			wantsMore, err := c.streamEvents(ctx, query, &after, func(e Event) bool { return yield(e, nil) })
 			switch {
 			case !wantsMore:
 				return
@@ -67,7 +67,7 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 				yield(Event{}, err)
 				return
 			}
-			if err := pause(ctx, retryInterval); err != nil {
+			if err := sleep(ctx, retryInterval); err != nil {
 				yield(Event{}, err)
 				return
 			}
@@ -75,8 +75,8 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 	}
 }
 
-// stream delivers the events of one connection. wantsMore is false if the caller has stopped iterating.
-func (c *Client) stream(ctx context.Context, query string, after *string, yield func(Event) bool) (wantsMore bool, err error) {
+// streamEvents delivers the events of one connection. wantsMore is false if the caller has stopped iterating.
+func (c *Client) streamEvents(ctx context.Context, query string, after *string, yield func(Event) bool) (wantsMore bool, err error) {
 	header := http.Header{"Accept": {"text/event-stream"}}
 	if *after != "" {
 		header.Set("Last-Event-ID", *after)
@@ -121,7 +121,7 @@ func (c *Client) stream(ctx context.Context, query string, after *string, yield 
 		}
 		e.Type, e.ID = kind, *after
 		kind, data = "", ""
-		c.portals.observeHeight(e.Applied)
+		c.selector.observeHeight(e.Applied)
 		if !yield(e) {
 			return false, nil
 		}

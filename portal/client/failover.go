@@ -23,7 +23,8 @@ const (
 	// probeInterval is the time between two health checks of the portal in use, while the client is sending requests.
 	probeInterval = time.Second
 	probeTimeout  = 2 * time.Second
-	// maxLagMS is the lag of ledger time above which a portal may have lost its connection to the validators.
+	// maxLagMS is the tolerated lag of a portal's ledger time. A portal that lags more may have lost its connection to
+	// the validators.
 	maxLagMS = 3000
 )
 
@@ -31,9 +32,9 @@ const (
 // another portal responds.
 type portalSelector struct {
 	urls []string
-	// provedLedger is set once a portal has returned a certificate from the validators. Until then, requests fail with
-	// identificationErr, unless that error is nil. identificationErr is set while the portals serve different ledgers, or
-	// while a portal rate-limits the client.
+	// provedLedger is set once a portal has returned a certificate from the validators. Until then, identificationErr is
+	// set while the portals serve different ledgers or a portal rate-limits the client, and requests fail with that
+	// error.
 	provedLedger      atomic.Pointer[provedLedger]
 	identificationErr atomic.Pointer[Problem]
 
@@ -65,9 +66,9 @@ func newPortalSelector(list string) *portalSelector {
 
 // URL returns the address of the portal in use.
 func (c *Client) URL() string {
-	c.portals.mu.Lock()
-	defer c.portals.mu.Unlock()
-	return c.portals.currentURL
+	c.selector.mu.Lock()
+	defer c.selector.mu.Unlock()
+	return c.selector.currentURL
 }
 
 // observeHeight raises maxHeight to a ledger height that a portal has reported.
@@ -95,7 +96,7 @@ var errThrottled = errors.New("too many requests")
 func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	a, err := c.request(ctx, http.MethodGet, url+"/v1/status", nil, nil)
+	a, err := c.requestURL(ctx, http.MethodGet, url+"/v1/status", nil, nil)
 	if err != nil {
 		return h, err
 	}
@@ -113,7 +114,7 @@ func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
 // less than maxAge ago. The check continues in the background after ctx ends, because the timeout of ctx may be too
 // short to detect a hang.
 func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
-	p := c.portals
+	p := c.selector
 	select {
 	case p.healthCheckLock <- struct{}{}:
 	case <-ctx.Done():
@@ -137,13 +138,13 @@ func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 }
 
 func (c *Client) checkHealth(ctx context.Context) {
-	p := c.portals
+	p := c.selector
 	if l := p.provedLedger.Load(); l != nil && l.sawUndecodableRecord.Load() {
 		warn.Printf(ctx, "this release cannot verify the ledger's records, and trusts the portal in use; upgrade it")
 		p.provedLedger.Store(nil)
 		p.nextLedgerCheckAt = time.Now().Add(math.MaxInt64)
 	} else if l != nil {
-		if _, err := c.selectPortal(ctx, l); err != nil {
+		if _, err := c.fetchCheckedStatus(ctx, l); err != nil {
 			c.identifyLedger(ctx)
 		}
 		return
@@ -167,7 +168,7 @@ func (c *Client) checkHealth(ctx context.Context) {
 
 // failOver switches to the first other portal that serves the same ledger and whose ledger time is at least minTime.
 func (c *Client) failOver(ctx context.Context, minTime uint64, reason error) {
-	p, failed := c.portals, c.URL()
+	p, failed := c.selector, c.URL()
 	for _, url := range p.urls {
 		if url == failed {
 			continue
@@ -185,20 +186,20 @@ func (c *Client) failOver(ctx context.Context, minTime uint64, reason error) {
 
 // roundTrip sends a request to the portal in use, and resends it after a failover. The caller must close the body.
 func (c *Client) roundTrip(ctx context.Context, method, path string, h http.Header, body []byte) (*http.Response, error) {
-	if len(c.portals.urls) == 1 {
-		return c.request(ctx, method, c.URL()+path, h, body)
+	if len(c.selector.urls) == 1 {
+		return c.requestURL(ctx, method, c.URL()+path, h, body)
 	}
 	c.checkPortal(ctx, probeInterval)
 	for attempt := 1; ; attempt++ {
 		url := c.URL()
 		watched, stop := c.Watch(ctx, url)
-		a, err := c.request(watched, method, url+path, h, body)
+		a, err := c.requestURL(watched, method, url+path, h, body)
 		if err != nil {
 			stop()
 		} else if a.Body = (watchedBody{a.Body, stop}); a.StatusCode < http.StatusBadGateway {
 			return a, nil
 		}
-		if c.checkPortal(ctx, 0); c.URL() == url || attempt == len(c.portals.urls) {
+		if c.checkPortal(ctx, 0); c.URL() == url || attempt == len(c.selector.urls) {
 			return a, err
 		}
 		if err == nil {
@@ -211,9 +212,9 @@ func (c *Client) roundTrip(ctx context.Context, method, path string, h http.Head
 // when the client switches to another portal. The client checks its portal's health until stop is called.
 func (c *Client) Watch(ctx context.Context, url string) (watched context.Context, stop func()) {
 	watched, cancel := context.WithCancelCause(ctx)
-	if len(c.portals.urls) > 1 {
+	if len(c.selector.urls) > 1 {
 		go func() {
-			for c.URL() == url && pause(watched, probeInterval/4) == nil {
+			for c.URL() == url && sleep(watched, probeInterval/4) == nil {
 				c.checkPortal(watched, probeInterval)
 			}
 			cancel(errors.New("switched to another portal"))
@@ -232,7 +233,7 @@ func (b watchedBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-func (c *Client) request(ctx context.Context, method, url string, h http.Header, body []byte) (*http.Response, error) {
+func (c *Client) requestURL(ctx context.Context, method, url string, h http.Header, body []byte) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err

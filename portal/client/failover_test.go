@@ -86,7 +86,7 @@ func TestFailoverOutlastsTheRequest(t *testing.T) {
 	_, err := c.Status(impatient)
 	close(returned)
 	require.ErrorIs(t, err, context.Canceled)
-	c.portals.healthCheckLock <- struct{}{} // blocks until the background health check has finished
+	c.selector.healthCheckLock <- struct{}{} // blocks until the background health check has finished
 	require.Equal(t, second, c.URL())
 }
 

@@ -38,7 +38,7 @@ func (a *Account) CoSign(ctx context.Context, change market.Payload, signed []by
 		return nil, fmt.Errorf("invalid transaction: %w", err)
 	}
 	a.mu.Lock()
-	w, now := a.wallet, a.ledgerTime
+	w, now := a.wallet, a.ledgerTimeMS
 	a.mu.Unlock()
 	switch theirs, isParam := p.(*market.ParamSet); {
 	case x.Type != change.Type() || x.Chain != w.Chain:

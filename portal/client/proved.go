@@ -63,7 +63,7 @@ func (l *provedLedger) progress() progress {
 // provedLedger returns the state for verifying the portals' responses. It returns nil if the client has only one
 // portal, or if the ledger has no certificates.
 func (c *Client) provedLedger(ctx context.Context) (*provedLedger, error) {
-	p := c.portals
+	p := c.selector
 	if len(p.urls) > 1 && p.provedLedger.Load() == nil {
 		if c.checkPortal(ctx, probeInterval); ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -78,9 +78,9 @@ func (c *Client) provedLedger(ctx context.Context) (*provedLedger, error) {
 // identifyLedger determines which ledger the responding portals serve. The ledger can change, for example after a
 // restore from a backup, but the client accepts a change only if all portals agree. The caller holds healthCheckLock.
 func (c *Client) identifyLedger(ctx context.Context) {
-	p, l := c.portals, new(provedLedger)
+	p, l := c.selector, new(provedLedger)
 	for _, url := range p.urls {
-		l.portals = append(l.portals, &Client{portals: &portalSelector{urls: []string{url}, currentURL: url}, http: c.http})
+		l.portals = append(l.portals, &Client{selector: &portalSelector{urls: []string{url}, currentURL: url}, http: c.http})
 	}
 	reports := askAll(ctx, l.portals, func(ctx context.Context, peer *Client) (health, error) {
 		return peer.probe(ctx, peer.URL())
@@ -131,7 +131,7 @@ func (l *provedLedger) start(ctx context.Context, up []*Client) *Client {
 		return k, err
 	})
 	if l.checker = checker; err == nil {
-		for i, r := range l.poll(ctx, up) {
+		for i, r := range l.pollProgress(ctx, up) {
 			if isThrottled(r.err) {
 				return up[i]
 			}
@@ -154,7 +154,7 @@ var errLedgerReplaced = errors.New("the ledger was replaced")
 func (c *Client) watchLedger(ctx context.Context, l *provedLedger) (using context.Context, stop func()) {
 	using, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for c.portals.provedLedger.Load() == l && pause(using, probeInterval) == nil {
+		for c.selector.provedLedger.Load() == l && sleep(using, probeInterval) == nil {
 			c.checkPortal(using, probeInterval)
 		}
 		cancel(errLedgerReplaced)
@@ -168,7 +168,7 @@ func disagreementProblem(a, b *Client, subject string) *Problem {
 }
 
 func (l *provedLedger) fetchValidators(ctx context.Context, peer *Client) (*Checker, error) {
-	a, err := peer.request(ctx, http.MethodGet, peer.URL()+"/v1/genesis", nil, nil)
+	a, err := peer.requestURL(ctx, http.MethodGet, peer.URL()+"/v1/genesis", nil, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -215,8 +215,8 @@ func (l *provedLedger) readWithProof(ctx context.Context, peer *Client, path str
 	return height, err
 }
 
-// fetchClock returns the verified height and ledger time of one portal.
-func (l *provedLedger) fetchClock(ctx context.Context, peer *Client) (progress, error) {
+// fetchProgress returns the verified height and ledger time of one portal.
+func (l *provedLedger) fetchProgress(ctx context.Context, peer *Client) (progress, error) {
 	var clock market.Clock
 	height, err := l.readWithProof(ctx, peer, "/v1/clock", &clock, market.QueryClock)
 	if err != nil {
@@ -230,11 +230,11 @@ func (l *provedLedger) fetchClock(ctx context.Context, peer *Client) (progress, 
 	return progress{height, clock.Now, height}, nil
 }
 
-// hasReached reports whether a certificate confirms that the ledger has reached the given height. It asks the given
-// portal for a newer certificate if necessary. After it returns true, all reads reflect at least that height.
-func (l *provedLedger) hasReached(ctx context.Context, peer *Client, height uint64) bool {
+// hasReachedHeight reports whether a certificate confirms that the ledger has reached the given height. It asks the
+// given portal for a newer certificate if necessary. After it returns true, all reads reflect at least that height.
+func (l *provedLedger) hasReachedHeight(ctx context.Context, peer *Client, height uint64) bool {
 	if height > l.progress().heightOfTime {
-		_, _ = l.fetchClock(ctx, peer)
+		_, _ = l.fetchProgress(ctx, peer)
 	}
 	return height <= l.progress().heightOfTime
 }
@@ -242,12 +242,12 @@ func (l *provedLedger) hasReached(ctx context.Context, peer *Client, height uint
 // isLagging reports whether a portal's certified ledger time is more than maxLagMS behind the latest verified time.
 func (l *provedLedger) isLagging(ctx context.Context, peer *Client) bool {
 	now := l.progress().time
-	own, err := l.fetchClock(ctx, peer)
+	own, err := l.fetchProgress(ctx, peer)
 	return err == nil && own.time+maxLagMS < now
 }
 
-func (l *provedLedger) poll(ctx context.Context, peers []*Client) []response[progress] {
-	responses := askAll(ctx, peers, l.fetchClock)
+func (l *provedLedger) pollProgress(ctx context.Context, peers []*Client) []response[progress] {
+	responses := askAll(ctx, peers, l.fetchProgress)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.polledAt, l.pollDone = time.Now(), nil
@@ -265,7 +265,7 @@ func (l *provedLedger) minProgress(ctx context.Context) progress {
 		l.pollDone = done
 		go func() {
 			defer close(done)
-			l.poll(context.WithoutCancel(ctx), l.portals)
+			l.pollProgress(context.WithoutCancel(ctx), l.portals)
 		}()
 	}
 	l.mu.Unlock()
@@ -278,8 +278,8 @@ func (l *provedLedger) minProgress(ctx context.Context) progress {
 	return l.progress()
 }
 
-// peersStartingWith returns the portals in their order, except that the one at url is first.
-func (l *provedLedger) peersStartingWith(url string) []*Client {
+// portalsStartingWith returns the portals in their order, except that the one at url is first.
+func (l *provedLedger) portalsStartingWith(url string) []*Client {
 	i := slices.IndexFunc(l.portals, func(peer *Client) bool { return peer.URL() == url })
 	return slices.Concat(l.portals[i:i+1], l.portals[:i], l.portals[i+1:])
 }

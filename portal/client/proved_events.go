@@ -15,7 +15,7 @@ const maxRecentEvents = 4096
 
 // eventComparison detects events that the portal in use omits. It streams the events of all portals, but delivers only
 // those of the portal in use. An event that only another portal reports cannot be trusted, because events have no
-// proofs. The caller receives a Resync event in its place.
+// proofs. The caller receives a Resync event instead of such an event.
 type eventComparison struct {
 	client  *Client
 	ledger  *provedLedger
@@ -27,8 +27,7 @@ type eventComparison struct {
 }
 
 // compareEvents streams events from all portals, cross-checks them (see eventComparison), and passes them to yield. It
-// returns true if the stream must be restarted, which is the case if the ledger was replaced and the caller still wants
-// events.
+// returns true if the stream must be restarted: the ledger was replaced, and the caller still wants events.
 func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, after string, yield func(Event, error) bool,
 ) bool {
 	ctx, cancel := c.watchLedger(ctx, l)
@@ -67,15 +66,15 @@ func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after
 				continue
 			}
 			for begun := time.Now(); !inUse() && !x.wasDelivered(e) && time.Since(begun) < maxCatchUpDelay; {
-				if pause(ctx, retryInterval) != nil {
+				if sleep(ctx, retryInterval) != nil {
 					return
 				}
 			}
 			if x.wasDelivered(e) {
 				continue
 			}
-			for !x.ledger.hasReached(ctx, peer, e.Applied) { // otherwise the caller might read a state older than the event
-				if pause(ctx, retryInterval) != nil {
+			for !x.ledger.hasReachedHeight(ctx, peer, e.Applied) { // otherwise the caller might read a state older than the event
+				if sleep(ctx, retryInterval) != nil {
 					return
 				}
 			}

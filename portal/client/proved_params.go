@@ -32,9 +32,9 @@ type paramsBody struct {
 	Params   map[string]string `json:"params"`
 }
 
-// agreeOnParams returns the ledger's parameters. They have no proof, so it fetches them from all portals and compares
-// them. While the portals disagree, it returns the last agreed values.
-func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
+// fetchAgreedParams returns the ledger's parameters. They have no proof, so it fetches them from all portals and
+// compares them. While the portals disagree, it returns the last agreed values.
+func (l *provedLedger) fetchAgreedParams(ctx context.Context) ([]byte, error) {
 	l.mu.Lock()
 	last := l.params
 	l.mu.Unlock()

@@ -52,16 +52,16 @@ func (o *outcome) hasCode(code market.Code) bool {
 	return o.refusal != nil && o.refusal.Code == int(code)
 }
 
-// postVerified submits a transaction at one portal, and shortly afterwards at the others. It accepts an outcome if the
-// certified record of the sender's account confirms it, or if all portals report it. An account records only its last
-// transaction, so the outcome may remain unknown if another program uses the account.
+// postVerified submits a transaction at one portal, and shortly afterwards at the others. It accepts an outcome that
+// the certified record of the sender's account confirms, or that all working portals report. An account records only
+// its last transaction, so the outcome may remain unknown if another program uses the account.
 func (c *Client) postVerified(ctx context.Context, l *provedLedger, x *market.Tx, op []byte) (*Receipt, error) {
 	ctx, cancel := c.watchLedger(ctx, l)
 	defer cancel()
-	outcomes, peers := make(chan outcome), l.peersStartingWith(c.URL())
+	outcomes, peers := make(chan outcome), l.portalsStartingWith(c.URL())
 	for i, peer := range peers {
 		go func() {
-			for wait := time.Duration(min(i, 1)) * retryInterval; pause(ctx, wait) == nil; wait = min(wait+retryInterval, probeInterval) {
+			for wait := time.Duration(min(i, 1)) * retryInterval; sleep(ctx, wait) == nil; wait = min(wait+retryInterval, probeInterval) {
 				o := l.submit(withoutWarnings(ctx), peer, x, op)
 				o.portalIndex = i
 				select {
@@ -87,7 +87,7 @@ func (c *Client) postVerified(ctx context.Context, l *provedLedger, x *market.Tx
 			// working.
 			if o.evidence == evidenceUnproven && !probing {
 				probing = true
-				go func() { clocks <- askAll(ctx, peers, l.fetchClock) }()
+				go func() { clocks <- askAll(ctx, peers, l.fetchProgress) }()
 			}
 		case responses := <-clocks:
 			probing = false
@@ -157,11 +157,11 @@ func (l *provedLedger) submit(ctx context.Context, peer *Client, x *market.Tx, o
 	return o
 }
 
-// verifyOutcome checks an outcome against the certified record of the sender's account. Where that record has details
-// of the outcome, they replace the values that the portal reported.
+// verifyOutcome checks an outcome against the certified record of the sender's account. Any details of the outcome in
+// that record replace the values that the portal reported.
 func (l *provedLedger) verifyOutcome(ctx context.Context, peer *Client, x *market.Tx, o *outcome) evidence {
 	if o.hasCode(market.ErrExpired) {
-		_, _ = l.fetchClock(ctx, peer)
+		_, _ = l.fetchProgress(ctx, peer)
 	}
 	before := l.progress()
 	var a market.Account

@@ -55,9 +55,9 @@ var recordEndpoints = []recordEndpoint{
 func (c *Client) getVerified(ctx context.Context, l *provedLedger, path string) ([]byte, error) {
 	switch path {
 	case "/v1/status":
-		return c.selectPortal(ctx, l)
+		return c.fetchCheckedStatus(ctx, l)
 	case "/v1/params":
-		return l.agreeOnParams(ctx)
+		return l.fetchAgreedParams(ctx)
 	}
 	for _, prefix := range []string{"/v1/accounts?key=", "/v1/device-keys/"} {
 		if key, err := parseHash(strings.TrimPrefix(path, prefix)); err == nil {

@@ -21,13 +21,13 @@ type checkedStatus struct {
 	clockLeadMS uint64
 }
 
-// selectPortal returns the status of the portal in use. It first switches portals if that status is unavailable or
-// fails verification.
-func (c *Client) selectPortal(ctx context.Context, l *provedLedger) ([]byte, error) {
+// fetchCheckedStatus returns the status of the portal in use. It first switches portals if that status is unavailable
+// or fails verification.
+func (c *Client) fetchCheckedStatus(ctx context.Context, l *provedLedger) ([]byte, error) {
 	var best *checkedStatus
 	var reason error
 	current, floor := c.URL(), l.minProgress(ctx)
-	for _, peer := range l.peersStartingWith(current) {
+	for _, peer := range l.portalsStartingWith(current) {
 		probe, cancel := context.WithTimeout(ctx, probeTimeout)
 		r := retryTransient(probe, func() (*checkedStatus, error) { return l.fetchStatus(probe, peer, floor) })
 		cancel()
@@ -45,9 +45,9 @@ func (c *Client) selectPortal(ctx context.Context, l *provedLedger) ([]byte, err
 		return nil, unavailableProblem(reason)
 	case best.url != current:
 		warn.Printf(ctx, "switching from portal %s to %s: %v", current, best.url, reason)
-		c.portals.mu.Lock()
-		defer c.portals.mu.Unlock()
-		c.portals.currentURL = best.url
+		c.selector.mu.Lock()
+		defer c.selector.mu.Unlock()
+		c.selector.currentURL = best.url
 	}
 	return best.body, nil
 }
@@ -63,7 +63,7 @@ func (l *provedLedger) fetchStatus(ctx context.Context, peer *Client, floor prog
 		Origin                    time.Time
 		Broker                    *struct {
 			Address                          string
-			Key                              hexKey
+			Key                              hexKeyValidator
 			AccountPasswords, BoundPasswords bool
 		}
 	}
@@ -73,7 +73,7 @@ func (l *provedLedger) fetchStatus(ctx context.Context, peer *Client, floor prog
 		return nil, err
 	case h.identity() != l.identity:
 		return nil, errors.New("it serves another marketplace")
-	case h.Time+maxLagMS < floor.time, !l.hasReached(ctx, peer, h.Applied):
+	case h.Time+maxLagMS < floor.time, !l.hasReachedHeight(ctx, peer, h.Applied):
 		return nil, errPortalBehind
 	case h.Time > l.progress().time:
 		return nil, errors.New("its time has no certificate")
@@ -82,11 +82,11 @@ func (l *provedLedger) fetchStatus(ctx context.Context, peer *Client, floor prog
 	return s, nil
 }
 
-// hexKey validates a JSON field without storing it: decoding fails unless the value is a key in hexadecimal.
-type hexKey struct{}
+// hexKeyValidator validates a JSON field without storing it: decoding fails unless the value is a key in hexadecimal.
+type hexKeyValidator struct{}
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (*hexKey) UnmarshalText(text []byte) error {
+func (*hexKeyValidator) UnmarshalText(text []byte) error {
 	_, err := parseHash(string(text))
 	return err
 }

@@ -249,12 +249,12 @@ func TestClientFollowsAllPortalsToARestoredLedger(t *testing.T) {
 			require.Equal(x, Resync, e.Type)
 			break
 		}
-		require.EqualValues(x, 8, x.client.portals.provedLedger.Load().chain)
+		require.EqualValues(x, 8, x.client.selector.provedLedger.Load().chain)
 
-		x.client.portals.provedLedger.Load().sawUndecodableRecord.Store(true)
+		x.client.selector.provedLedger.Load().sawUndecodableRecord.Store(true)
 		x.client.checkPortal(x.Context(), 0)
 		require.Equal(x, "1000", x.balance(x.client, 1))
-		require.Nil(x, x.client.portals.provedLedger.Load())
+		require.Nil(x, x.client.selector.provedLedger.Load())
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 
 // Thing fetches the exact bytes of a device description and verifies them against the hash from the ledger.
 func (c *Client) Thing(ctx context.Context, h market.Hash) ([]byte, error) {
-	if l := c.portals.provedLedger.Load(); l != nil {
+	if l := c.selector.provedLedger.Load(); l != nil {
 		return firstSuccess(ctx, l.portals, func(ctx context.Context, peer *Client) ([]byte, error) {
 			return peer.Thing(ctx, h)
 		})

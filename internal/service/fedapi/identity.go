@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-const identityVersion = 1
+const identityFormatVersion = 1
 
 // LedgerIdentity proves which validators a ledger has and, for a site, the terms on which it has joined its hub. The
 // string fields are hexadecimal.
@@ -60,7 +60,7 @@ func NewIdentity(s *relay.Source) (x LedgerIdentity, err error) {
 		return hex.EncodeToString(b)
 	}
 	x = LedgerIdentity{
-		Version: identityVersion, Chain: s.Chain(), Cluster: s.Cluster,
+		Version: identityFormatVersion, Chain: s.Chain(), Cluster: s.Cluster,
 		Founding: encode(s.Founding.MarshalMsg(nil)), Certificate: encode(s.Certificate.MarshalMsg(nil)),
 	}
 	for i := range s.Links {
@@ -123,14 +123,14 @@ func (x *LedgerIdentity) Verify(fingerprint string) (*Verified, error) {
 
 // decode parses the epochs and the certificate into a relay.Source that has no ledger state.
 func (x *LedgerIdentity) decode() (*relay.Source, error) {
-	if x.Version != identityVersion {
-		return nil, fmt.Errorf("version %d; this release reads version %d", x.Version, identityVersion)
+	if x.Version != identityFormatVersion {
+		return nil, fmt.Errorf("version %d; this release reads version %d", x.Version, identityFormatVersion)
 	}
 	s := &relay.Source{Cluster: x.Cluster, Founding: new(epoch.Record), Certificate: new(smr.Certificate)}
-	err := errors.Join(unmarshal(x.Founding, s.Founding), unmarshal(x.Certificate, s.Certificate))
+	err := errors.Join(unmarshalHex(x.Founding, s.Founding), unmarshalHex(x.Certificate, s.Certificate))
 	for i := 0; i < len(x.Links) && err == nil; i++ {
 		s.Links = append(s.Links, epoch.Link{})
-		err = unmarshal(x.Links[i], &s.Links[i])
+		err = unmarshalHex(x.Links[i], &s.Links[i])
 	}
 	if err == nil && (s.Founding.Epoch != 0 || s.Certificate.Epoch != uint64(len(s.Links))) {
 		err = errors.New("the links do not span the epochs from 0 to the certificate")
@@ -138,7 +138,7 @@ func (x *LedgerIdentity) decode() (*relay.Source, error) {
 	return s, err
 }
 
-func unmarshal(text string, into interface{ UnmarshalMsg([]byte) ([]byte, error) }) error {
+func unmarshalHex(text string, into interface{ UnmarshalMsg([]byte) ([]byte, error) }) error {
 	b, err := hex.DecodeString(text)
 	if err == nil {
 		_, err = into.UnmarshalMsg(b)

@@ -13,15 +13,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// ledger is a portal's status together with its verified identity.
-type ledger struct {
+// verifiedLedger is a portal's status together with its verified identity.
+type verifiedLedger struct {
 	*fedapi.Federation
 	identity *fedapi.Verified
 }
 
 // verifyPortalIdentity verifies a portal's identity against a fingerprint. For the administrator's own portal,
 // fingerprint is nil, and the fingerprint that the portal reports is trusted.
-func verifyPortalIdentity(ctx context.Context, c *client.Client, fingerprint *string) (l ledger, err error) {
+func verifyPortalIdentity(ctx context.Context, c *client.Client, fingerprint *string) (l verifiedLedger, err error) {
 	if l.Federation, err = Status(ctx, c); err != nil {
 		return l, err
 	}
@@ -37,7 +37,7 @@ func verifyPortalIdentity(ctx context.Context, c *client.Client, fingerprint *st
 }
 
 // checkHub returns an error unless l can act as the hub of a new site with the given chain id and backing.
-func (l ledger) checkHub(site uint32, backing uint64) error {
+func (l verifiedLedger) checkHub(site uint32, backing uint64) error {
 	free := l.Supply
 	for _, p := range l.Peers {
 		free -= p.Backing
@@ -59,9 +59,9 @@ func (l ledger) checkHub(site uint32, backing uint64) error {
 	return nil
 }
 
-// JoinTerms returns the transaction with which a site joins a hub. The site must execute it before the hub does. The
-// site's ledger accepts the transaction only if the backing equals the site's money supply, so the site's certified
-// state then proves that supply to the hub.
+// JoinTerms returns the transaction with which a site joins a hub. The site's ledger must execute the transaction
+// before the hub's ledger does. The site's ledger accepts the transaction only if the backing equals the site's money
+// supply, so the site's certified state then proves that supply to the hub.
 func JoinTerms(
 	ctx context.Context, sitePortal, hubPortal *client.Client, hubFingerprint string,
 ) (*market.SiteOpen, error) {
@@ -126,7 +126,7 @@ func siteOpenTx(t federation.Terms) *market.SiteOpen {
 // CheckSponsor returns an error unless the sender of a hub's SiteOpen transaction can pay the collateral (backing) for
 // the site.
 func CheckSponsor(ctx context.Context, c *client.Client, x *market.Tx, backing uint64) error {
-	a, err := accountOf(ctx, c, x.Sender)
+	a, err := fetchAccount(ctx, c, x.Sender)
 	if err == nil && !a.canPay(backing, x.Fee) {
 		return usageErrorf("the first signer pays the backing of %d tokens and %d in fees, but account %d has %d; "+
 			"transfer the rest to it first", backing, x.Fee, x.Sender, a.Balance)
@@ -159,6 +159,6 @@ func CheckPayout(ctx context.Context, c *client.Client, p *market.UnclaimedPay) 
 	if p.Amount > unclaimed {
 		return usageErrorf("cannot pay out %d tokens: chain %d has %d unclaimed", p.Amount, p.Peer, unclaimed)
 	}
-	_, err = accountOf(ctx, c, p.To)
+	_, err = fetchAccount(ctx, c, p.To)
 	return err
 }

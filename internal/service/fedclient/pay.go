@@ -56,7 +56,7 @@ func checkSender(ctx context.Context, c *client.Client, sender *client.Account, 
 			MaxOpen uint64 `json:"open_objects,string"`
 		}
 	}
-	a, err := accountOf(ctx, c, sender.Number)
+	a, err := fetchAccount(ctx, c, sender.Number)
 	switch err = errors.Join(err, c.Get(ctx, "/v1/params", &rules)); {
 	case err != nil:
 		return err

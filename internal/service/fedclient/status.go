@@ -69,7 +69,7 @@ func Identity(ctx context.Context, c *client.Client) (*fedapi.LedgerIdentity, er
 
 // Payments returns the remote payments of an account, oldest first.
 func Payments(ctx context.Context, c *client.Client, number uint64) ([]fedapi.RemotePayment, error) {
-	if _, err := accountOf(ctx, c, number); err != nil {
+	if _, err := fetchAccount(ctx, c, number); err != nil {
 		return nil, err
 	}
 	return getAllPages[fedapi.RemotePayment](ctx, c, fmt.Sprintf("/v1/accounts/%d/payments", number))
@@ -103,7 +103,7 @@ type account struct {
 	Open    uint64
 }
 
-func accountOf(ctx context.Context, c *client.Client, number uint64) (a account, err error) {
+func fetchAccount(ctx context.Context, c *client.Client, number uint64) (a account, err error) {
 	if err = c.Get(ctx, fmt.Sprint("/v1/accounts/", number), &a); hasStatus(err, http.StatusNotFound) {
 		err = usageErrorf("account %d does not exist; check the number", number)
 	}

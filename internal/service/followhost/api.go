@@ -34,9 +34,9 @@ const (
 	maxQueryBytes     = 64 << 10
 	// resultTimeout bounds the wait for the follower, and transferTimeout the time to write its response.
 	resultTimeout, transferTimeout = 45 * time.Second, time.Minute
-	// firstSubscriber is the start of the range of pseudo node ids that identify HTTP callers to the follower. No real
+	// firstSubscriberID is the start of the range of pseudo node ids that identify HTTP callers to the follower. No real
 	// node has such an id.
-	firstSubscriber = enrol.FirstLeaf + enrol.LeafIDs
+	firstSubscriberID = enrol.FirstLeaf + enrol.LeafIDs
 
 	proofPath, sessionPath = "/v1/proof", "/v1/session"
 )
@@ -151,8 +151,8 @@ func checkCaller(r *http.Request, local bool) error {
 	return httpserver.RequireLoopbackHost(r, "use 127.0.0.1")
 }
 
-// runOnLaneAndWait runs the given function on the follower's event loop, and waits until that function passes a result
-// to its callback done. If no result arrives in time, runOnLaneAndWait returns the error in the parameter timeout.
+// runOnLaneAndWait runs start on the follower's event loop, and waits until start's callback receives a result. If no
+// result arrives in time, runOnLaneAndWait returns the error in the parameter timeout.
 func (a *API) runOnLaneAndWait(r *http.Request, timeout error, start func(done func([]byte, error))) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), resultTimeout)
 	defer cancel()
@@ -320,7 +320,7 @@ func (a *API) serveFollow(w http.ResponseWriter, r *http.Request, slot int) ([]b
 		timeout = httpserver.OutcomeUnknown.With("%v", follow.ErrOutcomeUnknown)
 	}
 	return a.runOnLaneAndWait(r, timeout, func(done func([]byte, error)) {
-		from := firstSubscriber + protocols.NodeID(slot)
+		from := firstSubscriberID + protocols.NodeID(slot)
 		a.Follower.Serve(from, m, func(reply protocols.WireMessage) { done(follow.Encode(reply), nil) })
 	})
 }

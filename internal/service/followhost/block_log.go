@@ -29,13 +29,13 @@ var errCorruptRecord = errors.New("a record is corrupt")
 
 // batch collects consecutive blocks that are written as one record of the block log.
 type batch struct {
-	certificate smr.Certificate
-	requests    []byte // encoded
-	count       int
+	certificate  smr.Certificate
+	requests     []byte // encoded
+	requestCount int
 }
 
 func (b *batch) add(c *smr.Certificate, requests []protocols.Request) {
-	b.certificate, b.count = *c, b.count+len(requests)
+	b.certificate, b.requestCount = *c, b.requestCount+len(requests)
 	for i := range requests {
 		r := &requests[i]
 		b.requests = binary.AppendUvarint(b.requests, uint64(uint32(r.Client)))

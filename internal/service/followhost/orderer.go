@@ -12,7 +12,7 @@ import (
 
 // Limits on the number and total size of the operations that wait for a free client.
 const (
-	maxQueued      = 1024
+	maxQueuedOps   = 1024
 	maxQueuedBytes = 8 << 20
 )
 
@@ -49,9 +49,9 @@ func (o *Orderer) Order(op []byte, done func(result []byte, err error)) {
 	switch {
 	case !o.Connected():
 		done(nil, errors.New("the relay is not connected to a quorum of replicas; retry later"))
-	case len(o.queue) == maxQueued || o.queuedBytes+len(op) > maxQueuedBytes:
+	case len(o.queue) == maxQueuedOps || o.queuedBytes+len(op) > maxQueuedBytes:
 		done(nil, fmt.Errorf("the relay's queue has reached its limit of %d operations or %d MiB; retry later",
-			maxQueued, maxQueuedBytes>>20))
+			maxQueuedOps, maxQueuedBytes>>20))
 	default:
 		o.queue = append(o.queue, submission{bytes.Clone(op), done})
 		o.queuedBytes += len(op)

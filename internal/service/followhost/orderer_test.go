@@ -37,7 +37,7 @@ func TestOrdererQueuesWithinBounds(t *testing.T) {
 	require.Equal(t, map[string]string{"early": "", "b": "B"}, results)
 
 	require.ErrorContains(t, order(string(make([]byte, maxQueuedBytes+1))), "8 MiB")
-	for range maxQueued {
+	for range maxQueuedOps {
 		require.NoError(t, order("d"))
 	}
 	require.ErrorContains(t, order("e"), "1024 operations")

@@ -45,7 +45,7 @@ func (q *queryQueue) run(ctx context.Context, lane Lane, query func()) error {
 	case q.semaphore <- struct{}{}:
 		defer func() { <-q.semaphore }()
 	case <-ctx.Done():
-		return q.skip()
+		return q.recordSkip()
 	}
 	var began time.Time
 	switch ran := lane(func() {
@@ -57,7 +57,7 @@ func (q *queryQueue) run(ctx context.Context, lane Lane, query func()) error {
 	case !ran:
 		return ErrStopped
 	case began.IsZero():
-		return q.skip()
+		return q.recordSkip()
 	case time.Since(began) >= slowQueryThreshold:
 		q.warn("a slow query delayed blocks and other reads; make the application's Query cheaper",
 			"took", time.Since(began).Round(time.Millisecond))
@@ -65,7 +65,7 @@ func (q *queryQueue) run(ctx context.Context, lane Lane, query func()) error {
 	return nil
 }
 
-func (q *queryQueue) skip() error {
+func (q *queryQueue) recordSkip() error {
 	q.warn("skipping queries whose callers have gone or have waited too long", "skipped", q.skippedCount.Add(1))
 	return httpserver.Unavailable.With("the follower was busy for %v; retry, or send fewer or cheaper queries", queueTimeout)
 }

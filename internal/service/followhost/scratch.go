@@ -24,8 +24,8 @@ type Scratch struct {
 	onError func(error)
 	now     func() time.Duration
 
-	mu    sync.Mutex
-	retry backoff.Timer
+	mu           sync.Mutex
+	retryBackoff backoff.Timer
 }
 
 // NewScratch returns a Scratch that moves large states to temporary files. onError is called once per failed file.
@@ -44,7 +44,7 @@ func (s *Scratch) NewState() protocols.State {
 func (s *Scratch) CanStore() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.retry.Ready(s.now())
+	return s.retryBackoff.Ready(s.now())
 }
 
 // recordFileResult updates the backoff after a temporary file has worked or failed.
@@ -52,17 +52,17 @@ func (s *Scratch) recordFileResult(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
-		s.retry = backoff.Timer{}
+		s.retryBackoff = backoff.Timer{}
 		return
 	}
-	s.onError(fmt.Errorf("%w; state transfers pause for %v", err, s.retry.Pause(s.now(), minDiskPause, maxDiskPause)))
+	s.onError(fmt.Errorf("%w; state transfers pause for %v", err, s.retryBackoff.Pause(s.now(), minDiskPause, maxDiskPause)))
 }
 
 type scratchState struct {
 	protocols.State
-	owner            *Scratch
-	onDisk, readBack bool
-	err              error // the first failure
+	owner               *Scratch
+	onDisk, wasReadBack bool
+	err                 error // the first failure
 }
 
 func (s *scratchState) Write(b []byte) (n int, err error) {
@@ -82,8 +82,8 @@ func (s *scratchState) Write(b []byte) (n int, err error) {
 // may only show when it is read.
 func (s *scratchState) ReadAt(b []byte, offset int64) (int, error) {
 	n, err := s.State.ReadAt(b, offset)
-	if s.recordFirstError(err); s.onDisk && !s.readBack && s.err == nil {
-		s.readBack = true
+	if s.recordFirstError(err); s.onDisk && !s.wasReadBack && s.err == nil {
+		s.wasReadBack = true
 		s.owner.recordFileResult(nil)
 	}
 	return n, err

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// maxSignatures is the maximum number of entries in each of the two generations of the signature cache.
-const maxSignatures = 1 << 13
+// maxSignaturesPerGeneration is the maximum number of entries in each of the two generations of the signature cache.
+const maxSignaturesPerGeneration = 1 << 13
 
 // Signatures caches valid signatures of certificates and transactions, so that the leaves in one process verify each
 // signature only once. All those leaves must follow the same cluster. The zero value is ready for concurrent use.
@@ -23,10 +23,10 @@ type Signatures struct {
 
 // signatureKey is the cache key. It holds every input on which the validity of a signature depends.
 type signatureKey struct {
-	key, digest [32]byte
-	signature   [protocols.SignatureSize]byte
+	publicKey, digest [32]byte
+	signature         [protocols.SignatureSize]byte
 	// For transactions.
-	transaction, cofactored bool
+	isTransaction, cofactored bool
 	// For certificates.
 	tag    protocols.Tag
 	signer protocols.NodeID
@@ -46,7 +46,7 @@ func (s *Signatures) verifyCached(c signatureKey, signature []byte, verify func(
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.newGeneration == nil || len(s.newGeneration) == maxSignatures {
+	if s.newGeneration == nil || len(s.newGeneration) == maxSignaturesPerGeneration {
 		s.newGeneration, s.oldGeneration = map[signatureKey]bool{}, s.newGeneration
 	}
 	s.newGeneration[c] = true
@@ -93,7 +93,7 @@ type cachingAuth struct {
 }
 
 func (a cachingAuth) VerifyApp(c protocols.SigCheck) bool {
-	signed := signatureKey{key: c.Key, digest: sha256.Sum256(c.Message), transaction: true, cofactored: c.Cofactored}
+	signed := signatureKey{publicKey: c.Key, digest: sha256.Sum256(c.Message), isTransaction: true, cofactored: c.Cofactored}
 	return a.cache.verifyCached(signed, c.Signature, func() bool { return a.Auth.VerifyApp(c) })
 }
 
@@ -104,6 +104,6 @@ func (a cachingAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 	if p.Kind != protocols.PartSignature || !p.Outside || p.Key == [32]byte{} {
 		return verify()
 	}
-	signed := signatureKey{key: p.Key, digest: p.Digest, tag: p.Type, signer: p.Signer, path: p.Path}
+	signed := signatureKey{publicKey: p.Key, digest: p.Digest, tag: p.Type, signer: p.Signer, path: p.Path}
 	return a.cache.verifyCached(signed, p.Proof, verify)
 }

@@ -23,11 +23,11 @@ import (
 const LogSuffix = ".log"
 
 const (
-	// Once the unsaved requests reach flushRequests in number or flushBytes in size, they are written without waiting for
-	// the save period. Both limits are well below the amount that peers retain, so peers can supply again the requests
-	// that a crash loses.
-	flushRequests = 512
-	flushBytes    = 1 << 20
+	// Once the unsaved requests reach flushThresholdRequests in number or flushThresholdBytes in size, they are written
+	// without waiting for the save period. Both limits are well below the amount that peers retain, so requests that are
+	// lost in a crash can be fetched from peers again.
+	flushThresholdRequests = 512
+	flushThresholdBytes    = 1 << 20
 	// maxUnsavedBytes limits the total size of the requests that are buffered while the disk is stalled. Above this limit
 	// the buffer is dropped, and the next save writes a snapshot.
 	maxUnsavedBytes = 32 << 20
@@ -52,7 +52,7 @@ type Store struct {
 	freeBytes     func(path string) int64
 	pacer         Pacer
 	openedAt      time.Time
-	retry         backoff.Timer
+	writeBackoff  backoff.Timer
 
 	snapshotSize, logSize int64
 
@@ -73,7 +73,7 @@ func NewStore(path string, period time.Duration, snapshot func() error) *Store {
 // genesis. It returns the machine that the follower must use. That machine is valid even if Recover also returns an
 // error; the log is then truncated before its first unusable record.
 func (s *Store) Recover(m follow.Machine, trail *epoch.Trail, a protocols.Auth) (follow.Machine, error) {
-	s.needsSnapshot = s.measureSnapshot() != nil || len(m.Certificate().Signers) == 0
+	s.needsSnapshot = s.updateSnapshotSize() != nil || len(m.Certificate().Signers) == 0
 	stored := storedMachine{m, s}
 	f, err := os.OpenFile(s.path+LogSuffix, os.O_RDWR, 0)
 	if err != nil {
@@ -103,18 +103,18 @@ func (s *Store) Save(now time.Time) error {
 		s.pacer.Changed(now)
 	}
 	s.changed = false
-	dirty, gap, size, count := s.dirty, s.needsSnapshot, int64(len(s.unsavedBatch.requests)), s.unsavedBatch.count
+	dirty, gap, size, count := s.dirty, s.needsSnapshot, int64(len(s.unsavedBatch.requests)), s.unsavedBatch.requestCount
 	s.mu.Unlock()
-	if !dirty || !s.retry.Ready(now.Sub(s.openedAt)) {
+	if !dirty || !s.writeBackoff.Ready(now.Sub(s.openedAt)) {
 		return nil
 	}
-	if size < flushBytes && count < flushRequests && !s.pacer.Due(now, gap) {
+	if size < flushThresholdBytes && count < flushThresholdRequests && !s.pacer.Due(now, gap) {
 		return nil
 	}
 	if err := s.write(s.shouldCompact(size)); err != nil {
-		return fmt.Errorf("%w; retrying in %v", err, s.retry.Pause(now.Sub(s.openedAt), minDiskPause, maxDiskPause))
+		return fmt.Errorf("%w; retrying in %v", err, s.writeBackoff.Pause(now.Sub(s.openedAt), minDiskPause, maxDiskPause))
 	}
-	s.retry = backoff.Timer{}
+	s.writeBackoff = backoff.Timer{}
 	return nil
 }
 
@@ -136,8 +136,8 @@ func freeBytes(path string) int64 {
 	return int64(free)
 }
 
-// Close writes a final snapshot and removes the log, so that a different release does not have to re-execute the logged
-// requests.
+// Close writes a final snapshot and removes the log, so that the next start, which may run a different release, does
+// not have to re-execute the logged requests.
 func (s *Store) Close() (err error) {
 	s.mu.Lock()
 	dirty, gap := s.dirty, s.needsSnapshot
@@ -160,22 +160,22 @@ func (s *Store) write(compact bool) (err error) {
 	if !compact && !gap {
 		s.logSize, err = appendRecord(s.path+LogSuffix, s.logSize, &unsaved)
 	} else if err = s.writeSnapshot(); err == nil {
-		s.logSize, err = 0, errors.Join(ignoreMissing(os.Remove(s.path+LogSuffix)), ignoreMissing(s.measureSnapshot()))
+		s.logSize, err = 0, errors.Join(ignoreMissing(os.Remove(s.path+LogSuffix)), ignoreMissing(s.updateSnapshotSize()))
 	}
 	if err != nil {
-		s.invalidate()
+		s.requireSnapshot()
 	}
 	return err
 }
 
-// invalidate records a change that the log cannot express. The next save then writes a snapshot.
-func (s *Store) invalidate() {
+// requireSnapshot records a change that the log cannot express. The next save then writes a snapshot.
+func (s *Store) requireSnapshot() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsavedBatch, s.dirty, s.needsSnapshot = batch{}, true, true
 }
 
-func (s *Store) measureSnapshot() error {
+func (s *Store) updateSnapshotSize() error {
 	info, err := os.Stat(s.path)
 	if s.snapshotSize = 0; err == nil {
 		s.snapshotSize = info.Size()
@@ -215,6 +215,6 @@ func (m storedMachine) Apply(
 }
 
 func (m storedMachine) Adopt(c *smr.Certificate, app protocols.Application) error {
-	defer m.store.invalidate()
+	defer m.store.requireSnapshot()
 	return m.Machine.Adopt(c, app)
 }

@@ -236,5 +236,5 @@ func TestScratchBacksOffUntilAFileWorks(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(append(data, 'c'), read))
 	require.Equal(t, 3, failures)
-	require.Zero(t, s.retry)
+	require.Zero(t, s.retryBackoff)
 }

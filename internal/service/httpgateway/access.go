@@ -24,7 +24,8 @@ type accessPolicy struct {
 	address     string
 	tls         *tls.Config
 	tokenDigest []byte // SHA-256 of the token, or nil
-	// devicesOnly is set if other machines can connect, and no token is configured for unsigned operations.
+	// devicesOnly restricts the gateway to signed device requests. It is set if other machines can connect, and no token
+	// is configured for unsigned operations.
 	devicesOnly bool
 }
 

@@ -17,11 +17,11 @@ import (
 type connectionLimiter struct {
 	limit int
 
-	mu  sync.Mutex
-	all map[net.Conn]*connection
-	// anonymous lists the connections that have not yet carried an authenticated request. idle lists the authenticated
-	// connections that are between requests. Both are ordered oldest first.
-	anonymous, idle list.List
+	mu    sync.Mutex
+	conns map[net.Conn]*connection
+	// unauthenticated lists the connections that have not yet carried an authenticated request. idle lists the
+	// authenticated connections that are between requests. Both are ordered oldest first.
+	unauthenticated, idle list.List
 }
 
 type connection struct {
@@ -29,10 +29,10 @@ type connection struct {
 	listElement *list.Element // nil during an authenticated request
 }
 
-type connectionKey struct{}
+type connectionContextKey struct{}
 
 func newConnectionLimiter(limit int) *connectionLimiter {
-	return &connectionLimiter{limit: limit, all: make(map[net.Conn]*connection)}
+	return &connectionLimiter{limit: limit, conns: make(map[net.Conn]*connection)}
 }
 
 func (t *connectionLimiter) attachTo(s *http.Server) { s.ConnContext, s.ConnState = t.add, t.onState }
@@ -41,11 +41,11 @@ func (t *connectionLimiter) add(ctx context.Context, conn net.Conn) context.Cont
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := &connection{Conn: conn}
-	t.all[conn], c.listElement = c, t.anonymous.PushBack(c)
-	if len(t.all) > t.limit {
+	t.conns[conn], c.listElement = c, t.unauthenticated.PushBack(c)
+	if len(t.conns) > t.limit {
 		t.evict()
 	}
-	return context.WithValue(ctx, connectionKey{}, c)
+	return context.WithValue(ctx, connectionContextKey{}, c)
 }
 
 // evict closes one connection. It prefers the oldest idle connection, unless unauthenticated connections take up more
@@ -53,12 +53,12 @@ func (t *connectionLimiter) add(ctx context.Context, conn net.Conn) context.Cont
 // the limit gives new devices time to authenticate.
 func (t *connectionLimiter) evict() {
 	oldest := t.idle.Front()
-	if oldest == nil || t.anonymous.Len() > t.limit/4 {
-		oldest = t.anonymous.Front()
+	if oldest == nil || t.unauthenticated.Len() > t.limit/4 {
+		oldest = t.unauthenticated.Front()
 	}
 	c := oldest.Value.(*connection)
 	t.removeFromLists(c)
-	delete(t.all, c.Conn)
+	delete(t.conns, c.Conn)
 	conn := c.Conn
 	if secure, ok := conn.(*tls.Conn); ok { // tls.Conn.Close would wait for the peer to read
 		conn = secure.NetConn()
@@ -68,7 +68,7 @@ func (t *connectionLimiter) evict() {
 
 func (t *connectionLimiter) removeFromLists(c *connection) {
 	if c.listElement != nil {
-		t.anonymous.Remove(c.listElement) // Remove does nothing if the element is in the other list
+		t.unauthenticated.Remove(c.listElement) // Remove does nothing if the element is in the other list
 		t.idle.Remove(c.listElement)
 		c.listElement = nil
 	}
@@ -76,7 +76,7 @@ func (t *connectionLimiter) removeFromLists(c *connection) {
 
 // protectFromEviction keeps the connection of an authenticated request open until its response is written.
 func (t *connectionLimiter) protectFromEviction(r *http.Request) {
-	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+	if c, ok := r.Context().Value(connectionContextKey{}).(*connection); ok {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.removeFromLists(c)
@@ -86,12 +86,12 @@ func (t *connectionLimiter) protectFromEviction(r *http.Request) {
 func (t *connectionLimiter) onState(conn net.Conn, state http.ConnState) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch c := t.all[conn]; {
+	switch c := t.conns[conn]; {
 	case c == nil:
 	case state == http.StateIdle && c.listElement == nil:
 		c.listElement = t.idle.PushBack(c)
 	case state == http.StateClosed:
 		t.removeFromLists(c)
-		delete(t.all, conn)
+		delete(t.conns, conn)
 	}
 }

@@ -61,7 +61,7 @@ func (d *deduplicator) invoke(ctx context.Context, key string, op []byte) (resul
 }
 
 func (d *deduplicator) makeRoom() error {
-	err := d.link.keys.MakeRoom(time.Now())
+	err := d.link.keyStore.MakeRoom(time.Now())
 	if o := d.link.options; errors.Is(err, keystore.ErrFull) {
 		return storeFull.With("the keys of the last %v fill the limit of %d MiB; "+
 			"retry later, raise --key-store-mib or lower --key-retention", o.KeyRetention, o.KeyStoreMiB)
@@ -96,12 +96,12 @@ func (d *deduplicator) lock(ctx context.Context, key string, digest [sha256.Size
 
 // lookup returns the record of a key, or nil.
 func (d *deduplicator) lookup(key string, digest [sha256.Size]byte) (*keystore.Record, error) {
-	r, err := d.link.keys.Get(key)
+	r, err := d.link.keyStore.Get(key)
 	if err != nil {
 		return nil, d.link.fail(err)
 	}
 	if r != nil && r.Digest != digest {
-		return nil, keyReused.With("the Idempotency-Key %q was used with another body; use a new key", key)
+		return nil, idempotencyKeyReused.With("the Idempotency-Key %q was used with another body; use a new key", key)
 	}
 	return r, nil
 }

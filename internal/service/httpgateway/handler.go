@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	invokePath   = "/v1/invoke"
-	devicePath   = "/v1/device"
-	readyPath    = "/readyz"
-	maxKeyLength = 255
+	invokePath              = "/v1/invoke"
+	devicePath              = "/v1/device"
+	readyPath               = "/readyz"
+	maxIdempotencyKeyLength = 255
 	// transferTimeout is the time to read a request and write its response, in addition to the wait for the result.
 	transferTimeout = time.Minute
 )
@@ -84,13 +84,13 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer h.limits.releaseSlot()
 	h.connectionLimiter.protectFromEviction(r)
-	if r.ContentLength < 0 || r.ContentLength > maxSmallBody {
+	if r.ContentLength < 0 || r.ContentLength > maxSmallBodyBytes {
 		waiting, cancel := context.WithTimeout(r.Context(), h.timeout)
 		defer cancel()
-		if err := h.limits.largeBodies.Acquire(waiting, 1); err != nil {
+		if err := h.limits.largeBodySlots.Acquire(waiting, 1); err != nil {
 			return fmt.Errorf("%d other large operations are waiting for results: %w", maxLargeBodies, err)
 		}
-		defer h.limits.largeBodies.Release(1)
+		defer h.limits.largeBodySlots.Release(1)
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(httpserver.ReadTimeout))
 		h.setWriteDeadline(w)
 	}
@@ -132,9 +132,9 @@ func idempotencyKey(header http.Header) (string, error) {
 	if n := len(key); n >= 2 && key[0] == '"' && key[n-1] == '"' {
 		key = key[1 : n-1]
 	}
-	if len(values) > 1 || key == "" || len(key) > maxKeyLength || !isPrintable(key) {
+	if len(values) > 1 || key == "" || len(key) > maxIdempotencyKeyLength || !isPrintable(key) {
 		return "", httpserver.BadRequest.With("%.40q is not a valid Idempotency-Key; "+
-			"send one key of 1 to %d printable ASCII characters, such as a UUID", values, maxKeyLength)
+			"send one key of 1 to %d printable ASCII characters, such as a UUID", values, maxIdempotencyKeyLength)
 	}
 	return key, nil
 }

@@ -45,7 +45,7 @@ func TestHandlerRejectsBadRequests(t *testing.T) {
 		{"path", func(r *http.Request) { r.URL.Path = "/invoke" }, notFound},
 		{"empty key", set("Idempotency-Key", `""`), httpserver.BadRequest},
 		{"two keys", set("Idempotency-Key", "a", "b"), httpserver.BadRequest},
-		{"long key", set("Idempotency-Key", body[:maxKeyLength+1]), httpserver.BadRequest},
+		{"long key", set("Idempotency-Key", body[:maxIdempotencyKeyLength+1]), httpserver.BadRequest},
 		{"non-ASCII key", set("Idempotency-Key", "é"), httpserver.BadRequest},
 		{"compressed", set("Content-Encoding", "gzip"), httpserver.BadRequest},
 		{"large", func(r *http.Request) { r.Host = "[::1]:8470" }, httpserver.TooLarge},

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// At most maxLargeBodies concurrent requests may have a body of more than maxSmallBody bytes. Further large
+	// At most maxLargeBodies concurrent requests may have a body of more than maxSmallBodyBytes bytes. Further large
 	// requests wait.
-	maxLargeBodies, maxSmallBody = 128, 16 << 10
+	maxLargeBodies, maxSmallBodyBytes = 128, 16 << 10
 	// maxRequestsPerDevice limits the concurrent requests of one device, so that copies of one valid request cannot
 	// take all request slots. It is 2 so that a retry can overlap with a request on a broken connection.
 	maxRequestsPerDevice = 2
@@ -29,13 +29,13 @@ const (
 // limits bounds the memory and the processor time that callers can occupy.
 type limits struct {
 	requestSlots   chan struct{} // a semaphore for authenticated requests
-	largeBodies    *semaphore.Weighted
+	largeBodySlots *semaphore.Weighted
 	refusalLimiter *rate.Limiter
 
-	mu                sync.Mutex
-	requestsPerDevice map[deviceQuotaKey]int
-	repeatedRequests  int                   // number of active requests whose sequence number is not new
-	lastSequence      map[device.Key]uint64 // each device's last sequence number, from the replicas' replies
+	mu                   sync.Mutex
+	requestsPerDevice    map[deviceQuotaKey]int
+	repeatedRequestCount int                   // number of active requests whose sequence number is not new
+	lastSequence         map[device.Key]uint64 // each device's last sequence number, from the replicas' replies
 }
 
 // deviceQuotaKey groups the requests that count together towards maxRequestsPerDevice. It includes the sequence class
@@ -58,7 +58,7 @@ const (
 
 func newLimits(maxRequests int) *limits {
 	return &limits{
-		requestSlots: make(chan struct{}, maxRequests), largeBodies: semaphore.NewWeighted(maxLargeBodies),
+		requestSlots: make(chan struct{}, maxRequests), largeBodySlots: semaphore.NewWeighted(maxLargeBodies),
 		refusalLimiter:    rate.NewLimiter(refusalsPerSecond, refusalsPerSecond),
 		requestsPerDevice: make(map[deviceQuotaKey]int),
 		lastSequence:      make(map[device.Key]uint64),
@@ -100,15 +100,15 @@ func (l *limits) acquireDeviceSlot(r *device.Request) (deviceQuotaKey, error) {
 		return slot, httpserver.Unavailable.With("%d requests of this key are waiting for results; retry",
 			maxRequestsPerDevice)
 	}
-	if slot.class != newSequence && 2*l.repeatedRequests >= cap(l.requestSlots) {
+	if slot.class != newSequence && 2*l.repeatedRequestCount >= cap(l.requestSlots) {
 		return slot, httpserver.Unavailable.With("%d requests with used sequence numbers are waiting; retry",
-			l.repeatedRequests)
+			l.repeatedRequestCount)
 	}
 	if err := l.acquireSlot(); err != nil {
 		return slot, err
 	}
 	if l.requestsPerDevice[slot]++; slot.class != newSequence {
-		l.repeatedRequests++
+		l.repeatedRequestCount++
 	}
 	return slot, nil
 }
@@ -123,7 +123,7 @@ func (l *limits) releaseDeviceSlot(slot deviceQuotaKey, sequence uint64) {
 		delete(l.requestsPerDevice, slot)
 	}
 	if slot.class != newSequence {
-		l.repeatedRequests--
+		l.repeatedRequestCount--
 	}
 	if sequence > l.lastSequence[slot.key] {
 		l.lastSequence[slot.key] = sequence

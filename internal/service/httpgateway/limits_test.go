@@ -111,7 +111,7 @@ func TestAnonymousConnectionsCannotLockOutDevices(t *testing.T) {
 		}
 		table.onState(c, state)
 		require.False(t, c.closed)
-		require.LessOrEqual(t, len(table.all), table.limit)
+		require.LessOrEqual(t, len(table.conns), table.limit)
 		return c
 	}
 	waiting, idle, anonymous := connect(true, http.StateActive), connect(true, http.StateIdle), connect(false, http.StateIdle)

@@ -23,9 +23,9 @@ const maxCommitAge, probeTimeout = 5 * time.Second, 3 * time.Second
 // shutdown are resolved, because a new request would evict their results from the replicas' reply cache.
 type link struct {
 	options         *Options
-	keys            *keystore.Store
+	keyStore        *keystore.Store
 	keyStoreFailure chan error    // receives the key store's first error
-	stalled         chan struct{} // closed if an outage delays the recovery of pending requests
+	recoveryStalled chan struct{} // closed if an outage delays the recovery of pending requests
 	opened          chan struct{} // closed when the following fields are set
 
 	conn           *clusterclient.Conn
@@ -36,8 +36,8 @@ type link struct {
 
 func newLink(keys *keystore.Store, o *Options) *link {
 	return &link{
-		options: o, keys: keys, keyStoreFailure: make(chan error,
-			1), stalled: make(chan struct{}), opened: make(chan struct{}),
+		options: o, keyStore: keys, keyStoreFailure: make(chan error,
+			1), recoveryStalled: make(chan struct{}), opened: make(chan struct{}),
 	}
 }
 
@@ -48,7 +48,7 @@ func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) 
 	resend := func(requests []clusterclient.Request) (clusterclient.Resent, error) {
 		return clusterclient.Resend(ctx, id, requests, max(o.Timeout, minResendTimeout))
 	}
-	if err := resumePending(ctx, l.keys, o.Logger, resend, sync.OnceFunc(func() { close(l.stalled) })); err != nil {
+	if err := resumePending(ctx, l.keyStore, o.Logger, resend, sync.OnceFunc(func() { close(l.recoveryStalled) })); err != nil {
 		return err
 	}
 	dialing, cancel := context.WithTimeout(ctx, o.Timeout)
@@ -106,7 +106,7 @@ func (l *link) checkReady(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if l.readinessProbe.wait(ctx) != nil {
+	if l.readinessProbe.scheduleAndWait(ctx) != nil {
 		return fmt.Errorf("the cluster did not commit a no-op within %v; check edgebft cluster status", probeTimeout)
 	}
 	return nil
@@ -131,11 +131,11 @@ func (l *link) send(r keystore.Request) (c protocols.Completion, err error) {
 		return c, err
 	}
 	if len(r.Keys) == 0 {
-		err = l.keys.Sync()
+		err = l.keyStore.Sync()
 	} else if r.ID, err = session.Next(); err != nil {
 		return c, err // the connection is closed
 	} else {
-		err = l.keys.Begin(r)
+		err = l.keyStore.Begin(r)
 	}
 	if err != nil {
 		return c, l.fail(err)
@@ -144,7 +144,7 @@ func (l *link) send(r keystore.Request) (c protocols.Completion, err error) {
 		return c, err
 	}
 	if len(r.Keys) > 0 {
-		if err := l.keys.Finish(r.ID, outcomesOf(&r, c.Result), time.Now()); err != nil {
+		if err := l.keyStore.Finish(r.ID, outcomesOf(&r, c.Result), time.Now()); err != nil {
 			return c, l.fail(err)
 		}
 	}

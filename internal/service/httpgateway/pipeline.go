@@ -34,21 +34,21 @@ type transport func(keystore.Request) (protocols.Completion, error)
 
 // pipeline runs a batcher for concurrent callers. Its mutex takes the place of the batcher's event loop.
 type pipeline struct {
-	start time.Time
+	startedAt time.Time
 
-	mu          sync.Mutex
-	batcher     *batcher.Batcher
-	committedAt time.Time
+	mu           sync.Mutex
+	batcher      *batcher.Batcher
+	lastCommitAt time.Time
 }
 
 // newPipeline returns a pipeline that executes requests through the given transport. senders is the maximum number of
 // concurrent requests. Operations are batched once canBatch returns true.
 func newPipeline(instances []string, senders int, canBatch func() bool, send transport) *pipeline {
-	p := &pipeline{start: time.Now()}
+	p := &pipeline{startedAt: time.Now()}
 	p.batcher = batcher.New(batcher.Config{
 		Format: &batchFormat, Instances: instances, CanBundle: canBatch,
 		Unbounded: true, // the HTTP handler already limits the number of concurrent operations
-		OnCommit:  func(uint64, int, int) { p.committedAt = time.Now() },
+		OnCommit:  func(uint64, int, int) { p.lastCommitAt = time.Now() },
 	})
 	for range senders {
 		var s *batcher.Sender
@@ -65,7 +65,7 @@ func newPipeline(instances []string, senders int, canBatch func() bool, send tra
 	return p
 }
 
-func (p *pipeline) now() protocols.Time { return protocols.Time(time.Since(p.start)) }
+func (p *pipeline) now() protocols.Time { return protocols.Time(time.Since(p.startedAt)) }
 
 func markSentAndBuildRequest(op []byte, batch []batcher.Submission) keystore.Request {
 	request := keystore.Request{Op: op, Count: len(batch)}
@@ -122,5 +122,5 @@ func (p *pipeline) enqueue(o *operation, alone bool) {
 func (p *pipeline) sinceCommit() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Since(p.committedAt)
+	return time.Since(p.lastCommitAt)
 }

@@ -11,21 +11,21 @@ import (
 )
 
 var (
-	unauthorized     = httpserver.Problem{Status: http.StatusUnauthorized, Code: "unauthorized"}
-	notFound         = httpserver.Problem{Status: http.StatusNotFound, Code: "not_found"}
-	methodNotAllowed = httpserver.Problem{Status: http.StatusMethodNotAllowed, Code: "method_not_allowed"}
-	resultLost       = httpserver.Problem{Status: http.StatusGone, Code: "result_lost"}
-	keyReused        = httpserver.Problem{Status: http.StatusUnprocessableEntity, Code: "key_reused"}
-	storeFull        = httpserver.Problem{Status: http.StatusInsufficientStorage, Code: "key_store_full"}
+	unauthorized         = httpserver.Problem{Status: http.StatusUnauthorized, Code: "unauthorized"}
+	notFound             = httpserver.Problem{Status: http.StatusNotFound, Code: "not_found"}
+	methodNotAllowed     = httpserver.Problem{Status: http.StatusMethodNotAllowed, Code: "method_not_allowed"}
+	resultLost           = httpserver.Problem{Status: http.StatusGone, Code: "result_lost"}
+	idempotencyKeyReused = httpserver.Problem{Status: http.StatusUnprocessableEntity, Code: "key_reused"}
+	storeFull            = httpserver.Problem{Status: http.StatusInsufficientStorage, Code: "key_store_full"}
 
-	wrongCluster  = httpserver.Problem{Status: http.StatusForbidden, Code: "wrong_cluster"}
-	unknownKey    = httpserver.Problem{Status: http.StatusForbidden, Code: "unknown_key"}
-	revokedKey    = httpserver.Problem{Status: http.StatusForbidden, Code: "revoked_key"}
-	badSignature  = httpserver.Problem{Status: http.StatusForbidden, Code: "bad_signature"}
-	sequenceUsed  = httpserver.Problem{Status: http.StatusConflict, Code: "sequence_used"}
-	sequenceGap   = httpserver.Problem{Status: http.StatusConflict, Code: "sequence_gap"}
-	resultDropped = httpserver.Problem{Status: http.StatusGone, Code: "result_dropped"}
-	noDevices     = httpserver.Problem{Status: http.StatusNotImplemented, Code: "no_devices"}
+	wrongCluster       = httpserver.Problem{Status: http.StatusForbidden, Code: "wrong_cluster"}
+	unknownDeviceKey   = httpserver.Problem{Status: http.StatusForbidden, Code: "unknown_key"}
+	revokedDeviceKey   = httpserver.Problem{Status: http.StatusForbidden, Code: "revoked_key"}
+	badSignature       = httpserver.Problem{Status: http.StatusForbidden, Code: "bad_signature"}
+	sequenceUsed       = httpserver.Problem{Status: http.StatusConflict, Code: "sequence_used"}
+	sequenceGap        = httpserver.Problem{Status: http.StatusConflict, Code: "sequence_gap"}
+	resultDropped      = httpserver.Problem{Status: http.StatusGone, Code: "result_dropped"}
+	devicesUnsupported = httpserver.Problem{Status: http.StatusNotImplemented, Code: "no_devices"}
 )
 
 func writeProblem(w http.ResponseWriter, err error) {

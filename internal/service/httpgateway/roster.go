@@ -33,7 +33,7 @@ type roster struct {
 func newRoster(invoke func(op []byte) ([]byte, error), checkVersion func() error) *roster {
 	r := &roster{checkVersion: checkVersion, revoked: make(map[device.Key]bool)}
 	var changes uint64
-	r.refresh.pause, r.refresh.run = minRosterReadInterval, func() (err error) {
+	r.refresh.minInterval, r.refresh.run = minRosterReadInterval, func() (err error) {
 		changes, err = device.ReadRoster(changes, invoke, r.add)
 		r.devicesUnsupported.Store(errors.Is(err, device.ErrUnsupported))
 		return err
@@ -54,7 +54,7 @@ func (r *roster) add(entries []device.Entry) {
 // It does not block, but may start reading the roster in the background.
 func (r *roster) supportsDevices() bool {
 	if !r.readRequested.Load() && r.checkVersion() == nil && !r.readRequested.Swap(true) {
-		r.refresh.start()
+		r.refresh.schedule()
 	}
 	return r.readSucceeded.Load()
 }
@@ -65,14 +65,14 @@ func (r *roster) check(ctx context.Context, key device.Key) (device.Status, erro
 		return status, nil
 	}
 	if err := r.checkVersion(); err != nil {
-		return 0, noDevices.With("%v", err)
+		return 0, devicesUnsupported.With("%v", err)
 	}
 	var err error
 	if r.readRequested.Store(true); !r.devicesUnsupported.Load() {
-		err = r.refresh.wait(ctx)
+		err = r.refresh.scheduleAndWait(ctx)
 	}
 	if r.devicesUnsupported.Load() {
-		return 0, noDevices.With("%v", device.ErrUnsupported)
+		return 0, devicesUnsupported.With("%v", device.ErrUnsupported)
 	} else if err != nil {
 		return 0, httpserver.Unavailable.With("cannot read the enrolled keys from the cluster: %v; retry", err)
 	}

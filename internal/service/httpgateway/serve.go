@@ -25,7 +25,7 @@ import (
 
 const (
 	maxConnections = 4096
-	maxStoreMiB    = 1 << 20
+	maxKeyStoreMiB = 1 << 20
 	drainTimeout   = 5 * time.Second
 )
 
@@ -59,8 +59,8 @@ func (o *Options) checkLimits() error {
 		return fmt.Errorf("--key-retention is %v; it must be positive", o.KeyRetention)
 	case o.MaxRequests < 1 || o.MaxRequests > maxConnections:
 		return fmt.Errorf("--max-requests is %d; it must be 1 to %d", o.MaxRequests, maxConnections)
-	case o.KeyStoreMiB < 1 || o.KeyStoreMiB > maxStoreMiB:
-		return fmt.Errorf("--key-store-mib is %d; it must be 1 to %d", o.KeyStoreMiB, maxStoreMiB)
+	case o.KeyStoreMiB < 1 || o.KeyStoreMiB > maxKeyStoreMiB:
+		return fmt.Errorf("--key-store-mib is %d; it must be 1 to %d", o.KeyStoreMiB, maxKeyStoreMiB)
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func Serve(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	keys, err := openStoreOf(id, &o)
+	keys, err := openKeyStore(id, &o)
 	if errors.Is(err, keystore.ErrLocked) {
 		return id.InUse()
 	} else if err != nil {
@@ -103,7 +103,7 @@ func Serve(ctx context.Context, o Options) (err error) {
 	}()
 	select {
 	case <-l.opened:
-	case <-l.stalled:
+	case <-l.recoveryStalled:
 	case <-ctx.Done():
 		return nil
 	}
@@ -114,7 +114,7 @@ func Serve(ctx context.Context, o Options) (err error) {
 	return serveHTTP(ctx, listener, &o, newHandler(access, l, uint64(clusterID)))
 }
 
-func openStoreOf(id *clusterclient.Identity, o *Options) (*keystore.Store, error) {
+func openKeyStore(id *clusterclient.Identity, o *Options) (*keystore.Store, error) {
 	from, err := cluster.ReadPredecessor(id.Dir)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)

@@ -12,8 +12,8 @@ import (
 // Unlike with singleflight, a caller never joins a run that has already begun, so it never gets a stale outcome.
 type sharedCall struct {
 	run func() error
-	// pause is the minimum time between two runs.
-	pause time.Duration
+	// minInterval is the minimum time between two runs.
+	minInterval time.Duration
 
 	mu      sync.Mutex
 	nextRun *sharedRun
@@ -25,8 +25,8 @@ type sharedRun struct {
 	err  error
 }
 
-// start schedules a run, unless one is scheduled already.
-func (c *sharedCall) start() *sharedRun {
+// schedule schedules a run, unless one is scheduled already.
+func (c *sharedCall) schedule() *sharedRun {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.nextRun == nil {
@@ -43,7 +43,7 @@ func (c *sharedCall) loop() {
 	for r := c.takeNextRun(); r != nil; r = c.takeNextRun() {
 		r.err = c.run()
 		close(r.done)
-		time.Sleep(c.pause)
+		time.Sleep(c.minInterval)
 	}
 }
 
@@ -54,8 +54,8 @@ func (c *sharedCall) takeNextRun() (r *sharedRun) {
 	return r
 }
 
-func (c *sharedCall) wait(ctx context.Context) error {
-	r := c.start()
+func (c *sharedCall) scheduleAndWait(ctx context.Context) error {
+	r := c.schedule()
 	select {
 	case <-r.done:
 		return r.err

@@ -17,7 +17,7 @@ import (
 
 // invokeSigned serves POST /v1/device.
 func (h *handler) invokeSigned(w http.ResponseWriter, r *http.Request) error {
-	request, err := readSigned(w, r)
+	request, err := readSignedRequest(w, r)
 	if err != nil {
 		h.limits.delayRefusal(r.Context())
 		return err
@@ -77,9 +77,9 @@ func (h *handler) refusalError(w http.ResponseWriter, r *device.Request, reply d
 		return wrongCluster.With("the request is for cluster %d, but this is cluster %d; a restore changes the id",
 			r.Cluster, h.clusterID)
 	case device.UnknownKey:
-		return unknownKey.With("the key %x is not enrolled; see edgebft cluster device enrol", r.Key)
+		return unknownDeviceKey.With("the key %x is not enrolled; see edgebft cluster device enrol", r.Key)
 	case device.Revoked:
-		return revokedKey.With("the key %x is revoked; enrol a new key", r.Key)
+		return revokedDeviceKey.With("the key %x is revoked; enrol a new key", r.Key)
 	case device.BadSignature:
 		message := r.Message()
 		return badSignature.With("the signature is not valid; sign %q, followed by the body",
@@ -97,7 +97,7 @@ func (h *handler) refusalError(w http.ResponseWriter, r *device.Request, reply d
 	return httpserver.BadRequest.With(`operations that begin with "\x00edgebft/" are reserved, and cannot be signed`)
 }
 
-func readSigned(w http.ResponseWriter, r *http.Request) (*device.Request, error) {
+func readSignedRequest(w http.ResponseWriter, r *http.Request) (*device.Request, error) {
 	if r.Header["Idempotency-Key"] != nil { // ignoring the header would make a retry with a new sequence number look safe
 		return nil, httpserver.BadRequest.With("the sequence number identifies a signed request; omit Idempotency-Key")
 	}

@@ -29,13 +29,13 @@ func heapBytes() float64 {
 
 // fillToLimit creates a full store that is not in the page cache, and returns the number of its keys.
 func fillToLimit(b *testing.B, c Config, resultBytes int) int {
-	e := entry{Record: Record{Result: make([]byte, resultBytes)}, name: uuid(0)}
-	keys := int(c.MaxBytes / uint64(len(e.encode(0))+keyOverhead))
+	e := entry{Record: Record{Result: make([]byte, resultBytes)}, key: uuid(0)}
+	keys := int(c.MaxBytes / uint64(len(e.encode(0))+keyOverheadBytes))
 	s, err := Open(c)
 	require.NoError(b, err)
-	require.NoError(b, s.fill(storeContent{eachEntry: func(visit func(entry) error) (err error) {
+	require.NoError(b, s.importContent(storeContent{eachEntry: func(visit func(entry) error) (err error) {
 		for n := 0; n < keys && err == nil; n++ {
-			e.name = uuid(n)
+			e.key = uuid(n)
 			err = visit(e)
 		}
 		return err

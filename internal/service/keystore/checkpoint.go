@@ -41,8 +41,8 @@ type checkpointRoot struct {
 	FirstBlocks [queueCount]uint32
 }
 
-// checkpoint makes the state in memory durable and empties the journal. Until the new root is synced, it overwrites
-// nothing that the previous root needs. The caller holds s.writeMu, so only evictions happen concurrently.
+// checkpoint makes the state in memory durable and empties the journal. Until the new root is synced, the checkpoint
+// overwrites nothing that the previous root needs. The caller holds s.writeMu, so only evictions happen concurrently.
 func (s *Store) checkpoint() error {
 	s.mu.Lock()
 	s.savePending()

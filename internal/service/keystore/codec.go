@@ -87,17 +87,17 @@ func decodeChange(data []byte) (change, error) {
 // entry is the stored form of an idempotency key whose request has finished.
 type entry struct {
 	Record
-	name       string
-	id         protocols.RequestKey // zero if release 0.3 finished the key
+	key        string
+	requestID  protocols.RequestKey // zero if release 0.3 finished the key
 	finishedAt int64                // Unix nanoseconds
 }
 
 // encode serializes the entry for the given offset in the entry queue. The encoding begins with its total length, and
 // ends with a checksum that covers the offset.
 func (e entry) encode(offset uint64) []byte {
-	b := make([]byte, lengthSize, 80+len(e.name)+len(e.Result))
-	b = appendID(bigEndian.AppendUint64(b, uint64(e.finishedAt)), e.id)
-	b = append(appendBytes(b, []byte(e.name)), e.Digest[:]...)
+	b := make([]byte, lengthSize, 80+len(e.key)+len(e.Result))
+	b = appendID(bigEndian.AppendUint64(b, uint64(e.finishedAt)), e.requestID)
+	b = append(appendBytes(b, []byte(e.key)), e.Digest[:]...)
 	b = appendBytes(appendBool(b, e.Lost), e.Result)
 	bigEndian.PutUint32(b, uint32(len(b)+crc32.Size))
 	return appendChecksum(b, offset)
@@ -106,7 +106,7 @@ func (e entry) encode(offset uint64) []byte {
 func decodeEntry(data []byte, offset uint64) (entry, error) {
 	d := decoder{rest: data}
 	d.readFixed(lengthSize)
-	e := entry{finishedAt: d.int64(), id: d.id(), name: string(d.bytes())}
+	e := entry{finishedAt: d.int64(), requestID: d.id(), key: string(d.bytes())}
 	e.Record = Record{Digest: [32]byte(d.readFixed(32)), Lost: d.bool(), Result: d.bytes()}
 	if len(d.rest) != crc32.Size || !hasValidChecksum(data, offset) {
 		return entry{}, corruptionErrorf("invalid entry at %d", offset)

@@ -21,9 +21,9 @@ const maxBufferedBytes = 4 << 20
 
 // storeContent gives access to a store's keys independently of the file format.
 type storeContent struct {
-	cluster, client int64
-	pending         []Request
-	eachEntry       func(visit func(entry) error) error // oldest first
+	clusterID, clientID int64
+	pending             []Request
+	eachEntry           func(visit func(entry) error) error // oldest first
 }
 
 func (o opener) emptyContent() storeContent {
@@ -38,8 +38,8 @@ func (c storeContent) filterForRestore(from *cluster.Predecessor) storeContent {
 	all := c.eachEntry
 	c.eachEntry = func(visit func(entry) error) error {
 		return all(func(e entry) error {
-			switch hasID := e.id.Timestamp != 0; {
-			case hasID && !from.Covers(e.id):
+			switch hasID := e.requestID.Timestamp != 0; {
+			case hasID && !from.Covers(e.requestID):
 				return nil
 			case !hasID && !time.Unix(0, e.finishedAt).Before(from.CompleteUntil): // the backup may lack the operation
 				e.Result, e.Lost = nil, true
@@ -53,12 +53,12 @@ func (c storeContent) filterForRestore(from *cluster.Predecessor) storeContent {
 // convert writes c to a new file, which then replaces the old file. Both files are locked during the rename.
 func (o opener) convert(c storeContent) (s *Store, err error) {
 	switch {
-	case c.client == o.Client && c.cluster == o.Cluster:
-	case c.client == o.Client && o.From != nil && c.cluster == o.From.Cluster:
+	case c.clientID == o.Client && c.clusterID == o.Cluster:
+	case c.clientID == o.Client && o.From != nil && c.clusterID == o.From.Cluster:
 		c = c.filterForRestore(o.From)
 	default:
 		return nil, exit.Errorf(exit.Usage, "it belongs to client %d of cluster %d, not %d of %d: move it away",
-			c.client, c.cluster, o.Client, o.Cluster)
+			c.clientID, c.clusterID, o.Client, o.Cluster)
 	}
 	temp := o.Path + ".tmp"
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +75,7 @@ func (o opener) convert(c storeContent) (s *Store, err error) {
 	l := layout{Cluster: o.Cluster, Client: o.Client, JournalSize: journalSize, BlockSize: blockSize}
 	rand.Read(l.Salt[:])
 	if s, err = create(o.Config, o.wrapFile(f), l); err == nil {
-		err = s.fill(c)
+		err = s.importContent(c)
 	}
 	if err == nil {
 		err = disk.Rename(temp, o.Path)
@@ -90,9 +90,9 @@ func (o opener) convert(c storeContent) (s *Store, err error) {
 	return s, nil
 }
 
-func (s *Store) fill(c storeContent) error {
+func (s *Store) importContent(c storeContent) error {
 	if err := c.eachEntry(func(e entry) error {
-		if s.add(e); len(s.queues[entryQueue].tail) < maxBufferedBytes {
+		if s.addEntry(e); len(s.queues[entryQueue].tail) < maxBufferedBytes {
 			return nil
 		}
 		return s.checkpoint()

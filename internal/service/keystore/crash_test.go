@@ -95,7 +95,7 @@ func (m model) get(name string) *Record {
 			}
 		}
 	}
-	if i := slices.IndexFunc(m.finished, func(e entry) bool { return e.name == name }); i >= 0 {
+	if i := slices.IndexFunc(m.finished, func(e entry) bool { return e.key == name }); i >= 0 {
 		return &m.finished[i].Record
 	}
 	return nil
@@ -105,7 +105,7 @@ func (m *model) makeRoom(c Config, now time.Time) error {
 	for ; ; m.finished = m.finished[1:] {
 		size := 0
 		for _, e := range m.finished {
-			size += len(e.encode(0)) + keyOverhead
+			size += len(e.encode(0)) + keyOverheadBytes
 		}
 		if uint64(size) < c.MaxBytes {
 			return nil

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// keyOverhead is the number of bytes that each key counts against Config.MaxBytes, in addition to its entry. It
+	// keyOverheadBytes is the number of bytes that each key counts against Config.MaxBytes, in addition to its entry. It
 	// accounts for the index, and thus bounds the memory that many short keys need. Even with this overhead, a key counts
 	// for fewer bytes than it did in file format 1.
-	keyOverhead = 41
+	keyOverheadBytes = 41
 	// maxSearchedEntries bounds the entries that one call of isExpired reads.
 	maxSearchedEntries = 1024
 )
@@ -32,7 +32,7 @@ func (s *Store) MakeRoom(now time.Time) error {
 }
 
 func (s *Store) bytesTowardsLimit() uint64 {
-	return s.queues[entryQueue].size() + s.queues[indexQueue].size()/wordSize*keyOverhead
+	return s.queues[entryQueue].size() + s.queues[indexQueue].size()/indexWordSize*keyOverheadBytes
 }
 
 func (s *Store) evictIfFull(now time.Time) (evicted bool, err error) {
@@ -86,8 +86,8 @@ func (s *Store) evictBefore(offset uint64) error {
 	return nil
 }
 
-func (s *Store) add(e entry) {
-	hash, offset := s.layout.hash(e.name), s.queues[entryQueue].End
+func (s *Store) addEntry(e entry) {
+	hash, offset := s.layout.hash(e.key), s.queues[entryQueue].End
 	data := e.encode(offset)
 	s.queues[entryQueue].push(data)
 	s.queues[indexQueue].push(indexWord(hash, len(data)))
@@ -95,7 +95,7 @@ func (s *Store) add(e entry) {
 }
 
 func (s *Store) removeOldest(e entry, data []byte) {
-	hash := s.layout.hash(e.name)
+	hash := s.layout.hash(e.key)
 	s.queues[entryQueue].pop(data)
 	s.queues[indexQueue].pop(indexWord(hash, len(data)))
 	s.index.removeOldest(hash)

@@ -106,7 +106,7 @@ func (o opener) readFormat1(tx *bbolt.Tx) (storeContent, error) {
 		return storeContent{}, exit.Errorf(exit.Usage,
 			"it has version %d, but this program reads version %d: use a newer release", h.Version, formatVersion)
 	}
-	c := storeContent{cluster: h.Cluster, client: h.Client, eachEntry: func(visit func(entry) error) error {
+	c := storeContent{clusterID: h.Cluster, clientID: h.Client, eachEntry: func(visit func(entry) error) error {
 		return catchCorruption(func() error { return eachFinished(tx, visit) })
 	}}
 	err := tx.Bucket(pendingBucket).ForEach(func(key, data []byte) error {

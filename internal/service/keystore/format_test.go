@@ -32,7 +32,7 @@ func newSampleStore(t testing.TB) (*Store, *memFile) {
 
 func contentOf(t testing.TB, s *Store) (all []any) {
 	require.NoError(t, s.eachEntry(func(e entry) error {
-		require.Equal(t, &e.Record, get(t, s, e.name))
+		require.Equal(t, &e.Record, get(t, s, e.key))
 		all = append(all, e)
 		return nil
 	}))
@@ -98,7 +98,7 @@ func TestCorruptEntryStopsARunningStore(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add(change{Request: newRequest(1, 3)}.encode())
 	f.Add(change{isFinish: true, outcomes: []Outcome{{Result: []byte("x")}, {Lost: true}}}.encode())
-	sealed := entry{name: "key"}.encode(0)
+	sealed := entry{key: "key"}.encode(0)
 	f.Add(sealed[:len(sealed)-4])
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if c, err := decodeChange(data); err == nil {

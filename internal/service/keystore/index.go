@@ -16,8 +16,8 @@ const (
 	offsetMask = 1<<offsetBits - 1
 
 	// In the file, each entry has one index word, which packs the key's hash and the entry's length.
-	wordSize   = 8
-	lengthBits = 64 - hashBits
+	indexWordSize = 8
+	lengthBits    = 64 - hashBits
 )
 
 // hash returns the index hash of a key. It is salted, so that callers cannot choose keys that collide.
@@ -62,12 +62,12 @@ func (x *index) find(hash, start uint64) (offsets []uint64) {
 
 // load fills the in-memory index from the index queue. offset is the position of the first entry in the entry queue.
 func (x *index) load(words *queue, offset uint64) error {
-	mean := int(words.size() / wordSize >> bucketBits)
+	mean := int(words.size() / indexWordSize >> bucketBits)
 	for i := range x {
 		x[i] = slices.Grow(x[i], mean+mean/16)
 	}
 	return words.scan(func(piece []byte) {
-		for ; len(piece) >= wordSize; piece = piece[wordSize:] {
+		for ; len(piece) >= indexWordSize; piece = piece[indexWordSize:] {
 			word := bigEndian.Uint64(piece)
 			x.add(word>>lengthBits, offset)
 			offset += word % (1 << lengthBits)

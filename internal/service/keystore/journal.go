@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// payloadSize is the number of data bytes in a journal sector. A sector also holds the generation (8 bytes), the
-// numbers of sectors written and synced before it (4 bytes each), and a checksum.
-const payloadSize = sectorSize - 8 - 4 - 4 - crc32.Size
+// sectorPayloadSize is the number of data bytes in a journal sector. A sector also holds the generation (8 bytes), two
+// counts of earlier sectors (written and synced, 4 bytes each), and a checksum.
+const sectorPayloadSize = sectorSize - 8 - 4 - 4 - crc32.Size
 
 // journal is a fixed region of the file that logs changes. Each checkpoint begins a new generation, which overwrites
 // the region from its start. Each record starts in a new sector and is prefixed with its length.
@@ -27,18 +27,18 @@ type journal struct {
 }
 
 func (j *journal) fits(record []byte) bool {
-	return uint64(binary.MaxVarintLen32+len(record)) <= (j.size-j.usedBytes)/sectorSize*payloadSize
+	return uint64(binary.MaxVarintLen32+len(record)) <= (j.size-j.usedBytes)/sectorSize*sectorPayloadSize
 }
 
 func (j *journal) append(record []byte) error { return j.write(appendBytes(nil, record)) }
 
 // format fills the region with valid sectors.
-func (j *journal) format() error { return j.write(make([]byte, j.size/sectorSize*payloadSize)) }
+func (j *journal) format() error { return j.write(make([]byte, j.size/sectorSize*sectorPayloadSize)) }
 
 func (j *journal) write(data []byte) error {
 	var sectors []byte
 	start, sector := journalOffset+j.usedBytes, make([]byte, sectorSize)
-	for payload := range slices.Chunk(data, payloadSize) {
+	for payload := range slices.Chunk(data, sectorPayloadSize) {
 		clear(sector)
 		b := bigEndian.AppendUint64(sector[:0], uint64(j.generation))
 		b = bigEndian.AppendUint32(bigEndian.AppendUint32(b, j.writtenSectors), j.syncedSectors)
@@ -50,9 +50,9 @@ func (j *journal) write(data []byte) error {
 	return writePages(j.file, sectors, start)
 }
 
-// endPage is called before a sync, and returns the number of sectors written. It skips to the next page, so that later
-// records neither rewrite a synced page nor span more pages than they need.
-func (j *journal) endPage() uint32 {
+// skipToNextPage is called before a sync, and returns the number of sectors written. It skips to the next page, so that
+// later records neither rewrite a synced page nor span more pages than they need.
+func (j *journal) skipToNextPage() uint32 {
 	j.usedBytes = (j.usedBytes + pageSize - 1) / pageSize * pageSize
 	return j.writtenSectors
 }
@@ -75,7 +75,7 @@ func (j *journal) read() (records [][]byte, err error) {
 		case generation > j.generation, generation == j.generation && synced > next:
 			return nil, corruptionErrorf("a synced sector before %d is missing", journalOffset+at)
 		case generation == j.generation && number == next:
-			payloads = append(payloads, d.readFixed(payloadSize)...)
+			payloads = append(payloads, d.readFixed(sectorPayloadSize)...)
 			next++
 		case at%pageSize == 0:
 			ended = true
@@ -84,7 +84,7 @@ func (j *journal) read() (records [][]byte, err error) {
 	d := decoder{rest: payloads}
 	for record := d.bytes(); d.err == nil; record = d.bytes() {
 		records = append(records, record)
-		d.readFixed(len(d.rest) % payloadSize)
+		d.readFixed(len(d.rest) % sectorPayloadSize)
 	}
 	return records, nil
 }

@@ -112,7 +112,7 @@ func TestMigrationKeepsKeysAndAges(t *testing.T) {
 }
 
 func TestSmallestKeyCountsNoMoreThanInFormat1(t *testing.T) {
-	require.LessOrEqual(t, len(entry{name: "k"}.encode(0))+keyOverhead, 2*len("k")+len(jsonOf(""))+48)
+	require.LessOrEqual(t, len(entry{key: "k"}.encode(0))+keyOverheadBytes, 2*len("k")+len(jsonOf(""))+48)
 }
 
 // failingFile fails with ENOSPC once remainingCalls is used up. It counts syncs, and writes outside the journal.

@@ -10,18 +10,18 @@ import (
 )
 
 // A full block ends with a link: the number of its queue's next block, and a checksum.
-const linkSize = 4 + crc32.Size
+const blockLinkSize = 4 + crc32.Size
 
 // blockAllocator manages the fixed-size blocks that follow the journal in the file.
 type blockAllocator struct {
-	file                       disk.File
-	firstBlockOffset, capacity uint64 // capacity excludes the link
-	count                      uint32
-	free                       []uint32
+	file                            disk.File
+	firstBlockOffset, blockCapacity uint64 // capacity excludes the link
+	blockCount                      uint32
+	free                            []uint32
 }
 
 func (b *blockAllocator) offset(block uint32) uint64 {
-	return b.firstBlockOffset + uint64(block)*(b.capacity+linkSize)
+	return b.firstBlockOffset + uint64(block)*(b.blockCapacity+blockLinkSize)
 }
 
 func (b *blockAllocator) allocate() (block uint32) {
@@ -29,8 +29,8 @@ func (b *blockAllocator) allocate() (block uint32) {
 		block, b.free = b.free[0], b.free[1:]
 		return block
 	}
-	b.count++
-	return b.count - 1
+	b.blockCount++
+	return b.blockCount - 1
 }
 
 // reserve marks the blocks of the queues as used, and all others as free.
@@ -38,10 +38,10 @@ func (b *blockAllocator) reserve(queues []queue) {
 	used := make(map[uint32]bool)
 	for _, q := range queues {
 		for _, block := range q.blockNumbers {
-			used[block], b.count = true, max(b.count, block+1)
+			used[block], b.blockCount = true, max(b.blockCount, block+1)
 		}
 	}
-	for block := range b.count {
+	for block := range b.blockCount {
 		if !used[block] {
 			b.free = append(b.free, block)
 		}
@@ -57,18 +57,18 @@ type bounds struct {
 // queue is a FIFO of bytes in a linked list of blocks. Only flush writes to the file.
 type queue struct {
 	bounds
-	blocks        *blockAllocator
-	blockNumbers  []uint32 // the queue's block numbers, in order; the last block is never full
-	droppedBlocks uint64   // number of blocks removed from the front of the chain
-	tail          []byte   // not yet flushed
+	allocator         *blockAllocator
+	blockNumbers      []uint32 // the queue's block numbers, in order; the last block is never full
+	droppedBlockCount uint64   // number of blocks removed from the front of the chain
+	tail              []byte   // not yet flushed
 }
 
 // loadQueue rebuilds a queue's list of blocks by following their links, beginning at the queue's first block.
 func loadQueue(b *blockAllocator, at bounds, block uint32) (queue, error) {
-	q := queue{bounds: at, blocks: b, blockNumbers: []uint32{block}, droppedBlocks: at.Start / b.capacity}
-	link := make([]byte, linkSize)
-	for end := (q.droppedBlocks + 1) * b.capacity; end <= q.End; end += b.capacity {
-		if err := readFull(b.file, link, b.offset(block)+b.capacity); err != nil {
+	q := queue{bounds: at, allocator: b, blockNumbers: []uint32{block}, droppedBlockCount: at.Start / b.blockCapacity}
+	link := make([]byte, blockLinkSize)
+	for end := (q.droppedBlockCount + 1) * b.blockCapacity; end <= q.End; end += b.blockCapacity {
+		if err := readFull(b.file, link, b.offset(block)+b.blockCapacity); err != nil {
 			return q, err
 		} else if !hasValidChecksum(link, end) {
 			return q, corruptionErrorf("invalid link in block %d", block)
@@ -99,8 +99,8 @@ func (q *queue) clear() { q.Start, q.StartSum = q.End, q.EndSum }
 
 // locate maps a queue offset to a file offset. It also returns the number of data bytes that remain in that block.
 func (q *queue) locate(at uint64) (offset, room uint64) {
-	capacity := q.blocks.capacity
-	return q.blocks.offset(q.blockNumbers[at/capacity-q.droppedBlocks]) + at%capacity, capacity - at%capacity
+	capacity := q.allocator.blockCapacity
+	return q.allocator.offset(q.blockNumbers[at/capacity-q.droppedBlockCount]) + at%capacity, capacity - at%capacity
 }
 
 // ReadAt implements io.ReaderAt.
@@ -112,7 +112,7 @@ func (q *queue) ReadAt(data []byte, from int64) (int, error) {
 	for len(rest) > 0 && at < flushed {
 		offset, room := q.locate(at)
 		n := min(room, flushed-at, uint64(len(rest)))
-		if err := readFull(q.blocks.file, rest[:n], offset); err != nil {
+		if err := readFull(q.allocator.file, rest[:n], offset); err != nil {
 			return 0, err
 		}
 		at, rest = at+n, rest[n:]
@@ -153,16 +153,16 @@ func (q *queue) flush() (unused []uint32, err error) {
 		n := min(room, uint64(len(q.tail)))
 		data := q.tail[:n:n]
 		if n == room {
-			next := q.blocks.allocate()
+			next := q.allocator.allocate()
 			q.blockNumbers = append(q.blockNumbers, next)
 			data = append(data, appendChecksum(bigEndian.AppendUint32(nil, next), at+n)...)
 		}
-		if err := writePages(q.blocks.file, data, offset); err != nil {
+		if err := writePages(q.allocator.file, data, offset); err != nil {
 			return nil, err
 		}
 		q.tail = q.tail[n:]
 	}
-	n := q.Start/q.blocks.capacity - q.droppedBlocks
-	unused, q.blockNumbers, q.droppedBlocks, q.tail = q.blockNumbers[:n], q.blockNumbers[n:], q.droppedBlocks+n, nil
+	n := q.Start/q.allocator.blockCapacity - q.droppedBlockCount
+	unused, q.blockNumbers, q.droppedBlockCount, q.tail = q.blockNumbers[:n], q.blockNumbers[n:], q.droppedBlockCount+n, nil
 	return unused, nil
 }

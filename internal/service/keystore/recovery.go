@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxScanBytes is the maximum size of an entry queue whose checksum is verified at startup. In a larger store,
-// corruption is found only when an entry is read.
+// maxScanBytes is the size up to which the entry queue's checksum is verified at startup. In a larger store, corruption
+// is found only when an entry is read.
 const maxScanBytes = 64 << 20
 
 func newStore(c Config, f disk.File, l layout) *Store {
@@ -21,9 +21,9 @@ func newStore(c Config, f disk.File, l layout) *Store {
 		config: c, file: f, layout: l,
 		journal: journal{file: f, size: uint64(l.JournalSize)},
 		blocks: &blockAllocator{
-			file: f, firstBlockOffset: journalOffset + uint64(l.JournalSize), capacity: uint64(l.BlockSize) - linkSize,
+			file: f, firstBlockOffset: journalOffset + uint64(l.JournalSize), blockCapacity: uint64(l.BlockSize) - blockLinkSize,
 		},
-		pending: make(map[protocols.RequestKey]*Request), pendingKeys: make(map[string][32]byte),
+		pending: make(map[protocols.RequestKey]*Request), pendingDigests: make(map[string][32]byte),
 	}
 	s.syncDone.L = &s.writeMu
 	return s
@@ -34,7 +34,7 @@ func newStore(c Config, f disk.File, l layout) *Store {
 func create(c Config, f disk.File, l layout) (*Store, error) {
 	s, stub := newStore(c, f, l), make([]byte, rootOffset)
 	for i := range s.queues {
-		s.queues[i] = queue{blocks: s.blocks, blockNumbers: []uint32{s.blocks.allocate()}}
+		s.queues[i] = queue{allocator: s.blocks, blockNumbers: []uint32{s.blocks.allocate()}}
 	}
 	if err := s.journal.format(); err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ type Store struct {
 	queues             [queueCount]queue
 	index              index
 	pending            map[protocols.RequestKey]*Request
-	pendingKeys        map[string][32]byte
+	pendingDigests     map[string][32]byte
 	expirySearchOffset uint64 // offset at which isExpired resumes its search
 }
 
@@ -78,13 +78,13 @@ func (s *Store) Get(key string) (*Record, error) {
 	if s.failure != nil {
 		return nil, s.failure
 	}
-	if digest, ok := s.pendingKeys[key]; ok {
+	if digest, ok := s.pendingDigests[key]; ok {
 		return &Record{Digest: digest, Pending: true}, nil
 	}
 	for _, offset := range s.index.find(hash, s.queues[entryQueue].Start) {
 		if e, _, err := s.entryAt(offset); err != nil {
 			return nil, s.failLocked(err)
-		} else if e.name == key {
+		} else if e.key == key {
 			return &e.Record, nil
 		}
 	}
@@ -178,7 +178,7 @@ func (s *Store) apply(data []byte) error {
 	case !c.isFinish:
 		s.pending[c.ID] = &c.Request
 		for _, k := range c.Keys {
-			s.pendingKeys[k.Name] = k.Digest
+			s.pendingDigests[k.Name] = k.Digest
 		}
 		return nil
 	case r == nil || len(r.Keys) != len(c.outcomes):
@@ -186,9 +186,9 @@ func (s *Store) apply(data []byte) error {
 	}
 	delete(s.pending, c.ID)
 	for i, k := range r.Keys {
-		delete(s.pendingKeys, k.Name)
+		delete(s.pendingDigests, k.Name)
 		if o := c.outcomes[i]; !o.NotExecuted {
-			s.add(entry{Record{Digest: k.Digest, Lost: o.Lost, Result: o.Result}, k.Name, c.ID, c.finishedAt})
+			s.addEntry(entry{Record{Digest: k.Digest, Lost: o.Lost, Result: o.Result}, k.Name, c.ID, c.finishedAt})
 		}
 	}
 	return nil
@@ -204,7 +204,7 @@ func (s *Store) awaitSync() error {
 			s.syncDone.Wait()
 			continue
 		}
-		changes, sectors := s.writtenChanges, s.journal.endPage()
+		changes, sectors := s.writtenChanges, s.journal.skipToNextPage()
 		s.syncing = true
 		s.writeMu.Unlock()
 		err := s.fail(s.file.Sync())

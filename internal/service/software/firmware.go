@@ -48,7 +48,7 @@ func (p Publication) Publish(ctx context.Context, portal *client.Client, makerKe
 	if r.Image, err = hashImageFile(p.File); err != nil {
 		return r, err
 	}
-	maker, err := makerOf(ctx, portal, p.Model, makerKey)
+	maker, err := makerAccount(ctx, portal, p.Model, makerKey)
 	if err != nil {
 		return r, err
 	}
@@ -60,7 +60,7 @@ func (p Publication) Publish(ctx context.Context, portal *client.Client, makerKe
 		return r, usageErrorf("cannot publish this image as version %d: choose a version above %d", r.Version,
 			last.Version)
 	}
-	if err := p.store(r.Image); err != nil || r == last {
+	if err := p.storeImage(r.Image); err != nil || r == last {
 		return r, err
 	}
 	_, err = maker.Send(ctx, &market.FirmwareAnnounce{
@@ -69,7 +69,7 @@ func (p Publication) Publish(ctx context.Context, portal *client.Client, makerKe
 	return r, err
 }
 
-func makerOf(ctx context.Context, portal *client.Client, model market.ID, key [32]byte) (*client.Account, error) {
+func makerAccount(ctx context.Context, portal *client.Client, model market.ID, key [32]byte) (*client.Account, error) {
 	maker, err := portal.Account(ctx, key)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func makerOf(ctx context.Context, portal *client.Client, model market.ID, key [3
 	return maker, err
 }
 
-func (p Publication) store(image Image) error {
+func (p Publication) storeImage(image Image) error {
 	f, err := os.Open(p.File)
 	if err != nil {
 		return err

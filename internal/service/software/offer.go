@@ -59,7 +59,7 @@ type account struct {
 	Nonce, Balance uint64 `json:",string"`
 }
 
-func (d *Device) account(ctx context.Context, number uint64) (a account, err error) {
+func (d *Device) fetchAccount(ctx context.Context, number uint64) (a account, err error) {
 	err = d.portal.Get(ctx, fmt.Sprint("/v1/accounts/", number), &a)
 	return a, err
 }
@@ -70,7 +70,7 @@ func (d *Device) Offer(ctx context.Context, makerKey [32]byte, t Terms) (*Offer,
 	if err != nil {
 		return nil, err
 	}
-	owner, err := d.account(ctx, d.Owner)
+	owner, err := d.fetchAccount(ctx, d.Owner)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (d *Device) Offer(ctx context.Context, makerKey [32]byte, t Terms) (*Offer,
 
 func (o *Offer) sign(maker market.Signer) error {
 	for i := range uint64(noncesPerOffer) {
-		op, err := o.transaction(o.FirstNonce+i, maker)
+		op, err := o.encodeTransaction(o.FirstNonce+i, maker)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (o *Offer) payload() *market.FeatureUnlock {
 	return &market.FeatureUnlock{Device: market.ID(o.Device), Feature: o.Feature, Until: o.Until, Price: o.Price}
 }
 
-func (o *Offer) transaction(nonce uint64, signers ...market.Signer) ([]byte, error) {
+func (o *Offer) encodeTransaction(nonce uint64, signers ...market.Signer) ([]byte, error) {
 	e := market.Envelope{Chain: o.Chain, Sender: o.Owner, Nonce: nonce, ValidUntil: o.ValidUntil, Fee: o.Fee}
 	return market.Sign(auth.RealApp(), e, o.payload(), signers...)
 }

@@ -24,7 +24,8 @@ func (d *Device) partyAccount(ctx context.Context, key [32]byte, role string, nu
 	return a, err
 }
 
-// Buy accepts the offer and returns the price paid, which is 0 if the period was already granted.
+// Buy accepts the offer and returns the price paid, which is 0 if the feature was already granted for the offered
+// period.
 func (o *Offer) Buy(ctx context.Context, portal *client.Client, ownerKey [32]byte, maxPrice uint64) (uint64, error) {
 	d, err := DeviceByID(ctx, portal, market.ID(o.Device))
 	if err != nil {
@@ -96,12 +97,12 @@ func (o *Offer) invalidReason(next *market.Tx, f Feature) string {
 
 // completeTransaction returns the purchase transaction, signed by both the owner and the maker.
 func (o *Offer) completeTransaction(ctx context.Context, d *Device, ownerKey [32]byte, nonce uint64) ([]byte, error) {
-	maker, err := d.account(ctx, d.Maker)
+	maker, err := d.fetchAccount(ctx, d.Maker)
 	if err != nil {
 		return nil, err
 	}
 	placeholder := market.Signer{Role: market.RoleCounterparty, Account: d.Maker}
-	op, err := o.transaction(nonce, market.Signer{Role: market.RoleSender, Account: o.Owner, Seed: ownerKey}, placeholder)
+	op, err := o.encodeTransaction(nonce, market.Signer{Role: market.RoleSender, Account: o.Owner, Seed: ownerKey}, placeholder)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +116,7 @@ func (o *Offer) completeTransaction(ctx context.Context, d *Device, ownerKey [32
 
 // checkFunds checks the owner's balance, to avoid paying the fee for a transaction that would fail.
 func (o *Offer) checkFunds(ctx context.Context, d *Device) error {
-	owner, err := d.account(ctx, o.Owner)
+	owner, err := d.fetchAccount(ctx, o.Owner)
 	if err == nil && (owner.Balance < o.Price || owner.Balance-o.Price < uint64(o.Fee)) {
 		err = usageErrorf("account %d has %d tokens, but needs %d and a fee of %d", o.Owner, owner.Balance, o.Price,
 			o.Fee)

@@ -19,9 +19,9 @@ import (
 // Group is a process's control group together with its ancestors, whose limits also apply. The zero value has no
 // limits.
 type Group struct {
-	dirs []string // from the process's own group up to the visible root
-	isV1 bool
-	// memoryDirs is like dirs, but for the memory controller, which has its own hierarchy in cgroup version 1.
+	cpuDirs []string // from the process's own group up to the visible root
+	isV1    bool
+	// memoryDirs is like cpuDirs, but for the memory controller, which has its own hierarchy in cgroup version 1.
 	memoryDirs []string
 }
 
@@ -39,7 +39,7 @@ func find(root string) Group {
 		return Group{}
 	}
 	var g Group
-	g.dirs, g.isV1 = controllerDirs(root, string(groups), string(mounts), "cpu")
+	g.cpuDirs, g.isV1 = controllerDirs(root, string(groups), string(mounts), "cpu")
 	g.memoryDirs, _ = controllerDirs(root, string(groups), string(mounts), "memory")
 	return g
 }
@@ -119,7 +119,7 @@ func readValue(dir, name string) string {
 // Limit returns the group's CPU limit in thousandths of a core, and the directory that sets it. It returns 0 and "" if
 // the group is unlimited.
 func (g Group) Limit() (millicores int64, dir string) {
-	for _, d := range g.dirs {
+	for _, d := range g.cpuDirs {
 		if m, ok := g.cpuLimit(d); ok && (dir == "" || m < millicores) {
 			millicores, dir = m, d
 		}
@@ -129,9 +129,9 @@ func (g Group) Limit() (millicores int64, dir string) {
 
 // Cores returns the number of cores that this process can keep busy: the machine's core count, or the control group's
 // limit if that is lower. Fractions are rounded up.
-func Cores() int { return Own().cores(runtime.NumCPU()) }
+func Cores() int { return Own().usableCores(runtime.NumCPU()) }
 
-func (g Group) cores(machine int) int {
+func (g Group) usableCores(machine int) int {
 	if m, dir := g.Limit(); dir != "" {
 		return int(min(int64(machine), (m+999)/1000))
 	}
@@ -146,7 +146,7 @@ type Throttling struct {
 
 // Throttling sums the CPU throttling counters of the group and its ancestors. It skips groups without a CPU limit.
 func (g Group) Throttling() (t Throttling) {
-	for _, d := range g.dirs {
+	for _, d := range g.cpuDirs {
 		if _, ok := g.cpuLimit(d); !ok {
 			continue
 		}

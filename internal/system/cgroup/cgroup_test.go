@@ -77,7 +77,7 @@ func TestLimits(t *testing.T) {
 			}
 			g := find(root)
 			millicores, dir := g.Limit()
-			require.Equal(t, test.want, want{millicores, g.cores(8), g.Throttling()})
+			require.Equal(t, test.want, want{millicores, g.usableCores(8), g.Throttling()})
 			require.Equal(t, millicores > 0, dir != "")
 		})
 	}

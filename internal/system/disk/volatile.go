@@ -39,8 +39,8 @@ type volatileFile struct {
 
 // pendingWrite is a write that has not been synced yet.
 type pendingWrite struct {
-	at   int64
-	data []byte
+	offset int64
+	data   []byte
 }
 
 // WriteAt implements io.WriterAt.
@@ -61,8 +61,8 @@ func (f *volatileFile) ReadAt(b []byte, at int64) (int, error) {
 	}
 	clear(b[n:])
 	for _, w := range f.pending {
-		if from, to := max(at, w.at), min(at+int64(len(b)), w.at+int64(len(w.data))); from < to {
-			copy(b[from-at:to-at], w.data[from-w.at:])
+		if from, to := max(at, w.offset), min(at+int64(len(b)), w.offset+int64(len(w.data))); from < to {
+			copy(b[from-at:to-at], w.data[from-w.offset:])
 			n = max(n, int(to-at))
 		}
 	}
@@ -80,7 +80,7 @@ func (f *volatileFile) Sync() error {
 		return ErrDead
 	}
 	for _, w := range f.pending {
-		if _, err := f.File.WriteAt(w.data, w.at); err != nil {
+		if _, err := f.File.WriteAt(w.data, w.offset); err != nil {
 			return err
 		}
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 // A daemon allocates mostly short-lived messages. While its live heap is small, the pacer makes collections rare, which
-// raises throughput by a tenth. A large heap is collected at Go's default ratio, because garbage of four times that
-// heap's size would fill the memory of a small machine.
+// raises throughput by a tenth. A large heap is collected at Go's default ratio, because maxGCPercent would let its
+// garbage grow to four times its size and fill the memory of a small machine.
 const (
 	targetGarbageBytes = 64 << 20 // bytes that may accumulate between collections, within the bounds below
 	maxGCPercent       = 400      // maximum garbage, as a percentage of the live heap

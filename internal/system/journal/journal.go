@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	checkpointFile = "checkpoint" // one record, overwritten in place and not synced
-	panicsFile     = "panics"     // appended to and synced
+	checkpointFileName = "checkpoint" // one record, overwritten in place and not synced
+	panicsFileName     = "panics"     // appended to and synced
 
 	headerPrefix = "edgebft journal "
 	header       = headerPrefix + "1\n"
@@ -53,8 +53,8 @@ type record struct {
 func Open(dir string, onError func(error)) (*Files, error) {
 	j := &Files{dir: dir, onError: onError, panics: make(map[uint64][]protocols.Digest)}
 	return j, errors.Join(
-		j.read(checkpointFile, func(r record) { j.checkpoint = r }),
-		j.read(panicsFile, func(r record) { j.panics[r.index] = append(j.panics[r.index], r.digest) }),
+		j.read(checkpointFileName, func(r record) { j.checkpoint = r }),
+		j.read(panicsFileName, func(r record) { j.panics[r.index] = append(j.panics[r.index], r.digest) }),
 	)
 }
 
@@ -117,7 +117,7 @@ func (j *Files) reportError(err error) {
 func (j *Files) DropCheckpoint() {
 	if j.checkpoint.index > 0 {
 		j.checkpoint = record{}
-		j.reportError(os.Remove(j.path(checkpointFile)))
+		j.reportError(os.Remove(j.path(checkpointFileName)))
 	}
 }
 
@@ -134,7 +134,7 @@ func (j *Files) RecordCheckpoint(index uint64, digest protocols.Digest) {
 	j.checkpoint = record{index, digest}
 	var err error
 	if j.checkpointFile == nil {
-		j.checkpointFile, err = os.OpenFile(j.path(checkpointFile), os.O_CREATE|os.O_WRONLY, 0o600)
+		j.checkpointFile, err = os.OpenFile(j.path(checkpointFileName), os.O_CREATE|os.O_WRONLY, 0o600)
 	}
 	if err == nil {
 		_, err = j.checkpointFile.WriteAt(j.checkpoint.appendTo([]byte(header)), 0)
@@ -163,7 +163,7 @@ func (j *Files) RecordPanics(index uint64, fingerprints []protocols.Digest) {
 }
 
 func (j *Files) appendPanics(records []byte) error {
-	f, err := os.OpenFile(j.path(panicsFile), os.O_WRONLY|os.O_APPEND, 0)
+	f, err := os.OpenFile(j.path(panicsFileName), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (j *Files) rewritePanics() {
 			data = record{index, fingerprint}.appendTo(data)
 		}
 	}
-	err := disk.Replace(j.path(panicsFile), data)
+	err := disk.Replace(j.path(panicsFileName), data)
 	j.canAppendPanics = err == nil
 	j.reportError(err)
 }

@@ -48,7 +48,7 @@ func TestTornRecordIsReportedAndReplaced(t *testing.T) {
 	j, _ := open(t, t.TempDir())
 	j.RecordPanic(1, protocols.Digest{1})
 	j.RecordPanic(2, protocols.Digest{2})
-	require.NoError(t, os.Truncate(j.path(panicsFile), int64(len(header)+recordSize+5)))
+	require.NoError(t, os.Truncate(j.path(panicsFileName), int64(len(header)+recordSize+5)))
 	j, reported := open(t, j.dir)
 	require.Len(t, *reported, 1)
 	j.RecordPanic(3, protocols.Digest{3})
@@ -59,7 +59,7 @@ func TestTornRecordIsReportedAndReplaced(t *testing.T) {
 
 func TestNewerVersionIsRejected(t *testing.T) {
 	j, _ := open(t, t.TempDir())
-	require.NoError(t, os.WriteFile(j.path(panicsFile), []byte(headerPrefix+"2\n"), 0o600))
+	require.NoError(t, os.WriteFile(j.path(panicsFileName), []byte(headerPrefix+"2\n"), 0o600))
 	_, err := Open(j.dir, nil)
 	require.ErrorContains(t, err, "panics has version 2")
 }
@@ -70,7 +70,7 @@ func TestFlippedBitIsReportedAndYieldsNoWrongCheckpoint(t *testing.T) {
 	for bit := range 8 * (len(header) + recordSize) {
 		data := written.appendTo([]byte(header))
 		data[bit/8] ^= 1 << (bit % 8)
-		require.NoError(t, os.WriteFile(j.path(checkpointFile), data, 0o600))
+		require.NoError(t, os.WriteFile(j.path(checkpointFileName), data, 0o600))
 		reopened, reported := open(t, j.dir)
 		require.Len(t, *reported, 1)
 		require.Contains(t, []record{{}, written}, reopened.checkpoint)

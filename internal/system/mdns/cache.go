@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	cacheTTL = time.Second // limits multicast traffic while a process redials
-	maxNames = 1024        // the cache is cleared when it holds this many names
+	cacheTTL       = time.Second // limits multicast traffic while a process redials
+	maxCachedNames = 1024        // the cache is cleared when it holds this many names
 )
 
 // cache lets the DNS queries for one name share a single multicast lookup.
@@ -38,7 +38,7 @@ func (c *cache) startLookup(name dnsmessage.Name) *lookup {
 	if l := c.lookups[key]; l != nil && (l.endedAt.IsZero() || time.Since(l.endedAt) < cacheTTL) {
 		return l
 	}
-	if c.lookups == nil || len(c.lookups) >= maxNames {
+	if c.lookups == nil || len(c.lookups) >= maxCachedNames {
 		c.lookups = make(map[string]*lookup)
 	}
 	l := &lookup{done: make(chan struct{})}

@@ -101,8 +101,8 @@ func querySocket(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name
 	return nil
 }
 
-// addressesIn returns the addresses with which a packet answers the query. It drops loopback and unspecified addresses,
-// so that a responder cannot direct a name to loopback, or make a listener use all interfaces.
+// addressesIn returns the addresses in a packet that answers the query. It drops loopback and unspecified addresses, so
+// that a responder cannot direct a name to loopback, or make a listener use all interfaces.
 func addressesIn(packet []byte, query *dnsmessage.Message) (list []netip.Addr) {
 	var m dnsmessage.Message
 	if m.Unpack(packet) != nil || !m.Response || m.ID != query.ID || m.RCode != dnsmessage.RCodeSuccess {

@@ -48,10 +48,10 @@ func (c *cache) dial(ctx context.Context, network, server string) (net.Conn, err
 // uses whichever source returns an address first.
 type exchange struct {
 	*net.UDPConn
-	cache      *cache
-	unicastErr error
-	query      dnsmessage.Message
-	multicast  *lookup // nil unless the query is for a .local name
+	cache           *cache
+	unicastErr      error
+	query           dnsmessage.Message
+	multicastLookup *lookup // nil unless the query is for a .local name
 }
 
 // Write sends the query.
@@ -59,21 +59,21 @@ func (e *exchange) Write(packet []byte) (int, error) {
 	if e.unicastErr == nil {
 		_, e.unicastErr = e.UDPConn.Write(packet)
 	}
-	if e.query.Unpack(packet) != nil || len(e.query.Questions) != 1 || !isMulticast(e.query.Questions[0]) {
+	if e.query.Unpack(packet) != nil || len(e.query.Questions) != 1 || !needsMulticastLookup(e.query.Questions[0]) {
 		return len(packet), e.unicastErr
 	}
-	e.multicast = e.cache.startLookup(e.query.Questions[0].Name)
+	e.multicastLookup = e.cache.startLookup(e.query.Questions[0].Name)
 	return len(packet), nil
 }
 
-func isMulticast(q dnsmessage.Question) bool {
+func needsMulticastLookup(q dnsmessage.Question) bool {
 	_, domain, _ := strings.Cut(q.Name.String(), ".")
 	return strings.EqualFold(domain, "local.") && (q.Type == dnsmessage.TypeA || q.Type == dnsmessage.TypeAAAA)
 }
 
 // Read returns the response.
 func (e *exchange) Read(out []byte) (int, error) {
-	if e.multicast == nil {
+	if e.multicastLookup == nil {
 		return e.UDPConn.Read(out)
 	}
 	packet, n, err := make([]byte, len(out)), 0, e.unicastErr
@@ -89,10 +89,10 @@ func (e *exchange) Read(out []byte) (int, error) {
 		if e.query.Questions[0].Type == dnsmessage.TypeAAAA || hasAnswer(packet[:n]) {
 			return copy(out, packet[:n]), err
 		}
-	case <-e.multicast.done:
+	case <-e.multicastLookup.done:
 	}
-	if <-e.multicast.done; len(e.multicast.addresses) > 0 {
-		response, err := encodeResponse(&e.query, e.multicast.addresses)
+	if <-e.multicastLookup.done; len(e.multicastLookup.addresses) > 0 {
+		response, err := encodeResponse(&e.query, e.multicastLookup.addresses)
 		return copy(out, response), err
 	}
 	<-received

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
-// addressSpace32 is the address space of a process under a 32-bit Linux kernel.
-const addressSpace32 = 3 << 30
+// addressSpaceBytes32Bit is the address space of a process under a 32-bit Linux kernel.
+const addressSpaceBytes32Bit = 3 << 30
 
 // Live returns the size of the heap objects that survived the last garbage collection.
 func Live() int64 {
@@ -32,13 +32,13 @@ func Limits() (total, usable int64) {
 func limits(readFile func(string) ([]byte, error), cgroupLimit int64, wordBits int) (total, usable int64) {
 	machine, _ := readFile("/proc/meminfo") // only Linux has these files
 	process, _ := readFile("/proc/self/status")
-	if total = lowest(cgroupLimit, parseSizeField(machine, "MemTotal:")); wordBits == 32 {
-		total = lowest(total, addressSpace32)
+	if total = minNonZero(cgroupLimit, parseSizeField(machine, "MemTotal:")); wordBits == 32 {
+		total = minNonZero(total, addressSpaceBytes32Bit)
 	}
-	return total, lowest(total, parseSizeField(machine, "MemAvailable:")+parseSizeField(process, "RssAnon:"))
+	return total, minNonZero(total, parseSizeField(machine, "MemAvailable:")+parseSizeField(process, "RssAnon:"))
 }
 
-func lowest(a, b int64) int64 {
+func minNonZero(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return max(a, b)
 	}

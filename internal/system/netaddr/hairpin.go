@@ -13,7 +13,8 @@ import (
 )
 
 // hairpinTimeout is how long Dial tries an address registered with [Claim] before it falls back to the loopback
-// interface. Dial tries the real route first, because any local process can call Claim.
+// interface. Dial tries the real route first, because any local process can call Claim and could thus divert the
+// connection.
 const hairpinTimeout = time.Second
 
 // markerSocketName returns the name of the Unix socket whose existence marks an address as registered with [Claim]. The
@@ -39,12 +40,12 @@ func Claim(ln net.Listener, address string) net.Listener {
 
 type claimedListener struct {
 	net.Listener
-	claim io.Closer
+	markerSocket io.Closer
 }
 
 // Close implements net.Listener.
 func (l *claimedListener) Close() error {
-	_ = l.claim.Close() // the marker socket carries no data, so an error loses nothing
+	_ = l.markerSocket.Close() // the marker socket carries no data, so an error loses nothing
 	return l.Listener.Close()
 }
 

@@ -28,7 +28,7 @@ func ParseHost(text string, defaultPort int) (host string, port int, err error) 
 	case resemblesIP(host) || isDigitsAndDots(host):
 		return host, port, checkIP(host)
 	}
-	return host, port, checkName(host)
+	return host, port, checkHostName(host)
 }
 
 // ParseDestination checks an SSH destination and returns it in the form that ssh accepts. A name may be any alias
@@ -82,7 +82,7 @@ func checkIP(host string) error {
 	return errors.New("leading zeros in an IPv4 address are ambiguous; remove them")
 }
 
-func checkName(host string) error {
+func checkHostName(host string) error {
 	for _, r := range host {
 		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.", r) {
 			return fmt.Errorf("a host name cannot contain %q", r)

@@ -13,9 +13,9 @@ import (
 
 // ReadHardware describes this machine.
 func ReadHardware() Hardware {
-	kb, _ := strconv.ParseInt(strings.TrimSuffix(field("/proc/meminfo", "MemTotal"), " kB"), 10, 64)
+	kb, _ := strconv.ParseInt(strings.TrimSuffix(readField("/proc/meminfo", "MemTotal"), " kB"), 10, 64)
 	return Hardware{
-		CPU:         cmp.Or(field("/proc/cpuinfo", "model name"), read("/proc/device-tree/model")),
+		CPU:         cmp.Or(readField("/proc/cpuinfo", "model name"), read("/proc/device-tree/model")),
 		Kernel:      read("/proc/sys/kernel/osrelease"),
 		MemoryBytes: kb << 10,
 	}
@@ -26,8 +26,8 @@ func read(path string) string {
 	return strings.Trim(string(data), " \n\x00")
 }
 
-// field returns the first value of a key in a file of "key: value" lines.
-func field(path, key string) string {
+// readField returns the first value of a key in a file of "key: value" lines.
+func readField(path, key string) string {
 	for line := range strings.Lines(read(path)) {
 		if k, v, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(k) == key {
 			return strings.TrimSpace(v)

@@ -45,11 +45,11 @@ func Release(ports ...int) error {
 // Free reserves n distinct ports that are currently free on host. No other call returns them until they are released or
 // this process exits. It fails if host is not an address of this machine, or if fewer than n ports are free.
 func Free(host string, n int) ([]int, error) {
-	return freeFrom(host, rand.IntN(rangeSize), n)
+	return findFreeFrom(host, rand.IntN(rangeSize), n)
 }
 
-// freeFrom is like Free, but starts searching at the given offset in the port range.
-func freeFrom(host string, start, n int) ([]int, error) {
+// findFreeFrom is like Free, but starts searching at the given offset in the port range.
+func findFreeFrom(host string, start, n int) ([]int, error) {
 	out, lastErr := reserve(host, start, n)
 	if len(out) < n {
 		return nil, errors.Join(fmt.Errorf("%d free ports at %s between %d and %d, but %d are needed: %w", len(out), host, minPort, maxPort, n, lastErr), Release(out...))

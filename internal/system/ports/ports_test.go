@@ -25,17 +25,17 @@ func TestFree(t *testing.T) {
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(got[0])))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
-	again, err := freeFrom("127.0.0.1", got[0]-minPort, 3)
+	again, err := findFreeFrom("127.0.0.1", got[0]-minPort, 3)
 	require.NoError(t, err)
 	require.NotContains(t, again, got[0])
 	// A reserved port is skipped too, although it has no listener yet.
-	again, err = freeFrom("127.0.0.1", got[1]-minPort, 3)
+	again, err = findFreeFrom("127.0.0.1", got[1]-minPort, 3)
 	require.NoError(t, err)
 	for _, p := range again {
 		require.NotContains(t, got, p)
 	}
 	require.NoError(t, Release(got...))
-	again, err = freeFrom("127.0.0.1", got[1]-minPort, 1)
+	again, err = findFreeFrom("127.0.0.1", got[1]-minPort, 1)
 	require.NoError(t, err)
 	require.Equal(t, got[1:2], again)
 	require.NoError(t, Release(again...))

@@ -68,9 +68,11 @@ func Start(cmd *exec.Cmd, pidFile string) error {
 }
 
 // RemovePIDFile removes the files of a daemon that has exited, if they exist.
-func RemovePIDFile(path string) error { return errors.Join(remove(path), remove(path+pausedSuffix)) }
+func RemovePIDFile(path string) error {
+	return errors.Join(removeIfExists(path), removeIfExists(path+pausedSuffix))
+}
 
-func remove(path string) error {
+func removeIfExists(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -127,7 +129,7 @@ func (d Daemon) Signal(s syscall.Signal) error {
 	case SIGSTOP:
 		return os.WriteFile(d.PIDFile+pausedSuffix, nil, 0o644)
 	case SIGCONT:
-		return remove(d.PIDFile + pausedSuffix)
+		return removeIfExists(d.PIDFile + pausedSuffix)
 	}
 	return nil
 }

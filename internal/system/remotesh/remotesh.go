@@ -39,7 +39,8 @@ func Command(script string, sudo bool, args ...string) string {
 	return command.String()
 }
 
-// escape replaces every byte that some shell interprets inside single quotes with an escape sequence for printf's %b.
+// escape replaces every byte that is special inside single quotes in some shell. The replacement is an escape sequence
+// for printf's %b.
 func escape(text string) string {
 	var out strings.Builder
 	for _, b := range []byte(text) {

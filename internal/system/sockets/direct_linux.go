@@ -37,8 +37,8 @@ type directConn struct {
 // otherwise be allocated for each call.
 type transfer struct {
 	mu         sync.Mutex
-	b          []byte
-	n          int
+	buf        []byte
+	bytesDone  int
 	errno      syscall.Errno
 	trySyscall func(fd uintptr) bool
 }
@@ -46,10 +46,10 @@ type transfer struct {
 // read reads the available bytes. It returns false if the call would block.
 func (t *transfer) read(fd uintptr) bool {
 	for {
-		n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(t.b))), uintptr(len(t.b)))
+		n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(t.buf))), uintptr(len(t.buf)))
 		switch errno {
 		case 0:
-			t.n = int(n)
+			t.bytesDone = int(n)
 			return true
 		case syscall.EINTR:
 		case syscall.EAGAIN:
@@ -63,12 +63,12 @@ func (t *transfer) read(fd uintptr) bool {
 
 // write writes the remaining bytes. It returns false if the socket buffer fills up first.
 func (t *transfer) write(fd uintptr) bool {
-	for t.n < len(t.b) {
-		rest := t.b[t.n:]
+	for t.bytesDone < len(t.buf) {
+		rest := t.buf[t.bytesDone:]
 		n, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, fd, uintptr(unsafe.Pointer(unsafe.SliceData(rest))), uintptr(len(rest)))
 		switch errno {
 		case 0:
-			t.n += int(n)
+			t.bytesDone += int(n)
 		case syscall.EINTR:
 		case syscall.EAGAIN:
 			return false
@@ -84,13 +84,13 @@ func (t *transfer) write(fd uintptr) bool {
 func (t *transfer) do(b []byte, name string, rawOp func(func(uintptr) bool) error) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.b, t.n, t.errno = b, 0, 0
+	t.buf, t.bytesDone, t.errno = b, 0, 0
 	err := rawOp(t.trySyscall)
-	t.b = nil
+	t.buf = nil
 	if err == nil && t.errno != 0 {
 		err = os.NewSyscallError(name, t.errno)
 	}
-	return t.n, err
+	return t.bytesDone, err
 }
 
 // Read implements net.Conn.

@@ -22,41 +22,41 @@ func runDeterminism(pass *analysis.Pass) (any, error) {
 		return nil, nil
 	}
 	files := nonTestFiles(pass)
-	c := &checker{pass: pass, info: pass.TypesInfo, report: newReporter(pass, files)}
+	c := &checker{pass: pass, info: pass.TypesInfo, reporter: newReporter(pass, files)}
 	c.purity = newPurity(pass, files)
 	c.floats = newFloatChecker(pass)
 	for _, f := range files {
 		c.checkFile(f)
 	}
-	c.report.reportUnused(files)
+	c.reporter.reportUnused(files)
 	return nil, nil
 }
 
 // checker runs the determinism checks on one package.
 type checker struct {
-	pass   *analysis.Pass
-	info   *types.Info
-	report *reporter
-	purity *purity
-	floats *floatChecker
-	// stack holds the ancestors of the current node.
-	stack []ast.Node
+	pass     *analysis.Pass
+	info     *types.Info
+	reporter *reporter
+	purity   *purity
+	floats   *floatChecker
+	// ancestors holds the ancestors of the current node.
+	ancestors []ast.Node
 }
 
 func (c *checker) checkFile(f *ast.File) {
 	for _, spec := range f.Imports {
 		if why := importBanReason(importPath(spec)); why != "" {
-			c.report.reportf(spec.Pos(), "import of %s: %s", importPath(spec), why)
+			c.reporter.reportf(spec.Pos(), "import of %s: %s", importPath(spec), why)
 		}
 	}
 	c.floats.checkDeclarations(c, f)
 	ast.Inspect(f, func(n ast.Node) bool {
 		if n == nil {
-			c.stack = c.stack[:len(c.stack)-1]
+			c.ancestors = c.ancestors[:len(c.ancestors)-1]
 			return true
 		}
 		c.checkNode(n)
-		c.stack = append(c.stack, n)
+		c.ancestors = append(c.ancestors, n)
 		return true
 	})
 }
@@ -64,21 +64,21 @@ func (c *checker) checkFile(f *ast.File) {
 func (c *checker) checkNode(n ast.Node) {
 	switch n := n.(type) {
 	case *ast.GoStmt:
-		c.report.reportf(n.Pos(), "go statement: the scheduler's order is not reproducible")
+		c.reporter.reportf(n.Pos(), "go statement: the scheduler's order is not reproducible")
 	case *ast.SelectStmt:
-		c.report.reportf(n.Pos(), "select: its choice is random and channels belong to the scheduler")
+		c.reporter.reportf(n.Pos(), "select: its choice is random and channels belong to the scheduler")
 	case *ast.SendStmt:
-		c.report.reportf(n.Pos(), "channel send: post through Env.Post instead")
+		c.reporter.reportf(n.Pos(), "channel send: post through Env.Post instead")
 	case *ast.UnaryExpr:
 		if n.Op == token.ARROW {
-			c.report.reportf(n.Pos(), "channel receive: deterministic code receives through its handlers")
+			c.reporter.reportf(n.Pos(), "channel receive: deterministic code receives through its handlers")
 		}
 	case *ast.RangeStmt:
 		c.checkRange(n)
 	case *ast.Ident:
 		if obj := c.info.Uses[n]; obj != nil {
 			if why := useBanReason(obj); why != "" {
-				c.report.reportf(n.Pos(), "use of %s: %s", qualifiedName(obj), why)
+				c.reporter.reportf(n.Pos(), "use of %s: %s", qualifiedName(obj), why)
 			}
 		}
 	case *ast.CallExpr:
@@ -93,7 +93,7 @@ func (c *checker) checkRange(n *ast.RangeStmt) {
 		return
 	}
 	if isChan(t) {
-		c.report.reportf(n.Pos(), "range over a channel: deterministic code receives through its handlers")
+		c.reporter.reportf(n.Pos(), "range over a channel: deterministic code receives through its handlers")
 		return
 	}
 	what := ""
@@ -106,22 +106,22 @@ func (c *checker) checkRange(n *ast.RangeStmt) {
 		return
 	}
 	if why := c.orderDependence(n); why != "" {
-		c.report.reportf(n.Pos(), "range over %s: %s; iterate over sorted keys, or say why the order does not matter: %s%s <reason>", what, why, allowPrefix, c.report.rule)
+		c.reporter.reportf(n.Pos(), "range over %s: %s; iterate over sorted keys, or say why the order does not matter: %s%s <reason>", what, why, allowPrefix, c.reporter.rule)
 	}
 }
 
 // checkCall checks calls that are nondeterministic only with certain arguments or in certain contexts.
 func (c *checker) checkCall(n *ast.CallExpr) {
 	if formatsPointer(c.info, n) {
-		c.report.reportf(n.Pos(), "verb %%p: addresses differ from run to run")
+		c.reporter.reportf(n.Pos(), "verb %%p: addresses differ from run to run")
 	}
 	if id, ok := ast.Unparen(n.Fun).(*ast.Ident); ok && len(n.Args) > 0 {
 		if b, ok := c.info.Uses[id].(*types.Builtin); ok && (b.Name() == "make" || b.Name() == "close") && isChan(c.info.TypeOf(n.Args[0])) {
-			c.report.reportf(n.Pos(), "%s of a channel: deterministic code has one goroutine", b.Name())
+			c.reporter.reportf(n.Pos(), "%s of a channel: deterministic code has one goroutine", b.Name())
 		}
 	}
 	if fn := c.mapIterator(n); fn != nil && !c.iteratorIsOrdered(n) {
-		c.report.reportf(n.Pos(), "%s has the order of a map: hand it to slices.Sorted, or sort what is collected from it before anything reads it", qualifiedName(fn))
+		c.reporter.reportf(n.Pos(), "%s has the order of a map: hand it to slices.Sorted, or sort what is collected from it before anything reads it", qualifiedName(fn))
 	}
 	c.floats.checkConversion(c, n)
 }
@@ -170,12 +170,12 @@ func (c *checker) iteratorIsOrdered(n *ast.CallExpr) bool {
 
 // ancestor returns the i-th ancestor of the current node, skipping parentheses.
 func (c *checker) ancestor(i int) ast.Node {
-	for j := len(c.stack) - 1; j >= 0; j-- {
-		if _, ok := c.stack[j].(*ast.ParenExpr); ok {
+	for j := len(c.ancestors) - 1; j >= 0; j-- {
+		if _, ok := c.ancestors[j].(*ast.ParenExpr); ok {
 			continue
 		}
 		if i == 0 {
-			return c.stack[j]
+			return c.ancestors[j]
 		}
 		i--
 	}
@@ -184,8 +184,8 @@ func (c *checker) ancestor(i int) ast.Node {
 
 // enclosingBody returns the body of the innermost function that contains the current node.
 func (c *checker) enclosingBody() *ast.BlockStmt {
-	for j := len(c.stack) - 1; j >= 0; j-- {
-		switch f := c.stack[j].(type) {
+	for j := len(c.ancestors) - 1; j >= 0; j-- {
+		switch f := c.ancestors[j].(type) {
 		case *ast.FuncDecl:
 			return f.Body
 		case *ast.FuncLit:

@@ -18,7 +18,7 @@
 //     environment, host, process or garbage collector;
 //   - operations that reveal addresses or per-process seeds: %p, hash/maphash, weak, unique;
 //   - floating point where it could affect an event: conversions between floats and time, signatures that mix both,
-//     float fields in messages and nodes, float draws, and functions of package math that are not exact.
+//     float fields in messages and nodes, random floats, and functions of package math that are not exact.
 //
 // Test files are not checked. A false positive is silenced by a comment with a reason,
 //

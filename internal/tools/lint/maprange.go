@@ -11,9 +11,9 @@ import (
 
 // effect is a change that a loop's body makes to state that outlives the iteration.
 type effect struct {
-	target ast.Expr // the changed variable or field
-	op     string   // class of the operator; effects of one class commute
-	block  ast.Node // the innermost enclosing block
+	target  ast.Expr // the changed variable or field
+	opClass string   // class of the operator; effects of one class commute
+	block   ast.Node // the innermost enclosing block
 	// onlyCurrentKey is true if the effect changes only the map entry of the current iteration's key. Reading that entry
 	// then does not depend on other iterations.
 	onlyCurrentKey bool
@@ -25,13 +25,13 @@ type loop struct {
 	stmt      *ast.RangeStmt
 	key       types.Object
 	localVars map[types.Object]bool // declared inside the loop
-	// breakableDepth counts the statements inside the loop, such as a nested for or switch, that enclose the current
-	// statement and that a "break" would exit instead of the loop.
+	// breakableDepth is the current statement's nesting depth in inner statements such as for and switch. If it is
+	// positive, a "break" exits an inner statement and not the loop.
 	breakableDepth        int
 	block                 ast.Node
 	effects               []effect
 	reads                 []ast.Expr // pure expressions the body evaluates
-	exits                 []ast.Node // blocks that hold a break or return
+	exitBlocks            []ast.Node // blocks that hold a break or return
 	callsStateReadingFunc bool       // a condition reads state through a function
 	failureReason         string
 }
@@ -101,7 +101,7 @@ func (l *loop) checkStmt(s ast.Stmt) bool {
 	case *ast.SwitchStmt:
 		return l.checkStmt(s.Init) && l.checkPure(s.Tag) && l.checkClauses(s.Body)
 	case *ast.TypeSwitchStmt:
-		return l.checkStmt(s.Init) && l.checkTypeGuard(s.Assign) && l.checkClauses(s.Body)
+		return l.checkStmt(s.Init) && l.checkTypeSwitchGuard(s.Assign) && l.checkClauses(s.Body)
 	case *ast.ForStmt:
 		return l.checkStmt(s.Init) && l.checkPure(s.Cond) && l.checkStmt(s.Post) && l.checkNestedBody(s.Body)
 	case *ast.RangeStmt:
@@ -118,7 +118,7 @@ func (l *loop) checkStmt(s ast.Stmt) bool {
 				return l.fail(s, "returns a value that depends on the iteration")
 			}
 		}
-		l.exits = append(l.exits, l.block)
+		l.exitBlocks = append(l.exitBlocks, l.block)
 		return true
 	case *ast.DeclStmt:
 		return l.checkDecl(s)
@@ -158,7 +158,7 @@ func (l *loop) checkClauses(body *ast.BlockStmt) bool {
 	return true
 }
 
-func (l *loop) checkTypeGuard(s ast.Stmt) bool {
+func (l *loop) checkTypeSwitchGuard(s ast.Stmt) bool {
 	switch s := s.(type) {
 	case *ast.AssignStmt:
 		return l.checkPure(s.Rhs[0].(*ast.TypeAssertExpr).X)
@@ -222,7 +222,7 @@ func (l *loop) checkBranch(s *ast.BranchStmt) bool {
 	case s.Tok == token.BREAK && s.Label == nil && l.breakableDepth > 0:
 		return true
 	case s.Tok == token.BREAK, s.Tok == token.CONTINUE:
-		l.exits = append(l.exits, l.block)
+		l.exitBlocks = append(l.exitBlocks, l.block)
 		return true
 	}
 	return l.fail(s, "jumps")
@@ -364,7 +364,7 @@ func (l *loop) checkDelete(s *ast.ExprStmt) bool {
 
 func (l *loop) addEffect(x ast.Expr, op string) { l.addEntryEffect(x, op, false) }
 func (l *loop) addEntryEffect(x ast.Expr, op string, own bool) {
-	l.effects = append(l.effects, effect{target: x, op: op, block: l.block, onlyCurrentKey: own})
+	l.effects = append(l.effects, effect{target: x, opClass: op, block: l.block, onlyCurrentKey: own})
 }
 
 // verdict checks all recorded effects together. It returns the reason why the order matters, or "".
@@ -372,7 +372,7 @@ func (l *loop) verdict() string {
 	for i, e := range l.effects {
 		name := types.ExprString(e.target)
 		for _, f := range l.effects[:i] {
-			if types.ExprString(f.target) == name && f.op != e.op {
+			if types.ExprString(f.target) == name && f.opClass != e.opClass {
 				return fmt.Sprintf("%s is changed in two ways that do not commute", name)
 			}
 		}
@@ -384,20 +384,20 @@ func (l *loop) verdict() string {
 		if l.callsStateReadingFunc && !l.isFuncLocalVar(e.target) {
 			return fmt.Sprintf("a condition calls a function that may read %s, which the loop changes", name)
 		}
-		if e.op == "append" {
+		if e.opClass == "append" {
 			if why := l.c.checkSortedAfter(e.target, l.stmt.End()); why != "" {
 				return why
 			}
 		}
 	}
-	if len(l.exits) == 0 {
+	if len(l.exitBlocks) == 0 {
 		return ""
 	}
-	if len(l.exits) > 1 {
+	if len(l.exitBlocks) > 1 {
 		return "it leaves the loop in more than one place"
 	}
 	for _, e := range l.effects {
-		if e.block != l.exits[0] || e.op[0] != '=' {
+		if e.block != l.exitBlocks[0] || e.opClass[0] != '=' {
 			return fmt.Sprintf("it leaves the loop early, with %s changed by some iterations only", types.ExprString(e.target))
 		}
 	}

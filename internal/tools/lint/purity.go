@@ -87,14 +87,14 @@ func (p *purity) classifyExpr(e ast.Expr) effectLevel {
 				worst = impure // other code may write through the pointer
 			}
 		case *ast.CallExpr:
-			worst = max(worst, p.call(n))
+			worst = max(worst, p.classifyCall(n))
 		}
 		return worst != impure
 	})
 	return worst
 }
 
-func (p *purity) call(call *ast.CallExpr) effectLevel {
+func (p *purity) classifyCall(call *ast.CallExpr) effectLevel {
 	if tv := p.info.Types[call.Fun]; tv.IsType() {
 		return valueOnly // a conversion
 	}
@@ -167,7 +167,7 @@ func (p *purity) classifyNode(n ast.Node, decl *ast.FuncDecl) effectLevel {
 			return impure
 		}
 	case *ast.CallExpr:
-		return p.call(n)
+		return p.classifyCall(n)
 	case *ast.Ident:
 		if v, ok := p.info.Uses[n].(*types.Var); ok && v.Pkg() != nil && v.Parent() == v.Pkg().Scope() {
 			return readsState
@@ -192,26 +192,26 @@ func (p *purity) isLocalVar(x ast.Expr, decl *ast.FuncDecl) bool {
 // hasOnlyValueParams reports whether the receiver and all parameters are plain values, which refer to no memory that
 // other code can change.
 func hasOnlyValueParams(sig *types.Signature) bool {
-	if r := sig.Recv(); r != nil && !isValue(r.Type()) {
+	if r := sig.Recv(); r != nil && !isPlainValue(r.Type()) {
 		return false
 	}
 	for v := range sig.Params().Variables() {
-		if !isValue(v.Type()) {
+		if !isPlainValue(v.Type()) {
 			return false
 		}
 	}
 	return true
 }
 
-func isValue(t types.Type) bool {
+func isPlainValue(t types.Type) bool {
 	switch t := t.Underlying().(type) {
 	case *types.Basic:
 		return t.Kind() != types.UnsafePointer
 	case *types.Array:
-		return isValue(t.Elem())
+		return isPlainValue(t.Elem())
 	case *types.Struct:
 		for f := range t.Fields() {
-			if !isValue(f.Type()) {
+			if !isPlainValue(f.Type()) {
 				return false
 			}
 		}

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// sorters are the functions that sort their first argument.
-var sorters = map[string]bool{
+// sortFuncs are the functions that sort their first argument.
+var sortFuncs = map[string]bool{
 	"sort.Slice": true, "sort.SliceStable": true, "sort.Sort": true, "sort.Stable": true,
 	"sort.Ints": true, "sort.Strings": true,
 	"slices.Sort": true, "slices.SortFunc": true, "slices.SortStableFunc": true,
@@ -26,7 +26,7 @@ func (c *checker) checkSortedAfter(x ast.Expr, pos token.Pos) string {
 		return fmt.Sprintf("%s is collected outside a function", name)
 	}
 	s := &sortSearch{
-		c: c, name: name, pos: pos, isLocalVar: !strings.ContainsAny(name, ".["),
+		c: c, sliceText: name, pos: pos, isLocalVar: !strings.ContainsAny(name, ".["),
 		verdict: fmt.Sprintf("%s is not sorted afterwards in this function", name),
 	}
 	ast.Inspect(body, s.visit)
@@ -36,7 +36,7 @@ func (c *checker) checkSortedAfter(x ast.Expr, pos token.Pos) string {
 // sortSearch walks a function in source order, looking for the call that sorts a slice.
 type sortSearch struct {
 	c           *checker
-	name        string // source text of the slice expression
+	sliceText   string // source text of the slice expression
 	pos         token.Pos
 	isLocalVar  bool
 	path        []ast.Node // from the body to the node visited
@@ -60,7 +60,7 @@ func (s *sortSearch) visit(n ast.Node) bool {
 func (s *sortSearch) end(verdict string, n ast.Node) {
 	s.done = true
 	if verdict != "" {
-		s.verdict = fmt.Sprintf(verdict, s.name, s.c.pass.Fset.Position(n.Pos()).Line)
+		s.verdict = fmt.Sprintf(verdict, s.sliceText, s.c.pass.Fset.Position(n.Pos()).Line)
 	} else {
 		s.verdict = ""
 	}
@@ -74,7 +74,7 @@ func (s *sortSearch) descend(n ast.Node) bool {
 		if n.Pos() < s.pos || len(n.Args) == 0 {
 			return true
 		}
-		if fn := callee(s.c.info, n); fn != nil && sorters[fn.FullName()] && refersTo(n.Args[0], s.name) {
+		if fn := callee(s.c.info, n); fn != nil && sortFuncs[fn.FullName()] && refersTo(n.Args[0], s.sliceText) {
 			const partly = "%s is sorted on line %d on some paths only"
 			switch always, until := s.isAlwaysReached(); {
 			case always:
@@ -90,10 +90,10 @@ func (s *sortSearch) descend(n ast.Node) bool {
 			return false // the length does not depend on the order
 		}
 	case *ast.AssignStmt:
-		if n.Pos() < s.pos || len(n.Lhs) != 1 || types.ExprString(n.Lhs[0]) != s.name {
+		if n.Pos() < s.pos || len(n.Lhs) != 1 || types.ExprString(n.Lhs[0]) != s.sliceText {
 			return true
 		}
-		if call, ok := n.Rhs[0].(*ast.CallExpr); ok && len(call.Args) > 0 && types.ExprString(call.Args[0]) == s.name {
+		if call, ok := n.Rhs[0].(*ast.CallExpr); ok && len(call.Args) > 0 && types.ExprString(call.Args[0]) == s.sliceText {
 			if id, ok := call.Fun.(*ast.Ident); ok && id.Name == "append" {
 				return false // appending does not depend on the order
 			}
@@ -104,7 +104,7 @@ func (s *sortSearch) descend(n ast.Node) bool {
 			return false
 		}
 	case *ast.Ident, *ast.SelectorExpr, *ast.IndexExpr:
-		if n.Pos() >= s.pos && types.ExprString(n.(ast.Expr)) == s.name {
+		if n.Pos() >= s.pos && types.ExprString(n.(ast.Expr)) == s.sliceText {
 			s.end("%s is used on line %d before it is sorted on all paths", n)
 			return false
 		}
@@ -135,7 +135,7 @@ func (s *sortSearch) isAlwaysReached() (always bool, until token.Pos) {
 		}
 		switch n := n.(type) {
 		case *ast.IfStmt:
-			if next == n.Body && isLengthGuard(n.Cond, s.name) {
+			if next == n.Body && isLengthGuard(n.Cond, s.sliceText) {
 				continue
 			}
 			if next != n.Body && next != n.Else {

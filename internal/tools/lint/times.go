@@ -10,13 +10,13 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// eventTypes are the interfaces whose implementations affect the events of a simulation.
-var eventTypes = []string{"Node", "Client", "Env", "Application", "Load", "LoadEnv", "Adversary"}
+// eventInterfaceNames are the interfaces whose implementations affect the events of a simulation.
+var eventInterfaceNames = []string{"Node", "Client", "Env", "Application", "Load", "LoadEnv", "Adversary"}
 
 // floatChecker finds floating-point values that could affect the events of a simulation.
 type floatChecker struct {
 	messageInterface *types.Interface   // protocols.Message
-	eventInterfaces  []*types.Interface // eventTypes
+	eventInterfaces  []*types.Interface // eventInterfaceNames
 }
 
 func newFloatChecker(pass *analysis.Pass) *floatChecker {
@@ -26,7 +26,7 @@ func newFloatChecker(pass *analysis.Pass) *floatChecker {
 		return t
 	}
 	t.messageInterface = interfaceNamed(scope, "Message")
-	for _, name := range eventTypes {
+	for _, name := range eventInterfaceNames {
 		if i := interfaceNamed(scope, name); i != nil {
 			t.eventInterfaces = append(t.eventInterfaces, i)
 		}
@@ -85,9 +85,9 @@ func (t *floatChecker) checkSignature(c *checker, d *ast.FuncDecl, sig *types.Si
 	}
 	switch {
 	case hasFloat && hasTime:
-		c.report.reportf(d.Name.Pos(), "%s takes or returns both a float and a time: floats must not decide when something happens", d.Name.Name)
+		c.reporter.reportf(d.Name.Pos(), "%s takes or returns both a float and a time: floats must not decide when something happens", d.Name.Name)
 	case hasFloat && sig.Recv() != nil && t.affectsEvents(sig.Recv().Type()):
-		c.report.reportf(d.Name.Pos(), "method %s of a type that decides events has a float in its signature: use integers", d.Name.Name)
+		c.reporter.reportf(d.Name.Pos(), "method %s of a type that decides events has a float in its signature: use integers", d.Name.Name)
 	}
 }
 
@@ -108,7 +108,7 @@ func (t *floatChecker) checkFields(c *checker, spec *ast.TypeSpec) {
 	}
 	for _, f := range s.Fields.List {
 		if typ := c.info.TypeOf(f.Type); typ != nil && holdsFloat(typ, c.pass.Pkg, nil) {
-			c.report.reportf(f.Pos(), "float field in %s, a %s: use integers", spec.Name.Name, what)
+			c.reporter.reportf(f.Pos(), "float field in %s, a %s: use integers", spec.Name.Name, what)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (t *floatChecker) checkConversion(c *checker, call *ast.CallExpr) {
 	if fn := callee(c.info, call); fn != nil {
 		switch fn.FullName() {
 		case "(time.Duration).Seconds", "(time.Duration).Minutes", "(time.Duration).Hours":
-			c.report.reportf(call.Pos(), "%s is a float: compute with integer nanoseconds", fn.FullName())
+			c.reporter.reportf(call.Pos(), "%s is a float: compute with integer nanoseconds", fn.FullName())
 		}
 		return
 	}
@@ -130,9 +130,9 @@ func (t *floatChecker) checkConversion(c *checker, call *ast.CallExpr) {
 	from := c.unconvertedType(call.Args[0])
 	switch {
 	case isFloat(tv.Type) && isTime(from):
-		c.report.reportf(call.Pos(), "time converted to a float: compute with integer nanoseconds")
+		c.reporter.reportf(call.Pos(), "time converted to a float: compute with integer nanoseconds")
 	case isTime(tv.Type) && isFloat(from):
-		c.report.reportf(call.Pos(), "float converted to a time: compute with integer nanoseconds")
+		c.reporter.reportf(call.Pos(), "float converted to a time: compute with integer nanoseconds")
 	}
 }
 
@@ -199,7 +199,7 @@ func isFloat(t types.Type) bool {
 }
 
 // holdsFloat reports whether a value of type t contains floats. It follows pointers and looks inside containers and
-// structs, but not into named struct or pointer types from packages other than pkg.
+// structs, but not inside named struct or pointer types from packages other than pkg.
 func holdsFloat(t types.Type, pkg *types.Package, inside []types.Type) bool {
 	if isFloat(t) {
 		return true

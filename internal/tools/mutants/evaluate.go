@@ -31,7 +31,7 @@ type job struct {
 	name, dir string
 	command   []string
 
-	once           sync.Once // guards the results of the run without a mutant
+	baselineOnce   sync.Once // guards the results of the run without a mutant
 	reachedMutants []string
 	cpuTime        time.Duration
 	err            error
@@ -40,10 +40,10 @@ type job struct {
 // evaluator runs mutants. It builds binaries when the first mutant needs them.
 type evaluator struct {
 	options
-	ctx              context.Context
-	workDir, overlay string
-	testJobs         map[string]func() ([]*job, error) // by package
-	checkJobs        func() ([]*job, error)
+	ctx                  context.Context
+	workDir, overlayFile string
+	testJobs             map[string]func() ([]*job, error) // by package
+	checkJobs            func() ([]*job, error)
 }
 
 // evaluate runs the mutants and prints a line for each.
@@ -54,21 +54,21 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 	}
 	defer os.RemoveAll(work)
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(o.jobs)
+	group.SetLimit(o.parallelism)
 	e := &evaluator{options: o, ctx: ctx, workDir: work, testJobs: map[string]func() ([]*job, error){}}
-	if e.overlay, err = writeOverlay(o.root, work, mutants); err != nil {
+	if e.overlayFile, err = writeOverlay(o.root, work, mutants); err != nil {
 		return nil, err
 	}
 	e.checkJobs = sync.OnceValues(e.buildCheckJobs)
 	for _, m := range mutants {
 		dir := cmp.Or(o.testPackage, m.dir)
-		e.testJobs[dir] = sync.OnceValues(func() ([]*job, error) { return e.buildTests(dir) })
+		e.testJobs[dir] = sync.OnceValues(func() ([]*job, error) { return e.buildTestJobs(dir) })
 	}
 	results := make([]result, len(mutants))
 	var output sync.Mutex
 	for i, m := range mutants {
 		group.Go(func() (err error) {
-			if results[i], err = e.try(strconv.Itoa(i+1), m); err == nil {
+			if results[i], err = e.tryMutant(strconv.Itoa(i+1), m); err == nil {
 				output.Lock()
 				defer output.Unlock()
 				fmt.Fprintln(w, results[i])
@@ -79,21 +79,21 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 	return results, group.Wait()
 }
 
-// try runs the tests that reach a mutant. If the mutant survives them, try runs the fault schedules of "edgebft check"
-// that reach it.
-func (e *evaluator) try(id string, m *mutant) (result, error) {
+// tryMutant runs the tests that reach a mutant. If the mutant survives them, tryMutant runs the fault schedules of
+// "edgebft check" that reach it.
+func (e *evaluator) tryMutant(id string, m *mutant) (result, error) {
 	r := result{mutant: m, ranOtherPackageTests: cmp.Or(e.testPackage, m.dir) != m.dir}
 	jobs, err := e.testJobs[cmp.Or(e.testPackage, m.dir)]()
 	if err == nil {
 		err = e.tryJobs(&r, id, jobs, len(jobs))
 	}
-	if err != nil || r.killer != "" || e.schedules == 0 {
+	if err != nil || r.killingJob != "" || e.scheduleCount == 0 {
 		return r, err
 	}
 	if jobs, err = e.checkJobs(); err == nil {
-		err = e.tryJobs(&r, id, jobs, (e.schedules+seedsPerJob-1)/seedsPerJob)
+		err = e.tryJobs(&r, id, jobs, (e.scheduleCount+seedsPerJob-1)/seedsPerJob)
 	}
-	r.killedByCheck = r.killer != ""
+	r.killedByCheck = r.killingJob != ""
 	return r, err
 }
 
@@ -110,7 +110,7 @@ func (e *evaluator) tryJobs(r *result, id string, jobs []*job, limit int) error 
 		// load.
 		err := e.limitedCommand(j, 5*time.Second+10*j.cpuTime, toggle.Active+"="+id).Run()
 		if failure := new(exec.ExitError); errors.As(err, &failure) {
-			r.killer = j.name
+			r.killingJob = j.name
 			return e.ctx.Err()
 		}
 		if limit--; err != nil || limit == 0 {
@@ -122,7 +122,7 @@ func (e *evaluator) tryJobs(r *result, id string, jobs []*job, limit int) error 
 
 // runBaseline runs a job once without a mutant, and records its CPU time and the mutants that it reaches.
 func (e *evaluator) runBaseline(j *job) error {
-	j.once.Do(func() {
+	j.baselineOnce.Do(func() {
 		file, err := os.CreateTemp(e.workDir, "reached")
 		if j.err = err; err != nil {
 			return
@@ -150,7 +150,7 @@ func (e *evaluator) limitedCommand(j *job, cpu time.Duration, variable string) *
 	return cmd
 }
 
-func (e *evaluator) output(name string, args ...string) ([]byte, error) {
+func (e *evaluator) commandOutput(name string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(e.ctx, name, args...)
 	cmd.Dir = e.root
 	out, err := cmd.CombinedOutput()
@@ -160,16 +160,16 @@ func (e *evaluator) output(name string, args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// buildTests returns the quick tests of a package, the fastest first.
-func (e *evaluator) buildTests(dir string) ([]*job, error) {
+// buildTestJobs returns the quick tests of a package, the fastest first.
+func (e *evaluator) buildTestJobs(dir string) ([]*job, error) {
 	binary := filepath.Join(e.workDir, strings.ReplaceAll(dir, "/", "_")+".test")
-	if _, err := e.output("go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay", e.overlay, "-o", binary, "./"+dir); err != nil {
+	if _, err := e.commandOutput("go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay", e.overlayFile, "-o", binary, "./"+dir); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(binary); errors.Is(err, os.ErrNotExist) { // the package has no tests
 		return nil, nil
 	}
-	names, err := e.output(binary, "-test.list", e.testPattern)
+	names, err := e.commandOutput(binary, "-test.list", e.testPattern)
 	if err != nil {
 		return nil, err
 	}
@@ -192,10 +192,10 @@ func (e *evaluator) buildTests(dir string) ([]*job, error) {
 // the simulator supports.
 func (e *evaluator) buildCheckJobs() ([]*job, error) {
 	binary := filepath.Join(e.workDir, "edgebft")
-	if _, err := e.output("go", "build", "-ldflags=-s", "-overlay", e.overlay, "-o", binary, "./cmd/edgebft"); err != nil {
+	if _, err := e.commandOutput("go", "build", "-ldflags=-s", "-overlay", e.overlayFile, "-o", binary, "./cmd/edgebft"); err != nil {
 		return nil, err
 	}
-	text, err := e.output(binary, "list", "protocols", "--json")
+	text, err := e.commandOutput(binary, "list", "protocols", "--json")
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +207,7 @@ func (e *evaluator) buildCheckJobs() ([]*job, error) {
 		return nil, err
 	}
 	var jobs []*job
-	for first := 1; first <= e.schedules; first += seedsPerJob {
+	for first := 1; first <= e.scheduleCount; first += seedsPerJob {
 		for _, p := range protocols {
 			if slices.Contains(p.Hosts, "sim") {
 				name := fmt.Sprintf("check --protocol %s --first-seed %d --seeds %d", p.Name, first, seedsPerJob)

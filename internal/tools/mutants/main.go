@@ -7,7 +7,7 @@
 //
 // The sources stay unchanged. All selected mutants are compiled into one binary through go build -overlay, and an
 // environment variable activates one of them. A first run of each test, without a mutant, records which mutants would
-// have changed a decision in it. Only those tests are repeated for a mutant.
+// have changed a decision during that test. Each mutant is then run only against the tests that recorded it.
 //
 // Each package lists its known survivors, the mutants that no test detects, in testdata/survivors.txt. The command
 // exits with code 1 if a survivor is new, or if a known survivor is killed or no longer exists.
@@ -37,27 +37,27 @@ var defaultPackages = []string{
 }
 
 type options struct {
-	root                          string // of the module
-	packages                      []string
-	sampleSize, schedules, jobs   int
-	seed                          uint64
-	testPattern, retryFile, kinds string
-	testPackage, mutantListFile   string
-	list                          bool
+	root                                   string // of the module
+	packages                               []string
+	sampleSize, scheduleCount, parallelism int
+	seed                                   uint64
+	testPattern, retryFile, kinds          string
+	testPackage, mutantListFile            string
+	listOnly                               bool
 }
 
 func main() {
 	o := options{root: "."}
 	flag.IntVar(&o.sampleSize, "sample", 300, "number of mutants; 0 means all")
 	flag.Uint64Var(&o.seed, "seed", 1, "seed of the sample")
-	flag.IntVar(&o.schedules, "schedules", 300, "maximum number of check schedules per mutant; 0 runs only the tests")
-	flag.IntVar(&o.jobs, "jobs", runtime.GOMAXPROCS(0), "number of mutants run in parallel")
+	flag.IntVar(&o.scheduleCount, "schedules", 300, "maximum number of check schedules per mutant; 0 runs only the tests")
+	flag.IntVar(&o.parallelism, "jobs", runtime.GOMAXPROCS(0), "number of mutants run in parallel")
 	flag.StringVar(&o.testPattern, "run", ".", "run only the tests that match this regular expression")
 	flag.StringVar(&o.retryFile, "retry", "", "run only the unexplained survivors in this file of earlier output")
 	flag.StringVar(&o.kinds, "kinds", "", "run only these kinds of mutant, of "+strings.Join(kinds, ","))
 	flag.StringVar(&o.testPackage, "tests-of", "", "run the tests of this directory instead of the mutant's package")
 	flag.StringVar(&o.mutantListFile, "only", "", "run only the mutants in this file: a directory, a tab and a key on each line")
-	flag.BoolVar(&o.list, "list", false, "list the mutants without running them")
+	flag.BoolVar(&o.listOnly, "list", false, "list the mutants without running them")
 	flag.Parse()
 	if o.packages = flag.Args(); len(o.packages) == 0 {
 		o.packages = defaultPackages
@@ -72,7 +72,7 @@ func main() {
 }
 
 func run(ctx context.Context, w io.Writer, o options) error {
-	if o.sampleSize < 0 || o.schedules < 0 || o.jobs < 1 {
+	if o.sampleSize < 0 || o.scheduleCount < 0 || o.parallelism < 1 {
 		return errors.New("-sample and -schedules must be at least 0, and -jobs at least 1")
 	}
 	if _, err := regexp.Compile(o.testPattern); err != nil {
@@ -107,12 +107,12 @@ func run(ctx context.Context, w io.Writer, o options) error {
 			return err
 		}
 		selected = slices.DeleteFunc(selected, func(m *mutant) bool {
-			return !regexp.MustCompile(regexp.QuoteMeta(m.file) + `:\d+\t` + regexp.QuoteMeta(m.key) + `\t` + unexplained).Match(earlier)
+			return !regexp.MustCompile(regexp.QuoteMeta(m.file) + `:\d+\t` + regexp.QuoteMeta(m.key) + `\t` + unexplainedLabel).Match(earlier)
 		})
 	}
 	selected = sample(selected, o.sampleSize, o.seed)
 	fmt.Fprintf(w, "%d of %d mutants, seed %d\n", len(selected), population, o.seed)
-	if o.list {
+	if o.listOnly {
 		for _, m := range selected {
 			fmt.Fprintln(w, m)
 		}

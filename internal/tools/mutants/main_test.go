@@ -14,7 +14,7 @@ import (
 func TestRunReportsEachMutant(t *testing.T) {
 	var out strings.Builder
 	err := run(t.Context(), &out, options{
-		root: "../../..", packages: []string{"./internal/tools/mutants/testdata/counter"}, jobs: 2,
+		root: "../../..", packages: []string{"./internal/tools/mutants/testdata/counter"}, parallelism: 2,
 		testPattern: ".", kinds: "reject,verify,quorum,log",
 	})
 	require.ErrorContains(t, err, "2 mutants survived")
@@ -34,7 +34,7 @@ func TestRunReportsEachMutant(t *testing.T) {
 
 func TestRunMutatesDigestsBoundsAndExtrema(t *testing.T) {
 	var out strings.Builder
-	o := options{root: "../../..", packages: []string{"./internal/tools/mutants/testdata/digest"}, jobs: 2, testPattern: "."}
+	o := options{root: "../../..", packages: []string{"./internal/tools/mutants/testdata/digest"}, parallelism: 2, testPattern: "."}
 	require.ErrorContains(t, run(t.Context(), &out, o), "3 mutants survived")
 	for _, line := range []string{
 		"omit unsigned.View\tkilled by TestVote",
@@ -56,14 +56,14 @@ func TestReportFailsOnlyForNewOrGoneSurvivors(t *testing.T) {
 		result       result
 		row, failure string
 	}{
-		"killed":           {result{mutant: unknown, killer: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
+		"killed":           {result{mutant: unknown, killingJob: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
 		"new":              {result{mutant: unknown}, "0 | 0 | 0 | 0 | 1 | 0.0", "1 mutants survived"},
 		"harmless":         {result{mutant: harmless}, "0 | 0 | 1 | 0 | 0 | 0.0", ""},
 		"untested":         {result{mutant: untested}, "0 | 0 | 0 | 1 | 0 | 0.0", ""},
-		"now tested":       {result{mutant: untested, killer: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", gone},
-		"tested elsewhere": {result{mutant: untested, killer: "TestA", ranOtherPackageTests: true}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
-		"only checked":     {result{mutant: untested, killer: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", ""},
-		"not harmless":     {result{mutant: harmless, killer: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", gone},
+		"now tested":       {result{mutant: untested, killingJob: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", gone},
+		"tested elsewhere": {result{mutant: untested, killingJob: "TestA", ranOtherPackageTests: true}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
+		"only checked":     {result{mutant: untested, killingJob: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", ""},
+		"not harmless":     {result{mutant: harmless, killingJob: "check", killedByCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", gone},
 	} {
 		var out strings.Builder
 		if err := report(&out, []result{c.result}); c.failure == "" {

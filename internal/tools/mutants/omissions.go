@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// writerFuncName matches the functions that write their other arguments into their first one.
+// writerFuncName matches the functions that write into their first argument, such as append and PutUint64.
 var writerFuncName = regexp.MustCompile(`^(append|copy|(Append|Put)Uint\d+)$`)
 
 // addOmissions handles a function that returns a digest. For each input of the digest, it adds a mutant that omits that
@@ -22,7 +22,7 @@ func (f *finder) addOmissions(fn *ast.FuncDecl) {
 	}
 	for n := range ast.Preorder(fn.Body) {
 		if call, ok := n.(*ast.CallExpr); ok {
-			for _, input := range f.inputs(call) {
+			for _, input := range f.digestInputs(call) {
 				f.addOmission(fn, input)
 			}
 			f.addFieldOmissions(fn, call)
@@ -30,8 +30,8 @@ func (f *finder) addOmissions(fn *ast.FuncDecl) {
 	}
 }
 
-// inputs returns the arguments that a call encodes or hashes.
-func (f *finder) inputs(call *ast.CallExpr) []ast.Expr {
+// digestInputs returns the arguments that a call encodes or hashes.
+func (f *finder) digestInputs(call *ast.CallExpr) []ast.Expr {
 	info, name := f.pkg.TypesInfo, lastIdentifier(call.Fun)
 	switch {
 	case writerFuncName.MatchString(name) && isBytes(info.TypeOf(call.Args[0])):

@@ -18,8 +18,8 @@ const (
 	survivorsFile = "testdata/survivors.txt"
 	// untestedPrefix begins a survivor's reason if the mutant survives because of a gap in the package's quick tests. All
 	// other known survivors are harmless.
-	untestedPrefix = "Untested: "
-	unexplained    = "SURVIVED"
+	untestedPrefix   = "Untested: "
+	unexplainedLabel = "SURVIVED"
 )
 
 // readSurvivorReasons reads each package's survivorsFile, and stores the reason of each entry in the mutant that the
@@ -53,7 +53,7 @@ func readSurvivorReasons(root string, all []*mutant) error {
 
 type result struct {
 	*mutant
-	killer                 string // the job that failed; empty for a survivor
+	killingJob             string // the job that failed; empty for a survivor
 	reached, killedByCheck bool
 	ranOtherPackageTests   bool // the tests came from a package other than the mutant's
 }
@@ -62,22 +62,22 @@ func (r result) isUntested() bool { return strings.HasPrefix(r.survivalReason, u
 
 // hasObsoleteEntry reports whether a known survivor was killed, which makes its entry in survivorsFile obsolete. An
 // "Untested" entry stays valid if the mutant was killed by another package's test or by a fault schedule of "edgebft
-// check". A kill by a schedule is not reliable, because every change to the schedule generator yields different
-// schedules.
+// check". A schedule may not kill the mutant again later, because every change to the schedule generator yields
+// different schedules.
 func (r result) hasObsoleteEntry() bool {
 	if r.isUntested() && (r.killedByCheck || r.ranOtherPackageTests) {
 		return false
 	}
-	return r.survivalReason != "" && r.killer != ""
+	return r.survivalReason != "" && r.killingJob != ""
 }
 
 func (r result) String() string {
-	verdict := unexplained
+	verdict := unexplainedLabel
 	switch {
 	case r.hasObsoleteEntry():
-		verdict = "GONE: known survivor killed by " + r.killer
-	case r.killer != "":
-		verdict = "killed by " + r.killer
+		verdict = "GONE: known survivor killed by " + r.killingJob
+	case r.killingJob != "":
+		verdict = "killed by " + r.killingJob
 	case r.isUntested():
 		verdict = "untested: " + strings.TrimPrefix(r.survivalReason, untestedPrefix)
 	case r.survivalReason != "":
@@ -99,7 +99,7 @@ func (s *score) add(r result) {
 	switch {
 	case r.killedByCheck:
 		s.killedByCheck++
-	case r.killer != "":
+	case r.killingJob != "":
 		s.killedByTests++
 	case r.isUntested():
 		s.untested++

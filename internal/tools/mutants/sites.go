@@ -44,11 +44,11 @@ var kinds = []string{rejection, verification, quorumComparison, durableWrite, om
 
 var (
 	// excludedFiles matches the files with attacks, injected bugs and observers, which are not part of a running replica.
-	excludedFiles    = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
-	thresholdName    = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
-	verifierFuncName = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
-	timeType         = regexp.MustCompile(`\.(Time|Duration)$`)
-	logFuncName      = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
+	excludedFiles        = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
+	thresholdName        = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
+	verifierFuncName     = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
+	timeType             = regexp.MustCompile(`\.(Time|Duration)$`)
+	durableWriteFuncName = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
 )
 
 // mutant is one small change to a protocol's source code, which the tests should detect.
@@ -83,7 +83,7 @@ func generate(root string, patterns []string) ([]*mutant, error) {
 		if p.Module == nil || !p.Module.Main {
 			return nil, fmt.Errorf("%s is not a package of this module", p.PkgPath)
 		}
-		f := finder{pkg: p, keys: map[string]int{}}
+		f := finder{pkg: p, keyCounts: map[string]int{}}
 		for _, file := range p.Syntax {
 			if ast.IsGenerated(file) || excludedFiles.MatchString(filepath.Base(p.Fset.File(file.Pos()).Name())) {
 				continue
@@ -122,9 +122,9 @@ func sample(all []*mutant, n int, seed uint64) []*mutant {
 
 // finder collects the mutants of one package.
 type finder struct {
-	pkg   *packages.Package
-	found []*mutant
-	keys  map[string]int
+	pkg       *packages.Package
+	found     []*mutant
+	keyCounts map[string]int
 
 	funcName      string                // the function being scanned
 	tainted       map[types.Object]bool // local variables whose values depend on a received message
@@ -240,7 +240,7 @@ func (f *finder) visit(n ast.Node) bool {
 			m.op, m.opOffset = n.Op.String(), f.pkg.Fset.Position(n.OpPos).Offset
 		}
 	case *ast.ExprStmt:
-		if call, ok := n.X.(*ast.CallExpr); ok && logFuncName.MatchString(lastIdentifier(call.Fun)) {
+		if call, ok := n.X.(*ast.CallExpr); ok && durableWriteFuncName.MatchString(lastIdentifier(call.Fun)) {
 			f.add(durableWrite, call)
 		}
 	}
@@ -321,8 +321,8 @@ func (f *finder) addWithText(kind string, e ast.Expr, text string) *mutant {
 	start := f.pkg.Fset.Position(e.Pos())
 	file := strings.TrimPrefix(start.Filename, f.pkg.Module.Dir+"/")
 	key := fmt.Sprintf("%s: %s %s", f.funcName, kind, text)
-	if f.keys[key]++; f.keys[key] > 1 {
-		key += fmt.Sprintf(" #%d", f.keys[key])
+	if f.keyCounts[key]++; f.keyCounts[key] > 1 {
+		key += fmt.Sprintf(" #%d", f.keyCounts[key])
 	}
 	m := &mutant{
 		kind: kind, dir: filepath.Dir(file), file: file, line: start.Line, key: key,

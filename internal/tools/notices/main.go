@@ -26,8 +26,8 @@ var ownFiles = regexp.MustCompile(`^(internal/cli/module/.*|(` + strings.Join([]
 	"abstract/(chain|quorum|zlight)", "internal/(consensus/edge|format/canonical(/strict)?)",
 }, "|") + `)/[^/]*)$`)
 
-// unusualNotices lists, by module, the notices that noticeName does not match or that are outside the directories of
-// the packages linked into the binaries.
+// unusualNotices lists, by module, the notices that the search would miss: their names do not match noticeNamePattern,
+// or they are outside the directories of the linked packages.
 var unusualNotices = map[string][]string{
 	"github.com/eclipse/paho.mqtt.golang": {"edl-v10", "epl-v20"},
 	"github.com/golang/freetype":          {"licenses/ftl.txt", "licenses/gpl.txt"},
@@ -38,8 +38,8 @@ var unusualNotices = map[string][]string{
 var modulesWithoutNotice = []string{"github.com/anacrolix/sync@v0.3.0"}
 
 var (
-	noticeName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)(-[^.]*)?(\.(md|txt))?$|\.licen[cs]e$`)
-	copyright  = regexp.MustCompile(`(?i)copyright +(\(c\)|©|\d{4})|@license`)
+	noticeNamePattern = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)(-[^.]*)?(\.(md|txt))?$|\.licen[cs]e$`)
+	copyrightPattern  = regexp.MustCompile(`(?i)copyright +(\(c\)|©|\d{4})|@license`)
 )
 
 // linkedPackage and module hold the output of go list.
@@ -131,7 +131,7 @@ func (n notices) addPackage(p *linkedPackage) error {
 func (n notices) addDir(m *module, dir string) (found bool) {
 	entries, _ := os.ReadDir(filepath.Join(m.Dir, dir)) // no error is expected: "go list" has just read this directory
 	for _, e := range entries {
-		if !e.IsDir() && noticeName.MatchString(e.Name()) {
+		if !e.IsDir() && noticeNamePattern.MatchString(e.Name()) {
 			n[path.Join(m.Path, dir, e.Name())], found = filepath.Join(m.Dir, dir, e.Name()), true
 		}
 	}
@@ -141,7 +141,7 @@ func (n notices) addDir(m *module, dir string) (found bool) {
 // checkOwnFile returns an error unless an embedded file is this project's work.
 func checkOwnFile(m *module, name string) error {
 	text, err := os.ReadFile(filepath.Join(m.Dir, name))
-	if err == nil && (!ownFiles.MatchString(name) || strings.Contains(name, ".min.") || copyright.Match(text)) {
+	if err == nil && (!ownFiles.MatchString(name) || strings.Contains(name, ".min.") || copyrightPattern.Match(text)) {
 		return fmt.Errorf("%s is embedded without a licence file; give third-party material its own directory with a "+
 			"LICENSE, or add the project's own files to ownFiles in internal/tools/notices", name)
 	}

@@ -33,7 +33,7 @@ type Job[T any] struct {
 // Batch holds the signatures that one worker verifies together.
 type Batch[T any] struct {
 	Checks []protocols.SigCheck
-	parts  []jobRange[T]
+	ranges []jobRange[T]
 }
 
 // jobRange is a range of the signatures of a job.
@@ -65,7 +65,7 @@ func (q *Queue[T]) Take(free int) Batch[T] {
 	for len(q.jobs) > 0 && (n > 0 || q.jobs[0].size == 0) {
 		j := q.jobs[0]
 		size := min(n, j.size-j.numTaken)
-		b.parts = append(b.parts, jobRange[T]{j, j.numTaken, size})
+		b.ranges = append(b.ranges, jobRange[T]{j, j.numTaken, size})
 		if n, j.numTaken = n-size, j.numTaken+size; j.numTaken == j.size {
 			q.jobs = q.jobs[1:]
 		}
@@ -81,7 +81,7 @@ func (q *Queue[T]) Take(free int) Batch[T] {
 // Queue.
 func (b Batch[T]) Finish(invalid []int) (complete []*Job[T]) {
 	offset := 0
-	for _, p := range b.parts {
+	for _, p := range b.ranges {
 		j := p.job
 		for ; len(invalid) > 0 && invalid[0] < offset+p.size; invalid = invalid[1:] {
 			j.Invalid = append(j.Invalid, p.first+invalid[0]-offset)

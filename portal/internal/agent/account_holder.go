@@ -92,7 +92,7 @@ func (h *AccountHolder) Transfer(ctx context.Context, to, amount uint64) (fee ui
 
 // requireBalance checks that an account can pay amount plus the fees for the given number of transactions.
 func requireBalance(ctx context.Context, c *client.Client, a *client.Account, amount, transactions uint64) error {
-	x, err := (&portalSession{client: c}).account(ctx, a.Number)
+	x, err := (&portalSession{client: c}).fetchAccount(ctx, a.Number)
 	if fees := transactions * uint64(a.Fee()); err == nil && (x.Balance < amount || x.Balance-amount < fees) {
 		return fmt.Errorf("cannot pay %d tokens and %d in fees: account %d has %d", amount, fees, a.Number, x.Balance)
 	}
@@ -111,7 +111,7 @@ func (h *AccountHolder) Rekey(ctx context.Context, next [32]byte) (uint64, error
 		if err := c.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", key), &holders[i]); err != nil && !isNotFound(err) {
 			return 0, err
 		}
-		if _, err := deviceOf(ctx, c, market.DeviceID(key)); err == nil {
+		if _, err := fetchDevice(ctx, c, market.DeviceID(key)); err == nil {
 			return 0, fmt.Errorf("the key %x identifies a device, so it can neither be replaced nor replace another; "+
 				"the device's owner can use \"portal key replace\"", key)
 		} else if !isNotFound(err) {

@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// readingAccumulator summarises the readings for one anchor: a transaction that commits to the readings that a provider
-// has published. The ledger stores the root of an RFC 6962 Merkle tree whose leaves are the published messages, in
+// readingAccumulator summarises the readings for one anchor: a transaction that records a digest of a provider's
+// published readings. The ledger stores the root of an RFC 6962 Merkle tree whose leaves are the published messages, in
 // order. Only the right edge of the tree is kept in memory.
 type readingAccumulator struct {
 	count        uint32
@@ -50,9 +50,9 @@ func (r *readingAccumulator) root() (h market.Hash) {
 	return h
 }
 
-// anchor builds the anchor transaction for one epoch of a service. It rounds the sum, minimum and maximum, because the
-// ledger stores integers.
-func (r *readingAccumulator) anchor(service market.ID, epoch, epochMS uint32) *market.AnchorReadings {
+// buildAnchor builds the anchor transaction for one epoch of a service. It rounds the sum, minimum and maximum, because
+// the ledger stores integers.
+func (r *readingAccumulator) buildAnchor(service market.ID, epoch, epochMS uint32) *market.AnchorReadings {
 	roundToInt32 := func(v float64) int32 { return int32(max(math.MinInt32, min(math.MaxInt32, math.Round(v)))) }
 	return &market.AnchorReadings{
 		Site: market.ServiceSite(service), Slot: uint64(epoch), SlotMS: epochMS, Count: r.count, Root: r.root(),

@@ -37,7 +37,7 @@ type Auction struct {
 	Bond bool
 	// Bids is the file that stores the pending bids.
 	Bids string
-	// OnBid, if set, is called when a bid is placed, skipped or revealed, and with its outcome.
+	// OnBid, if set, is called when a bid is placed, skipped or revealed, and when its outcome is known.
 	OnBid func(BidUpdate)
 }
 
@@ -88,19 +88,19 @@ type auctionStage struct {
 // long time, and a portal limits the number of event streams per address.
 const bidPollInterval = 15 * time.Second
 
-func (b *bidder) report(device id, u BidUpdate) {
+func (b *bidder) notifyBid(device id, u BidUpdate) {
 	if u.Device = fmt.Sprintf("%x", device); b.config.OnBid != nil {
 		b.config.OnBid(u)
 	}
 }
 
-func (b *bidder) skip(device market.ID, err error) {
+func (b *bidder) skipDevice(device market.ID, err error) {
 	b.Logger.Warn("no bid", "device", fmt.Sprintf("%x", device), "reason", err)
-	b.report(id(device), BidUpdate{Event: "skipped", Reason: err.Error()})
+	b.notifyBid(id(device), BidUpdate{Event: "skipped", Reason: err.Error()})
 	b.skipErrors = append(b.skipErrors, fmt.Errorf("no bid on %x: %w", device, err))
 }
 
-func (b *bidder) fail(device id, err error) {
+func (b *bidder) recordBidError(device id, err error) {
 	failure := fmt.Errorf("bid on %x: %w", device, err)
 	if !slices.ContainsFunc(b.bidErrors, func(old error) bool { return old.Error() == failure.Error() }) {
 		b.Logger.Error("a bid failed", "device", fmt.Sprintf("%x", device), "error", err)
@@ -134,7 +134,7 @@ func (b *bidder) run(ctx context.Context) error {
 	if err := b.loadFunds(ctx); err != nil {
 		return err
 	}
-	for part := range slices.Chunk(devices, maxAuctionBatch) {
+	for part := range slices.Chunk(devices, maxAuctionsPerBatch) {
 		err = errors.Join(err, b.placeBids(ctx, part))
 	}
 	if len(devices) > 0 && len(b.skipErrors) == len(devices) {
@@ -144,16 +144,16 @@ func (b *bidder) run(ctx context.Context) error {
 		b.Logger.Error("continuing with the pending bids only", "error", err)
 	}
 	for b.hasPendingBids() {
-		if err := b.follow(ctx); err != nil {
+		if err := b.followAuctions(ctx); err != nil {
 			return err
 		}
 	}
 	return errors.Join(err, errors.Join(b.bidErrors...))
 }
 
-// maxAuctionBatch is the number of auctions opened per transaction. It is the ledger's limit, unless the administrators
-// have lowered that limit.
-const maxAuctionBatch = 256
+// maxAuctionsPerBatch is the number of auctions opened per transaction. It is the ledger's limit, unless the
+// administrators have lowered that limit.
+const maxAuctionsPerBatch = 256
 
 // selectDevices returns the devices to bid for, in the ascending order that the ledger requires.
 func (b *bidder) selectDevices(ctx context.Context) ([]market.ID, error) {
@@ -176,16 +176,16 @@ func (b *bidder) selectDevices(ctx context.Context) ([]market.ID, error) {
 	return slices.Compact(list), nil
 }
 
-// placeBids checks each bid, opens the missing auctions, and bids.
+// placeBids checks each planned bid, opens the missing auctions, and places the bids.
 func (b *bidder) placeBids(ctx context.Context, devices []market.ID) error {
-	byWindow := make(map[uint64][]bidPlan) // one owner's long window must not delay the other auctions
+	byWindow := make(map[uint64][]bidPlan) // one owner's long bidding time must not delay other auctions
 	for _, d := range devices {
 		b.pollBidsIfDue(ctx)
-		switch p, err := b.plan(ctx, d); {
+		switch p, err := b.planBid(ctx, d); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err != nil:
-			b.skip(d, err)
+			b.skipDevice(d, err)
 		case !p.bidExists:
 			byWindow[p.biddingWindowMS] = append(byWindow[p.biddingWindowMS], p)
 		}
@@ -197,7 +197,7 @@ func (b *bidder) placeBids(ctx context.Context, devices []market.ID) error {
 			}
 			for _, p := range plans {
 				if err := b.placeBid(ctx, p); err != nil {
-					b.fail(id(p.device), err)
+					b.recordBidError(id(p.device), err)
 				}
 				b.pollBidsIfDue(ctx)
 			}
@@ -224,10 +224,10 @@ func (b *bidder) groupByRequest(plans []bidPlan) (groups [][]bidPlan) {
 // plans.
 func (b *bidder) openAuctions(ctx context.Context, window uint64, plans []bidPlan) {
 	if window > uint64(b.config.Commit.Milliseconds()) {
-		b.Logger.Warn("--commit is raised to "+periodText(window)+" to cover the owner's minimum", "devices", len(plans))
+		b.Logger.Warn("--commit is raised to "+formatPeriod(window)+" to cover the owner's minimum", "devices", len(plans))
 	}
 	if b.revealWindowMS() > uint64(b.config.Reveal.Milliseconds()) {
-		b.Logger.Warn("--reveal is raised to the ledger's minimum of " + periodText(b.revealWindowMS()))
+		b.Logger.Warn("--reveal is raised to the ledger's minimum of " + formatPeriod(b.revealWindowMS()))
 	}
 	// The request specifies the duration of access (Term). Otherwise an owner could shorten that duration just before the
 	// request executes. The auction would then not be worth a bid, and the owner would keep the deposit.
@@ -267,9 +267,9 @@ func batchError(r *client.Receipt, i int) error {
 	return nil
 }
 
-// liveAuction returns a device's running auction; Phase is empty if none is running. It reads individual ledger records
-// instead of the list of auctions, because lists have no proofs.
-func liveAuction(ctx context.Context, c *client.Client, device market.ID) (a auction, applied uint64, err error) {
+// fetchLiveAuction returns a device's running auction; Phase is empty if none is running. It reads individual ledger
+// records instead of the list of auctions, because lists have no proofs.
+func fetchLiveAuction(ctx context.Context, c *client.Client, device market.ID) (a auction, applied uint64, err error) {
 	var d struct {
 		LiveAuction id
 		Applied     uint64 `json:",string"`
@@ -282,7 +282,7 @@ func liveAuction(ctx context.Context, c *client.Client, device market.ID) (a auc
 
 // placeBid commits to a bid in the auction that is running for a device. That auction's terms may differ from the plan.
 func (b *bidder) placeBid(ctx context.Context, p bidPlan) error {
-	a, _, err := liveAuction(ctx, b.client, p.device)
+	a, _, err := fetchLiveAuction(ctx, b.client, p.device)
 	if err != nil {
 		return err
 	}
@@ -291,7 +291,7 @@ func (b *bidder) placeBid(ctx context.Context, p bidPlan) error {
 		_, err = b.reserveFunds(&a, 0)
 	}
 	if err != nil {
-		b.skip(p.device, cmp.Or(p.openErr, err))
+		b.skipDevice(p.device, cmp.Or(p.openErr, err))
 		return nil
 	}
 	if err := b.bids.add(market.ID(a.Auction), p.device, b.config.Bid); err != nil {
@@ -302,7 +302,7 @@ func (b *bidder) placeBid(ctx context.Context, p bidPlan) error {
 		return err
 	}
 	u := BidUpdate{Event: "placed", TermMS: a.Term, Reserve: a.Reserve}
-	text := fmt.Sprintf("bid %d tokens for %s of access", x.Amount, periodText(a.Term))
+	text := fmt.Sprintf("bid %d tokens for %s of access", x.Amount, formatPeriod(a.Term))
 	if a.Mode == bondMode {
 		u.Bond = a.Bond
 		text += fmt.Sprintf("; the bond of %d is forfeited unless this command is running to pay for a win", a.Bond)
@@ -312,7 +312,7 @@ func (b *bidder) placeBid(ctx context.Context, p bidPlan) error {
 		text += fmt.Sprintf("; the opening deposit of %d is refunded, up to the bid, if the bid is revealed", a.Deposit)
 	}
 	b.Logger.Info(text, "device", fmt.Sprintf("%x", p.device), "reserve", a.Reserve)
-	b.report(x.Device, u)
+	b.notifyBid(x.Device, u)
 	return nil
 }
 
@@ -322,7 +322,7 @@ func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
 	if a.Mode == bondMode {
 		lock = a.Bond
 	}
-	sealed := market.BidCommitment(b.chain, market.ID(x.Auction), b.account.Number, x.Amount, market.Hash(x.Salt))
+	sealed := market.BidCommitment(b.chainID, market.ID(x.Auction), b.account.Number, x.Amount, market.Hash(x.Salt))
 	_, err := b.account.Send(ctx, &market.BidCommit{Auction: market.ID(x.Auction), Lock: lock, Commitment: sealed})
 	if err != nil { // Check whether the ledger already has this commitment. An interrupted run may have sent it first.
 		var mine struct{ Commitment hash }
@@ -356,13 +356,13 @@ func (b *bidder) advance(ctx context.Context, x bid) {
 		return
 	}
 	if err == nil || isNotFound(err) {
-		err = b.step(ctx, x, a)
+		err = b.actOnPhase(ctx, x, a)
 	}
 	if err == nil || errors.Is(err, errUnpaid) {
 		b.handledStages[x.Auction] = stage
 	}
 	if err != nil && ctx.Err() == nil {
-		b.fail(x.Device, err)
+		b.recordBidError(x.Device, err)
 	}
 }
 
@@ -382,9 +382,9 @@ func (b *bidder) pollBidsIfDue(ctx context.Context) {
 // hasPendingBids reports whether any bid is still waiting for its auction to proceed.
 func (b *bidder) hasPendingBids() bool { return len(b.bids.list) > len(b.uncollectedWins) }
 
-// follow advances all pending bids, and then advances each bid whenever its auction changes phase. It returns when all
-// auctions have ended or when events may have been missed.
-func (b *bidder) follow(ctx context.Context) error {
+// followAuctions advances all pending bids, and then advances each bid whenever its auction changes phase. It returns
+// when all auctions have ended or when events may have been missed.
+func (b *bidder) followAuctions(ctx context.Context) error {
 	var now status
 	if err := getWithRetry(ctx, b.client, "/v1/status", &now); err != nil {
 		return err
@@ -413,8 +413,8 @@ func (b *bidder) follow(ctx context.Context) error {
 	return nil
 }
 
-// step performs the bidder's action for the current phase of an auction.
-func (b *bidder) step(ctx context.Context, x bid, a auction) error {
+// actOnPhase performs the bidder's action for the current phase of an auction.
+func (b *bidder) actOnPhase(ctx context.Context, x bid, a auction) error {
 	log := b.Logger.With("device", fmt.Sprintf("%x", x.Device), "bid", x.Amount)
 	if a.Phase != "commit" && a.Phase != "reveal" {
 		missed, err := b.missedReveal(ctx, x, &a)
@@ -427,11 +427,11 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 			}
 			log.Warn(fmt.Sprintf("the bid was not revealed in time: the fine is %g %% of the lock, and the rest is refunded; "+
 				"keep this command running and the portal reachable until the reveal", float64(b.rules.fineBps)/100))
-			b.report(x.Device, BidUpdate{Event: "unrevealed", Fine: x.Fine})
+			b.notifyBid(x.Device, BidUpdate{Event: "unrevealed", Fine: x.Fine})
 			return b.bids.drop(market.ID(x.Auction))
 		}
 	}
-	if over, err := b.settleBond(ctx, x, &a); over || err != nil {
+	if over, err := b.checkBondForfeited(ctx, x, &a); over || err != nil {
 		return err
 	}
 	switch a.Phase {
@@ -456,7 +456,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 		switch {
 		case err == nil:
 			log.Info("revealed")
-			b.report(x.Device, BidUpdate{Event: "revealed"})
+			b.notifyBid(x.Device, BidUpdate{Event: "revealed"})
 		case rejectedWith(err, market.ErrPhase): // the auction is over by now
 			return nil
 		case !rejectedWith(err, market.ErrCommitment): // ErrCommitment means that the bid was already revealed
@@ -466,15 +466,15 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 	case "awarded":
 		if a.Winner == b.account.Number {
 			log.Info("auction won; waiting for the owner's key", "price", a.Price)
-			b.report(x.Device, BidUpdate{Event: "won", Price: a.Price})
+			b.notifyBid(x.Device, BidUpdate{Event: "won", Price: a.Price})
 			return nil
 		}
 		log.Info("lost", "price", a.Price)
-		b.report(x.Device, BidUpdate{Event: "lost", Price: a.Price})
+		b.notifyBid(x.Device, BidUpdate{Event: "lost", Price: a.Price})
 	case "delivered":
 		if a.Winner != b.account.Number {
 			log.Info("lost", "price", a.Price)
-			b.report(x.Device, BidUpdate{Event: "lost", Price: a.Price})
+			b.notifyBid(x.Device, BidUpdate{Event: "lost", Price: a.Price})
 			break
 		}
 		if err := b.collectKey(ctx, market.ID(x.Device)); err != nil {
@@ -483,7 +483,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 		}
 	default:
 		log.Info("the auction ended without a sale", "phase", a.Phase)
-		b.report(x.Device, BidUpdate{Event: "unsold"})
+		b.notifyBid(x.Device, BidUpdate{Event: "unsold"})
 	}
 	return b.bids.drop(market.ID(x.Auction))
 }
@@ -502,6 +502,6 @@ func (b *bidder) collectKey(ctx context.Context, d market.ID) error {
 	if err != nil {
 		return err
 	}
-	b.readers.Go(func() error { return b.read(ctx, d, access) })
+	b.readers.Go(func() error { return b.announceAndSave(ctx, d, access) })
 	return nil
 }

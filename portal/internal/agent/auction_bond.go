@@ -35,14 +35,14 @@ func (b *bidder) payWinningBid(ctx context.Context, x bid, a *auction) error {
 		return nil // the next event reports the outcome
 	case rejectedWith(err, market.ErrFunds):
 		return fmt.Errorf("%w of %d: fund the account and rerun the command within %s, "+
-			"or the bond is forfeited", errUnpaid, x.Amount, periodText(uint64(a.PayMS)))
+			"or the bond is forfeited", errUnpaid, x.Amount, formatPeriod(uint64(a.PayMS)))
 	}
 	return err
 }
 
-// settleBond checks whether this account has forfeited the bond of a revealed bid, by winning and then not paying. If
-// so, settleBond reports the loss and deletes the bid.
-func (b *bidder) settleBond(ctx context.Context, x bid, a *auction) (forfeited bool, err error) {
+// checkBondForfeited checks whether this account has forfeited the bond of a revealed bid, by winning and then not
+// paying. If so, checkBondForfeited reports the loss and deletes the bid.
+func (b *bidder) checkBondForfeited(ctx context.Context, x bid, a *auction) (forfeited bool, err error) {
 	if a.Mode != bondMode || a.Position == 0 {
 		return false, nil
 	}
@@ -61,6 +61,6 @@ func (b *bidder) settleBond(ctx context.Context, x bid, a *auction) (forfeited b
 	}
 	b.Logger.Warn("the win was not paid in time, so the bond is forfeited",
 		"device", fmt.Sprintf("%x", x.Device), "bond", a.Bond)
-	b.report(x.Device, BidUpdate{Event: "defaulted", Fine: a.Bond})
+	b.notifyBid(x.Device, BidUpdate{Event: "defaulted", Fine: a.Bond})
 	return true, b.bids.drop(market.ID(x.Auction))
 }

@@ -36,7 +36,7 @@ func TestBondAuctionPassesTheWinOn(t *testing.T) {
 }
 
 func TestBidderRefusesAnUnsafeBond(t *testing.T) {
-	b := bidder{config: &Auction{Bid: 10}, rules: auctionRules{minWindow: 50}}
+	b := bidder{config: &Auction{Bid: 10}, rules: auctionRules{minWindowMS: 50}}
 	for want, a := range map[string]auction{"to pay": {Bond: 10, PayMS: 49}, "exceeds the bid": {Bond: 11, PayMS: 50}} {
 		a.Phase, a.Mode = "commit", bondMode
 		require.ErrorContains(t, b.checkAuction(&a, 0), want)

@@ -19,13 +19,13 @@ import (
 const biddingWindowMarginMS = 10_000
 
 // auctionRules are the ledger's parameters that concern a bidder.
-type auctionRules struct{ version, minWindow, defaultTerm, holdPrice, fineBps, maxWinnerAttempts uint64 }
+type auctionRules struct{ version, minWindowMS, defaultTermMS, holdPricePerHour, fineBps, maxWinnerAttempts uint64 }
 
 func (b *bidder) loadRules(ctx context.Context) (err error) {
 	r := &b.rules
 	for p, into := range map[market.Param]*uint64{
-		market.RulesVersion: &r.version, market.WMin: &r.minWindow, market.GrantTerm: &r.defaultTerm,
-		market.HoldPrice: &r.holdPrice, market.NoRevealBps: &r.fineBps, market.Cascade: &r.maxWinnerAttempts,
+		market.RulesVersion: &r.version, market.WMin: &r.minWindowMS, market.GrantTerm: &r.defaultTermMS,
+		market.HoldPrice: &r.holdPricePerHour, market.NoRevealBps: &r.fineBps, market.Cascade: &r.maxWinnerAttempts,
 	} {
 		if *into, err = fetchParam(ctx, b.client, p); err != nil {
 			return err
@@ -39,7 +39,7 @@ func (r *auctionRules) fine(lock uint64) uint64 {
 	return lock/10_000*r.fineBps + lock%10_000*r.fineBps/10_000
 }
 
-// bidPlan is a bid that bidder.plan has checked and that is yet to be placed.
+// bidPlan is a bid that bidder.planBid has checked and that is yet to be placed.
 type bidPlan struct {
 	device market.ID
 	// accessDurationMS is the duration of access in ms. biddingWindowMS is the bidding time of the auction to open, or 0
@@ -51,13 +51,13 @@ type bidPlan struct {
 	// openErr is the error that the portal returned for the request to open the auction. The error cannot be verified, so
 	// the bidder still checks the device's record for an auction.
 	openErr error
-	// bidExists is set if the bid exists already.
+	// bidExists is set if the bid store already has a bid for the device's running auction.
 	bidExists bool
 }
 
-// plan checks a bid against the device's running auction or, if none is running, against the owner's terms. It
+// planBid checks a bid against the device's running auction or, if none is running, against the owner's terms. It
 // subtracts the bid's cost from freeFunds.
-func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err error) {
+func (b *bidder) planBid(ctx context.Context, device market.ID) (p bidPlan, err error) {
 	var d struct {
 		ownerTerms
 		Owner       uint64 `json:",string"`
@@ -71,7 +71,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 		return p, nil
 	}
 	asked := uint64(b.config.Term.Milliseconds())
-	a := auction{Phase: "commit", Mode: "full", Term: cmp.Or(d.Term, b.rules.defaultTerm), Reserve: d.MinPrice}
+	a := auction{Phase: "commit", Mode: "full", Term: cmp.Or(d.Term, b.rules.defaultTermMS), Reserve: d.MinPrice}
 	p.accessDurationMS = cmp.Or(asked, a.Term)
 	costs := uint64(b.account.Fee()) // the cost of opening the auction
 	switch {
@@ -92,13 +92,13 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 		if b.rules.version < ownerTermsRulesVersion {
 			a.Term = min(a.Term, p.accessDurationMS)
 		} else {
-			p.biddingWindowMS = max(p.biddingWindowMS, min(cmp.Or(d.WindowMS, b.rules.minWindow), 1<<60)+biddingWindowMarginMS)
+			p.biddingWindowMS = max(p.biddingWindowMS, min(cmp.Or(d.WindowMS, b.rules.minWindowMS), 1<<60)+biddingWindowMarginMS)
 			if err := b.checkBiddingWindow(p.biddingWindowMS); err != nil {
 				return p, err
 			}
-			costs += b.deposit(p.biddingWindowMS)
+			costs += b.openingDeposit(p.biddingWindowMS)
 		}
-		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, hour))
+		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, msPerHour))
 		if b.config.Bond {
 			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.paymentWindowMS()
 		}
@@ -109,7 +109,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 	if err := b.checkActivity(ctx, device); err != nil {
 		return p, err
 	}
-	if err := b.checkPurchaseAddsAccess(ctx, device, feed.ID(b.chain, device, feed.Live), a.Term); err != nil {
+	if err := b.checkPurchaseAddsAccess(ctx, device, feed.ID(b.chainID, device, feed.Live), a.Term); err != nil {
 		return p, err
 	}
 	p.reservePrice = a.Reserve
@@ -160,27 +160,27 @@ func (b *bidder) auctionLengthMS(window uint64) uint64 {
 	return window + b.revealWindowMS() + b.rules.maxWinnerAttempts*uint64(b.paymentWindowMS())
 }
 
-func (b *bidder) deposit(window uint64) uint64 {
-	return prorate(1, b.auctionLengthMS(window)+biddingWindowMarginMS, hour) * b.rules.holdPrice
+func (b *bidder) openingDeposit(window uint64) uint64 {
+	return prorate(1, b.auctionLengthMS(window)+biddingWindowMarginMS, msPerHour) * b.rules.holdPricePerHour
 }
 
 // checkBiddingWindow returns an error if the minimum bidding time that a device's owner requires would cost much more
 // time or money than the user asked for.
 func (b *bidder) checkBiddingWindow(window uint64) error {
 	asked := uint64(b.config.Commit.Milliseconds())
-	switch deposit := b.deposit(window); {
+	switch deposit := b.openingDeposit(window); {
 	case window > asked+maxImposedExtensionMS:
 		return fmt.Errorf("the owner requires %s of bidding, which locks the bid: raise --commit to accept that",
-			periodText(window))
-	case deposit > max(b.config.Bid, b.deposit(asked)):
+			formatPeriod(window))
+	case deposit > max(b.config.Bid, b.openingDeposit(asked)):
 		return fmt.Errorf("the owner requires %s of bidding, and the deposit of %d tokens for that is refunded only "+
-			"up to the bid: raise --commit to accept that", periodText(window), deposit)
+			"up to the bid: raise --commit to accept that", formatPeriod(window), deposit)
 	}
 	return nil
 }
 
 func (b *bidder) revealWindowMS() uint64 {
-	return max(uint64(b.config.Reveal.Milliseconds()), b.rules.minWindow)
+	return max(uint64(b.config.Reveal.Milliseconds()), b.rules.minWindowMS)
 }
 
 // checkAuctionDuration rejects another account's auction that locks the bid for much longer than the user asked for.
@@ -192,7 +192,7 @@ func (b *bidder) checkAuctionDuration(a *auction) error {
 	if a.Requester != b.account.Number &&
 		left > b.auctionLengthMS(uint64(b.config.Commit.Milliseconds()))+maxImposedExtensionMS {
 		return fmt.Errorf("the auction may lock the bid for %s: bid later, or raise --commit to accept that",
-			periodText(left))
+			formatPeriod(left))
 	}
 	return nil
 }
@@ -205,13 +205,13 @@ func (b *bidder) checkAuction(a *auction, term uint64) error {
 		return errors.New("another account's auction is running and does not accept sealed bids now: retry later")
 	case a.Term < term:
 		return fmt.Errorf("the auction sells %s of access, not %s: lower --for to accept that",
-			periodText(a.Term), periodText(term))
+			formatPeriod(a.Term), formatPeriod(term))
 	case b.config.Bid < a.Reserve:
 		return fmt.Errorf("the bid of %d is below the reserve of %d tokens for %s: raise --bid",
-			b.config.Bid, a.Reserve, periodText(a.Term))
-	case a.Mode == bondMode && uint64(a.PayMS) < b.rules.minWindow:
+			b.config.Bid, a.Reserve, formatPeriod(a.Term))
+	case a.Mode == bondMode && uint64(a.PayMS) < b.rules.minWindowMS:
 		return fmt.Errorf("the auction allows only %s to pay, which risks the bond: wait for the next auction",
-			periodText(uint64(a.PayMS)))
+			formatPeriod(uint64(a.PayMS)))
 	case a.Mode == bondMode && a.Bond > max(b.config.Bid, b.config.Most):
 		return fmt.Errorf("the auction's bond of %d tokens exceeds the bid: raise --lock to accept it", a.Bond)
 	}

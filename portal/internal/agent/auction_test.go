@@ -42,7 +42,9 @@ func newAuctionFixture(t *testing.T, rules uint8) *deviceFixture {
 	return s
 }
 
-func fixtureTime(ahead time.Duration) uint64 { return uint64(time.Now().Add(ahead).UnixMilli()) - hour }
+func fixtureTime(ahead time.Duration) uint64 {
+	return uint64(time.Now().Add(ahead).UnixMilli()) - msPerHour
+}
 
 func (s *deviceFixture) setClock(tick uint64, ahead time.Duration) {
 	var reports []market.ClockReport
@@ -61,7 +63,7 @@ func TestAuctionChecksBeforeSending(t *testing.T) {
 		term             time.Duration
 	}{
 		"300 is below the reserve":  {bid: 300},
-		"600 is below the reserve":  {bid: 600, runningTerm: hour},
+		"600 is below the reserve":  {bid: 600, runningTerm: msPerHour},
 		"sells 1ms of access":       {bid: 800, runningTerm: 1},
 		"not 24h":                   {bid: 800, term: 24 * time.Hour},
 		"remaining balance is 3000": {bid: 3000},
@@ -89,7 +91,7 @@ func TestAuctionRaisesWindowsAndReportsAMissedReveal(t *testing.T) {
 		u, _ := s.bidUntil("placed", Auction{
 			Devices: []market.ID{{1}, s.device}, Bid: 800, Most: 1000, Commit: time.Second, Bids: file,
 		})
-		require.Equal(t, BidUpdate{Event: "placed", Device: device, TermMS: hour, Reserve: 500, Deposit: deposit}, u)
+		require.Equal(t, BidUpdate{Event: "placed", Device: device, TermMS: msPerHour, Reserve: 500, Deposit: deposit}, u)
 		s.setClock(2, 10*time.Minute)
 		u, err := s.bidUntil("", Auction{Bids: file})
 		require.NoError(t, err)

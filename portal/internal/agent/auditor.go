@@ -18,9 +18,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Auditor measures the uptime of a device's live readings, for the services that the device's owner or buyers post. The
-// ledger pays or slashes providers based on the auditor's reports. The auditor's account must not belong to the same
-// organisation as a service's client or provider.
+// Auditor measures the uptime of a device's live readings, for the services that the device's owner or its buyers have
+// posted. The ledger pays or slashes providers based on the auditor's reports. The auditor's account must not belong to
+// the same organisation as a service's client or provider.
 type Auditor struct {
 	// Portal is the portal's URL, and Key is the private key of the auditor's account.
 	Portal string
@@ -52,7 +52,8 @@ type auditor struct {
 	listeningSince uint64
 	lastDevice     device // the device's latest ledger record
 	// brokerHeartbeat detects stalls of the broker, and processHeartbeat detects stalls of this process only. Both are
-	// nil with a custom Clock. The stalls that they recorded up to the time stallsCopiedAt have been added to the tally.
+	// nil with a custom Clock. The tally already includes the stalls that the two heartbeats recorded before
+	// stallsCopiedAt.
 	brokerHeartbeat, processHeartbeat *heartbeat
 	stallsCopiedAt                    uint64
 	broker                            brokerInfo
@@ -63,8 +64,8 @@ type auditor struct {
 	skippedEpochs map[market.ID]uint32
 }
 
-// saveCountsInterval is how often the tally is saved. It bounds the measurements lost in a power cut.
-const saveCountsInterval = 10 * time.Second
+// tallySaveInterval is how often the tally is saved. It bounds the measurements lost in a power cut.
+const tallySaveInterval = 10 * time.Second
 
 // Run listens and reports until ctx ends.
 func (a *Auditor) Run(ctx context.Context) (err error) {
@@ -83,7 +84,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if w.Clock == nil {
-		w.Clock, w.brokerHeartbeat = w.clock, newHeartbeat(newStopwatch())
+		w.Clock, w.brokerHeartbeat = w.ledgerTimeNow, newHeartbeat(newStopwatch())
 		w.processHeartbeat = newHeartbeat(w.brokerHeartbeat.elapsedMS)
 	}
 	list, applied, err := w.assignedServices(ctx)
@@ -103,7 +104,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	if w.tally, err = openTally(a.Counts, a.Device, uint64(a.Slot.Milliseconds())); err != nil {
 		return err
 	}
-	w.tally.track(list, w.Clock())
+	w.tally.trackServices(list, w.Clock())
 	w.tallyUpdatedAt = w.Clock()
 	var listening sync.WaitGroup
 	stop := runInBackground(ctx, &listening, func(ctx context.Context) {
@@ -112,16 +113,16 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		}
 		w.followBroker(ctx, w.device, w.noteDevice, w.listen)
 	})
-	err = w.follow(ctx, list, applied)
+	err = w.reportEndedEpochs(ctx, list, applied)
 	stop()
 	listening.Wait()
 	w.setListening(false)
-	return errors.Join(err, w.save())
+	return errors.Join(err, w.saveTally())
 }
 
 // assignedServices returns the services that accept reports from this auditor.
 func (w *auditor) assignedServices(ctx context.Context) ([]service, uint64, error) {
-	list, applied, err := w.services(ctx)
+	list, applied, err := w.fetchServices(ctx)
 	foreign := func(s service) bool { return s.Auditor != 0 && s.Auditor != w.account.Number }
 	return slices.DeleteFunc(list, foreign), applied, err
 }
@@ -212,8 +213,8 @@ func (w *auditor) setListening(now bool) {
 	w.listening, w.listeningSince = now, w.Clock()
 }
 
-// deadConnectionMS is how long a connection may be dead before the MQTT client's pings detect it.
-const deadConnectionMS = 60_000
+// deadConnectionDetectionMS is how long a connection may be dead before the MQTT client's pings detect it.
+const deadConnectionDetectionMS = 60_000
 
 // discardRecentSilence is called when the connection is lost or the device has moved. It marks the preceding period
 // without readings as unobserved. The connection may have failed well before the failure was detected, and the provider
@@ -221,11 +222,11 @@ const deadConnectionMS = 60_000
 func (w *auditor) discardRecentSilence() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.tally.discardSilenceSince(w.listeningSince - min(w.listeningSince, deadConnectionMS))
+	w.tally.discardSilenceSince(w.listeningSince - min(w.listeningSince, deadConnectionDetectionMS))
 }
 
-// save updates the tally and writes it to the file Counts.
-func (w *auditor) save() error {
+// saveTally updates the tally and writes it to the file Counts.
+func (w *auditor) saveTally() error {
 	w.mu.Lock()
 	w.updateTally()
 	text, err := w.tally.encode()
@@ -265,9 +266,9 @@ func (w *auditor) updateTally() {
 	}
 }
 
-// adjustTime refreshes the estimate of ledger time. The estimate may jump backwards, so the tally is updated both
-// before and after the refresh.
-func (w *auditor) adjustTime(ctx context.Context) {
+// refreshClockAndTally refreshes the estimate of ledger time. The estimate may jump backwards, so the tally is updated
+// both before and after the refresh.
+func (w *auditor) refreshClockAndTally(ctx context.Context) {
 	count := func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -278,13 +279,13 @@ func (w *auditor) adjustTime(ctx context.Context) {
 	count()
 }
 
-// follow sends a report for each epoch of the given services, in order, as soon as the epoch has ended.
-func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (err error) {
+// reportEndedEpochs sends a report for each epoch of the given services, in order, as soon as the epoch has ended.
+func (w *auditor) reportEndedEpochs(ctx context.Context, list []service, applied uint64) (err error) {
 	if len(list) == 0 {
 		w.log.Info("no active service uses this auditor for these readings; waiting for one",
 			"device", fmt.Sprintf("%x", w.device), "owner", w.deviceOwner)
 	}
-	saveTicker := time.NewTicker(saveCountsInterval)
+	saveTicker := time.NewTicker(tallySaveInterval)
 	defer saveTicker.Stop()
 	adjust := time.NewTicker(time.Second)
 	defer adjust.Stop()
@@ -307,9 +308,9 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (e
 				refresh = true
 			}
 		case <-adjust.C:
-			w.adjustTime(ctx)
+			w.refreshClockAndTally(ctx)
 		case <-saveTicker.C:
-			if err := w.save(); err != nil {
+			if err := w.saveTally(); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -318,7 +319,7 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (e
 		if !refresh {
 			continue
 		}
-		w.adjustTime(ctx)
+		w.refreshClockAndTally(ctx)
 		if list, _, err = w.assignedServices(ctx); err != nil {
 			return ignoreCancellation(ctx, err)
 		}
@@ -356,7 +357,7 @@ func (w *auditor) pruneTally(list []service) {
 		}
 	}
 	w.tally.prune(before)
-	w.tally.track(list, w.Clock())
+	w.tally.trackServices(list, w.Clock())
 }
 
 // reportEpoch reports on the next epoch of a service.
@@ -375,16 +376,16 @@ func (w *auditor) reportEpoch(ctx context.Context, s *service) error {
 	if err != nil || j.State != "open" { // the epoch may already have a verdict
 		return err
 	}
-	if err := w.save(); err != nil { // persist the measurements on which the report is based
+	if err := w.saveTally(); err != nil { // persist the measurements on which the report is based
 		return err
 	}
-	d, err := deviceOf(ctx, w.client, w.device)
+	d, err := fetchDevice(ctx, w.client, w.device)
 	if err != nil {
 		return err
 	}
 	w.noteDevice(d, nil)
 	w.mu.Lock()
-	up, measured := w.tally.measure(s, j.Provider)
+	up, measured := w.tally.measureUptime(s, j.Provider)
 	doubtful := false
 	if s.Hire {
 		up, measured, doubtful = w.tally.measureHiredSensor(s, j.Provider)

@@ -39,8 +39,8 @@ func (w *auditor) recordExcusedStalls(now uint64, ofProcess, ofBroker []span) {
 	}
 }
 
-// measureHiredSensor is like tally.measure, but for a hired sensor. The third result, doubtful, is true if the verdict
-// depends on periods in which the owner may have blocked the auditor's access to the readings.
+// measureHiredSensor is like tally.measureUptime, but for a hired sensor. The third result, doubtful, is true if the
+// verdict depends on periods in which the owner may have blocked the auditor's access to the readings.
 func (t *tally) measureHiredSensor(s *service, provider uint64) (upMS uint64, ok, doubtful bool) {
 	x := t.Services[fmt.Sprintf("%x", s.Service)]
 	if len(x.Handovers) == 0 {
@@ -53,7 +53,7 @@ func (t *tally) measureHiredSensor(s *service, provider uint64) (upMS uint64, ok
 	if upMS, ok = strict.measureUptimeSince(s, x, admitted); !ok || passes(upMS) {
 		return upMS, ok, false
 	}
-	upMS, ok = t.measure(s, provider)
+	upMS, ok = t.measureUptime(s, provider)
 	return upMS, ok, !ok || passes(upMS)
 }
 

@@ -28,8 +28,8 @@ const (
 	tokenLookupTimeout = 5 * time.Second
 	// chargeRetryInterval is how often unfinished charges are rechecked while the station sends no events.
 	chargeRetryInterval = 10 * time.Second
-	// expiryMarginMS limits the wait for the station's first event: the bridge stops waiting this long before the
-	// reservation expires. It then starts the session in the ledger without that event.
+	// expiryMarginMS limits the wait for the station's first event. When only this much time is left until the
+	// reservation expires, the bridge starts the session in the ledger without that event.
 	expiryMarginMS = 60_000
 )
 
@@ -41,7 +41,7 @@ type bridge struct {
 	log      *slog.Logger
 	sender   *client.Account
 	endpoint *ocpp.Endpoint
-	// wakeReportLoop and wakeStopUnpaidLoop signal a new event to the loops in bridge.report and
+	// wakeReportLoop and wakeStopUnpaidLoop signal a new event to the loops in bridge.reportLoop and
 	// bridge.stopUnpaidCharges.
 	wakeReportLoop, wakeStopUnpaidLoop chan struct{}
 	// lookupSemaphore is a semaphore for the token lookups of remote starts.
@@ -51,9 +51,9 @@ type bridge struct {
 	charges *persistentList[*charge]
 }
 
-// sessions returns the sessions that occupy a connector of the station. It lists reserved sessions before active ones,
-// so that it cannot miss a session that starts in between.
-func (b *bridge) sessions(ctx context.Context) (list []session, _ error) {
+// fetchOccupyingSessions returns the sessions that occupy a connector of the station. It lists reserved sessions before
+// active ones, so that it cannot miss a session that starts in between.
+func (b *bridge) fetchOccupyingSessions(ctx context.Context) (list []session, _ error) {
 	for _, state := range []string{sessionReserved, sessionActive} {
 		if _, err := forEachItem(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500&state=%s", b.ID(), state), func(s session) { list = append(list, s) }); err != nil {
 			return nil, err
@@ -62,10 +62,10 @@ func (b *bridge) sessions(ctx context.Context) (list []session, _ error) {
 	return list, nil
 }
 
-// token returns the token that a session's driver must present at the station. If no token can be derived from the
-// driver's key, it returns the empty string, which is never accepted.
-func (b *bridge) token(ctx context.Context, s *session) (string, error) {
-	driver, err := b.account(ctx, s.Driver)
+// driverToken returns the token that a session's driver must present at the station. If no token can be derived from
+// the driver's key, it returns the empty string, which is never accepted.
+func (b *bridge) driverToken(ctx context.Context, s *session) (string, error) {
+	driver, err := b.fetchAccount(ctx, s.Driver)
 	if err != nil {
 		return "", err
 	}
@@ -77,10 +77,10 @@ func (b *bridge) token(ctx context.Context, s *session) (string, error) {
 func (b *bridge) findReservation(ctx context.Context, shown string) (session, ocpp.Status) {
 	ctx, cancel := context.WithTimeout(ctx, tokenLookupTimeout)
 	defer cancel()
-	list, err := b.sessions(ctx)
+	list, err := b.fetchOccupyingSessions(ctx)
 	for i := 0; err == nil && i < len(list); i++ {
 		var want string
-		if want, err = b.token(ctx, &list[i]); want != "" && subtle.ConstantTimeCompare([]byte(want), []byte(strings.ToLower(shown))) == 1 {
+		if want, err = b.driverToken(ctx, &list[i]); want != "" && subtle.ConstantTimeCompare([]byte(want), []byte(strings.ToLower(shown))) == 1 {
 			if _, err = b.reportingAccount(ctx, &list[i]); err == nil {
 				return list[i], ocpp.Accepted
 			}
@@ -237,8 +237,8 @@ func (b *bridge) copyOf(c *charge) charge {
 	return *c
 }
 
-// report submits session starts and stops to the ledger until ctx ends.
-func (b *bridge) report(ctx context.Context) error {
+// reportLoop submits session starts and stops to the ledger until ctx ends.
+func (b *bridge) reportLoop(ctx context.Context) error {
 	for {
 		b.mu.Lock()
 		list := slices.Clone(b.charges.list)
@@ -262,14 +262,14 @@ func (b *bridge) report(ctx context.Context) error {
 }
 
 // syncToLedger submits the ledger transactions that a charge still needs. It derives them from the session's state in
-// the ledger, so none is lost or sent twice after a crash.
+// the ledger, so no transaction is lost or sent twice after a crash.
 func (b *bridge) syncToLedger(ctx context.Context, c *charge) error {
 	for {
 		x := b.copyOf(c)
 		if x.Done || !x.hasSession() {
 			return nil
 		}
-		s, err := b.session(ctx, market.ID(x.Session))
+		s, err := b.fetchChargingSession(ctx, market.ID(x.Session))
 		if err != nil && !isNotFound(err) {
 			return err
 		}

@@ -25,13 +25,13 @@ type brokerClient struct {
 	device     market.ID
 	user       string   // the MQTT user name
 	key        [32]byte // signs the short-lived passes for logging in at the broker
-	chain      uint32
+	chainID    uint32
 	brokerInfo brokerInfo
 
 	ownBrokers brokerDirectory
 
 	mu sync.Mutex
-	// When the local clock showed ledgerTimeAt, ledger time was ledgerTime or slightly later. The method clock
+	// When the local clock showed ledgerTimeAt, ledger time was ledgerTime or slightly later. The method ledgerTimeNow
 	// extrapolates from this pair.
 	ledgerTime   uint64
 	ledgerTimeAt time.Time
@@ -48,8 +48,8 @@ func (s *status) currentTime() uint64 { return s.Time + s.Behind - s.Stalled }
 const clockResyncDuration = 5 * time.Second
 
 // isClockSteady reports whether this program's estimate of ledger time is comparable with the estimates of other
-// programs. That is not the case around an outage: all estimates run ahead during it, and are corrected at different
-// moments afterwards.
+// programs. That is not the case around an outage: all estimates run ahead while ledger time stands still, and are
+// corrected at different moments afterwards.
 func (s *brokerClient) isClockSteady() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,13 +66,13 @@ func (s *brokerClient) noteOutage(x *status) {
 	s.pausedMS = x.Paused
 }
 
-// status fetches the portal's status. It retries until the portal responds, because this program may start first after
-// a power cut.
-func (s *brokerClient) status(ctx context.Context) (status, error) {
+// awaitStatus fetches the portal's status. It retries until the portal responds, because this program may start first
+// after a power cut.
+func (s *brokerClient) awaitStatus(ctx context.Context) (status, error) {
 	for {
 		x, err := s.fetchStatus(ctx)
 		if problem := (*client.Problem)(nil); err == nil || errors.As(err, &problem) {
-			s.chain = x.Chain
+			s.chainID = x.Chain
 			return x, err
 		}
 		s.log.Warn("the portal does not respond yet; retrying", "error", err)
@@ -109,8 +109,8 @@ func (s *brokerClient) adjustClock(reported uint64, sent, received time.Time) {
 	}
 }
 
-// clock estimates ledger time in ms.
-func (s *brokerClient) clock() uint64 {
+// ledgerTimeNow estimates ledger time in ms.
+func (s *brokerClient) ledgerTimeNow() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ledgerTime + uint64(time.Since(s.ledgerTimeAt).Milliseconds())
@@ -124,7 +124,7 @@ func (s *brokerClient) refreshClock(ctx context.Context) uint64 {
 	if _, err := s.fetchStatus(ctx); err != nil {
 		s.log.Debug("cannot read ledger time", "error", err)
 	}
-	return s.clock()
+	return s.ledgerTimeNow()
 }
 
 // passValidityMS is how long a login pass is valid.
@@ -132,7 +132,7 @@ const passValidityMS = feed.PassMS / 2
 
 // connect logs in at the broker, now and whenever the connection breaks.
 func (s *brokerClient) connect(ctx context.Context, edit ...func(*paho.ClientOptions)) (paho.Client, error) {
-	address, bound, err := s.addresses(ctx)
+	address, bound, err := s.dialAndBoundAddresses(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (s *brokerClient) connect(ctx context.Context, edit ...func(*paho.ClientOpt
 	o := mqttOptions(broker).SetConnectRetry(true).SetConnectRetryInterval(time.Second).
 		SetCredentialsProvider(func() (user, password string) {
 			end := s.refreshClock(ctx) + passValidityMS
-			return s.user, feed.NewBoundPass(auth.RealApp(), s.key, s.chain, s.device, s.brokerInfo.key, bound, end).Password()
+			return s.user, feed.NewBoundPass(auth.RealApp(), s.key, s.chainID, s.device, s.brokerInfo.key, bound, end).Password()
 		}).
 		SetConnectionNotificationHandler(logConnectFailures(ctx, log, "no connection to the broker; retrying")).
 		SetOnConnectHandler(func(paho.Client) {

@@ -17,7 +17,7 @@ import (
 
 // maxImposedExtensionMS bounds how far another account's terms may extend a purchase or an auction beyond the requested
 // duration.
-const maxImposedExtensionMS = 24 * hour
+const maxImposedExtensionMS = 24 * msPerHour
 
 // Buyer holds the settings that all ways of buying readings share.
 type Buyer struct {
@@ -49,7 +49,7 @@ type buyerSession struct {
 	*Buyer
 	client       *client.Client
 	account      *client.Account
-	chain        uint32
+	chainID      uint32
 	portalStatus status       // the portal's status when the session was opened
 	csv          *readingsCSV // nil if nothing is to be read
 }
@@ -63,7 +63,7 @@ func (b *Buyer) openSession(ctx context.Context) (*buyerSession, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.chain = s.portalStatus.Chain
+	s.chainID = s.portalStatus.Chain
 	if s.account, err = s.client.Account(ctx, b.Key); err == nil && b.Save != "" {
 		s.csv, err = openReadingsCSV(b.Save) // detect an unusable file before anything is paid
 	}
@@ -102,7 +102,7 @@ func (a *Access) run(ctx context.Context, s *buyerSession) error {
 	if err != nil {
 		return err
 	}
-	topic := feed.ID(s.chain, a.Device, feed.Live)
+	topic := feed.ID(s.chainID, a.Device, feed.Live)
 	if a.For > 0 {
 		if err := a.pay(ctx, s, topic, d.Owner, s.portalStatus.locateBroker(at)); err != nil {
 			return err
@@ -112,7 +112,7 @@ func (a *Access) run(ctx context.Context, s *buyerSession) error {
 	if err != nil {
 		return err
 	}
-	return s.read(ctx, object, b)
+	return s.announceAndSave(ctx, object, b)
 }
 
 func (a *Access) pay(ctx context.Context, s *buyerSession, id market.ID, owner uint64, at brokerInfo) error {
@@ -142,7 +142,7 @@ func (a *Access) pay(ctx context.Context, s *buyerSession, id market.ID, owner u
 	price, ms := prorate(t.UnitPrice, units, 1), prorate(t.UnitMS, units, 1)
 	if a.Most == 0 && price > 0 && ms > uint64(a.For.Milliseconds())+maxImposedExtensionMS {
 		return fmt.Errorf("the device's terms round %v up to %s, for %d tokens: set --max to accept that",
-			a.For, periodText(ms), price)
+			a.For, formatPeriod(ms), price)
 	}
 	if err := s.checkPurchaseAddsAccess(ctx, id, a.Device, ms); err != nil {
 		return err
@@ -164,9 +164,9 @@ func (a *Access) pay(ctx context.Context, s *buyerSession, id market.ID, owner u
 		buy.UnitMS, buy.Payee = t.UnitMS, owner
 	}
 	if _, err = s.account.Send(ctx, buy); err != nil {
-		return fmt.Errorf("cannot buy %s for %d tokens with a maximum (--max) of %d: %w", periodText(ms), price, buy.MaxTotal, err)
+		return fmt.Errorf("cannot buy %s for %d tokens with a maximum (--max) of %d: %w", formatPeriod(ms), price, buy.MaxTotal, err)
 	}
-	s.Logger.Info(fmt.Sprintf("bought %s for %d tokens", periodText(ms), price), "fee", fee)
+	s.Logger.Info(fmt.Sprintf("bought %s for %d tokens", formatPeriod(ms), price), "fee", fee)
 	return nil
 }
 
@@ -183,8 +183,8 @@ func locateDevice(ctx context.Context, c *client.Client, id market.ID) (d device
 	return d, at, err
 }
 
-// accessEnd returns when the account's access to a topic or device expires, in ms of ledger time.
-func (s *buyerSession) accessEnd(ctx context.Context, object market.ID) (uint64, error) {
+// fetchAccessExpiry returns when the account's access to a topic or device expires, in ms of ledger time.
+func (s *buyerSession) fetchAccessExpiry(ctx context.Context, object market.ID) (uint64, error) {
 	var g grant
 	err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", object, s.account.Number), &g)
 	return g.End, err

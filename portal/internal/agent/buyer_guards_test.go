@@ -35,17 +35,17 @@ func TestPurchaseThatAddsNoTimeIsRefused(t *testing.T) {
 	portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		end := 0
 		if strings.Contains(r.URL.Path, fmt.Sprintf("%x", won)) {
-			end = 3 * hour
+			end = 3 * msPerHour
 		}
-		fmt.Fprintf(w, `{"time":"%d","end":"%d"}`, hour, end)
+		fmt.Fprintf(w, `{"time":"%d","end":"%d"}`, msPerHour, end)
 	}))
 	defer portal.Close()
 	s := buyerSession{
 		Buyer: &Buyer{Logger: loggerOrDiscard(nil)}, client: client.New(portal.URL), account: new(client.Account),
 	}
-	require.ErrorContains(t, s.checkPurchaseAddsAccess(t.Context(), market.ID{}, won, 2*hour), "already covers")
-	require.NoError(t, s.checkPurchaseAddsAccess(t.Context(), market.ID{}, won, 3*hour))
-	require.NoError(t, s.checkPurchaseAddsAccess(t.Context(), won, market.ID{}, hour))
+	require.ErrorContains(t, s.checkPurchaseAddsAccess(t.Context(), market.ID{}, won, 2*msPerHour), "already covers")
+	require.NoError(t, s.checkPurchaseAddsAccess(t.Context(), market.ID{}, won, 3*msPerHour))
+	require.NoError(t, s.checkPurchaseAddsAccess(t.Context(), won, market.ID{}, msPerHour))
 }
 
 func TestAuctionWarnsWhenNoBidsArePending(t *testing.T) {

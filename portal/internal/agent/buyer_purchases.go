@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Purchases retrieves all unexpired access grants of an account, whichever client bought or won them. It pays nothing.
+// Purchases retrieves all unexpired access grants of an account, regardless of which program bought them or won them at
+// auction. It pays nothing.
 type Purchases struct{ Buyer }
 
 // Run calls Ready for each device that the account can access. If Save is set, Run then saves the readings until the
@@ -42,7 +43,7 @@ func (p *Purchases) Run(ctx context.Context) (err error) {
 			continue
 		}
 		s.announce(b)
-		readers.Go(func() error { return s.save(ctx, object, b) })
+		readers.Go(func() error { return s.saveReadings(ctx, object, b) })
 	}
 	return errors.Join(append(failures, readers.Wait())...)
 }
@@ -65,7 +66,7 @@ func (s *buyerSession) accessibleDevices(ctx context.Context) (devices []market.
 			if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/topics/%x", market.ID(g.Object)), &t); err != nil {
 				return nil, err
 			}
-			if device = market.ID(t.Device); market.ID(g.Object) != feed.ID(s.chain, device, feed.Live) {
+			if device = market.ID(t.Device); market.ID(g.Object) != feed.ID(s.chainID, device, feed.Live) {
 				s.Logger.Warn("skipping a topic other than "+feed.Live, "device", fmt.Sprintf("%x", device))
 				continue
 			}
@@ -81,7 +82,7 @@ func (s *buyerSession) accessibleDevices(ctx context.Context) (devices []market.
 // the live topic and won an auction, it uses the grant that ends last.
 func (s *buyerSession) openLongestGrant(ctx context.Context, device market.ID) (object market.ID, b Bought, err error) {
 	var last grant
-	for _, o := range []market.ID{feed.ID(s.chain, device, feed.Live), device} {
+	for _, o := range []market.ID{feed.ID(s.chainID, device, feed.Live), device} {
 		var g grant
 		if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", o, s.account.Number), &g); err != nil && !isNotFound(err) {
 			return object, b, err

@@ -17,7 +17,7 @@ type Camera func(context.Context) (frame []byte, captured time.Time, err error)
 func SimulatedCamera(lines uint16) Camera {
 	return func(context.Context) ([]byte, time.Time, error) {
 		var b bytes.Buffer
-		err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&b, streetScene(int(lines), time.Now()))
+		err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&b, drawStreetScene(int(lines), time.Now()))
 		return b.Bytes(), time.Now(), err
 	}
 }

@@ -33,8 +33,9 @@ var scenePalette = color.Palette{
 	color.RGBA{236, 190, 58, 255},
 }
 
-// streetScene draws a street with moving cars on a grid of 160 by 90. A bar code of the time makes each frame unique.
-func streetScene(lines int, now time.Time) image.Image {
+// drawStreetScene draws a street with moving cars on a grid of 160 by 90. A bar code of the time makes each frame
+// unique.
+func drawStreetScene(lines int, now time.Time) image.Image {
 	width := lines * 16 / 9
 	img := image.NewPaletted(image.Rect(0, 0, width, lines), scenePalette)
 	fill := func(x, y, w, h, colour int) {

@@ -123,7 +123,7 @@ func (c *Carrier) openSession(ctx context.Context, explicit bool) (*carrierSessi
 	if err != nil {
 		return nil, err
 	}
-	rules, err := v.parcelRules(ctx)
+	rules, err := v.fetchParcelRules(ctx)
 	return &carrierSession{Carrier: c, portalSession: v, ownAccount: a, rules: rules, parcelNamedByUser: explicit}, err
 }
 
@@ -171,7 +171,7 @@ func (w *carrierSession) send(ctx context.Context, s *parcelStep) error {
 	if err != nil || s.Shipper == 0 {
 		return err
 	}
-	escrow, err := w.shipment(ctx, s.anchor.Parent)
+	escrow, err := w.fetchShipment(ctx, s.anchor.Parent)
 	s.Paid, s.Refunded, s.Excursions = escrow.Paid, escrow.Amount-escrow.Paid, escrow.Excursions
 	return err
 }

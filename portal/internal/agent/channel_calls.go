@@ -22,18 +22,18 @@ func (s *seller) Hold(ctx context.Context, id market.ID, interrupt func()) (payw
 	for {
 		s.mu.Lock()
 		c := s.channelWithID(id)
-		other, held := c.call, paywall.Held{Largest: c.Promise, Closing: c.closing}
+		other, held := c.activeCall, paywall.Held{Largest: c.Promise, Closing: c.closing}
 		// Do not lock a channel that is closing. The payer could otherwise delay the device's claim by making more calls.
 		if other == nil && c.closing {
 			s.mu.Unlock()
 			return held, func() {}, nil
 		}
 		if other == nil {
-			c.call = own
+			c.activeCall = own
 			s.mu.Unlock()
 			return held, func() {
 				s.mu.Lock()
-				c.call = nil
+				c.activeCall = nil
 				s.mu.Unlock()
 				close(own.done)
 				s.evictUnused(id)

@@ -23,19 +23,19 @@ const (
 	maxChannelIdle = 24 * time.Hour
 )
 
-func channelOf(ctx context.Context, c *client.Client, id market.ID) (r client.ChannelRecord, err error) {
+func fetchChannel(ctx context.Context, c *client.Client, id market.ID) (r client.ChannelRecord, err error) {
 	err = getWithRetry(ctx, c, fmt.Sprintf("/v1/channels/%x", id), &r)
 	return r, err
 }
 
 // claimants holds the accounts that can claim the payments in a device's channels.
 type claimants struct {
-	account *client.Account // the device's own account
-	owner   *client.Account // nil without the owner's key
+	deviceAccount *client.Account // the device's own account
+	owner         *client.Account // nil without the owner's key
 }
 
 func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *[32]byte) (x claimants, err error) {
-	if x.account, err = c.Account(ctx, device); err != nil {
+	if x.deviceAccount, err = c.Account(ctx, device); err != nil {
 		return x, fmt.Errorf(
 			"selling single readings or calls needs an account with the device's key (portal account open): %w", err)
 	}
@@ -54,18 +54,18 @@ func (x claimants) senderFor(ctx context.Context, c *client.Client, r client.Cha
 	if rules >= deviceKeyRulesVersion && x.owner != nil && (r.Owner == 0 || r.Owner == x.owner.Number) {
 		return x.owner, true, err
 	}
-	return x.account, rules < deviceKeyRulesVersion, err
+	return x.deviceAccount, rules < deviceKeyRulesVersion, err
 }
 
 // redeem submits a payment promise to the ledger, unless the claim would have no effect. It reports whether the ledger
 // accepted a claim.
 func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promise) (claimed bool, err error) {
-	r, err := channelOf(ctx, c, p.Channel)
+	r, err := fetchChannel(ctx, c, p.Channel)
 	if err != nil || r.State == "closed" {
 		return false, err
 	}
-	if r.Payee != x.account.Number && r.Owner != x.account.Number {
-		return false, fmt.Errorf("the payee is account %d, not %d; use the device's key", r.Payee, x.account.Number)
+	if r.Payee != x.deviceAccount.Number && r.Owner != x.deviceAccount.Number {
+		return false, fmt.Errorf("the payee is account %d, not %d; use the device's key", r.Payee, x.deviceAccount.Number)
 	}
 	sender, final, err := x.senderFor(ctx, c, r)
 	if err != nil || !final && r.Owner != sender.Number && r.State == "settling" && p.Cum <= r.Claimed {
@@ -74,7 +74,7 @@ func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promis
 	_, err = sender.Send(ctx, p.Claim())
 	// If the owner has sold the device or cannot pay the fee, retry with the device's own account.
 	if sender == x.owner && rejectedWith(err, market.ErrWrongParty, market.ErrFee) {
-		return claimants{account: x.account}.redeem(ctx, c, p)
+		return claimants{deviceAccount: x.deviceAccount}.redeem(ctx, c, p)
 	}
 	if rejectedWith(err, market.ErrChannelState) { // closed meanwhile
 		return false, nil
@@ -99,21 +99,21 @@ func (s *seller) claimDueChannels(ctx context.Context, now time.Time) (failures 
 func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel, now time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, claimInterval)
 	defer cancel()
-	r, err := channelOf(ctx, s.client, id)
+	r, err := fetchChannel(ctx, s.client, id)
 	if err != nil { // keep the promise even if the channel is not found: the portal may lag, or serve another ledger
 		return err
 	}
 	if r.State != "open" {
 		markClosed(s.Promises, id, s.log)
 	}
-	fee := s.account.Fee()
+	fee := s.deviceAccount.Fee()
 	s.mu.Lock()
 	// Do not claim while a paid HTTP call is running. The next pass claims all of the channel's payments, including the
 	// payment for that call.
-	if c.call != nil || s.channels[id] != c {
+	if c.activeCall != nil || s.channels[id] != c {
 		defer s.mu.Unlock()
-		if c.closing = c.closing || r.State != "open"; c.closing && c.call != nil {
-			c.call.interrupt()
+		if c.closing = c.closing || r.State != "open"; c.closing && c.activeCall != nil {
+			c.activeCall.interrupt()
 		}
 		return nil
 	}
@@ -174,13 +174,13 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Rep
 	case <-ctx.Done():
 		return refusePromise(http.StatusServiceUnavailable, "the device cannot claim now")
 	}
-	fee := s.account.Fee()
+	fee := s.deviceAccount.Fee()
 	s.mu.Lock()
-	c := s.channel(p)
+	c := s.channelForPromise(p)
 	before := *c
 	c.closing = true
 	s.mu.Unlock()
-	if before.closing || before.call != nil || !before.isWorthClaiming(fee) {
+	if before.closing || before.activeCall != nil || !before.isWorthClaiming(fee) {
 		return refusePromise(http.StatusConflict, "the claim is pending or not worth its fee; send ChannelStartSettle")
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimInterval)
@@ -254,14 +254,14 @@ func (x *ChannelClaims) stopSales(p market.Promise) market.Promise {
 }
 
 func (x *ChannelClaims) claim(ctx context.Context, c *client.Client, sender *client.Account, p market.Promise) error {
-	if r, err := channelOf(ctx, c, p.Channel); err == nil && (r.Payee == sender.Number || r.Owner == sender.Number) {
+	if r, err := fetchChannel(ctx, c, p.Channel); err == nil && (r.Payee == sender.Number || r.Owner == sender.Number) {
 		p = x.stopSales(p)
 	}
-	claimed, err := claimants{account: sender}.redeem(ctx, c, p)
+	claimed, err := claimants{deviceAccount: sender}.redeem(ctx, c, p)
 	if !claimed || x.OnClosed == nil {
 		return err
 	}
-	r, err := channelOf(ctx, c, p.Channel)
+	r, err := fetchChannel(ctx, c, p.Channel)
 	if err == nil {
 		x.OnClosed(p.Channel, r)
 	}

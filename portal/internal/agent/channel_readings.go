@@ -31,15 +31,15 @@ func refusePromise(status int, format string, args ...any) relay.Reply {
 	return relay.Reply{Refusal: relay.Refuse(status, format, args...)}
 }
 
-var unsignedReply = refusePromise(http.StatusForbidden,
+var invalidPromiseReply = refusePromise(http.StatusForbidden,
 	"the promise is not signed with the key that opened the channel; close the channel and open a new one")
 
-func (s *seller) handle(ctx context.Context, q *relay.Request) relay.Reply {
+func (s *seller) handleRelayRequest(ctx context.Context, q *relay.Request) relay.Reply {
 	p, err := market.DecodePromise(q.Promise)
 	switch {
 	case err != nil || len(q.PayerKey) != len(market.Key{}),
-		!s.scheme.Verify(market.Key(q.PayerKey), market.PromiseMessage(s.chain, p.Channel, p.Cum), p.Sig[:]):
-		return unsignedReply
+		!s.scheme.Verify(market.Key(q.PayerKey), market.PromiseMessage(s.chainID, p.Channel, p.Cum), p.Sig[:]):
+		return invalidPromiseReply
 	case p.Cum > q.Deposit:
 		return refusePromise(http.StatusUnprocessableEntity, "the promise of %d exceeds the deposit, %d", p.Cum, q.Deposit)
 	}
@@ -71,13 +71,13 @@ func (c *sellerChannel) reply(sold bool) relay.Reply {
 func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := s.channel(p); ; {
+	for c := s.channelForPromise(p); ; {
 		switch {
 		case p.Cum <= c.Cum:
 			return c.reply(false)
 		case c.closing:
 			return refusePromise(http.StatusConflict, "the device is closing the channel; open a new one")
-		case c.call != nil:
+		case c.activeCall != nil:
 			return refusePromise(http.StatusServiceUnavailable, "a call is using the channel; nothing was charged")
 		case p.Cum-c.Cum < s.ReadingPrice:
 			return refusePromise(http.StatusPaymentRequired,
@@ -90,7 +90,7 @@ func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
 			}
 			c.soldReading, c.lastSoldSeq = sale, s.readingSeq
 			return c.reply(true)
-		case c.waitingPromises >= maxWaitingPromises || !s.awaitReading(ctx, c):
+		case c.waitingPromiseCount >= maxWaitingPromises || !s.awaitReading(ctx, c):
 			return refusePromise(http.StatusServiceUnavailable, "the device has no new reading yet; nothing was charged")
 		}
 	}
@@ -99,7 +99,7 @@ func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
 // awaitReading waits for a new reading, and reports whether one arrived. It releases mu while it waits.
 func (s *seller) awaitReading(ctx context.Context, c *sellerChannel) (arrived bool) {
 	changed := s.readingArrived
-	c.waitingPromises++
+	c.waitingPromiseCount++
 	s.mu.Unlock()
 	select {
 	case <-changed:
@@ -108,6 +108,6 @@ func (s *seller) awaitReading(ctx context.Context, c *sellerChannel) (arrived bo
 	case <-ctx.Done():
 	}
 	s.mu.Lock()
-	c.waitingPromises--
+	c.waitingPromiseCount--
 	return arrived
 }

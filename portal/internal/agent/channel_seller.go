@@ -38,14 +38,14 @@ type seller struct {
 	*Device
 	client *client.Client
 	claimants
-	id         market.ID
-	scheme     protocols.AppScheme
-	chain      uint32
-	log        *slog.Logger
-	ledgerView *lastseen.View
-	tunnels    *paywall.Tunnels
-	tunnelRate *rate.Limiter
-	// connected is set once claimants, id and chain are valid.
+	id            market.ID
+	scheme        protocols.AppScheme
+	chainID       uint32
+	log           *slog.Logger
+	ledgerView    *lastseen.View
+	tunnels       *paywall.Tunnels
+	tunnelLimiter *rate.Limiter
+	// connected is set once claimants, id and chainID are valid.
 	connected       atomic.Bool
 	loggedInAtRelay chansync.SetOnce // set by the first login at the relay
 	// closeSemaphore serialises the claims that payers trigger by closing their channels. The device's own periodic
@@ -63,15 +63,15 @@ type seller struct {
 
 type sellerChannel struct {
 	soldReading
-	lastSoldSeq     uint64 // sequence number of the last reading sold by this process
-	waitingPromises int
-	closing         bool
-	call            *activePaidCall
-	lastCallAt      time.Time // time of the last paid call served by this process
+	lastSoldSeq         uint64 // sequence number of the last reading sold by this process
+	waitingPromiseCount int
+	closing             bool
+	activeCall          *activePaidCall
+	lastCallAt          time.Time // time of the last paid call served by this process
 }
 
-// needsSeller reports whether the device uses payment channels. That includes a device that sells nothing now, but may
-// still have to claim promises from earlier runs.
+// needsSeller reports whether the device uses payment channels. It also returns true for a device that sells nothing
+// now, but may still have to claim promises from earlier runs.
 func (d *Device) needsSeller() bool {
 	_, err := os.Stat(d.Promises)
 	return d.ReadingPrice > 0 || d.tradesDirectly() || !errors.Is(err, fs.ErrNotExist)
@@ -86,7 +86,7 @@ func openSeller(d *Device) (s *seller, err error) {
 		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: loggerOrDiscard(d.Logger),
 		channels: make(map[market.ID]*sellerChannel), readingArrived: make(chan struct{}),
 		closeSemaphore: make(chan struct{}, 1),
-		tunnels:        paywall.NewTunnels(), tunnelRate: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
+		tunnels:        paywall.NewTunnels(), tunnelLimiter: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
 	}
 	s.ledgerView = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
 	// If the device does not trade directly or has no promise file yet, leave it to seller.connect to open the file.
@@ -111,8 +111,8 @@ func (s *seller) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.chain = now.Chain
-	if s.id, err = deviceWithKey(ctx, s.client, s.Key); err != nil {
+	s.chainID = now.Chain
+	if s.id, err = deviceIDForKey(ctx, s.client, s.Key); err != nil {
 		return err
 	}
 	if s.claimants, err = claimantsOf(ctx, s.client, s.Key, s.Owner); err != nil {
@@ -128,7 +128,7 @@ func (s *seller) connect(ctx context.Context) error {
 	if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", sender.Number), &funds); err != nil {
 		return err
 	}
-	if fee := s.account.Fee(); (s.ReadingPrice > 0 || s.Upstream != "") && funds.Balance < uint64(fee) {
+	if fee := s.deviceAccount.Fee(); (s.ReadingPrice > 0 || s.Upstream != "") && funds.Balance < uint64(fee) {
 		return fmt.Errorf("account %d cannot pay the fee of a claim, %d; transfer tokens to it",
 			sender.Number, fee)
 	}
@@ -195,7 +195,7 @@ func (s *seller) serveRelay(ctx context.Context) error {
 	onLogin := func() { s.loggedInAtRelay.Set() }
 	return relay.Sell(ctx, url, s.Key, o, onLogin, func(ctx context.Context, q *relay.Request) relay.Reply {
 		if q.Tunnel == "" {
-			return s.handle(ctx, q)
+			return s.handleRelayRequest(ctx, q)
 		}
 		s.acceptTunnel(ctx, url, q.Tunnel)
 		return relay.Reply{}
@@ -207,13 +207,13 @@ func (s *seller) serveRelay(ctx context.Context) error {
 func (s *seller) evictUnused(id market.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.channels[id]; c != nil && c.Cum == 0 && c.waitingPromises == 0 && c.call == nil && !c.closing {
+	if c := s.channels[id]; c != nil && c.Cum == 0 && c.waitingPromiseCount == 0 && c.activeCall == nil && !c.closing {
 		delete(s.channels, id)
 	}
 }
 
-// channel returns the state of the channel to which a verified promise belongs. The caller holds mu.
-func (s *seller) channel(p market.Promise) *sellerChannel {
+// channelForPromise returns the state of the channel to which a verified promise belongs. The caller holds mu.
+func (s *seller) channelForPromise(p market.Promise) *sellerChannel {
 	c := s.channelWithID(p.Channel)
 	if c.Cum == 0 && p.Cum == 0 { // claiming a promise of 0 refunds an unused channel
 		c.Promise = p

@@ -14,8 +14,8 @@ import (
 )
 
 // confirmTerms checks the channel terms that the relaying portal attached to a promise. If the device uses several
-// portals, confirmTerms also compares the terms with the ledger. With one portal that would prove nothing, because both
-// would come from the same source.
+// portals, confirmTerms also compares the terms with the ledger. With only one portal, that comparison would prove
+// nothing, because the terms and the ledger record would come from the same source.
 func (s *seller) confirmTerms(ctx context.Context, p market.Promise, q *relay.Request) *relay.Refusal {
 	if !q.Close {
 		if problem := (direct.Problem{}); errors.As(s.ledgerView.CheckPeriod(ctx, q.SettleMS), &problem) {

@@ -136,7 +136,7 @@ func (f *channelFixture) buy(c *client.Channel, cum uint64) {
 }
 
 func (f *channelFixture) outcome(c *client.Channel) string {
-	r, err := channelOf(f.t.Context(), f.seller.client, c.ID)
+	r, err := fetchChannel(f.t.Context(), f.seller.client, c.ID)
 	require.NoError(f.t, err)
 	return fmt.Sprint(r.State, " ", r.Paid)
 }
@@ -220,16 +220,16 @@ func TestSellerRefusesInvalidPromises(t *testing.T) {
 		cum, settle uint64
 		want        string
 	}{
-		{3, 6, hour, "not signed"},
-		{3, 0, hour, "not signed"},
-		{1, 5, hour, "adds only 2"},
-		{1, 101, hour, "exceeds the deposit"},
-		{1, 6, hour - 1, "settlement period"},
-		{1, 6, hour, "no new reading"},
+		{3, 6, msPerHour, "not signed"},
+		{3, 0, msPerHour, "not signed"},
+		{1, 5, msPerHour, "adds only 2"},
+		{1, 101, msPerHour, "exceeds the deposit"},
+		{1, 6, msPerHour - 1, "settlement period"},
+		{1, 6, msPerHour, "no new reading"},
 	} {
 		p := market.SignPromise(f.seller.scheme, [32]byte{c.signer}, 7, channel.ID, c.cum)
 		q := relay.Request{Promise: p.Append(nil), PayerKey: key[:], Deposit: 100, SettleMS: c.settle}
-		r := f.seller.handle(expired, &q)
+		r := f.seller.handleRelayRequest(expired, &q)
 		require.Equal(t, relay.Reply{Refusal: r.Refusal}, r)
 		require.ErrorContains(t, r.Refusal, c.want)
 	}

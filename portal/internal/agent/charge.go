@@ -28,8 +28,8 @@ type charge struct {
 	Tariff  tariff `json:",omitzero"`
 	Locked  uint64 `json:",omitempty"`
 
-	// Began, Shown and Ended are the times of the earliest event, of the event that presented the token, and of the end.
-	// They are in ms since 1970 on the station's clock.
+	// Began, Shown and Ended are the times of the earliest event, of the event that presented the token, and of the
+	// transaction's end. They are in ms since 1970 on the station's clock.
 	Began, Shown, Ended uint64
 	// First and Last are the earliest and the latest meter reading received. Whole is set once First is known to be the
 	// session's initial reading.

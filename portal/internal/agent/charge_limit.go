@@ -25,7 +25,8 @@ func (c *charge) mustStop(now time.Time) bool {
 }
 
 // stopUnpaidCharges runs until ctx ends, and asks the station to stop any unpaid transaction. It works even while the
-// portal is down. A request is repeated if the station did not respond or has delivered more energy since.
+// portal is down. A stop request is repeated if the station did not respond, or has delivered more energy since that
+// request.
 func (b *bridge) stopUnpaidCharges(ctx context.Context) error {
 	answered := make(map[string]uint64)
 	for {

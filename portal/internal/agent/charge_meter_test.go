@@ -45,7 +45,7 @@ func TestMeterShapesBillTheDeliveredEnergy(t *testing.T) {
 			readings, _ := e.Readings()
 			c.applyEvent(e, readings)
 		}
-		p, err := c.buildStop(s, hour)
+		p, err := c.buildStop(s, msPerHour)
 		require.NoError(t, err)
 		require.EqualValues(t, 100, p.MeterWh-s.StartWh, name)
 	}
@@ -81,6 +81,6 @@ func TestUnpaidChargesMustStop(t *testing.T) {
 		{Status: ocpp.Invalid}:                                                     false,
 		{Status: ocpp.Invalid, First: &meterReading{}, Last: &meterReading{Wh: 1}}: true,
 	} {
-		require.Equal(t, want, c.mustStop(time.UnixMilli(hour)), "%+v", c)
+		require.Equal(t, want, c.mustStop(time.UnixMilli(msPerHour)), "%+v", c)
 	}
 }

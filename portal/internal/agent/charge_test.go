@@ -70,10 +70,10 @@ func TestStopIsClampedToTheLedgersBounds(t *testing.T) {
 	for end, want := range map[*ocpp.TransactionEvent][2]uint64{
 		transactionEvent(ocpp.Ended, 1, 20, 3000):  {3000, 1_200_000},
 		transactionEvent(ocpp.Ended, 1, 5, 7):      {1000, 600_000},
-		transactionEvent(ocpp.Ended, 1, 999, 3000): {3000, 600_000 + hour},
+		transactionEvent(ocpp.Ended, 1, 999, 3000): {3000, 600_000 + msPerHour},
 	} {
 		c := chargeOf(end)
-		p, err := c.buildStop(s, hour)
+		p, err := c.buildStop(s, msPerHour)
 		require.NoError(t, err)
 		require.Equal(t, &market.SessionStop{MeterWh: want[0], Time: want[1], RecordHash: sha256.Sum256([]byte(c.Record))}, p)
 	}

@@ -64,12 +64,12 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := b.offer(ctx); err != nil {
+	if err := b.offerStation(ctx); err != nil {
 		return errors.Join(ignoreCancellation(ctx, err), e.Close())
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return e.Serve(ctx) })
-	group.Go(func() error { return ignoreCancellation(ctx, b.report(ctx)) })
+	group.Go(func() error { return ignoreCancellation(ctx, b.reportLoop(ctx)) })
 	if c.Car != nil {
 		w := &wallbox{Car: *c.Car, bridge: b, conn: &ocpp.Station{URL: url, Password: c.Password}}
 		group.Go(func() error { return ignoreCancellation(ctx, w.run(ctx)) })
@@ -82,16 +82,17 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 	return group.Wait()
 }
 
-// offer records the owner's settings for the station in the ledger, and selects the account that reports sessions.
-func (b *bridge) offer(ctx context.Context) (err error) {
+// offerStation records the owner's settings for the station in the ledger, and selects the account that reports
+// sessions.
+func (b *bridge) offerStation(ctx context.Context) (err error) {
 	if b.portalSession, err = awaitPortal(ctx, b.Portal, b.log); err != nil {
 		return err
 	}
-	if err := b.identify(ctx, b.client); err != nil {
+	if err := b.lookUpID(ctx, b.client); err != nil {
 		return err
 	}
 	station := b.ID()
-	old, err := b.tariff(ctx, station)
+	old, err := b.fetchTariff(ctx, station)
 	switch {
 	case isNotFound(err) && b.Tariff == nil:
 		return fmt.Errorf("station %x has no tariff yet: set one, for example with --kwh-price 25", station)

@@ -79,16 +79,16 @@ func (p *deviceRunner) deliverKeysOnAwards(ctx context.Context, sender *client.A
 // deliverKeyIfAwarded delivers the key if the device's auction has been awarded. It takes the winner from the auction's
 // record, because an event may be forged.
 func (p *deviceRunner) deliverKeyIfAwarded(ctx context.Context, sender *client.Account) (applied uint64, err error) {
-	a, applied, err := liveAuction(ctx, p.client, p.device)
+	a, applied, err := fetchLiveAuction(ctx, p.client, p.device)
 	if err == nil && a.Phase == "awarded" {
-		err = p.deliver(ctx, sender, market.ID(a.Auction), a.Winner)
+		err = p.deliverKey(ctx, sender, market.ID(a.Auction), a.Winner)
 	}
 	return applied, err
 }
 
-// deliver encrypts a new access key to the winner and submits it. It returns only retryable errors. Other errors are
+// deliverKey encrypts a new access key to the winner and submits it. It returns only retryable errors. Other errors are
 // logged, and the winner is refunded.
-func (p *deviceRunner) deliver(ctx context.Context, sender *client.Account, auction market.ID, winner uint64) error {
+func (p *deviceRunner) deliverKey(ctx context.Context, sender *client.Account, auction market.ID, winner uint64) error {
 	var account struct{ Key hash }
 	if err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/accounts/%d", winner), &account); err != nil {
 		return err

@@ -78,8 +78,8 @@ type Device struct {
 	awardPollInterval time.Duration
 }
 
-// hour is an hour in ms. Devices sell access by the hour.
-const hour = 3_600_000
+// msPerHour is an hour in ms. Devices sell access by the hour.
+const msPerHour = 3_600_000
 
 // deviceRunner is the state of a running Device.
 type deviceRunner struct {
@@ -190,7 +190,7 @@ func (p *deviceRunner) syncToLedger(ctx context.Context) error {
 			return err
 		}
 	}
-	s, err := p.status(ctx)
+	s, err := p.awaitStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -199,12 +199,12 @@ func (p *deviceRunner) syncToLedger(ctx context.Context) error {
 	}
 	p.brokerInfo = brokerInfo{s.Broker.Address, s.Broker.Key}
 	p.endpoint.listing.Address = p.advertisedAddress()
-	initial := func() ([]byte, error) { return p.description(nil) }
+	initial := func() ([]byte, error) { return p.desiredDescription(nil) }
 	h := Hardware{
 		Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon,
 		Certificate: p.Certificate, Attributes: p.Attributes,
 	}
-	if err := h.identify(ctx, p.client); err != nil {
+	if err := h.lookUpID(ctx, p.client); err != nil {
 		return err
 	}
 	p.device, p.user = h.ID(), fmt.Sprintf("%x", h.ID())

@@ -17,7 +17,7 @@ import (
 
 // DeviceCertificate is a maker's signed statement that a key belongs to a device of its model. It holds no secret.
 type DeviceCertificate struct {
-	chain     uint32
+	chainID   uint32
 	model     market.ID
 	key       market.Key
 	signature market.Sig
@@ -26,7 +26,7 @@ type DeviceCertificate struct {
 // MarshalJSON implements json.Marshaler.
 func (d *DeviceCertificate) MarshalJSON() ([]byte, error) {
 	return fmt.Appendf(nil, `{"chain":%d,"model":"%x","deviceKey":"%x","signature":"%x"}`,
-		d.chain, d.model, d.key, d.signature), nil
+		d.chainID, d.model, d.key, d.signature), nil
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -36,14 +36,14 @@ func (d *DeviceCertificate) UnmarshalJSON(b []byte) error {
 		Model, DeviceKey, Signature string
 	}
 	err := json.Unmarshal(b, &x)
-	d.chain = x.Chain
+	d.chainID = x.Chain
 	return cmp.Or(err, direct.FromHex(d.model[:], []byte(x.Model)),
 		direct.FromHex(d.key[:], []byte(x.DeviceKey)),
 		direct.FromHex(d.signature[:], []byte(x.Signature)))
 }
 
 func (d *DeviceCertificate) signedMessage() []byte {
-	return market.DeviceCertificateMessage(d.chain, d.model, d.key)
+	return market.DeviceCertificateMessage(d.chainID, d.model, d.key)
 }
 
 // check rejects an unusable certificate before a fee is paid. It leaves the check of the chain ID to the ledger,
@@ -64,7 +64,7 @@ func (d *DeviceCertificate) check(ctx context.Context, c *client.Client, device 
 	} else if err != nil {
 		return err
 	}
-	maker, err := (&portalSession{client: c}).account(ctx, model.OEM)
+	maker, err := (&portalSession{client: c}).fetchAccount(ctx, model.OEM)
 	if err == nil && !ed25519.Verify(maker.Key[:], d.signedMessage(), d.signature[:]) {
 		return errors.New("the certificate is not signed by the current key of the model's maker, who must issue it")
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// relabel returns the label with the device's configured title, quantity, unit and source. Empty settings keep their
-// old values.
+// relabel returns a copy of old with the device's configured title, quantity, unit and source. An empty title, quantity
+// or unit keeps its old value.
 func (d *Device) relabel(old label) label {
 	l := label{cmp.Or(d.Title, old.title), cmp.Or(d.Quantity, old.quantity), cmp.Or(d.Unit, old.unit), sourceRelayed}
 	if d.From == "" {
@@ -22,14 +22,14 @@ func (d *Device) relabel(old label) label {
 	return l
 }
 
-// description returns the description that the device should have. The parameter stored is its current description, or
-// nil.
-func (p *deviceRunner) description(stored []byte) ([]byte, error) {
+// desiredDescription returns the description that the device should have. The parameter stored is its current
+// description, or nil.
+func (p *deviceRunner) desiredDescription(stored []byte) ([]byte, error) {
 	base, err := direct.Listing{}.ApplyTo(stored)
 	if err != nil {
 		return nil, err
 	}
-	update := p.serviceDescription
+	update := p.httpServiceDescription
 	if p.publishesReadings() {
 		update = p.sensorDescription
 	}
@@ -43,14 +43,14 @@ func (p *deviceRunner) description(stored []byte) ([]byte, error) {
 	return p.endpoint.listing.ApplyTo(td)
 }
 
-// serviceDescription returns the description of a device that sells only HTTP calls. It leaves a hand-written
+// httpServiceDescription returns the description of a device that sells only HTTP calls. It leaves a hand-written
 // description unchanged.
-func (p *deviceRunner) serviceDescription(stored []byte) ([]byte, error) {
+func (p *deviceRunner) httpServiceDescription(stored []byte) ([]byte, error) {
 	title := parseLabel(stored).title
-	if generated, _ := describeWithoutReadings(p.chain, p.device, title); stored != nil && !bytes.Equal(generated, stored) {
+	if generated, _ := describeWithoutReadings(p.chainID, p.device, title); stored != nil && !bytes.Equal(generated, stored) {
 		return stored, nil
 	}
-	return describeWithoutReadings(p.chain, p.device, cmp.Or(p.Title, title, "HTTP service"))
+	return describeWithoutReadings(p.chainID, p.device, cmp.Or(p.Title, title, "HTTP service"))
 }
 
 // sensorDescription returns the up-to-date description of a device that publishes readings. It replaces a hand-written
@@ -59,7 +59,7 @@ func (p *deviceRunner) sensorDescription(stored []byte) ([]byte, error) {
 	old := parseLabel(stored)
 	l := p.relabel(old)
 	if at, err := parseBroker(stored, p.device); err == nil && at == p.brokerInfo {
-		if generated, _ := describe(p.chain, p.device, old, at); !bytes.Equal(generated, stored) {
+		if generated, _ := describe(p.chainID, p.device, old, at); !bytes.Equal(generated, stored) {
 			if old.source = l.source; l != old {
 				p.Logger.Warn("ignoring --title, --quantity and --unit: the device has a hand-written description")
 			}
@@ -69,7 +69,7 @@ func (p *deviceRunner) sensorDescription(stored []byte) ([]byte, error) {
 	if old.source == sourceRelayed && l.source == sourceSimulated {
 		p.Logger.Warn("this device had a real source, but publishes simulated readings because --from is missing")
 	}
-	return describe(p.chain, p.device, l, p.brokerInfo)
+	return describe(p.chainID, p.device, l, p.brokerInfo)
 }
 
 // checkListing warns if the device's address or routes differ from those in its published description. It is used when
@@ -90,7 +90,7 @@ func (p *deviceRunner) updateDescription(ctx context.Context, record *device) er
 	if err != nil && !missing {
 		return err
 	}
-	td, err := p.description(stored)
+	td, err := p.desiredDescription(stored)
 	if err != nil || bytes.Equal(td, stored) {
 		return err
 	}

@@ -148,7 +148,7 @@ func (s *seller) directPromiseHandler(device direct.ID, closing bool) paywall.Ch
 		if err != nil && (!closing || !c.Open) {
 			return nil, err
 		}
-		reply := unsignedReply
+		reply := invalidPromiseReply
 		if s.scheme.Verify(caller, market.PromiseMessage(c.Chain, p.Channel, p.Cum), p.Sig[:]) {
 			reply = s.accept(r.Context(), p, closing)
 		}
@@ -169,7 +169,7 @@ func (s *seller) directPromiseHandler(device direct.ID, closing bool) paywall.Ch
 func (s *seller) acceptTunnel(ctx context.Context, portal, token string) {
 	ctx, cancel := context.WithTimeout(ctx, readingWaitTimeout)
 	defer cancel()
-	if s.Upstream != "" && s.tunnelRate.Wait(ctx) == nil {
+	if s.Upstream != "" && s.tunnelLimiter.Wait(ctx) == nil {
 		if c, err := relay.AcceptTunnel(ctx, portal, token); err == nil { // on failure, the portal rejects the payer
 			s.tunnels.Add(ctx, c)
 		}

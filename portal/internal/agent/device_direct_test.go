@@ -38,7 +38,7 @@ func TestListingLeavesTheRestOfADescription(t *testing.T) {
 			p.brokerInfo.address = "mqtt://broker.invalid:1883"
 			update := func(stored []byte, address string) []byte {
 				p.endpoint.listing.Address = address
-				td, err := p.description(stored)
+				td, err := p.desiredDescription(stored)
 				require.NoError(t, err)
 				require.Equal(t, address, direct.ListingIn(td).Address)
 				return td

@@ -21,7 +21,7 @@ func (h *Hardware) Enrol(ctx context.Context, portal string, registrar [32]byte,
 	if err := c.Get(ctx, "/v1/status", new(status)); err != nil {
 		return market.ID{}, err
 	}
-	if err := h.identify(ctx, c); err != nil {
+	if err := h.lookUpID(ctx, c); err != nil {
 		return market.ID{}, err
 	}
 	if _, _, err := h.ensureRegistered(ctx, c, log, nil); err != nil {

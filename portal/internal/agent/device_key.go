@@ -15,16 +15,16 @@ import (
 // Every portal that supports this version also accepts passwords that are bound to the address of the portal's broker.
 const deviceKeyRulesVersion = 6
 
-// deviceWithKey returns the ID of the device that uses the given private key. For an unregistered key, it returns the
+// deviceIDForKey returns the ID of the device that uses the given private key. For an unregistered key, it returns the
 // ID that registration would assign.
-func deviceWithKey(ctx context.Context, c *client.Client, seed [32]byte) (market.ID, error) {
+func deviceIDForKey(ctx context.Context, c *client.Client, seed [32]byte) (market.ID, error) {
 	key := auth.RealApp().Public(seed)
 	var d device
 	if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/device-keys/%x", key), &d); !isNotFound(err) {
 		return market.ID(d.Device), err
 	}
 	first := market.DeviceID(key)
-	d, err := deviceOf(ctx, c, first)
+	d, err := fetchDevice(ctx, c, first)
 	if isNotFound(err) {
 		return first, nil
 	}
@@ -34,18 +34,18 @@ func deviceWithKey(ctx context.Context, c *client.Client, seed [32]byte) (market
 	return first, err
 }
 
-// identify looks the device up by its key, so that [Hardware.ID] is correct even after a key replacement.
-func (h *Hardware) identify(ctx context.Context, c *client.Client) error {
-	id, err := deviceWithKey(ctx, c, h.Key)
+// lookUpID looks the device up by its key, so that [Hardware.ID] is correct even after a key replacement.
+func (h *Hardware) lookUpID(ctx context.Context, c *client.Client) error {
+	id, err := deviceIDForKey(ctx, c, h.Key)
 	if err == nil && id != h.ID() {
 		h.rekeyedID = id
 	}
 	return err
 }
 
-// RekeyDevice replaces the key of a device that the holder owns. After its checks, it obtains the new private key from
-// the callback, which must store that key durably before returning. RekeyDevice succeeds if the device already has that
-// key.
+// RekeyDevice replaces the key of a device that the holder owns. Once it has validated the request, it obtains the new
+// private key from the callback next, which must store that key durably before returning. RekeyDevice succeeds if the
+// device already has that key.
 func (h *AccountHolder) RekeyDevice(ctx context.Context, device market.ID, next func() ([32]byte, error)) error {
 	c := client.New(h.Portal)
 	owner, err := c.Account(ctx, h.Key)
@@ -60,7 +60,7 @@ func (h *AccountHolder) RekeyDevice(ctx context.Context, device market.ID, next 
 		return fmt.Errorf("replacing a device's key needs rules version %d, but the ledger has version %d: "+
 			"ask the administrators to upgrade it", deviceKeyRulesVersion, max(rules, 1))
 	}
-	d, err := deviceOf(ctx, c, device)
+	d, err := fetchDevice(ctx, c, device)
 	switch {
 	case isNotFound(err):
 		return fmt.Errorf("device %x does not exist: check the ID", device)

@@ -48,7 +48,7 @@ func (p *deviceRunner) checkTerms(ctx context.Context) error {
 		return errors.New("--term and --min-bidding must be at least 1ms")
 	}
 	if timed && p.Least == 0 {
-		d, err := deviceOf(ctx, p.client, p.device)
+		d, err := fetchDevice(ctx, p.client, p.device)
 		if err != nil && !isNotFound(err) {
 			return err
 		}
@@ -69,7 +69,7 @@ func (p *deviceRunner) checkTerms(ctx context.Context) error {
 	case rules < ownerTermsRulesVersion:
 		return ownerTermsVersionError("--min-bidding and --gateway", rules)
 	case p.Window != 0 && uint64(p.Window.Milliseconds()) >= limit:
-		return fmt.Errorf("--min-bidding %v would prevent all auctions: use less than %s", p.Window, periodText(limit))
+		return fmt.Errorf("--min-bidding %v would prevent all auctions: use less than %s", p.Window, formatPeriod(limit))
 	case p.Gateway == nil || *p.Gateway == 0:
 		return nil
 	}
@@ -98,7 +98,7 @@ func (p *deviceRunner) publishTerms(ctx context.Context) error {
 		return err
 	}
 	var t liveTerms
-	err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/topics/%x", feed.ID(p.chain, p.device, feed.Live)), &t)
+	err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/topics/%x", feed.ID(p.chainID, p.device, feed.Live)), &t)
 	if err != nil && !isNotFound(err) {
 		return err
 	}
@@ -116,15 +116,15 @@ func (p *deviceRunner) publishTerms(ctx context.Context) error {
 	if p.Gateway != nil && *p.Gateway != d.Gateway {
 		changes = append(changes, &market.GatewaySet{Device: p.device, Gateway: *p.Gateway})
 	}
-	minHours := uint16(min(prorate(uint64(t.MinUnits), t.UnitMS, hour), math.MaxUint16))
-	hourly := liveTerms{Kind: "live", MinUnits: minHours, UnitPrice: p.Hour, UnitMS: hour}
+	minHours := uint16(min(prorate(uint64(t.MinUnits), t.UnitMS, msPerHour), math.MaxUint16))
+	hourly := liveTerms{Kind: "live", MinUnits: minHours, UnitPrice: p.Hour, UnitMS: msPerHour}
 	if p.StopHourly && t.Kind == "live" {
 		hourly.UnitPrice = market.NotForSale
 	}
 	if hourly.UnitPrice != 0 && t != hourly {
 		t = hourly
 		changes = append(changes, &market.TopicPut{
-			Device: p.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: t.UnitPrice, UnitMS: hour,
+			Device: p.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: t.UnitPrice, UnitMS: msPerHour,
 			MinUnits: minHours,
 		})
 	}
@@ -148,15 +148,15 @@ func (p *deviceRunner) logTerms(ctx context.Context, d ownerTerms, t liveTerms) 
 			return err
 		}
 	}
-	reserve := max(d.MinPrice, prorate(d.HourPrice, d.Term, hour))
-	p.Logger.Info(fmt.Sprintf("offered at auction from %d tokens for %s", reserve, periodText(d.Term)))
+	reserve := max(d.MinPrice, prorate(d.HourPrice, d.Term, msPerHour))
+	p.Logger.Info(fmt.Sprintf("offered at auction from %d tokens for %s", reserve, formatPeriod(d.Term)))
 	if t.Kind != "live" || t.UnitMS == 0 || t.UnitPrice == market.NotForSale {
 		return nil
 	}
 	// Warn if an auction sells access far below the hourly price, unless the owner set the duration of access explicitly.
 	if cost := prorate(t.UnitPrice, d.Term, t.UnitMS); reserve < cost/10 && p.Term == 0 {
 		p.Logger.Warn(fmt.Sprintf("a bid of %d tokens can win %s of access, worth %d tokens at the hourly price: "+
-			"raise --min-price or shorten --term", reserve, periodText(d.Term), cost))
+			"raise --min-price or shorten --term", reserve, formatPeriod(d.Term), cost))
 	}
 	return nil
 }
@@ -172,9 +172,9 @@ func prorate(amount, ms, unitMS uint64) uint64 {
 	return q
 }
 
-// periodText formats a duration in ms.
-func periodText(ms uint64) string {
-	const day = 24 * hour
+// formatPeriod formats a duration in ms.
+func formatPeriod(ms uint64) string {
+	const day = 24 * msPerHour
 	if ms > day && ms%day == 0 || ms > 1000*day {
 		return fmt.Sprintf("%d days", ms/day)
 	}

@@ -95,7 +95,7 @@ func TestDeviceKeepsTermsAndRepricesAfterASale(t *testing.T) {
 	require.NoError(t, s.syncDevice(1, Device{Hour: 500, Least: 600}))
 	require.Equal(t, sent+1, s.Sent())
 	d, _ := s.records()
-	require.Equal(t, []uint64{600, 7, hour, 1000, 2}, []uint64{d.MinPrice, d.HourPrice, d.Term, d.WindowMS, d.Gateway})
+	require.Equal(t, []uint64{600, 7, msPerHour, 1000, 2}, []uint64{d.MinPrice, d.HourPrice, d.Term, d.WindowMS, d.Gateway})
 	s.sellDevice()
 	for _, price := range []uint64{0, 500} {
 		require.NoError(t, s.syncDevice(5, Device{Hour: price}))

@@ -61,7 +61,7 @@ func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8
 	if ms := duration.Milliseconds(); ms < 1 || uint64(ms) > longest {
 		return c, fmt.Errorf("invalid reservation length %v: must be 1 ms to %d ms", duration, longest)
 	}
-	t, err := v.tariff(ctx, station)
+	t, err := v.fetchTariff(ctx, station)
 	if isNotFound(err) {
 		return c, fmt.Errorf("%x is not a charging station: it has no tariff; see /v1/stations", station)
 	}
@@ -111,14 +111,14 @@ func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 	if err != nil {
 		return c, err
 	}
-	s, err := v.sessionOf(ctx, x, a.Number)
+	s, err := v.fetchDriverSession(ctx, x, a.Number)
 	if err != nil {
 		return c, err
 	}
 	c = Charging{Session: x, State: s.State, Tariff: market.Tariff(s.Tariff), Locked: s.MaxCost, Cost: s.Cost}
 	c.NoShowFee = s.NoShowFee
 	if s.occupiesConnector() {
-		station, err := deviceOf(ctx, v.client, market.ID(s.Station))
+		station, err := fetchDevice(ctx, v.client, market.ID(s.Station))
 		if err == nil {
 			c.Token, err = deriveToken(d.Key, station.Key, s.Session)
 		}
@@ -130,8 +130,8 @@ func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 	return c, nil
 }
 
-func (v *portalSession) sessionOf(ctx context.Context, x market.ID, driver uint64) (session, error) {
-	s, err := v.session(ctx, x)
+func (v *portalSession) fetchDriverSession(ctx context.Context, x market.ID, driver uint64) (session, error) {
+	s, err := v.fetchChargingSession(ctx, x)
 	if err == nil && s.Driver != driver {
 		err = fmt.Errorf("session %x belongs to account %d, not to %d", x, s.Driver, driver)
 	}
@@ -145,10 +145,10 @@ func (d *Driver) Pay(ctx context.Context, x market.ID) (c Charging, _ error) {
 	if err != nil {
 		return c, err
 	}
-	s, err := v.sessionOf(ctx, x, a.Number)
+	s, err := v.fetchDriverSession(ctx, x, a.Number)
 	for err == nil && s.occupiesConnector() {
 		if err = sleep(ctx, sessionPollInterval); err == nil {
-			s, err = v.session(ctx, x)
+			s, err = v.fetchChargingSession(ctx, x)
 		}
 	}
 	if err == nil && s.State == sessionStopped {

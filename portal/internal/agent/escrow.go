@@ -26,8 +26,8 @@ type Escrow struct {
 	// Celsius is the maximum temperature. If a higher temperature is reported, the buyer keeps Penalty percent of the
 	// price.
 	Celsius, Penalty float64
-	// Payee is the account of the seller. If it is 0, the payee is the custodian of an existing parcel; for a new parcel
-	// the receipt must name the payee (Carrier.Payees).
+	// Payee is the account of the seller. If it is 0, the payee is the custodian of an existing parcel; for a new parcel,
+	// the consignee must name the payee on receiving it (Carrier.Payees).
 	Payee uint64
 }
 
@@ -73,10 +73,10 @@ func (e *Escrow) Place(ctx context.Context) (o ParcelOrder, _ error) {
 	if err != nil {
 		return o, err
 	}
-	if o, err = e.terms(ctx, v, a.Number); err != nil {
+	if o, err = e.resolveTerms(ctx, v, a.Number); err != nil {
 		return o, err
 	}
-	buyer, err := v.account(ctx, a.Number)
+	buyer, err := v.fetchAccount(ctx, a.Number)
 	if err != nil {
 		return o, err
 	}
@@ -93,9 +93,9 @@ func (e *Escrow) Place(ctx context.Context) (o ParcelOrder, _ error) {
 	return o, err
 }
 
-// terms checks the order against the ledger and determines its ID, payee and deposit.
-func (e *Escrow) terms(ctx context.Context, v *portalSession, buyer uint64) (o ParcelOrder, _ error) {
-	rules, err := v.parcelRules(ctx)
+// resolveTerms checks the order against the ledger and determines its ID, payee and deposit.
+func (e *Escrow) resolveTerms(ctx context.Context, v *portalSession, buyer uint64) (o ParcelOrder, _ error) {
+	rules, err := v.fetchParcelRules(ctx)
 	if err != nil {
 		return o, err
 	}
@@ -104,14 +104,14 @@ func (e *Escrow) terms(ctx context.Context, v *portalSession, buyer uint64) (o P
 		return o, err
 	}
 	ms := uint64(e.Within.Milliseconds())
-	o = ParcelOrder{Parcel: p.id, Payee: cmp.Or(e.Payee, p.Custodian), Deposit: (ms + hour - 1) / hour * rules.holdPrice}
+	o = ParcelOrder{Parcel: p.id, Payee: cmp.Or(e.Payee, p.Custodian), Deposit: (ms + msPerHour - 1) / msPerHour * rules.holdPrice}
 	switch {
 	case p.hasLiveEscrow:
 		return o, fmt.Errorf("account %d has already ordered this parcel: wait until %s, or use another parcel name",
 			p.escrow.Buyer, v.wallTime(p.escrow.Deadline).Format(time.RFC3339))
 	case p.Custodian != 0 && p.Custodian != o.Payee:
 		return o, fmt.Errorf("account %d has the parcel, not %d: check --payee and the parcel name", p.Custodian, o.Payee)
-	case !rules.sinceVersion5:
+	case !rules.isVersion5OrLater:
 		o.Payee, o.Warning = 0, "before rules version 5, an escrow has no payee and pays the first shipper: "+
 			"pass --payee with the receipt to check that account"
 	case ms > rules.escrowMS:

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	maxFrameSide = 4096 // bounds the memory for decoding
+	maxFrameSidePixels = 4096 // bounds the memory for decoding
 
-	// defaultFrameMS is the time between frames if a service names no interval.
-	defaultFrameMS = 2000
+	// defaultFrameIntervalMS is the time between frames if a service names no interval.
+	defaultFrameIntervalMS = 2000
 )
 
 // frameResolution decodes a whole image and returns the height of the largest 16:9 picture that fits into it.
@@ -24,8 +24,8 @@ func frameResolution(img []byte) (uint16, error) {
 	if err == nil && format != "jpeg" && format != "png" { // other packages may register more decoders
 		err = errors.New("its format is " + format)
 	}
-	if err == nil && max(c.Width, c.Height) > maxFrameSide {
-		return 0, fmt.Errorf("a frame of %dx%d pixels exceeds the limit of %d per side", c.Width, c.Height, maxFrameSide)
+	if err == nil && max(c.Width, c.Height) > maxFrameSidePixels {
+		return 0, fmt.Errorf("a frame of %dx%d pixels exceeds the limit of %d per side", c.Width, c.Height, maxFrameSidePixels)
 	}
 	if err == nil {
 		_, _, err = image.Decode(bytes.NewReader(img))

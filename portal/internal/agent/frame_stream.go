@@ -27,7 +27,7 @@ type frameStream struct {
 
 // streamState is the mutable state of a frameStream. Its times are values of the clock frameStream.elapsedMS.
 type streamState struct {
-	frames                    feed.Assembler
+	assembler                 feed.Assembler
 	lastFrameAt, subscribedAt uint64 // the arrival of the latest frame, and the start of the subscription
 	broker                    brokerInfo
 	listening, revoked        bool
@@ -97,8 +97,8 @@ func (s *streamState) isBlockedLocally() bool {
 func (x *frameStream) receive(part []byte, now uint64) {
 	var complete feed.Frame
 	x.update(func() {
-		if x.messageCount++; x.frames.Add(part, now) {
-			x.lastFrameAt, complete = x.elapsedMS(), x.frames.Latest
+		if x.messageCount++; x.assembler.Add(part, now) {
+			x.lastFrameAt, complete = x.elapsedMS(), x.assembler.Latest
 		}
 	})
 	if complete.Image != nil && x.onFrame != nil {
@@ -107,7 +107,7 @@ func (x *frameStream) receive(part []byte, now uint64) {
 }
 
 func (x *frameStream) listen(ctx context.Context, p *party, at brokerInfo) {
-	receive := func(_ paho.Client, m paho.Message) { x.receive(m.Payload(), p.clock()) }
+	receive := func(_ paho.Client, m paho.Message) { x.receive(m.Payload(), p.ledgerTimeNow()) }
 	subscribe := func(c paho.Client) {
 		if awaitSubscription(ctx, c, feed.Topic(x.camera, feed.Frames(x.service)), receive) {
 			x.update(func() { x.listening, x.subscribedAt = c.IsConnectionOpen(), x.elapsedMS() })
@@ -118,7 +118,7 @@ func (x *frameStream) listen(ctx context.Context, p *party, at brokerInfo) {
 		// the client may already have reconnected
 		x.update(func() { x.listening, x.interrupted = x.listening && c.IsConnectionOpen(), true })
 	}
-	onDial := func(err error) { x.update(func() { x.dialForbidden = errors.Is(err, errLocalBroker) }) }
+	onDial := func(err error) { x.update(func() { x.dialForbidden = errors.Is(err, errPrivateBrokerAddress) }) }
 	c := p.login(ctx, x.camera, at, reconnectQuickly, p.restrictDial(ctx, at, onDial), func(o *paho.ClientOptions) {
 		o.SetOnConnectHandler(subscribe).SetConnectionLostHandler(lost)
 	})

@@ -32,7 +32,7 @@ type Hardware struct {
 	// listed stay unchanged.
 	Attributes string
 
-	rekeyedID market.ID // set by identify
+	rekeyedID market.ID // set by lookUpID
 }
 
 // ID returns the device's ID. If Key has replaced the device's original key, the result is correct only after the
@@ -49,10 +49,10 @@ func (h *Hardware) ensureRegistered(ctx context.Context, c *client.Client, log *
 			return record, nil, fmt.Errorf("owner: %w", err)
 		}
 	}
-	if record, err = deviceOf(ctx, c, h.ID()); isNotFound(err) {
+	if record, err = fetchDevice(ctx, c, h.ID()); isNotFound(err) {
 		if err = h.register(ctx, c, owner, describe); err == nil {
 			log.Info("registered", "device", fmt.Sprintf("%x", h.ID()), "owner", owner.Number)
-			record, err = deviceOf(ctx, c, h.ID())
+			record, err = fetchDevice(ctx, c, h.ID())
 		}
 	}
 	switch {
@@ -91,7 +91,7 @@ func (h *Hardware) updateDetails(
 	return err
 }
 
-func deviceOf(ctx context.Context, c *client.Client, id market.ID) (d device, err error) {
+func fetchDevice(ctx context.Context, c *client.Client, id market.ID) (d device, err error) {
 	err = getWithRetry(ctx, c, fmt.Sprintf("/v1/devices/%x", id), &d)
 	return d, err
 }
@@ -116,7 +116,7 @@ func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client
 	} else if maker, err = c.Account(ctx, *h.Maker); err != nil {
 		err = fmt.Errorf("maker: %w", err)
 	} else if p.Model == (market.ID{}) {
-		p.Model, err = onlyModel(ctx, c, maker.Number)
+		p.Model, err = soleModelOf(ctx, c, maker.Number)
 	}
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client
 	return err
 }
 
-func onlyModel(ctx context.Context, c *client.Client, maker uint64) (market.ID, error) {
+func soleModelOf(ctx context.Context, c *client.Client, maker uint64) (market.ID, error) {
 	var models []market.ID
 	_, err := forEachItem(ctx, c, "/v1/models?limit=500", func(m struct {
 		Model id

@@ -18,9 +18,9 @@ const (
 	heartbeatPeriod = 100 * time.Millisecond
 	// stallThresholdMS is the threshold for stalls: a longer gap between two heartbeats counts as a stall.
 	stallThresholdMS = 250
-	// maxRecoveryMS caps the time that is allowed for queues to drain after a stall. Each recorded stall is extended by
-	// its own length, up to this cap.
-	maxRecoveryMS = 1000
+	// maxStallRecoveryMS caps the time that is allowed for queues to drain after a stall. Each recorded stall is extended
+	// by its own length, up to this cap.
+	maxStallRecoveryMS = 1000
 	// reconnectGraceMS is the time that a provider may need to reconnect to a broker that has restarted.
 	reconnectGraceMS = 10_000
 )
@@ -54,7 +54,7 @@ func (h *heartbeat) beat(reconnected bool) {
 	if reconnected {
 		h.stalls = addSpan(h.stalls, span{h.lastBeatAt, now + reconnectGraceMS})
 	} else if gap := now - h.lastBeatAt; gap > stallThresholdMS {
-		h.stalls = addSpan(h.stalls, span{h.lastBeatAt, now + min(gap, maxRecoveryMS)})
+		h.stalls = addSpan(h.stalls, span{h.lastBeatAt, now + min(gap, maxStallRecoveryMS)})
 	}
 	h.lastBeatAt = now
 }
@@ -72,7 +72,7 @@ func (h *heartbeat) stallsSince(from uint64) []span {
 
 // stallsExplainDelay reports whether the period, minus the stalls within it, is at most limitMS long.
 func (h *heartbeat) stallsExplainDelay(period span, limitMS uint64) bool {
-	return period.length()-overlap(h.stallsSince(period[0]), period) <= limitMS
+	return period.length()-overlapMS(h.stallsSince(period[0]), period) <= limitMS
 }
 
 // watchProcess records a heartbeat every heartbeatPeriod until ctx ends. It uses no network, so it detects only the
@@ -85,7 +85,7 @@ func (h *heartbeat) watchProcess(ctx context.Context) {
 
 // watchBroker records a heartbeat after each round trip to a broker, until ctx ends. It uses a separate connection, so
 // that its round trips cannot queue behind a provider's messages. Each round trip is a subscription request, because
-// the broker authorises subscriptions against the ledger just as it authorises frames.
+// the broker authorises subscriptions against the ledger just as it authorises frames, so the same stalls delay both.
 func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...func(*paho.ClientOptions)) {
 	broker, err := brokerURL(address)
 	if err != nil {

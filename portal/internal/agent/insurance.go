@@ -131,10 +131,10 @@ func (u *Covers) Report(ctx context.Context, value int64, unit uint16) (uint64, 
 		return 0, err
 	}
 	h := Hardware{Key: u.Key}
-	if err := h.identify(ctx, v.client); err != nil {
+	if err := h.lookUpID(ctx, v.client); err != nil {
 		return 0, err
 	}
-	d, err := deviceOf(ctx, v.client, h.ID())
+	d, err := fetchDevice(ctx, v.client, h.ID())
 	if isNotFound(err) {
 		return 0, fmt.Errorf("no device is registered with this key (device ID %x)", h.ID())
 	}

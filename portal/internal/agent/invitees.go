@@ -21,7 +21,7 @@ type invitee struct {
 	Keys []hash `json:"keys"`
 	// Payment is the signed transfer of the tokens, once the payment has started.
 	Payment []byte `json:"payment,omitempty"`
-	// Paying is set only in files from earlier releases, which did not store Payment. It is the ledger time in ms by
+	// Paying is set only in files from earlier releases, which did not store Payment. Paying is the ledger time in ms by
 	// which the payment has either executed or expired.
 	Paying uint64 `json:"paying,omitempty,string"`
 	Paid   bool   `json:"paid,omitempty"`

@@ -25,7 +25,7 @@ func (m *Maker) connect(ctx context.Context, name string) (v *portalSession, a *
 		return nil, nil, model, err
 	}
 	if name == "" {
-		model, err = onlyModel(ctx, v.client, a.Number)
+		model, err = soleModelOf(ctx, v.client, a.Number)
 	} else if model, err = ParseID(name); err != nil {
 		sum := sha256.Sum256(fmt.Appendf(nil, "edgebft/model/v1/%d/%s", a.Number, name))
 		model, err = market.ID(sum[:16]), nil
@@ -82,7 +82,7 @@ func (m *Maker) Certify(ctx context.Context, name string, device market.Key) (*D
 	if err != nil {
 		return nil, err
 	}
-	d := &DeviceCertificate{chain: v.Chain, model: model, key: device}
+	d := &DeviceCertificate{chainID: v.Chain, model: model, key: device}
 	d.signature = market.Sig(auth.RealApp().Sign(m.Key, d.signedMessage()))
 	return d, d.check(ctx, v.client, device)
 }

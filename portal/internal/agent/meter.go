@@ -73,14 +73,14 @@ type (
 )
 
 // reportWindowMS is the longest time for which a trading slot accepts meter reports after it has closed for orders.
-const reportWindowMS = 24 * hour
+const reportWindowMS = 24 * msPerHour
 
 // household is the state of a running Meter.
 type household struct {
 	*Meter
 	*portalSession
-	log           *slog.Logger
-	meter, trader *client.Account
+	log                         *slog.Logger
+	meterAccount, traderAccount *client.Account
 	// reportDeadlines maps each slot that needs a report to the deadline for that report.
 	reportDeadlines map[uint64]uint64
 	// slotsWithCollateral holds the slots whose collateral stays locked until the meter reports.
@@ -114,24 +114,24 @@ func (h *household) loadState(ctx context.Context) (err error) {
 	if h.portalSession, err = awaitPortal(ctx, h.Portal, h.log); err != nil {
 		return err
 	}
-	if err := h.identify(ctx, h.client); err != nil {
+	if err := h.lookUpID(ctx, h.client); err != nil {
 		return err
 	}
-	if h.meter, err = h.loginWithRole(ctx, h.Key, roleMeter); err != nil {
+	if h.meterAccount, err = h.loginWithRole(ctx, h.Key, roleMeter); err != nil {
 		return err
 	}
-	h.trader = h.meter
+	h.traderAccount = h.meterAccount
 	if h.Owner != nil {
-		_, h.trader, err = h.ensureRegistered(ctx, h.client, h.log, func() ([]byte, error) {
+		_, h.traderAccount, err = h.ensureRegistered(ctx, h.client, h.log, func() ([]byte, error) {
 			return describeWithoutReadings(h.Chain, h.ID(), cmp.Or(h.Title, "Electricity meter"))
 		})
-	} else if d, missing := deviceOf(ctx, h.client, h.ID()); missing == nil {
+	} else if d, missing := fetchDevice(ctx, h.client, h.ID()); missing == nil {
 		err = fmt.Errorf("the meter is a device that reports for account %d: provide that owner's key to place orders", d.Owner)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = forEachItem(ctx, h.client, fmt.Sprintf("/v1/accounts/%d/orders?limit=500", h.trader.Number), func(o order) {
+	_, err = forEachItem(ctx, h.client, fmt.Sprintf("/v1/accounts/%d/orders?limit=500", h.traderAccount.Number), func(o order) {
 		if o.Market == h.Market && !o.Metered {
 			h.reportDeadlines[o.Slot] = h.Time + reportWindowMS
 			if o.Collateral != 0 {
@@ -144,7 +144,7 @@ func (h *household) loadState(ctx context.Context) (err error) {
 
 // poll places orders in new slots, and reports on the slots that have ended.
 func (h *household) poll(ctx context.Context) error {
-	now, err := h.now(ctx)
+	now, err := h.fetchLedgerTime(ctx)
 	if err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (h *household) poll(ctx context.Context) error {
 			return s.Slot == n
 		})
 		if over {
-			if err := logRejection(h.log, "cannot report on a slot", h.report(ctx, n)); err != nil {
+			if err := logRejection(h.log, "cannot report on a slot", h.submitReport(ctx, n)); err != nil {
 				return err
 			}
 		}
@@ -181,7 +181,7 @@ func (h *household) poll(ctx context.Context) error {
 
 // fetchOrder returns the household's order in a slot, or the zero value if it has none.
 func (h *household) fetchOrder(ctx context.Context, slot uint64) (o order, err error) {
-	if err = getWithRetry(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots/%d/orders/%d", h.Market, slot, h.trader.Number), &o); isNotFound(err) {
+	if err = getWithRetry(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots/%d/orders/%d", h.Market, slot, h.traderAccount.Number), &o); isNotFound(err) {
 		return o, nil
 	}
 	return o, err
@@ -220,7 +220,7 @@ func (h *household) placeOrder(ctx context.Context, s *tradingSlot) error {
 			return err
 		}
 	}
-	if _, err := h.trader.Send(ctx, p); err != nil {
+	if _, err := h.traderAccount.Send(ctx, p); err != nil {
 		return err
 	}
 	if trade.Collateral != 0 {
@@ -231,13 +231,13 @@ func (h *household) placeOrder(ctx context.Context, s *tradingSlot) error {
 	return nil
 }
 
-// canAffordCollateral reports whether the seller can lock the collateral, and whether the meter can pay the fees for
-// the reports that release the collateral. It logs a lack of funds.
+// canAffordCollateral reports whether the seller can lock the collateral and the meter can pay the fees for the reports
+// that release it. It logs a lack of funds.
 func (h *household) canAffordCollateral(ctx context.Context, collateral uint64) (bool, error) {
-	needs := map[uint64]uint64{h.trader.Number: collateral + uint64(h.trader.Fee())}
-	needs[h.meter.Number] += uint64(h.trader.Fee()) * uint64(len(h.slotsWithCollateral)+1)
+	needs := map[uint64]uint64{h.traderAccount.Number: collateral + uint64(h.traderAccount.Fee())}
+	needs[h.meterAccount.Number] += uint64(h.traderAccount.Fee()) * uint64(len(h.slotsWithCollateral)+1)
 	for _, number := range slices.Sorted(maps.Keys(needs)) {
-		x, err := h.account(ctx, number)
+		x, err := h.fetchAccount(ctx, number)
 		if err != nil {
 			return false, err
 		}
@@ -250,16 +250,16 @@ func (h *household) canAffordCollateral(ctx context.Context, collateral uint64) 
 	return true, nil
 }
 
-// report submits the meter's report for a slot: how much of the traded energy was actually metered. The household
+// submitReport submits the meter's report for a slot: how much of the traded energy was actually metered. The household
 // settles any further energy with its grid supplier.
-func (h *household) report(ctx context.Context, slot uint64) error {
+func (h *household) submitReport(ctx context.Context, slot uint64) error {
 	o, err := h.fetchOrder(ctx, slot)
 	if err != nil || o.Metered || o == (order{}) {
 		return err
 	}
 	_, flowed := h.Profile(slotStart(slot), h.Length)
 	wh := max(min(int64(flowed), int64(o.Sell.FilledWh)), -int64(o.Buy.FilledWh))
-	if _, err := h.meter.Send(ctx, &market.MeterDeliver{Market: h.Market, Slot: slot, Wh: int32(wh)}); err != nil {
+	if _, err := h.meterAccount.Send(ctx, &market.MeterDeliver{Market: h.Market, Slot: slot, Wh: int32(wh)}); err != nil {
 		return err
 	}
 	if o, err = h.fetchOrder(ctx, slot); err != nil {

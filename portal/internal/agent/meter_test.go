@@ -25,7 +25,7 @@ func TestMeterOffersOnlyWithCollateral(t *testing.T) {
 		{4, poorAccount, []uint64{0}, ""},
 	} {
 		d := newTier2Fixture(t, c.rules)
-		d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 7200, Gate: hour, Cap: 40})
+		d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 7200, Gate: msPerHour, Cap: 40})
 		var locked []uint64
 		var log strings.Builder
 		h := &household{
@@ -45,7 +45,7 @@ func TestMeterOffersOnlyWithCollateral(t *testing.T) {
 
 func TestSlotsRejectsAnotherOperatorsMarket(t *testing.T) {
 	d := newTier2Fixture(t, 5)
-	d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 1, Gate: hour})
+	d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 1, Gate: msPerHour})
 	s := Slots{User: *d.user(strangerAccount), Schedule: Schedule{Market: 1, Length: time.Hour}}
 	require.ErrorContains(t, s.Run(t.Context()), "another operator")
 }
@@ -62,7 +62,7 @@ func TestMeterKeepsTheFirstPriceBandAsItsLimit(t *testing.T) {
 	}
 	require.NoError(t, h.loadState(t.Context()))
 	for i, band := range [][2]uint32{{0, 40}, {0, 4000}, {30, 40}, {10, 40}} {
-		d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 7200 * uint64(i+1), Gate: hour, Floor: band[0], Cap: band[1]})
+		d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 7200 * uint64(i+1), Gate: msPerHour, Floor: band[0], Cap: band[1]})
 		require.NoError(t, h.poll(t.Context()))
 	}
 	require.Equal(t, []uint32{20, 20}, prices)

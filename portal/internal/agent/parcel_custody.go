@@ -19,8 +19,8 @@ var errNoRecipient = errors.New("the parcel has no escrow; specify the recipient
 type custody struct {
 	*carrierSession
 	parcel
-	// history lists the input events that concern this parcel. eventIndex is the index of the event being processed.
-	history    []*epcis.Event
+	// events lists the input events that concern this parcel. eventIndex is the index of the event being processed.
+	events     []*epcis.Event
 	eventIndex int
 	// These two indexes into history prevent a second run from sending old events that the first run skipped.
 	// indexAfterShipping points just past the last shipping event that the ledger already has. custodyStartIndex points
@@ -62,7 +62,7 @@ func (c *custody) commission(e *epcis.Event, s *parcelStep) error {
 	}
 	s.anchor.ReadPoint, s.Cost = c.Carrier.Sensor, c.rules.holdPrice
 	c.Custodian, c.parcel.Sensor = c.ownAccount.Number, c.Carrier.Sensor
-	if c.rules.sinceVersion5 && !e.Packs() && s.anchor.EpcCount == 0 {
+	if c.rules.isVersion5OrLater && !e.Packs() && s.anchor.EpcCount == 0 {
 		return nil // since rules version 5, the first packing event can set the contents later
 	}
 	return c.setContents(&s.anchor)
@@ -71,7 +71,7 @@ func (c *custody) commission(e *epcis.Event, s *parcelStep) error {
 // setContents sets the parcel's contents in the transaction. The ledger accepts the contents only once, so setContents
 // combines the items of all packing events up to the next shipping event.
 func (c *custody) setContents(a *market.EpcisAnchor) (err error) {
-	a.EpcCount, a.EpcRoot, err = epcis.Packed(c.history[c.eventIndex:])
+	a.EpcCount, a.EpcRoot, err = epcis.Packed(c.events[c.eventIndex:])
 	c.EpcCount, c.EpcRoot = a.EpcCount, hash(a.EpcRoot)
 	return err
 }
@@ -87,7 +87,7 @@ func (c *custody) pack(e *epcis.Event, s *parcelStep) error {
 		return fmt.Errorf("%w: the parcel is in transit to account %d", epcis.ErrRepacking, c.Receiver)
 	case c.EpcCount != 0:
 		return &eventSkip{reason: fmt.Sprintf("the contents are recorded only once (items: %d)", c.EpcCount)}
-	case !c.rules.sinceVersion5:
+	case !c.rules.isVersion5OrLater:
 		return &eventSkip{reason: "before rules version 5, contents are recorded only together with the commissioning"}
 	}
 	if c.Receiver == 0 {
@@ -195,10 +195,10 @@ func (c *custody) checkShipper() error {
 	return nil
 }
 
-// holdsShippingDocument reports whether the consignee has a shipping document for this parcel that names the shipper
-// and whose hash is anchored in the ledger. The ledger stores only the document's hash, so the consignee must have
-// received the document from the seller. The hash alone does not identify the seller, because another account can copy
-// it from a pending transaction.
+// holdsShippingDocument reports whether the consignee has a shipping document for this parcel. The document must name
+// the shipper, and its hash must be anchored in the ledger. The ledger stores only the document's hash, so the
+// consignee must have received the document from the seller. The hash alone does not identify the seller, because
+// another account can copy it from a pending transaction.
 func (c *custody) holdsShippingDocument() bool {
 	shipper := epcis.AccountURI(c.Chain, c.escrow.Shipper)
 	files, _ := os.ReadDir(c.documentDir) // ignore errors: an unreadable document counts as absent
@@ -209,7 +209,7 @@ func (c *custody) holdsShippingDocument() bool {
 		events, _ := ReadEvents(filepath.Join(c.documentDir, f.Name()))
 		for i := range events {
 			e, a := &events[i], &events[i].Anchor
-			if a.BizStep == market.Shipping && a.Parent == c.history[c.eventIndex].Anchor.Parent &&
+			if a.BizStep == market.Shipping && a.Parent == c.events[c.eventIndex].Anchor.Parent &&
 				c.anchoredHashes[a.EventHash] && e.ReadPoint == shipper {
 				return true
 			}

@@ -13,13 +13,13 @@ import (
 
 // parcelRules are the ledger's parameters for parcels. They are all zero before rules version 5.
 type parcelRules struct {
-	sinceVersion5       bool
+	isVersion5OrLater   bool
 	holdPrice, escrowMS uint64
 }
 
-func (v *portalSession) parcelRules(ctx context.Context) (r parcelRules, err error) {
+func (v *portalSession) fetchParcelRules(ctx context.Context) (r parcelRules, err error) {
 	version, err := fetchParam(ctx, v.client, market.RulesVersion)
-	if r.sinceVersion5 = version >= 5; err != nil || !r.sinceVersion5 {
+	if r.isVersion5OrLater = version >= 5; err != nil || !r.isVersion5OrLater {
 		return r, err
 	}
 	if r.holdPrice, err = fetchParam(ctx, v.client, market.HoldPrice); err == nil {
@@ -48,7 +48,7 @@ type shipment struct {
 	Excursions                       uint32
 }
 
-func (v *portalSession) shipment(ctx context.Context, parcel market.ID) (s shipment, err error) {
+func (v *portalSession) fetchShipment(ctx context.Context, parcel market.ID) (s shipment, err error) {
 	if err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/parcels/%x/shipment", parcel), &s); isNotFound(err) {
 		return s, nil
 	}
@@ -73,7 +73,7 @@ func (v *portalSession) findParcel(ctx context.Context, party uint64, names ...s
 		if err := getWithRetry(ctx, v.client, fmt.Sprintf("/v1/parcels/%x", x), &p); err != nil && !isNotFound(err) {
 			return best, err
 		}
-		if p.escrow, err = v.shipment(ctx, x); err != nil {
+		if p.escrow, err = v.fetchShipment(ctx, x); err != nil {
 			return best, err
 		}
 		p.hasLiveEscrow = p.escrow.State == "locked" && v.Time < p.escrow.Deadline
@@ -107,7 +107,7 @@ func (v *portalSession) checkNamedAccount(ctx context.Context, flag string, numb
 	if number == 0 {
 		return nil
 	}
-	_, err := v.account(ctx, number)
+	_, err := v.fetchAccount(ctx, number)
 	if isNotFound(err) {
 		return fmt.Errorf("account %d does not exist: check %s", number, flag)
 	}

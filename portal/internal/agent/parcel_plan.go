@@ -48,12 +48,12 @@ func (w *carrierSession) plan(ctx context.Context, list Events) (steps []parcelS
 			continue
 		}
 		if parcels[x] == nil {
-			parcels[x] = &custody{carrierSession: w, history: histories[x], anchoredHashes: make(map[market.Hash]bool)}
+			parcels[x] = &custody{carrierSession: w, events: histories[x], anchoredHashes: make(map[market.Hash]bool)}
 			if err := parcels[x].load(ctx, contents[x]); err != nil {
 				return nil, err
 			}
 		}
-		more, err := parcels[x].steps(e)
+		more, err := parcels[x].planSteps(e)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (w *carrierSession) checkFunds(ctx context.Context, steps []parcelStep) err
 			ids, fees = ids+steps[i].Cost, fees+uint64(w.ownAccount.Fee())
 		}
 	}
-	x, err := w.account(ctx, w.ownAccount.Number)
+	x, err := w.fetchAccount(ctx, w.ownAccount.Number)
 	if err == nil && x.Balance < ids+fees {
 		return fmt.Errorf("account %d has %d tokens and needs %d (%d for new parcel IDs, %d in fees): add funds",
 			w.ownAccount.Number, x.Balance, ids+fees, ids, fees)
@@ -90,12 +90,12 @@ func (w *carrierSession) checkFunds(ctx context.Context, steps []parcelStep) err
 func (c *custody) load(ctx context.Context, onlyContents bool) (err error) {
 	var names []string
 	has := make(map[market.BizStep]bool)
-	for _, e := range c.history {
+	for _, e := range c.events {
 		names, has[e.Anchor.BizStep] = append(names, e.Parcel), true
 	}
 	// A pallet may hold thousands of items that are only commissioned and packed. Do not look up these items at the
 	// portal.
-	measured := slices.ContainsFunc(c.history, func(e *epcis.Event) bool { return e.Tenths != nil })
+	measured := slices.ContainsFunc(c.events, func(e *epcis.Event) bool { return e.Tenths != nil })
 	if !onlyContents || measured || has[market.Shipping] || has[market.Receiving] {
 		if c.parcel, err = c.findParcel(ctx, c.ownAccount.Number, names...); err != nil {
 			return err
@@ -112,7 +112,7 @@ func (c *custody) load(ctx context.Context, onlyContents bool) (err error) {
 	case has[market.Shipping]:
 	case !has[market.Commissioning]:
 		c.skipAllReason = &eventSkip{reason: "the ledger has no parcel or order with this name"}
-	case c.history[0].TradeItem():
+	case c.events[0].TradeItem():
 		c.skipAllReason = &eventSkip{reason: "a trade item becomes a parcel only when it is ordered or shipped"}
 	}
 	return nil
@@ -130,7 +130,7 @@ func (c *custody) loadEvents(ctx context.Context) error {
 			creation = market.Hash(e.EventHash)
 		}
 	})
-	for i, e := range c.history {
+	for i, e := range c.events {
 		h, step := e.Anchor.EventHash, e.Anchor.BizStep
 		if c.anchoredHashes[h] && step == market.Shipping {
 			c.indexAfterShipping = i + 1
@@ -150,9 +150,9 @@ func impliedCommissioningHash(shipping market.Hash) market.Hash {
 	return sha256.Sum256(append(shipping[:], "commissioning"...))
 }
 
-// steps returns the steps for the parcel's next event.
-func (c *custody) steps(e *epcis.Event) (steps []parcelStep, _ error) {
-	for c.history[c.eventIndex] != e {
+// planSteps returns the steps for the parcel's next event.
+func (c *custody) planSteps(e *epcis.Event) (steps []parcelStep, _ error) {
+	for c.events[c.eventIndex] != e {
 		c.eventIndex++
 	}
 	anchors := e.Anchors()

@@ -230,7 +230,7 @@ func TestReceiptWithoutPayeeNeedsTheSellersDocument(t *testing.T) {
 	}
 	// copyHash lets the stranger ship the pallet with the hash of a document that the buyer holds.
 	copyHash := func(d *tier2Fixture, dir, name string, author uint64) {
-		text, events, err := trip(d, author, name, dir).event(epcis.AccountURI(7, author), market.Shipping, time.Now(), 0)
+		text, events, err := trip(d, author, name, dir).buildEvent(epcis.AccountURI(7, author), market.Shipping, time.Now(), 0)
 		require.NoError(d, err)
 		require.NoError(d, os.WriteFile(filepath.Join(dir, "shipping.json"), text, 0o600))
 		require.NoError(d, d.anchor(strangerAccount, Carrier{}, "commissioning P"))

@@ -33,8 +33,8 @@ func (s *status) locateBroker(at brokerInfo) brokerInfo {
 	return at
 }
 
-// bindsPasswords reports whether a broker is known to accept passwords that are bound to its address.
-func (s *status) bindsPasswords(ctx context.Context, c *client.Client, at brokerInfo) (bool, error) {
+// acceptsBoundPasswords reports whether a broker is known to accept passwords that are bound to its address.
+func (s *status) acceptsBoundPasswords(ctx context.Context, c *client.Client, at brokerInfo) (bool, error) {
 	if s.hostsBroker(at) {
 		return s.Broker.BoundPasswords, nil
 	}
@@ -56,7 +56,7 @@ func (s *buyerSession) password(at brokerInfo) (seal.Secret, error) {
 	if b := s.portalStatus.Broker; s.portalStatus.hostsBroker(at) && b.AccountPasswords && !b.BoundPasswords {
 		at.address = ""
 	}
-	return feed.AccountPassword(own, broker, s.chain, s.account.Number, at.address)
+	return feed.AccountPassword(own, broker, s.chainID, s.account.Number, at.address)
 }
 
 // credential returns the encrypted password to attach to a purchase. Older brokers need it, because they cannot derive
@@ -65,7 +65,7 @@ func (s *buyerSession) password(at brokerInfo) (seal.Secret, error) {
 // It returns nil if the purchase extends a running grant and the broker can derive passwords. The grant then keeps its
 // old password, which an MQTT client may be using. An account that has replaced its key always gets a new credential.
 func (s *buyerSession) credential(ctx context.Context, topic market.ID, at brokerInfo) ([]byte, error) {
-	end, err := s.accessEnd(ctx, topic)
+	end, err := s.fetchAccessExpiry(ctx, topic)
 	if err != nil && !isNotFound(err) {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (s *buyerSession) credential(ctx context.Context, topic market.ID, at broke
 		return nil, err
 	}
 	if end > s.portalStatus.Time && buyer.Keys.First == (hash{}) {
-		if derives, err := s.portalStatus.bindsPasswords(ctx, s.client, at); derives || err != nil {
+		if derives, err := s.portalStatus.acceptsBoundPasswords(ctx, s.client, at); derives || err != nil {
 			return nil, err
 		}
 	}
@@ -86,7 +86,7 @@ func (s *buyerSession) credential(ctx context.Context, topic market.ID, at broke
 	if err != nil {
 		return nil, err
 	}
-	return seal.Seal(broker, seal.Credential(s.chain, topic, s.account.Number), secret)
+	return seal.Seal(broker, seal.Credential(s.chainID, topic, s.account.Number), secret)
 }
 
 // secretOf returns the secret for logging in under a grant. It prefers the access key won at auction, which is valid
@@ -99,7 +99,7 @@ func (s *buyerSession) secretOf(ctx context.Context, g grant, at brokerInfo) (se
 	if err != nil {
 		return seal.Secret{}, err
 	}
-	derives, err := s.portalStatus.bindsPasswords(ctx, s.client, at)
+	derives, err := s.portalStatus.acceptsBoundPasswords(ctx, s.client, at)
 	if err != nil {
 		return seal.Secret{}, err
 	}
@@ -115,14 +115,14 @@ func (s *buyerSession) secretOf(ctx context.Context, g grant, at brokerInfo) (se
 	return s.password(at)
 }
 
-// addresses returns the broker address to dial, and the address that login passes are bound to, if any.
-func (s *brokerClient) addresses(ctx context.Context) (dial, bound string, err error) {
+// dialAndBoundAddresses returns the broker address to dial, and the address that login passes are bound to, if any.
+func (s *brokerClient) dialAndBoundAddresses(ctx context.Context) (dial, bound string, err error) {
 	var portal status
 	if err := getWithRetry(ctx, s.client, "/v1/status", &portal); err != nil {
 		return "", "", err
 	}
 	at := portal.locateBroker(s.brokerInfo)
-	if binds, err := portal.bindsPasswords(ctx, s.client, at); !binds {
+	if binds, err := portal.acceptsBoundPasswords(ctx, s.client, at); !binds {
 		return at.address, "", err
 	}
 	return at.address, at.address, nil

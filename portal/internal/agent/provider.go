@@ -30,8 +30,8 @@ type Provider struct {
 	Key    [32]byte
 	Device market.ID
 	// Price is the price of an epoch, and Stake is the stake for each service. If Stake is 0, the provider stakes the
-	// amount that the client requires, up to ten times the price; the cap limits the loss to a client that colludes with
-	// an auditor. If the account has too little free stake, the provider deposits the difference from its balance.
+	// amount that the client requires, up to ten times the price; the cap limits the provider's loss if a client colludes
+	// with an auditor. If the account has too little free stake, the provider deposits the difference from its balance.
 	Price, Stake uint64
 	// Auditor, if not 0, restricts new offers to services that name this auditor.
 	Auditor uint64
@@ -75,15 +75,15 @@ type provider struct {
 	*party
 	csv *readingsCSV // nil if nothing is saved
 
-	firstOffer chan struct{} // closed once there is an offer
+	firstOfferMade chan struct{} // closed once there is an offer
 	// offerSentOrEnded is true for a service if the provider has sent an offer, or its offer has ended. During this run,
-	// the provider offers for that service again only through provider.retries. An entry with the value false means that
-	// the provider has declined the service and has already logged why.
+	// the provider offers for that service again only through provider.offerRetries. An entry with the value false means
+	// that the provider has declined the service and has already logged why.
 	offerSentOrEnded map[id]bool
-	// retries holds the services in which an offer ended because its epochs went unpaid.
-	retries map[id]offerRetry
-	// auditors caches the auditor of each service in which this provider has lost stake.
-	auditors map[id]uint64
+	// offerRetries holds the services in which an offer ended because its epochs went unpaid.
+	offerRetries map[id]offerRetry
+	// auditorByService caches the auditor of each service in which this provider has lost stake.
+	auditorByService map[id]uint64
 	// awaitsStakeUnlock is set if the provider has postponed an offer until some locked stake unlocks, which will happen
 	// shortly.
 	awaitsStakeUnlock bool
@@ -101,9 +101,9 @@ type provider struct {
 
 func newProvider(p *Provider, party *party) *provider {
 	return &provider{
-		Provider: p, party: party, firstOffer: make(chan struct{}), offerSentOrEnded: make(map[id]bool),
-		retries:  make(map[id]offerRetry),
-		auditors: make(map[id]uint64), sensorArrivals: arrivalTimes{elapsedMS: newStopwatch()},
+		Provider: p, party: party, firstOfferMade: make(chan struct{}), offerSentOrEnded: make(map[id]bool),
+		offerRetries:     make(map[id]offerRetry),
+		auditorByService: make(map[id]uint64), sensorArrivals: arrivalTimes{elapsedMS: newStopwatch()},
 	}
 }
 
@@ -131,11 +131,11 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if w.servesCameras = p.Resolution != 0; w.servesCameras {
-		w.deviceForHire = true
-		w.checkPosition(ctx)
+		w.offersOwnDevice = true
+		w.warnIfNoPosition(ctx)
 		both, ctx := errgroup.WithContext(ctx)
 		both.Go(func() error { return w.syncClock(ctx) })
-		both.Go(func() error { return w.follow(ctx) })
+		both.Go(func() error { return w.followServices(ctx) })
 		both.Go(func() error { return w.provideFrames(ctx) })
 		return both.Wait()
 	}
@@ -150,12 +150,12 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if w.deviceForHire {
+	if w.offersOwnDevice {
 		both.Go(func() error { return w.measureSensor(ctx) })
 	}
-	both.Go(func() error { return w.follow(ctx) })
+	both.Go(func() error { return w.followServices(ctx) })
 	both.Go(func() error { return w.syncClock(ctx) })
-	both.Go(func() error { return w.provide(ctx, readings) })
+	both.Go(func() error { return w.provideReadings(ctx, readings) })
 	return both.Wait()
 }
 
@@ -167,11 +167,11 @@ func (w *provider) syncClock(ctx context.Context) error {
 	})
 }
 
-// provide publishes readings while this account is an active provider.
-func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
+// provideReadings publishes readings while this account is an active provider.
+func (w *provider) provideReadings(ctx context.Context, readings <-chan float64) error {
 	for waiting := true; waiting; {
 		select {
-		case <-w.firstOffer:
+		case <-w.firstOfferMade:
 			waiting = false
 		case <-readings:
 		case <-ctx.Done():
@@ -223,14 +223,14 @@ func (w *provider) recordReading(v float64) (publish bool) {
 	return publish
 }
 
-// follow makes offers and tracks the active provider of each service. Shortly before an epoch ends, it anchors the
-// readings published in that epoch.
-func (w *provider) follow(ctx context.Context) error {
+// followServices makes offers and tracks the active provider of each service. Shortly before an epoch ends, it anchors
+// the readings published in that epoch.
+func (w *provider) followServices(ctx context.Context) error {
 	applied, err := w.refreshOffers(ctx)
 	if err != nil {
 		return ignoreCancellation(ctx, err)
 	}
-	if len(w.retries) == 0 && !w.hasOffered() {
+	if len(w.offerRetries) == 0 && !w.hasOffered() {
 		kind := "these readings (camera frames need --resolution)"
 		if w.servesCameras {
 			kind = "these camera frames"
@@ -249,7 +249,7 @@ func (w *provider) follow(ctx context.Context) error {
 		due, at := w.nextAnchor()
 		var alarm <-chan time.Time
 		if due != nil {
-			alarm = afterLedgerTime(w.clock(), at)
+			alarm = afterLedgerTime(w.ledgerTimeNow(), at)
 		}
 		select {
 		case e := <-events:
@@ -257,7 +257,7 @@ func (w *provider) follow(ctx context.Context) error {
 				w.notifyVerdict(ctx, &e)
 			}
 			if e.Type == "offerWithdrawn" && e.Account == w.account.Number {
-				w.announceUnlock(ctx, e.Object)
+				w.logUnlockTime(ctx, e.Object)
 			}
 			if e.Type == client.Resync || w.isAffectedBy(&e) {
 				if _, err := w.refreshOffers(ctx); err != nil {
@@ -270,8 +270,8 @@ func (w *provider) follow(ctx context.Context) error {
 				return ignoreCancellation(ctx, err)
 			}
 		case <-alarm:
-			if w.clock() >= at {
-				w.anchor(ctx, due)
+			if w.ledgerTimeNow() >= at {
+				w.anchorReadings(ctx, due)
 			}
 		case <-ctx.Done():
 			return nil
@@ -286,7 +286,7 @@ func (w *provider) isAffectedBy(e *client.Event) bool {
 	service, _ := ParseID(e.Object)
 	return involved(e.Account) || involved(e.Counterparty) ||
 		w.offerSentOrEnded[id(service)] && e.Type == "providerSelected" ||
-		w.deviceForHire && e.Type == "servicePosted"
+		w.offersOwnDevice && e.Type == "servicePosted"
 }
 
 // ignoreCancellation returns nil if ctx has ended, and otherwise err.
@@ -299,7 +299,7 @@ func ignoreCancellation(ctx context.Context, err error) error {
 
 func (w *provider) hasOffered() bool {
 	select {
-	case <-w.firstOffer:
+	case <-w.firstOfferMade:
 		return true
 	default:
 		return false
@@ -331,9 +331,9 @@ func (w *provider) nextAnchor() (next *providedService, at uint64) {
 	return next, at
 }
 
-func (w *provider) anchor(ctx context.Context, t *providedService) {
+func (w *provider) anchorReadings(ctx context.Context, t *providedService) {
 	w.mu.Lock()
-	p, epoch := t.anchor(market.ID(t.Service), t.Epoch, t.EpochMS), t.Epoch
+	p, epoch := t.buildAnchor(market.ID(t.Service), t.Epoch, t.EpochMS), t.Epoch
 	t.readingAccumulator = readingAccumulator{}
 	t.Epoch++
 	t.NextEdge += uint64(t.EpochMS)
@@ -386,7 +386,7 @@ func (w *provider) notifyVerdict(ctx context.Context, e *client.Event) {
 		return
 	}
 	if x.Verdict == market.Pass {
-		// A bonus never empties the treasury. If the treasury is empty, no bonus can therefore have been paid.
+		// Paying a bonus never empties the treasury, so an empty treasury means that no bonus was paid.
 		x.Bonus = totals.Pots["kitty"] != "0"
 		// Since rules version 5, a bonus is paid only from the service's own bonus pool.
 		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.servesCameras || s.BonusPool != 0)

@@ -19,8 +19,8 @@ import (
 
 const newImageRemedy = "start the camera, and make each image differ from the previous one"
 
-// frameInterval is the agreed time between two frames in ms.
-func (s *service) frameInterval() uint64 { return cmp.Or(s.IntervalMS, defaultFrameMS) }
+// frameIntervalMS is the agreed time between two frames in ms.
+func (s *service) frameIntervalMS() uint64 { return cmp.Or(s.IntervalMS, defaultFrameIntervalMS) }
 
 // capture returns the next frame and its capture time in ledger time.
 func (w *provider) capture(ctx context.Context) ([]byte, uint64, error) {
@@ -32,7 +32,7 @@ func (w *provider) capture(ctx context.Context) ([]byte, uint64, error) {
 	if err == nil && len(img) > feed.MaxFrameSize {
 		err = fmt.Errorf("a frame of %d bytes exceeds the limit of %d; compress it more", len(img), feed.MaxFrameSize)
 	}
-	now := w.clock()
+	now := w.ledgerTimeNow()
 	return img, now - min(now, uint64(max(0, time.Since(at).Milliseconds()))), err
 }
 
@@ -55,7 +55,7 @@ func (p *Provider) CheckCamera(ctx context.Context) error {
 // provideFrames publishes frames for the services whose active provider is this account.
 func (w *provider) provideFrames(ctx context.Context) error {
 	select {
-	case <-w.firstOffer:
+	case <-w.firstOfferMade:
 	case <-ctx.Done():
 		return nil
 	}
@@ -105,7 +105,7 @@ func (w *provider) shortestInterval() time.Duration {
 	defer w.mu.Unlock()
 	ms := uint64(math.MaxUint32)
 	for _, t := range w.providedServices {
-		ms = min(ms, t.frameInterval())
+		ms = min(ms, t.frameIntervalMS())
 	}
 	return time.Duration(ms) * time.Millisecond
 }
@@ -122,7 +122,7 @@ func (w *provider) servicesNeedingFrame(sent map[market.ID]time.Time, now time.T
 		}
 	}
 	for id, t := range w.providedServices {
-		if uint64(now.Sub(sent[id]).Milliseconds()) >= t.frameInterval()/2 {
+		if uint64(now.Sub(sent[id]).Milliseconds()) >= t.frameIntervalMS()/2 {
 			due = append(due, id)
 		}
 	}

@@ -61,7 +61,7 @@ func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testi
 		w.mu.Unlock()
 		for i := range 3 {
 			frames <- []byte{byte(i)}
-			require.NoError(t, sleep(t.Context(), defaultFrameMS*time.Millisecond))
+			require.NoError(t, sleep(t.Context(), defaultFrameIntervalMS*time.Millisecond))
 		}
 		require.Len(t, published, 6)
 		require.Empty(t, logged)
@@ -86,10 +86,10 @@ func TestWarningsOfAnEmptyDistrictAndAMissingPosition(t *testing.T) {
 	p, err := newParty(t.Context(), s.url, seedOf(3), s.cameras[3], "provider", slog.New(slog.NewTextHandler(&out, nil)))
 	require.NoError(t, err)
 	w := &provider{party: p}
-	w.checkPosition(t.Context())
+	w.warnIfNoPosition(t.Context())
 	require.Empty(t, out.String())
 	_, err = p.account.Send(t.Context(), &market.DeviceDescribe{Device: p.device, TDHash: market.Hash{1}})
 	require.NoError(t, err)
-	w.checkPosition(t.Context())
+	w.warnIfNoPosition(t.Context())
 	require.Contains(t, out.String(), "no position")
 }

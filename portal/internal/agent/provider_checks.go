@@ -36,13 +36,13 @@ func (w *provider) checkSettings(ctx context.Context) error {
 	}
 	ownSensor := w.Resolution == 0 && w.deviceOwner == w.account.Number &&
 		requireRulesVersion(ctx, w.client, namedDeviceRulesVersion, "") == nil
-	if w.deviceForHire = ownSensor; w.namedServicesOnly && (w.From != "" || w.Save != "") {
+	if w.offersOwnDevice = ownSensor; w.namedServicesOnly && (w.From != "" || w.Save != "") {
 		return errors.New("omit --from and --save: without the role provider, you offer what the device publishes")
 	}
 	if w.From != "" {
 		return nil
 	}
-	d, err := deviceOf(ctx, w.client, w.device)
+	d, err := fetchDevice(ctx, w.client, w.device)
 	if err != nil {
 		return err
 	}
@@ -62,13 +62,13 @@ func (w *provider) checkSettings(ctx context.Context) error {
 	return nil
 }
 
-// checkPosition warns the owner of a camera that was registered without a position.
-func (w *provider) checkPosition(ctx context.Context) {
+// warnIfNoPosition warns the owner of a camera that was registered without a position.
+func (w *provider) warnIfNoPosition(ctx context.Context) {
 	if w.namedServicesOnly {
 		w.log.Info("without the role provider, this account answers only services that name this camera")
 		return
 	}
-	if d, err := deviceOf(ctx, w.client, w.device); err == nil && d.Owner == w.account.Number && d.Lat == 0 && d.Lon == 0 {
+	if d, err := fetchDevice(ctx, w.client, w.device); err == nil && d.Owner == w.account.Number && d.Lat == 0 && d.Lon == 0 {
 		w.log.Warn("the camera has no position, so services with a district will not hire it; " +
 			`set --lat and --lon with "portal device"`)
 	}
@@ -80,7 +80,7 @@ func (s *service) auditAttrs() []any {
 	if s.Auditor == 0 {
 		auditor = "any"
 	}
-	return []any{"auditor", auditor, "interval", periodText(cmp.Or(s.IntervalMS, defaultSlotMS))}
+	return []any{"auditor", auditor, "interval", formatPeriod(cmp.Or(s.IntervalMS, defaultSlotMS))}
 }
 
 // gapDetector detects that the gaps between a source's readings are too long for a service.
@@ -91,7 +91,7 @@ type gapDetector struct {
 
 func (c *gapDetector) checkGap(log *slog.Logger, s *service, now time.Time) {
 	gap := now.Sub(c.lastReadingAt)
-	if !c.warned && !c.lastReadingAt.IsZero() && uint64(gap.Milliseconds()) > maxGap(cmp.Or(s.IntervalMS, defaultSlotMS)) {
+	if !c.warned && !c.lastReadingAt.IsZero() && uint64(gap.Milliseconds()) > maxGapMS(cmp.Or(s.IntervalMS, defaultSlotMS)) {
 		c.warned = true
 		log.With(s.auditAttrs()...).Warn("the source is slower than the service's interval, which counts as downtime",
 			"gap", gap.Round(time.Millisecond))

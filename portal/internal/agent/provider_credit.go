@@ -8,20 +8,20 @@ import (
 )
 
 // This file limits how long a sensor's owner works without pay. A client receives the readings before it pays for the
-// epoch, so a colluding auditor can leave the owner unpaid. The limit applies per auditor, because a new auditor needs
-// a registrar's approval, whereas new services and accounts are cheap. The unpaid time is read from the ledger, so the
-// limit survives a restart.
+// epoch, so an auditor that colludes with the client can leave the owner unpaid. The limit applies per auditor, because
+// a new auditor needs a registrar's approval, whereas new services and accounts are cheap. The unpaid time is read from
+// the ledger, so the limit survives a restart.
 
 const (
 	// maxUntrustedEpochMS is the longest epoch that a sensor's owner accepts. The limit does not apply if
 	// Provider.Auditor names a trusted auditor.
-	maxUntrustedEpochMS = hour
+	maxUntrustedEpochMS = msPerHour
 	// offerPauseFactor determines how long the provider pauses its offers for an auditor's services after unpaid epochs.
 	// The pause is the unpaid time multiplied by this factor.
 	offerPauseFactor = 16
-	// minPaidToUnpaidRatio exempts an auditor from that pause in offers if most epochs under that auditor were paid. The
-	// provider does not pause its offers if the paid time is at least this multiple of the unpaid time. The ledger uses
-	// the same ratio to decide whether to keep an existing offer.
+	// minPaidToUnpaidRatio decides when the provider tolerates unpaid epochs. It does not pause its offers for an
+	// auditor's services if the paid time under that auditor is at least this multiple of the unpaid time. The ledger
+	// uses the same ratio to decide whether to keep an existing offer.
 	minPaidToUnpaidRatio = 3
 )
 
@@ -108,8 +108,8 @@ func (w *provider) nonpaymentDeclineReason(ctx context.Context, s *service) (str
 			return "", err
 		}
 	}
-	if wait := (span{w.clock(), w.payHistory.offersPausedUntil(s.Auditor)}).length(); wait > 0 {
-		return "epochs went unpaid under this auditor, so offers pause for " + periodText(wait) + remedy, nil
+	if wait := (span{w.ledgerTimeNow(), w.payHistory.offersPausedUntil(s.Auditor)}).length(); wait > 0 {
+		return "epochs went unpaid under this auditor, so offers pause for " + formatPeriod(wait) + remedy, nil
 	}
 	return "", nil
 }

@@ -16,7 +16,7 @@ import (
 // refreshOffers updates the set of services in which the account is the active provider, and makes the missing offers.
 func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error) {
 	for sent := true; sent; { // repeat after each transaction, because the account may have become active meanwhile
-		list, at, err := w.services(ctx)
+		list, at, err := w.fetchServices(ctx)
 		if err != nil {
 			return 0, err
 		}
@@ -51,10 +51,10 @@ func (w *provider) updateProvidedServices(list []service, offers map[id]offer) {
 	for i := range list {
 		s, key := &list[i], market.ID(list[i].Service)
 		if current[s.Service] = true; w.servesCameras {
-			s.IntervalMS = s.frameInterval()
+			s.IntervalMS = s.frameIntervalMS()
 		}
 		if state := offers[s.Service].State; state != "" && state != "leaving" && !w.hasOffered() {
-			close(w.firstOffer)
+			close(w.firstOfferMade)
 		}
 		if s.Active != w.account.Number {
 			continue
@@ -77,14 +77,14 @@ func (w *provider) updateProvidedServices(list []service, offers map[id]offer) {
 	}
 	w.providedServices = mine
 	maps.DeleteFunc(w.offerSentOrEnded, func(key id, _ bool) bool { return !current[key] })
-	maps.DeleteFunc(w.auditors, func(key id, _ uint64) bool { return offers[key].Lost == 0 })
-	maps.DeleteFunc(w.retries, func(key id, _ offerRetry) bool { return !current[key] })
+	maps.DeleteFunc(w.auditorByService, func(key id, _ uint64) bool { return offers[key].Lost == 0 })
+	maps.DeleteFunc(w.offerRetries, func(key id, _ offerRetry) bool { return !current[key] })
 }
 
 // offerRetry schedules a new offer for a service whose epochs went unpaid. The delay doubles each time, so a client
 // gains little by not paying.
 type offerRetry struct {
-	dueEpoch, pauseEpochs uint64
+	dueEpoch, delayEpochs uint64
 	// announced is true if the planned retry was logged. If the provider then makes no offer after all, it must log the
 	// reason too.
 	announced bool
@@ -100,7 +100,7 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 	if o.Repriced {
 		price = o.NextPrice
 	}
-	r, standing := w.retries[s.Service], o.State != "" && o.State != "leaving"
+	r, standing := w.offerRetries[s.Service], o.State != "" && o.State != "leaving"
 	// Check the last two verdicts, because a provider that was replaced for a failure may still pass its final epoch.
 	replaced := slices.Contains(o.Verdicts[:min(len(o.Verdicts), 2)], "fail") && s.Device == id{}
 	switch _, known := w.offerSentOrEnded[s.Service]; {
@@ -110,21 +110,21 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 			w.offerSentOrEnded[s.Service] = true
 		}
 	case r.dueEpoch == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
-		r.pauseEpochs, r.announced = max(2*r.pauseEpochs, initialRetryDelayEpochs), true
-		r.dueEpoch, w.offerSentOrEnded[s.Service] = uint64(s.Epoch)+r.pauseEpochs, true
+		r.delayEpochs, r.announced = max(2*r.delayEpochs, initialRetryDelayEpochs), true
+		r.dueEpoch, w.offerSentOrEnded[s.Service] = uint64(s.Epoch)+r.delayEpochs, true
 		w.log.Warn("the offer has ended because its epochs went unpaid", "service", fmt.Sprintf("%x", s.Service),
 			"next_offer_in_epoch", r.dueEpoch)
 	case r.dueEpoch != 0 && r.dueEpoch <= uint64(s.Epoch):
-		r.dueEpoch, w.offerSentOrEnded[s.Service] = uint64(s.Epoch)+r.pauseEpochs, false
-	case o.State == "leaving" && (!known || !s.sinceVersion7()):
+		r.dueEpoch, w.offerSentOrEnded[s.Service] = uint64(s.Epoch)+r.delayEpochs, false
+	case o.State == "leaving" && (!known || !s.postedSinceVersion7()):
 		w.offerSentOrEnded[s.Service] = true
 	}
-	w.retries[s.Service] = r
+	w.offerRetries[s.Service] = r
 	return !w.offerSentOrEnded[s.Service] && (!o.Notice || o.Penalised) && !s.Notice && s.Epoch != s.Epochs
 }
 
-// termsLog returns a logger with the terms that an offer accepts.
-func (w *provider) termsLog(s *service) *slog.Logger {
+// loggerWithTerms returns a logger with the terms that an offer accepts.
+func (w *provider) loggerWithTerms(s *service) *slog.Logger {
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service)).With(s.auditAttrs()...)
 	if w.servesCameras {
 		log = log.With("resolution", s.Resolution, "delay_ms", s.DelayMS, "uptime_bps", s.UptimeBps, "method", s.Mechanism)
@@ -134,7 +134,7 @@ func (w *provider) termsLog(s *service) *slog.Logger {
 	if s.Quorum != 0 {
 		log = log.With("quorum", s.Quorum)
 	}
-	return log.With("epoch_length", periodText(uint64(s.EpochMS)))
+	return log.With("epoch_length", formatPeriod(uint64(s.EpochMS)))
 }
 
 // makeOffer makes an offer for a service or changes its price, and reports whether it sent a transaction.
@@ -163,10 +163,10 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 		if reason == "" && err == nil {
 			self, err = w.readAccount(ctx, w.account.Number)
 			// risk is the stake that this offer newly puts at risk. It can exceed the newly locked stake, because stake that
-			// the earlier offer retained may be put at risk again.
+			// is still locked from the earlier offer may be put at risk again.
 			risk := p.Stake + o.Lost - o.stakeLostOrAtRisk()
 			funds := self.FreeStake + self.Balance + risk - more
-			if reason = w.limitDeclineReason(offers, risk, funds); reason != "" && err == nil {
+			if reason = w.stakeLimitDeclineReason(offers, risk, funds); reason != "" && err == nil {
 				sent, err = w.withdrawWaitingOffer(ctx, s, list, offers, risk, funds)
 			}
 		}
@@ -175,13 +175,13 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 		}
 	}
 	_, logged := w.offerSentOrEnded[s.Service]
-	if r := w.retries[s.Service]; r.announced {
+	if r := w.offerRetries[s.Service]; r.announced {
 		logged, r.announced = false, false
-		w.retries[s.Service] = r
+		w.offerRetries[s.Service] = r
 	}
 	if w.offerSentOrEnded[s.Service] = reason == ""; reason != "" {
 		if !logged {
-			w.termsLog(s).Warn("no offer: " + reason)
+			w.loggerWithTerms(s).Warn("no offer: " + reason)
 		}
 		return false, nil
 	}
@@ -190,12 +190,12 @@ func (w *provider) makeOffer(ctx context.Context, s *service, list []service, of
 
 // sendOffer deposits any stake that the account lacks, and then submits the offer.
 func (w *provider) sendOffer(ctx context.Context, s *service, p *market.ProviderOffer, missing uint64) error {
-	log := w.termsLog(s)
+	log := w.loggerWithTerms(s)
 	if s.IntervalMS > uint64(s.EpochMS) {
 		log.Warn("the interval exceeds the epoch, so epochs without a reading may be unverified and unpaid")
 	}
-	if p.Stake < s.fines(2) {
-		log.Warn("the offer waits behind all that can pay two fines; raise --stake", "needed", s.fines(2))
+	if p.Stake < s.totalFine(2) {
+		log.Warn("the offer waits behind all that can pay two fines; raise --stake", "needed", s.totalFine(2))
 	}
 	if missing > 0 {
 		if _, err := w.account.Send(ctx, &market.StakeDeposit{Amount: missing}); err != nil {

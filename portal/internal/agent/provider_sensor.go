@@ -14,7 +14,7 @@ const (
 	minArrivals = 4
 	// Arrival times are kept for arrivalWindowMS. The latest minRetainedArrivals entries are kept regardless of their
 	// age.
-	arrivalWindowMS     = hour
+	arrivalWindowMS     = msPerHour
 	minRetainedArrivals = 16
 )
 
@@ -59,9 +59,9 @@ func (a *arrivalTimes) declineReason(s *service) string {
 	switch silence := a.elapsedMS() - last; {
 	case 2*down*fullQualityBps > (last-a.times[0])*uint64(fullQualityBps-s.UptimeBps):
 		return fmt.Sprintf("the sensor does not keep the required interval reliably enough for an uptime of %s: "+
-			"its readings were up to %s apart", formatPercent(s.UptimeBps), periodText(longest))
+			"its readings were up to %s apart", formatPercent(s.UptimeBps), formatPeriod(longest))
 	case silence > limit:
-		return "the sensor has been silent for " + periodText(silence)
+		return "the sensor has been silent for " + formatPeriod(silence)
 	}
 	return ""
 }

@@ -18,10 +18,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// read reports the purchased access to the user, and then saves the device's readings.
-func (s *buyerSession) read(ctx context.Context, object market.ID, b Bought) error {
+// announceAndSave reports the purchased access to the user, and then saves the device's readings.
+func (s *buyerSession) announceAndSave(ctx context.Context, object market.ID, b Bought) error {
 	s.announce(b)
-	return s.save(ctx, object, b)
+	return s.saveReadings(ctx, object, b)
 }
 
 func (s *buyerSession) announce(b Bought) {
@@ -30,9 +30,9 @@ func (s *buyerSession) announce(b Bought) {
 	}
 }
 
-// save appends a device's readings to the CSV file until the access expires. The access may be extended meanwhile. The
-// parameter object identifies the topic or device that the access was granted for.
-func (s *buyerSession) save(ctx context.Context, object market.ID, b Bought) error {
+// saveReadings appends a device's readings to the CSV file until the access expires. The access may be extended
+// meanwhile. The parameter object identifies the topic or device that the access was granted for.
+func (s *buyerSession) saveReadings(ctx context.Context, object market.ID, b Bought) error {
 	if s.csv == nil {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (s *buyerSession) save(ctx context.Context, object market.ID, b Bought) err
 	for {
 		var now status
 		if err := getWithRetry(ctx, s.client, "/v1/status", &now); err == nil {
-			if b.Until, err = s.accessEnd(ctx, object); err == nil && b.Until <= now.currentTime() {
+			if b.Until, err = s.fetchAccessExpiry(ctx, object); err == nil && b.Until <= now.currentTime() {
 				s.Logger.Info("access has expired", "device", fmt.Sprintf("%x", b.Device))
 				return nil
 			}

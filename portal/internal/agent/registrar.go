@@ -42,7 +42,7 @@ func (r *Registrar) Invitation(ctx context.Context, validity time.Duration, toke
 	if err != nil {
 		return "", err
 	}
-	if balance, err := balanceOf(ctx, c, a.Number); err != nil || balance < tokens {
+	if balance, err := fetchBalance(ctx, c, a.Number); err != nil || balance < tokens {
 		return "", errors.Join(err, fmt.Errorf("the registrar has %d tokens, and cannot promise %d", balance, tokens))
 	}
 	return invite.New(r.Key, a.Number, s.Chain, time.Now().Add(validity), tokens)
@@ -69,7 +69,7 @@ type registrarRunner struct {
 	*Registrar
 	client     *client.Client
 	ownAccount *client.Account
-	chain      uint32
+	chainID    uint32
 	invitees   *inviteeStore
 }
 
@@ -95,7 +95,7 @@ func (r *Registrar) Run(ctx context.Context) (err error) {
 	if err := getWithRetry(ctx, d.client, "/v1/status", &now); err != nil {
 		return err
 	}
-	d.chain = now.Chain
+	d.chainID = now.Chain
 	if d.ownAccount, err = r.account(ctx, d.client); err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (d *registrarRunner) serve(ctx context.Context) error {
 
 // handleEnrolment admits or rejects one newcomer.
 func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, shown string) error {
-	v, err := invite.Check(shown, d.Key, d.chain, key, time.Now())
+	v, err := invite.Check(shown, d.Key, d.chainID, key, time.Now())
 	if err != nil {
 		return d.refuse(ctx, key, err.Error())
 	}
@@ -232,7 +232,7 @@ func (d *registrarRunner) accountOf(ctx context.Context, key hash) (*accountStat
 	return x, err
 }
 
-func balanceOf(ctx context.Context, c *client.Client, account uint64) (uint64, error) {
+func fetchBalance(ctx context.Context, c *client.Client, account uint64) (uint64, error) {
 	var x accountState
 	err := getWithRetry(ctx, c, fmt.Sprintf("/v1/accounts/%d", account), &x)
 	return x.Balance, err
@@ -272,7 +272,7 @@ func (d *registrarRunner) pay(ctx context.Context, g *invitee, a *accountState) 
 // canAfford reports whether the registrar can pay the tokens plus the fees for the given number of transactions.
 // Checking first matters because a rejected transaction also costs a fee.
 func (d *registrarRunner) canAfford(ctx context.Context, tokens uint64, transactions int) (bool, error) {
-	balance, err := balanceOf(ctx, d.client, d.ownAccount.Number)
+	balance, err := fetchBalance(ctx, d.client, d.ownAccount.Number)
 	return balance >= tokens+uint64(transactions)*uint64(d.ownAccount.Fee()), err
 }
 

@@ -247,7 +247,7 @@ func TestInterruptedPaymentExecutesOnce(t *testing.T) {
 		_, refusal = o.requestEnrolment(o.invitation(), ben)
 		require.Empty(t, refusal)
 		stop()
-		registrar, err := balanceOf(t.Context(), o.client, 1)
+		registrar, err := fetchBalance(t.Context(), o.client, 1)
 		require.NoError(t, err)
 		require.EqualValues(t, 3000-1200, registrar, "arrives: %v", arrives)
 	}

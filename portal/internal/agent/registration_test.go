@@ -56,6 +56,6 @@ func TestCertifyExplainsMissingModel(t *testing.T) {
 	m := Maker{User{s.url, seedOf(4)}}
 	_, err := m.Certify(s.Context(), "P10", auth.RealApp().Public(seedOf(99)))
 	require.ErrorContains(t, err, `no model "P10"`)
-	_, err = onlyModel(s.Context(), client.New(s.url), 5)
+	_, err = soleModelOf(s.Context(), client.New(s.url), 5)
 	require.ErrorContains(t, err, "add one with portal maker model")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// ReplacedChannel is a payment channel whose deposit a replaced key can still spend.
+// ReplacedChannel is a payment channel whose deposit can still be spent with the account's former key.
 type ReplacedChannel struct {
 	Channel string `json:"channel"`
 	Payer   uint64 `json:"payer,string"`

@@ -80,8 +80,8 @@ func (c *serviceChecker) observe() {
 			c.checkSettledEpoch(&s, &j, h)
 		}
 		if offered && o.State != market.OfferLeaving {
-			c.expect(o.Price*hour >= searchPrice*uint64(s.EpochMS), "the provider sold time below its price", s)
-			c.expect(s.EpochMS <= 24*hour, "the provider could be bound for over a day", s)
+			c.expect(o.Price*msPerHour >= searchPrice*uint64(s.EpochMS), "the provider sold time below its price", s)
+			c.expect(s.EpochMS <= 24*msPerHour, "the provider could be bound for over a day", s)
 		}
 		locked := o.Stake > h.lostStake ||
 			slices.ContainsFunc(s.Voters(), func(e market.Enrolment) bool { return e.Voter < firstOpponentAccount })
@@ -128,14 +128,14 @@ func (c *serviceChecker) checkSettledEpoch(s *market.Service, j *market.Judgemen
 	c.expect(h.unservedEpochs <= 2*(h.competingOffers+1), "an honest offer waited too long", h.unservedEpochs, h.competingOffers, s)
 	if j.Provider != 0 && !e.goodFrameDelivered && h.checkedEpochs >= 2 && !h.epochs[h.checkedEpochs-1].lackedOffer &&
 		!h.epochs[h.checkedEpochs-2].lackedOffer {
-		c.expect(j.Slashed*hour >= uint64(s.EpochMS), "a provider held a service for free", s, j)
+		c.expect(j.Slashed*msPerHour >= uint64(s.EpochMS), "a provider held a service for free", s, j)
 	}
 }
 
 func (c *serviceChecker) recordLoss(h *serviceHistory, amount uint64) {
 	if amount > 0 {
 		h.lostStake, c.losses = h.lostStake+amount, append(c.losses, [2]uint64{c.now, amount})
-		c.expect(c.recentLoss(24*hour) <= 50*searchPrice, "the provider lost more than its limit in a day", c.losses)
+		c.expect(c.recentLoss(24*msPerHour) <= 50*searchPrice, "the provider lost more than its limit in a day", c.losses)
 	}
 }
 
@@ -153,7 +153,7 @@ func (c *serviceChecker) checkAccounts(holdAgreed uint64) {
 	owed := make(map[uint64]uint64)
 	for id, h := range c.history {
 		s, _ := c.state.Service(id)
-		owed[s.Client] += (h.lockedMS + hour - 1) / hour
+		owed[s.Client] += (h.lockedMS + msPerHour - 1) / msPerHour
 	}
 	for _, before := range c.genesis.Accounts {
 		a, _ := c.state.Account(before.ID)

@@ -81,7 +81,7 @@ func (g *serviceOpponents) drawTerms() market.ServicePost {
 		QMin: uint16(g.drawValue(14, 0)), DelayMS: uint16(g.drawValue(16, 0, 1000)), UptimeBps: uint16(g.drawValue(14, 9900)),
 		PriceMax: g.drawValue(24, searchPrice, 50, 100_000), PanelFee: g.drawValue(20, 0, 3, 500),
 		MinStake: g.drawValue(20, 0, 100, 100),
-		EpochMS:  uint32(g.drawValue(32, g.epochMS, g.epochMS, g.epochMS, 2*g.epochMS, 24*hour, math.MaxUint32)),
+		EpochMS:  uint32(g.drawValue(32, g.epochMS, g.epochMS, g.epochMS, 2*g.epochMS, 24*msPerHour, math.MaxUint32)),
 		Epochs:   uint32(g.drawValue(7, 1, 12, 40)), Trust: uint32(g.drawValue(32, 2)), SampleK: uint16(g.drawValue(16, 10)),
 		HystBps: uint16(g.drawValue(16, 1000)), IntervalMS: g.drawValue(24, 2000), Resolution: uint16(g.drawValue(10, 9)),
 		Hire:      g.drawValue(1, 1) == 1,

@@ -126,7 +126,7 @@ func runServiceTrial(t *testing.T, rules uint8, seed uint64, reached map[string]
 	x.serveLatecomer()
 	x.endServices(market.Forever)
 	for range 3 {
-		x.tick(13 * hour)
+		x.tick(13 * msPerHour)
 		x.observe()
 	}
 	x.checkAccounts(x.agreedHoldCost)

@@ -164,7 +164,7 @@ func newServiceWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *serviceW
 		T: t, Rand: r, genesis: g, Cluster: portaltest.New(t, g, noSignatureScheme{}),
 		responses: make(map[string]*httptest.ResponseRecorder), cameras: make(map[uint64]market.ID),
 		delivery: make(map[uint64]cameraBehaviour), acceptedByType: make(map[market.Type]int),
-		epochMS: drawOneOf[uint64](r, 20_000, 60_000, hour),
+		epochMS: drawOneOf[uint64](r, 20_000, 60_000, msPerHour),
 	}
 	w.stepMS = w.epochMS / 5 // the length of the reveal window
 	w.Ledger.View(func(v *ledger.View) { w.state = v.State })
@@ -184,7 +184,7 @@ func newServiceWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *serviceW
 	party, err := newParty(t.Context(), w.url, seedOf(honestProviderAccount), w.cameras[honestProviderAccount],
 		"", loggerOrDiscard(nil))
 	require.NoError(t, err)
-	party.servesCameras, party.deviceForHire = true, true
+	party.servesCameras, party.offersOwnDevice = true, true
 	w.provider = newProvider(&Provider{Price: searchPrice, Resolution: 240, Pause: defaultMinInterval}, party)
 	online := drawOneOf(r, 0, 1, 3, 3, 3, 3) // the number of honest voters that run
 	for _, n := range []uint64{honestAuditorAccount, firstVoterAccount, firstVoterAccount + 1, firstVoterAccount + 2}[:1+online] {
@@ -197,7 +197,7 @@ func newServiceWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *serviceW
 	}
 	return w, func() {
 		for _, v := range w.verifiers {
-			require.NoError(t, v.records.close())
+			require.NoError(t, v.observations.close())
 		}
 		serviceWorlds.Delete(filepath.Base(dir))
 		require.NoError(t, os.RemoveAll(dir))
@@ -259,7 +259,7 @@ var searchFrameImage = func() func(uint16) []byte {
 // stepVerifier delivers the providers' frames to a verifier, and runs its step. One probe counts as observing the whole
 // step.
 func (w *serviceWorld) stepVerifier(v *verifier) {
-	v.processHeartbeat.lastBeatAt, v.brokers[searchBroker] = w.now, &brokerWatch{v.processHeartbeat, func() {}}
+	v.processHeartbeat.lastBeatAt, v.brokerWatches[searchBroker] = w.now, &brokerWatch{v.processHeartbeat, func() {}}
 	for key, a := range v.assignments {
 		x, singledOut := a.stream, v.account.Number == firstVoterAccount
 		if x == nil {
@@ -279,11 +279,11 @@ func (w *serviceWorld) stepVerifier(v *verifier) {
 			frame.Image = []byte("garbage")
 			fallthrough
 		default:
-			x.frames.Latest, x.lastFrameAt = frame, w.now
+			x.assembler.Latest, x.lastFrameAt = frame, w.now
 		}
 	}
-	for i := range v.records.list {
-		o := &v.records.list[i]
+	for i := range v.observations.list {
+		o := &v.observations.list[i]
 		o.ObservedMS = o.Probes * w.stepMS
 	}
 	require.NoError(w, v.step(w.Context()))

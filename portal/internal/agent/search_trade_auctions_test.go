@@ -32,15 +32,15 @@ func (r *tradeRound) putTopic() {
 	id, d := r.anyDevice()
 	r.send(d.Owner, &market.TopicPut{
 		Device: id, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: r.drawNumber(1, 10, 500),
-		UnitMS: r.drawNumber(1000, hour, hour, 30*dayMS), MinUnits: uint16(r.drawNumber(0, 1, 1, 900)),
+		UnitMS: r.drawNumber(1000, msPerHour, msPerHour, 30*dayMS), MinUnits: uint16(r.drawNumber(0, 1, 1, 900)),
 	})
 }
 
 func (r *tradeRound) checkIn() {
 	id, d := r.anyDevice()
 	r.send(d.Owner, &market.DeviceCheckIn{
-		Device: id, MinPrice: r.drawNumber(0, 1, 2, 100), HourPrice: r.drawNumber(0), Term: r.drawNumber(0, 1, hour),
-		WindowMS: r.drawNumber(0, 0, 1, 20*hour, 6*dayMS),
+		Device: id, MinPrice: r.drawNumber(0, 1, 2, 100), HourPrice: r.drawNumber(0), Term: r.drawNumber(0, 1, msPerHour),
+		WindowMS: r.drawNumber(0, 0, 1, 20*msPerHour, 6*dayMS),
 	})
 }
 
@@ -152,11 +152,11 @@ func playAccessBuyer(r *tradeRound) {
 	g, _ := r.state().Grant(topic, buyer)
 	paid, limit := funds-r.account(buyer).Balance-r.feesCharged*r.fee, float64(a.Most)
 	if a.Most == 0 {
-		limit = float64(posted.UnitPrice) * float64((hour+dayMS)/max(1, posted.UnitMS))
+		limit = float64(posted.UnitPrice) * float64((msPerHour+dayMS)/max(1, posted.UnitMS))
 	}
 	r.check(r.feesCharged <= 1, "one purchase took %d transactions", r.feesCharged)
 	r.check(float64(paid) <= limit, "paid %d for an hour at %+v", paid, posted)
-	r.check(paid == 0 || g.End-g.Start >= hour, "paid for an hour and got %d ms", g.End-g.Start)
+	r.check(paid == 0 || g.End-g.Start >= msPerHour, "paid for an hour and got %d ms", g.End-g.Start)
 }
 
 // playBidder bids on the opponents' devices. The bidder must pay at most its bid for each device, and wait at most
@@ -219,7 +219,7 @@ func playBidder(r *tradeRound) {
 			r.coverage[fmt.Sprintf("bid: mode %v, ended %v, won: %v", x.Mode, x.Phase, x.Winner == buyer)]++
 			r.check(lock <= a.Bid && x.Term >= uint64(a.Term.Milliseconds()), "locked %d in %+v", lock, x)
 			end := x.RevealUntil + 3*uint64(x.PayMS)
-			r.check(end <= begun+dayMS+hour, "a bid was locked for %d hours", (end-begun)/hour)
+			r.check(end <= begun+dayMS+msPerHour, "a bid was locked for %d hours", (end-begun)/msPerHour)
 		}
 		switch {
 		case x.Winner == buyer && x.Phase == market.PhaseDelivered:
@@ -267,7 +267,7 @@ func playAuctionedDevice(r *tradeRound) {
 		if x.Winner != 0 {
 			due, sales = due+max(x.Price, minPrice), sales+1
 		} else {
-			due += 1 + (x.RevealUntil-x.CommitUntil)/hour
+			due += 1 + (x.RevealUntil-x.CommitUntil)/msPerHour
 		}
 	}
 	r.check(r.feesCharged <= sales, "%d sales took %d transactions", sales, r.feesCharged)

@@ -40,7 +40,7 @@ func playChannelSeller(r *tradeRound) {
 		payer := r.drawOpponent()
 		p := &market.ChannelOpen{
 			Payee: r.oneOf(payee, payee, payee, r.drawOpponent()), Deposit: r.drawNumber(0, 7, 100, 100),
-			SettleMS: r.oneOf(hour, hour, hour, hour, hour, 2*dayMS, 1<<62, r.drawNumber(hour)),
+			SettleMS: r.oneOf(msPerHour, msPerHour, msPerHour, msPerHour, msPerHour, 2*dayMS, 1<<62, r.drawNumber(msPerHour)),
 		}
 		if r.send(payer, p) {
 			id := r.account(payer).Last.Made
@@ -67,7 +67,7 @@ func playChannelSeller(r *tradeRound) {
 		switch {
 		case len(r.faults) > 0 && r.IntN(3) == 0:
 			r.coverage["portal: false channel terms"]++
-			if c.Deposit, c.SettleMS = r.oneOf(c.Deposit, 1000), hour; r.IntN(2) == 0 {
+			if c.Deposit, c.SettleMS = r.oneOf(c.Deposit, 1000), msPerHour; r.IntN(2) == 0 {
 				signer = r.newKey()
 				c.PayerKey = r.scheme.Public(signer)
 			}
@@ -91,7 +91,7 @@ func playChannelSeller(r *tradeRound) {
 			select {
 			case q := <-requests:
 				s.offerReading(1)
-				sale = s.handle(ctx, q)
+				sale = s.handleRelayRequest(ctx, q)
 			case now := <-claims:
 				r.mu.Lock()
 				if claimAll {

@@ -61,7 +61,7 @@ const (
 	tradeChain     = 7
 	fundingAccount = 1 // registrar and source of all tokens
 	tradeMaker     = 2 // colludes with the opponents
-	dayMS          = 24 * hour
+	dayMS          = 24 * msPerHour
 	tradeStep      = 5 * time.Second
 )
 
@@ -117,7 +117,7 @@ func newTradeWorld(t *testing.T, seed uint64, reached map[string]int) *tradeWorl
 		Log: loggerOrDiscard(nil), Founded: genesis, Genesis: sha256.Sum256(genesis), Cluster: w.cluster.Keys.Cluster(),
 	})
 	require.NoError(t, err)
-	w.tick(hour)
+	w.tick(msPerHour)
 	return w
 }
 

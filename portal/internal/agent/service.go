@@ -72,7 +72,7 @@ func (s *Service) Open(ctx context.Context) (PostedService, error) {
 	var d device
 	c := client.New(s.Portal)
 	if err = getWithRetry(ctx, c, fmt.Sprintf("/v1/services/%x", id), &x); err == nil && x.Hire && !s.hiresAnyCamera() {
-		d, err = deviceOf(ctx, c, s.Device)
+		d, err = fetchDevice(ctx, c, s.Device)
 	}
 	if err != nil {
 		return PostedService{ID: id}, fmt.Errorf("service %x was posted, but reading its terms failed: %w", id, err)
@@ -130,7 +130,7 @@ func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64
 	if s.hiresAnyCamera() {
 		return false, requireHiringRules(ctx, c, "a service without a device")
 	}
-	d, err := deviceOf(ctx, c, s.Device)
+	d, err := fetchDevice(ctx, c, s.Device)
 	if err != nil || d.Owner == self {
 		return false, err
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	// devicePollInterval is the time between two checks whether a device has moved to another broker or was revoked.
 	devicePollInterval = 2 * time.Second
-	// standbyPollInterval is how often a standby portal, which is a portal not currently in use, is asked for its broker.
+	// standbyPollInterval is how often each standby portal (a portal not currently in use) is asked for its broker.
 	standbyPollInterval = 10 * time.Second
 )
 
@@ -31,7 +31,7 @@ var errNoDescription = errors.New("cannot fetch the description")
 type brokerDirectory struct {
 	mu            sync.Mutex
 	currentBroker brokerInfo // the broker of the portal in use, which has priority if portals share a key
-	addresses     map[[32]byte]string
+	addressByKey  map[[32]byte]string
 	polledAt      time.Time
 }
 
@@ -42,11 +42,11 @@ func (b *brokerDirectory) add(portal *status, inUse bool) {
 	if inUse {
 		b.currentBroker = at
 	}
-	if b.addresses == nil {
-		b.addresses = make(map[[32]byte]string)
+	if b.addressByKey == nil {
+		b.addressByKey = make(map[[32]byte]string)
 	}
 	if at.address != "" && (inUse || at.key != b.currentBroker.key) {
-		b.addresses[at.key] = at.address
+		b.addressByKey[at.key] = at.address
 	}
 }
 
@@ -55,7 +55,7 @@ func (b *brokerDirectory) add(portal *status, inUse bool) {
 func (b *brokerDirectory) locate(at brokerInfo) brokerInfo {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if address, ok := b.addresses[at.key]; ok {
+	if address, ok := b.addressByKey[at.key]; ok {
 		at.address = address
 	}
 	return at
@@ -64,7 +64,7 @@ func (b *brokerDirectory) locate(at brokerInfo) brokerInfo {
 func (b *brokerDirectory) contains(at brokerInfo) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	address, ok := b.addresses[at.key]
+	address, ok := b.addressByKey[at.key]
 	return ok && address == at.address
 }
 
@@ -98,14 +98,14 @@ func (p *party) pollStandbys(ctx context.Context, tasks *sync.WaitGroup) {
 			ctx, cancel := context.WithTimeout(ctx, standbyPollInterval)
 			defer cancel()
 			var x status
-			if c.Get(ctx, "/v1/status", &x) == nil && x.Chain == p.chain {
+			if c.Get(ctx, "/v1/status", &x) == nil && x.Chain == p.chainID {
 				p.ownBrokers.add(&x, false)
 			}
 		})
 	}
 }
 
-func describedBroker(ctx context.Context, c *client.Client, source market.ID, description hash) (brokerInfo, error) {
+func fetchDescribedBroker(ctx context.Context, c *client.Client, source market.ID, description hash) (brokerInfo, error) {
 	td, err := c.Thing(ctx, market.Hash(description))
 	if err != nil {
 		return brokerInfo{}, fmt.Errorf("%w: %w", errNoDescription, err)
@@ -128,10 +128,10 @@ func (p *party) followBroker(
 	disconnect, warned := func() {}, false
 	_ = repeatEvery(ctx, devicePollInterval, func() error {
 		p.pollStandbys(ctx, &polls)
-		d, err := deviceOf(ctx, p.client, source)
+		d, err := fetchDevice(ctx, p.client, source)
 		if err == nil && (described == brokerInfo{} || d.TDHash != fetched) {
 			var at brokerInfo
-			if at, err = describedBroker(ctx, p.client, source, d.TDHash); err == nil {
+			if at, err = fetchDescribedBroker(ctx, p.client, source, d.TDHash); err == nil {
 				described, fetched = at, d.TDHash
 			}
 		}
@@ -177,10 +177,10 @@ func (p *party) loginAs(
 	ctx context.Context, user string, source market.ID, at brokerInfo, edit ...func(*paho.ClientOptions),
 ) paho.Client {
 	s := &brokerClient{
-		client: p.client, log: p.log, key: p.key, chain: p.chain,
+		client: p.client, log: p.log, key: p.key, chainID: p.chainID,
 		device: source, user: user, brokerInfo: at,
 	}
-	s.adjustClock(p.clock(), time.Now(), time.Now())
+	s.adjustClock(p.ledgerTimeNow(), time.Now(), time.Now())
 	for {
 		c, err := s.connect(ctx, edit...)
 		if err == nil || sleep(ctx, devicePollInterval) != nil {

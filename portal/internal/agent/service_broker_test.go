@@ -78,7 +78,7 @@ func (s *cameraFixture) startConnectedVerifier(v *Verifier) *verifier {
 	require.NoError(s, err)
 	s.Cleanup(func() {
 		w.tasks.Wait()
-		assert.NoError(s, w.records.close())
+		assert.NoError(s, w.observations.close())
 	})
 	return w
 }
@@ -104,7 +104,7 @@ func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 			for now = 18_000; now <= 122_000; now += 2000 {
 				if s.tick(now); now == 42_000 {
 					s.submit(1, sale, market.Signer{Role: market.RoleCounterparty, Account: 7, Seed: seedOf(7)})
-					require.NoError(t, voters[0].records.close())
+					require.NoError(t, voters[0].observations.close())
 					voters[0] = s.startScriptedVerifier(5, &now)
 				}
 				for _, w := range voters {
@@ -112,7 +112,7 @@ func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 				}
 			}
 			for _, w := range voters {
-				require.NoError(t, w.records.close())
+				require.NoError(t, w.observations.close())
 				self, err := w.readAccount(t.Context(), w.account.Number)
 				require.NoError(t, err)
 				require.EqualValues(t, 100, self.FreeStake)
@@ -170,8 +170,8 @@ func TestHeartbeatsIgnoreAStaleAddress(t *testing.T) {
 
 	s.device = market.ID{}
 	w := s.startConnectedVerifier(s.verifier(2))
-	testenv.Eventually(t, "a heartbeat starts", func() bool { return w.step(t.Context()) == nil && len(w.brokers) > 0 })
-	for at := range w.brokers {
+	testenv.Eventually(t, "a heartbeat starts", func() bool { return w.step(t.Context()) == nil && len(w.brokerWatches) > 0 })
+	for at := range w.brokerWatches {
 		require.Equal(t, s.broker.Address, at.address)
 		require.True(t, w.trustsBroker(&service{Hire: true}, &streamState{broker: at}))
 	}
@@ -228,7 +228,7 @@ func TestVerifierUsesTheBrokerOfItsStandbyPortal(t *testing.T) {
 func TestVerifierExcusesAMoveBeforeItsStreamNoticesIt(t *testing.T) {
 	s, now := newCameraFixture(t, 5, market.Uptime), uint64(20_000)
 	w := s.startScriptedVerifier(2, &now)
-	defer w.records.close()
+	defer w.observations.close()
 	s.tick(now)
 	s.deliver(w, feed.Frame{})
 	d, _ := s.records()
@@ -238,7 +238,7 @@ func TestVerifierExcusesAMoveBeforeItsStreamNoticesIt(t *testing.T) {
 	for now = 26_000; now < 26_000+reconnectGraceMS; now += 2000 {
 		s.deliver(w, feed.Frame{})
 	}
-	require.Empty(t, w.records.list)
+	require.Empty(t, w.observations.list)
 	s.deliver(w, feed.Frame{})
-	require.Equal(t, Findings{Missing: 1}, w.records.list[0].findings(), "the grace time has ended")
+	require.Equal(t, Findings{Missing: 1}, w.observations.list[0].findings(), "the grace time has ended")
 }

@@ -22,10 +22,10 @@ const (
 	// voters to reveal their votes.
 	minCameraEpoch = 20 * time.Second
 	sampleSize     = 10
-	// majorityTrust is the value of ServicePost.Trust that selects majority voting, with votes weighted by the voters'
-	// credibility.
-	majorityTrust = 2
-	maxQuorum     = 33
+	// trustMajorityVote is the value of ServicePost.Trust that selects majority voting, with votes weighted by the
+	// voters' credibility.
+	trustMajorityVote = 2
+	maxQuorum         = 33
 	// hiringRulesVersion is the rules version that introduced hired devices, the enrolment of voters, termination notices
 	// and the causes of verdicts.
 	hiringRulesVersion = 6
@@ -75,7 +75,7 @@ func (s *Service) Check() error {
 		}
 		return nil
 	}
-	switch interval := cmp.Or(s.Interval, defaultFrameMS*time.Millisecond); {
+	switch interval := cmp.Or(s.Interval, defaultFrameIntervalMS*time.Millisecond); {
 	case s.Delay != 0 && (s.Delay < time.Millisecond || s.Delay.Milliseconds() > math.MaxUint16):
 		return fmt.Errorf("invalid delay %v: must be 1ms to 65s", s.Delay)
 	case interval < 500*time.Millisecond:
@@ -127,7 +127,7 @@ func (s *Service) addCameraTerms(ctx context.Context, c *client.Client, p *marke
 	case market.Sampling:
 		p.SampleK = sampleSize
 	case market.Voting:
-		p.Trust = majorityTrust
+		p.Trust = trustMajorityVote
 	case market.TEE:
 		if rules < ownerTermsRulesVersion {
 			return fmt.Errorf("attested results need rules version %d, but the ledger has version %d: "+

@@ -73,13 +73,13 @@ type ServiceStatus struct {
 
 const maxVerdictsShown = 64
 
-func (c *ServiceContract) path() string { return fmt.Sprintf("/v1/services/%x", c.Service) }
+func (c *ServiceContract) apiPath() string { return fmt.Sprintf("/v1/services/%x", c.Service) }
 
 // Status returns the state and the latest verdicts.
 func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err error) {
 	portal := client.New(c.Portal)
 	var s service
-	if err := portal.Get(ctx, c.path(), &s); err != nil {
+	if err := portal.Get(ctx, c.apiPath(), &s); err != nil {
 		return x, err
 	}
 	x = ServiceStatus{
@@ -87,31 +87,31 @@ func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err erro
 		Quorum: int(s.Quorum), Notice: s.Notice, Device: market.ID(s.Device),
 	}
 	x.Voters = s.enrolledVoterCount()
-	if x.Camera, err = c.camera(ctx, portal, &s); err != nil {
+	if x.Camera, err = c.fetchCurrentCamera(ctx, portal, &s); err != nil {
 		return x, err
 	}
-	_, err = forEachItem(ctx, portal, c.path()+"/offers?limit=500", func(o offer) {
+	_, err = forEachItem(ctx, portal, c.apiPath()+"/offers?limit=500", func(o offer) {
 		if o.State != "leaving" {
 			x.Offers++
 		}
 	})
 	if err == nil {
-		x.Verdicts, err = c.verdicts(ctx, portal, &s, 0)
+		x.Verdicts, err = c.fetchVerdicts(ctx, portal, &s, 0)
 	}
 	return x, err
 }
 
-// camera returns the service's current camera, if any. It also fills in s.Resolution.
-func (c *ServiceContract) camera(ctx context.Context, portal *client.Client, s *service) (market.ID, error) {
+// fetchCurrentCamera returns the service's current camera, if any. It also fills in s.Resolution.
+func (c *ServiceContract) fetchCurrentCamera(ctx context.Context, portal *client.Client, s *service) (market.ID, error) {
 	x := serviceCamera{Resolution: s.Resolution}
-	if err := getWithRetry(ctx, portal, c.path()+"/camera", &x); err != nil && !isNotFound(err) {
+	if err := getWithRetry(ctx, portal, c.apiPath()+"/camera", &x); err != nil && !isNotFound(err) {
 		return market.ID{}, err
 	}
 	s.Resolution = x.Resolution
 	return market.ID(x.Device), nil
 }
 
-func (c *ServiceContract) verdicts(
+func (c *ServiceContract) fetchVerdicts(
 	ctx context.Context, portal *client.Client, s *service, from uint32,
 ) (list []ServiceVerdict, err error) {
 	err = forEachVerdict(ctx, portal, s, from, func(epoch uint32, j *verdictRecord) {
@@ -140,7 +140,7 @@ func forEachVerdict(ctx context.Context, c *client.Client, s *service, from uint
 
 // open reads the service and the user's account. Unlike newParty, it does not wait for the portal.
 func (c *ServiceContract) open(ctx context.Context) (p *party, s service, err error) {
-	if err = client.New(c.Portal).Get(ctx, c.path(), &s); err == nil {
+	if err = client.New(c.Portal).Get(ctx, c.apiPath(), &s); err == nil {
 		p, err = newParty(ctx, c.Portal, c.Key, market.ID{}, "", loggerOrDiscard(c.Logger))
 	}
 	return p, s, err
@@ -160,7 +160,7 @@ func (c *ServiceContract) End(ctx context.Context) (time.Duration, error) {
 	if !s.Notice && s.State != "ended" && s.Epoch < s.Epochs {
 		err = c.giveNotice(ctx, p, &s)
 	}
-	return p.restOfEpoch(&s), err
+	return p.remainingEpochTime(&s), err
 }
 
 // Leave withdraws the account from the service, as a provider or as a voter. It returns how long the account must still
@@ -170,7 +170,7 @@ func (c *ServiceContract) Leave(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	o, err := p.offerOf(ctx, &s, p.account.Number)
+	o, err := p.fetchOffer(ctx, &s, p.account.Number)
 	switch {
 	case err != nil:
 	case s.Client == p.account.Number:
@@ -185,7 +185,7 @@ func (c *ServiceContract) Leave(ctx context.Context) (time.Duration, error) {
 	if s.Active != p.account.Number {
 		return 0, err
 	}
-	return p.restOfEpoch(&s), err
+	return p.remainingEpochTime(&s), err
 }
 
 // giveNotice sends a termination notice for the service, and then rereads the service.
@@ -196,12 +196,12 @@ func (c *ServiceContract) giveNotice(ctx context.Context, p *party, s *service) 
 	if _, err := p.account.Send(ctx, &market.ServiceNotice{Service: c.Service}); err != nil {
 		return err
 	}
-	return getWithRetry(ctx, p.client, c.path(), s)
+	return getWithRetry(ctx, p.client, c.apiPath(), s)
 }
 
-func (p *party) restOfEpoch(s *service) time.Duration {
+func (p *party) remainingEpochTime(s *service) time.Duration {
 	if s.State != "active" {
 		return 0
 	}
-	return time.Duration(span{p.clock(), s.NextEdge}.length()) * time.Millisecond
+	return time.Duration(span{p.ledgerTimeNow(), s.NextEdge}.length()) * time.Millisecond
 }

@@ -15,7 +15,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 )
 
-var errLocalBroker = errors.New("the device's description names a local or private address; " +
+var errPrivateBrokerAddress = errors.New("the device's description names a local or private address; " +
 	"if you trust that broker, add its portal to --portal")
 
 var (
@@ -62,7 +62,7 @@ func (p *party) checkAddress(ctx context.Context, _, address string, _ syscall.R
 	if mayDial(to.Addr(), allPrivate(ctx, p.client.URL(), p.ownBrokers.brokerInUse().address)) {
 		return nil
 	}
-	return errLocalBroker
+	return errPrivateBrokerAddress
 }
 
 // restrictDial returns an MQTT option that checks the broker's address with checkAddress. The check is skipped if the

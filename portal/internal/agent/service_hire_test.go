@@ -35,7 +35,7 @@ func (s *cameraFixture) getFrame(account uint64) (int, []byte) {
 	r, err := http.NewRequest(http.MethodGet, fmt.Sprintf("%s/v1/services/%x/frame", s.url, s.service), nil)
 	require.NoError(s, err)
 	if account != 0 {
-		r.Header.Set("Authorization", "Bearer "+feed.NewSession(auth.RealApp(), seedOf(account), 7, s.url, account, hour).Token())
+		r.Header.Set("Authorization", "Bearer "+feed.NewSession(auth.RealApp(), seedOf(account), 7, s.url, account, msPerHour).Token())
 	}
 	response, err := http.DefaultClient.Do(r)
 	require.NoError(s, err)
@@ -106,7 +106,7 @@ func TestProviderKeepsItsLimits(t *testing.T) {
 	s := newCameraFixture(t, 6, market.Uptime)
 	party, err := newParty(t.Context(), s.url, seedOf(3), s.cameras[3], "provider", s.log.logger())
 	require.NoError(t, err)
-	party.servesCameras, party.deviceForHire = true, true
+	party.servesCameras, party.offersOwnDevice = true, true
 	p := &Provider{Price: 30, Stake: 100, Resolution: 360, MinInterval: time.Second}
 	// offers posts a service, and reports whether a restarted provider offers for it.
 	offers := func(edit func(*Service)) (ok bool) {
@@ -144,7 +144,7 @@ func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
 	var now uint64
 	voters := []*verifier{s.startScriptedVerifier(5, &now), s.startScriptedVerifier(6, &now)}
 	for _, w := range voters {
-		defer w.records.close()
+		defer w.observations.close()
 		w.MaxStake = 100
 		require.NoError(t, (&Staker{w.User}).Deposit(t.Context(), 400))
 	}
@@ -171,7 +171,7 @@ func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
 		other, _ := v.Service(unpaid)
 		require.Empty(t, other.Voters())
 	})
-	voters[0].leave(t.Context())
+	voters[0].leaveAllServices(t.Context())
 	require.Equal(t, 1, s.state().Voters)
 }
 
@@ -185,12 +185,12 @@ func TestStoppingVotersRevealTheirVotes(t *testing.T) {
 			s.deliver(w, feed.Frame{Image: good, Captured: now, Arrived: now})
 		}
 	}
-	opens, err := voters[0].commitEnd(t.Context(), &service{Start: 20_000, EpochMS: 20_000}, 0)
+	opens, err := voters[0].commitWindowEnd(t.Context(), &service{Start: 20_000, EpochMS: 20_000}, 0)
 	require.NoError(t, err)
 	s.tick(opens)
 	for _, w := range voters {
-		w.leave(t.Context())
-		require.NoError(t, w.records.close())
+		w.leaveAllServices(t.Context())
+		require.NoError(t, w.observations.close())
 	}
 	require.Equal(t, market.Pass, s.state().Verdicts[0].Verdict)
 }

@@ -16,13 +16,13 @@ const (
 	defaultStakeMultiple = 5 // the total stake, as a multiple of the stake for one service
 	defaultMinDelay      = 500 * time.Millisecond
 	defaultMinInterval   = 500 * time.Millisecond
-	defaultMaxUptime     = 9900
+	defaultMaxUptimeBps  = 9900
 	// maxOffers is the maximum number of offers per provider. It bounds the load from services that require no stake.
 	maxOffers = 64
 	// maxExpectedBadSamplesBps limits a provider's risk in a service that is verified by sampling. It is the highest
 	// acceptable expected number of bad samples per epoch, in units of 1/10,000. The default sample size and uptime give
 	// exactly this value.
-	maxExpectedBadSamplesBps = sampleSize * (fullQualityBps - defaultMaxUptime)
+	maxExpectedBadSamplesBps = sampleSize * (fullQualityBps - defaultMaxUptimeBps)
 	// finesCoveredByStake is the number of fines that an offer's stake should cover, even if the client requires less
 	// stake.
 	finesCoveredByStake = 5
@@ -39,9 +39,9 @@ func saturatingMul(a, b uint64) uint64 { return prorate(a, b, 1) }
 // cameras, but the ledger accepts them.
 func (s *service) unverifiableReason() string {
 	switch epoch := time.Duration(s.EpochMS) * time.Millisecond; {
-	case epoch < time.Second, s.Resolution != 0 && (epoch < minCameraEpoch || uint64(s.EpochMS/4) < s.frameInterval()):
+	case epoch < time.Second, s.Resolution != 0 && (epoch < minCameraEpoch || uint64(s.EpochMS/4) < s.frameIntervalMS()):
 		return fmt.Sprintf("an epoch of %v is too short to verify", epoch)
-	case s.mechanism() == market.Voting && s.Quorum == 0 && s.Trust < majorityTrust:
+	case s.mechanism() == market.Voting && s.Quorum == 0 && s.Trust < trustMajorityVote:
 		return "the first vote would decide each epoch"
 	}
 	return ""
@@ -70,18 +70,18 @@ func (p *Provider) maxTotalStake() uint64 {
 	return cmp.Or(p.MaxStake, saturatingMul(p.maxServiceStake(), defaultStakeMultiple))
 }
 
-// sinceVersion7 reports whether a service was posted under rules version 7 or later.
-func (s *service) sinceVersion7() bool { return s.Posted != 0 || s.HoldRate != 0 }
+// postedSinceVersion7 reports whether a service was posted under rules version 7 or later.
+func (s *service) postedSinceVersion7() bool { return s.Posted != 0 || s.HoldRate != 0 }
 
 // stakeFor returns the stake to offer for a service. It may exceed the client's minimum, because the ledger prefers
 // offers whose stake covers the service's fines.
 func (p *Provider) stakeFor(s *service) uint64 {
-	return max(p.Stake, s.MinStake, min(s.fines(finesCoveredByStake), p.stakeLimit(s)))
+	return max(p.Stake, s.MinStake, min(s.totalFine(finesCoveredByStake), p.stakeLimit(s)))
 }
 
-// fines returns the total fine for n epochs. The fine for one epoch is HoldRate times the epoch's length in hours,
+// totalFine returns the total fine for n epochs. The fine for one epoch is HoldRate times the epoch's length in hours,
 // rounded up to whole hours.
-func (s *service) fines(n uint64) uint64 {
+func (s *service) totalFine(n uint64) uint64 {
 	return saturatingMul(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricingUnitMS))
 }
 
@@ -96,7 +96,7 @@ func (p *Provider) priceFor(s *service) uint64 {
 
 // declineReason returns why the provider declines a service's terms, or "".
 func (p *Provider) declineReason(s *service) string {
-	interval, uptime := cmp.Or(p.MinInterval, min(p.Pause, defaultMinInterval)), cmp.Or(p.MaxUptime, defaultMaxUptime)
+	interval, uptime := cmp.Or(p.MinInterval, min(p.Pause, defaultMinInterval)), cmp.Or(p.MaxUptime, defaultMaxUptimeBps)
 	switch {
 	case p.Auditor != 0 && s.Auditor != p.Auditor:
 		return fmt.Sprintf("the service does not name the required auditor, account %d", p.Auditor)
@@ -117,10 +117,10 @@ func (p *Provider) declineReason(s *service) string {
 	return cmp.Or(s.delayDeclineReason(p.MinDelay), s.unverifiableReason())
 }
 
-// limitDeclineReason returns why the account cannot lock more stake, or "". The stake of an ended offer, including any
-// slashed part, counts towards the limit until it unlocks. Otherwise a series of short services could drain the account
-// through slashes.
-func (p *Provider) limitDeclineReason(offers map[id]offer, more, funds uint64) string {
+// stakeLimitDeclineReason returns why the account cannot lock more stake, or "". The stake of an ended offer, including
+// any slashed part, counts towards the limit until it unlocks. Otherwise a series of short services could drain the
+// account through slashes.
+func (p *Provider) stakeLimitDeclineReason(offers map[id]offer, more, funds uint64) string {
 	var locked, standing uint64
 	for _, o := range offers {
 		if locked += o.stakeLostOrAtRisk(); o.State != "leaving" {
@@ -155,14 +155,14 @@ func (w *provider) auditorDeclineReason(ctx context.Context, s *service, offers 
 		if o.Lost == 0 || !s.Hire || s.Auditor == 0 || w.Auditor != 0 {
 			continue
 		}
-		if _, known := w.auditors[key]; !known {
+		if _, known := w.auditorByService[key]; !known {
 			var x service
 			if err := getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x", key), &x); err != nil && !isNotFound(err) {
 				return "", err
 			}
-			w.auditors[key] = x.Auditor
+			w.auditorByService[key] = x.Auditor
 		}
-		if w.auditors[key] == s.Auditor {
+		if w.auditorByService[key] == s.Auditor {
 			lost += o.Lost
 		}
 	}
@@ -190,7 +190,7 @@ func (w *provider) ownOffers(ctx context.Context, list []service) (map[id]offer,
 		return offers, err
 	}
 	for i := range list { // a portal of an earlier release cannot list an account's offers
-		if o, err := w.offerOf(ctx, &list[i], w.account.Number); err != nil {
+		if o, err := w.fetchOffer(ctx, &list[i], w.account.Number); err != nil {
 			return nil, err
 		} else if o.State != "" {
 			offers[o.Service] = o

@@ -24,7 +24,7 @@ func TestHostilePortalCannotFalsifyAPartysLists(t *testing.T) {
 	read := func(t *testing.T, portals string) ([]service, map[id]offer) {
 		p, err := newParty(t.Context(), portals, seedOf(3), market.ID{}, "", loggerOrDiscard(nil))
 		require.NoError(t, err)
-		list, _, err := p.services(t.Context())
+		list, _, err := p.fetchServices(t.Context())
 		require.NoError(t, err)
 		offers, err := newProvider(new(Provider), p).ownOffers(t.Context(), list)
 		require.NoError(t, err)
@@ -86,7 +86,7 @@ func TestHostilePortalCannotHoldUpAVoter(t *testing.T) {
 			}
 		})
 		w := s.startScriptedVerifier(uint64(5+i), &now)
-		require.NoError(t, errors.Join(w.step(t.Context()), w.records.close()))
+		require.NoError(t, errors.Join(w.step(t.Context()), w.observations.close()))
 		s.url = correct
 		require.Equal(t, i+1, s.state().Voters)
 	}

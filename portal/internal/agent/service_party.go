@@ -26,9 +26,9 @@ type party struct {
 	accountRecord account
 	deviceOwner   uint64
 	servesCameras bool // the party serves camera services instead of those for readings
-	// deviceForHire makes the party also follow the services for which it could offer its device. It applies only while
+	// offersOwnDevice makes the party also follow the services for which it could offer its device. It applies only while
 	// the account owns the device.
-	deviceForHire bool
+	offersOwnDevice bool
 	// namedServicesOnly makes the device's owner follow only the services in which another account requests this specific
 	// device.
 	namedServicesOnly bool
@@ -142,7 +142,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	for url := range strings.SplitSeq(portal, ",") {
 		p.portals = append(p.portals, client.New(url))
 	}
-	if _, err := p.status(ctx); err != nil {
+	if _, err := p.awaitStatus(ctx); err != nil {
 		return nil, err
 	}
 	var err error
@@ -155,7 +155,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if id == (market.ID{}) && role == "" {
 		return p, nil
 	}
-	d, err := deviceOf(ctx, p.client, id)
+	d, err := fetchDevice(ctx, p.client, id)
 	if p.auditsHiredSensor = role == "auditor"; err == nil && role != "" && !slices.Contains(p.accountRecord.Roles, role) {
 		lacks := fmt.Sprintf("account %d lacks the role %s, which a registrar gives when it opens an account",
 			p.account.Number, role)
@@ -167,7 +167,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	// Check the broker only if a role was given. A voter must be able to reveal votes and abstain without a broker.
 	if err == nil && role != "" {
 		var at brokerInfo
-		if at, err = describedBroker(ctx, p.client, id, d.TDHash); err == nil {
+		if at, err = fetchDescribedBroker(ctx, p.client, id, d.TDHash); err == nil {
 			_, err = brokerURL(p.ownBrokers.locate(at).address)
 		}
 	}
@@ -183,24 +183,24 @@ func (p *party) readAccount(ctx context.Context, number uint64) (x account, err 
 	return x, err
 }
 
-// offerOf returns a provider's offer, which is zero if there is none.
-func (p *party) offerOf(ctx context.Context, s *service, provider uint64) (o offer, err error) {
+// fetchOffer returns a provider's offer, which is zero if there is none.
+func (p *party) fetchOffer(ctx context.Context, s *service, provider uint64) (o offer, err error) {
 	if err = getWithRetry(ctx, p.client, fmt.Sprintf("/v1/services/%x/offers/%d", s.Service, provider), &o); isNotFound(err) {
 		err = nil
 	}
 	return o, err
 }
 
-// services returns the party's services that have not ended.
-func (p *party) services(ctx context.Context) (list []service, applied uint64, err error) {
+// fetchServices returns the party's services that have not ended.
+func (p *party) fetchServices(ctx context.Context) (list []service, applied uint64, err error) {
 	var d device
 	path, unbound := "/v1/services?limit=500", p.device == market.ID{}
 	if !unbound {
-		if d, err = deviceOf(ctx, p.client, p.device); err != nil { // reread the device, which may have been sold
+		if d, err = fetchDevice(ctx, p.client, p.device); err != nil { // reread the device, which may have been sold
 			return nil, 0, err
 		}
 		if p.deviceOwner = d.Owner; p.followsAfterDeviceSale == nil && !p.auditsHiredSensor &&
-			(!p.deviceForHire || d.Owner != p.account.Number) {
+			(!p.offersOwnDevice || d.Owner != p.account.Number) {
 			path += fmt.Sprintf("&client=%d", d.Owner)
 		}
 	}
@@ -240,7 +240,7 @@ func (p *party) matches(s *service, d *device) bool {
 		terms := market.Service{Hire: true, District: s.District}
 		fits := terms.Accepts(&market.Device{Owner: d.Owner, Lat: d.Lat, Lon: d.Lon, Revoked: d.Revoked}, self)
 		delivers := p.servesCameras && s.Resolution != 0 || !p.servesCameras && s.hiresSensor()
-		return p.deviceForHire && delivers && s.Client != self && (fits == market.OK || s.Active == self)
+		return p.offersOwnDevice && delivers && s.Client != self && (fits == market.OK || s.Active == self)
 	case s.Client != d.Owner:
 		return s.Resolution != 0 && p.followsAfterDeviceSale != nil && p.followsAfterDeviceSale(s)
 	case p.servesCameras:

@@ -45,7 +45,7 @@ func (s *service) offerNeededAt() uint64 {
 }
 
 // withdrawWaitingOffer frees stake for service s by withdrawing the least urgent offer that is still waiting for
-// selection. It reports whether it withdrew an offer. It does nothing if even all less urgent offers together would
+// selection. It reports whether it withdrew an offer. It does nothing if withdrawing all less urgent offers would still
 // free too little stake. The list must be sorted by offerNeededAt.
 func (w *provider) withdrawWaitingOffer(
 	ctx context.Context, s *service, list []service, offers map[id]offer, more, funds uint64,
@@ -56,24 +56,24 @@ func (w *provider) withdrawWaitingOffer(
 		kept[o.Service] = offer{State: "leaving", Lost: o.Lost}
 	}
 	for _, o := range offers {
-		if o.State == "leaving" && !o.Penalised && o.UnlockAt <= w.clock()+maxStakeUnlockWaitMS {
+		if o.State == "leaving" && !o.Penalised && o.UnlockAt <= w.ledgerTimeNow()+maxStakeUnlockWaitMS {
 			release(o)
 		}
 	}
-	if w.limitDeclineReason(kept, more, funds) == "" {
+	if w.stakeLimitDeclineReason(kept, more, funds) == "" {
 		w.awaitsStakeUnlock = true
 		return false, nil
 	}
 	var last *service
 	for i := range list {
 		x := &list[i]
-		if o := offers[x.Service]; o.State == "candidate" && x.sinceVersion7() && x.Epoch < x.Epochs &&
+		if o := offers[x.Service]; o.State == "candidate" && x.postedSinceVersion7() && x.Epoch < x.Epochs &&
 			x.offerNeededAt() > s.offerNeededAt() {
 			release(o)
 			last = x
 		}
 	}
-	if w.limitDeclineReason(kept, more, funds) != "" {
+	if w.stakeLimitDeclineReason(kept, more, funds) != "" {
 		return false, nil
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", last.Service))

@@ -34,7 +34,7 @@ func (s *service) unauditableReason() string {
 		return "the uptime of another owner's sensor needs an --interval"
 	case epoch < minCameraEpoch || uint64(s.EpochMS/2) < s.IntervalMS:
 		return fmt.Sprintf("an epoch of %v is too short to verify: --epoch must be at least %v and 2 intervals of %s",
-			epoch, minCameraEpoch, periodText(s.IntervalMS))
+			epoch, minCameraEpoch, formatPeriod(s.IntervalMS))
 	}
 	return ""
 }

@@ -42,7 +42,7 @@ func (s *cameraFixture) ownerMakesOffer(p Provider) bool {
 	p.Price = 10
 	w := newProvider(&p, party)
 	require.NoError(s, w.checkSettings(s.Context()))
-	w.servesCameras, w.deviceForHire = p.Resolution != 0, true
+	w.servesCameras, w.offersOwnDevice = p.Resolution != 0, true
 	w.sensorArrivals.times, w.sensorArrivals.elapsedMS = []uint64{4000, 6000, 8000, 10_000}, func() uint64 { return 10_000 }
 	_, err = w.refreshOffers(s.Context())
 	require.NoError(s, err)

@@ -64,7 +64,7 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, named == 3, p.hasOffered())
 	}
-	for _, now := range []uint64{hour, 2 * hour} {
+	for _, now := range []uint64{msPerHour, 2 * msPerHour} {
 		var tick uint64
 		s.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })
 		var reports []market.ClockReport
@@ -80,12 +80,12 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 	a := &auditor{
 		Auditor: new(Auditor), party: join(3, "auditor"), tally: new(tally), skippedEpochs: map[market.ID]uint32{},
 	}
-	a.Clock = a.clock
+	a.Clock = a.ledgerTimeNow
 	list, _, err := a.assignedServices(ctx)
 	require.NoError(t, err)
 	require.Len(t, list, 1)
-	a.tally.track(list, hour)
-	a.tally.addWatched(0, 2*hour)
+	a.tally.trackServices(list, msPerHour)
+	a.tally.addWatched(0, 2*msPerHour)
 	s.sellDevice()
 	sent := s.Sent()
 	require.NoError(t, a.reportEpoch(ctx, &list[0]))

@@ -78,17 +78,17 @@ type serviceWatcher struct {
 // poll delivers new verdicts, and resubscribes if the service has switched to another device.
 func (w *serviceWatcher) poll(ctx context.Context) (ended bool, err error) {
 	var s service
-	if err := getWithRetry(ctx, w.client, w.path(), &s); err != nil {
+	if err := getWithRetry(ctx, w.client, w.apiPath(), &s); err != nil {
 		return false, err
 	}
 	w.refreshClock(ctx)
-	source, err := w.camera(ctx, w.client, &s)
+	source, err := w.fetchCurrentCamera(ctx, w.client, &s)
 	if err != nil {
 		return false, err
 	}
 	receive, wanted := w.receiveFrames, s.Resolution != 0 && w.OnFrame != nil
 	if s.hiresSensor() {
-		receive, wanted = w.receiveSensor, w.OnReading != nil || w.OnAccess != nil || w.csv != nil
+		receive, wanted = w.receiveSensorReadings, w.OnReading != nil || w.OnAccess != nil || w.csv != nil
 		if s.Active != 0 && s.Epoch < s.Epochs {
 			source = market.ID(s.Device)
 		}
@@ -99,7 +99,7 @@ func (w *serviceWatcher) poll(ctx context.Context) (ended bool, err error) {
 			w.unsubscribe = runInBackground(ctx, &w.tasks, func(ctx context.Context) { receive(ctx, source) })
 		}
 	}
-	list, err := w.verdicts(ctx, w.client, &s, w.nextVerdictEpoch)
+	list, err := w.fetchVerdicts(ctx, w.client, &s, w.nextVerdictEpoch)
 	for i := 0; err == nil && i < len(list); i++ {
 		v := list[i]
 		if wanted && v.Verdict == market.Pass && v.Epoch >= w.firstWholeEpoch && !w.epochsWithData[v.Epoch] {
@@ -141,9 +141,9 @@ func (w *serviceWatcher) receiveFrames(ctx context.Context, camera market.ID) {
 	x.follow(ctx, w.party)
 }
 
-func (w *serviceWatcher) receiveSensor(ctx context.Context, sensor market.ID) {
+func (w *serviceWatcher) receiveSensorReadings(ctx context.Context, sensor market.ID) {
 	w.followBroker(ctx, sensor, nil, func(ctx context.Context, at brokerInfo) {
-		buyer := buyerSession{Buyer: &Buyer{Key: w.Key}, account: w.account, chain: w.chain}
+		buyer := buyerSession{Buyer: &Buyer{Key: w.Key}, account: w.account, chainID: w.chainID}
 		if secret, err := buyer.password(at); err == nil && w.OnAccess != nil {
 			login := Bought{
 				Device: sensor, Broker: at.address, User: fmt.Sprint(w.account.Number), Password: secret.Password(),

@@ -51,12 +51,12 @@ func (s *session) occupiesConnector() bool {
 	return s.State == sessionReserved || s.State == sessionActive
 }
 
-func (v *portalSession) session(ctx context.Context, x market.ID) (s session, err error) {
+func (v *portalSession) fetchChargingSession(ctx context.Context, x market.ID) (s session, err error) {
 	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/sessions/%x", x), &s)
 	return s, err
 }
 
-func (v *portalSession) tariff(ctx context.Context, station market.ID) (t tariff, err error) {
+func (v *portalSession) fetchTariff(ctx context.Context, station market.ID) (t tariff, err error) {
 	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/devices/%x/tariff", station), &t)
 	return t, err
 }

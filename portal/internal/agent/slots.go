@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Schedule identifies an energy market and the length of its slots. A slot's number is its start in Unix seconds, which
-// is a multiple of the length.
+// Schedule identifies an energy market and the length of its slots. A slot's number is its start time in Unix seconds,
+// and is a multiple of the slot length.
 type Schedule struct {
 	Market uint32
 	Length time.Duration
@@ -91,7 +91,7 @@ func (s *Slots) Run(ctx context.Context) error {
 	}
 	var last uint64
 	return repeatEvery(ctx, s.Pause, func() error {
-		now, err := v.now(ctx)
+		now, err := v.fetchLedgerTime(ctx)
 		length := uint64(s.Length / time.Second)
 		next := (uint64(v.wallTime(now).Add(s.Gate).Unix())/length + 1) * length
 		if err != nil || next == last {

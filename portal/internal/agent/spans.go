@@ -26,8 +26,8 @@ func addSpan(list []span, s span) []span {
 	return trimSpans(slices.Replace(list, first, end, s))
 }
 
-// overlap returns how many ms of the span s are covered by the spans in the list.
-func overlap(list []span, s span) (ms uint64) {
+// overlapMS returns how many ms of the span s are covered by the spans in the list.
+func overlapMS(list []span, s span) (ms uint64) {
 	for i := firstSpanEndingFrom(list, s[0]); i < len(list) && list[i][0] < s[1]; i++ {
 		ms += span{max(s[0], list[i][0]), min(s[1], list[i][1])}.length()
 	}

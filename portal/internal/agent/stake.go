@@ -61,7 +61,7 @@ func (s *Staker) Status(ctx context.Context) (x StakeStatus, err error) {
 		return x, err
 	}
 	for _, service := range services {
-		if l, err := v.offeredStake(ctx, service, a.Number); err == nil {
+		if l, err := v.fetchOfferedStake(ctx, service, a.Number); err == nil {
 			x.Offered = append(x.Offered, l)
 		} else if !isNotFound(err) {
 			return x, err
@@ -70,7 +70,7 @@ func (s *Staker) Status(ctx context.Context) (x StakeStatus, err error) {
 	return x, nil
 }
 
-func (v *portalSession) offeredStake(ctx context.Context, service market.ID, provider uint64) (LockedStake, error) {
+func (v *portalSession) fetchOfferedStake(ctx context.Context, service market.ID, provider uint64) (LockedStake, error) {
 	var o offer
 	err := getWithRetry(ctx, v.client, fmt.Sprintf("/v1/services/%x/offers/%d", service, provider), &o)
 	l := LockedStake{Service: service, Amount: o.Stake}
@@ -96,7 +96,7 @@ func (s *Staker) Withdraw(ctx context.Context, amount uint64) error {
 	if err != nil {
 		return err
 	}
-	self, err := v.account(ctx, a.Number)
+	self, err := v.fetchAccount(ctx, a.Number)
 	if err != nil {
 		return err
 	}
@@ -110,8 +110,8 @@ func (s *Staker) Withdraw(ctx context.Context, amount uint64) error {
 	return err
 }
 
-// announceUnlock logs the time at which the stake of an ended offer will unlock.
-func (w *provider) announceUnlock(ctx context.Context, object string) {
+// logUnlockTime logs the time at which the stake of an ended offer will unlock.
+func (w *provider) logUnlockTime(ctx context.Context, object string) {
 	v := &portalSession{client: w.client}
 	var l LockedStake
 	service, err := ParseID(object)
@@ -119,7 +119,7 @@ func (w *provider) announceUnlock(ctx context.Context, object string) {
 		v.status, err = w.fetchStatus(ctx)
 	}
 	if err == nil {
-		l, err = v.offeredStake(ctx, service, w.account.Number)
+		l, err = v.fetchOfferedStake(ctx, service, w.account.Number)
 	}
 	if err == nil && !l.Until.IsZero() {
 		w.log.Info(`the offer has ended; once its stake unlocks, reuse it or run "portal stake withdraw"; `+

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// maxAverageAge is the maximum age of the last reading. Beyond that age, no more averages are published.
-const maxAverageAge = 10 * time.Minute
+// maxReadingAgeForAverage is the maximum age of the last reading. Beyond that age, no more averages are published.
+const maxReadingAgeForAverage = 10 * time.Minute
 
 // timeAverage computes time-weighted means. A reading's value applies until the next reading arrives, even if an
 // averaging period ends in between.
@@ -38,5 +38,5 @@ func (a *timeAverage) extend(now time.Time) {
 func (a *timeAverage) flush(now time.Time) (float64, bool) {
 	a.extend(now)
 	a.start = now
-	return a.mean, now.Sub(a.receivedAt) <= maxAverageAge
+	return a.mean, now.Sub(a.receivedAt) <= maxReadingAgeForAverage
 }

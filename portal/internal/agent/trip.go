@@ -32,7 +32,7 @@ func (t *Trip) Check() error {
 		return err
 	}
 	for _, c := range t.Celsius {
-		if _, _, err := t.event("", market.SensorReporting, time.Now(), c); err != nil {
+		if _, _, err := t.buildEvent("", market.SensorReporting, time.Now(), c); err != nil {
 			return fmt.Errorf("%v °C: %w", c, err)
 		}
 	}
@@ -62,12 +62,12 @@ func (t *Trip) Ship(ctx context.Context) error {
 	}
 	err = t.dryRun(ctx, w, steps)
 	for i := 0; err == nil && i < len(steps); i++ {
-		err = t.step(ctx, w, steps[i], 0)
+		err = t.anchorStep(ctx, w, steps[i], 0)
 	}
 	for i := 0; err == nil && i < len(t.Celsius); i++ {
 		// Wait at least 1 ms. Two reports with the same temperature and the same timestamp would count as one event.
 		if err = sleep(ctx, max(t.Pause, time.Millisecond)); err == nil {
-			err = t.step(ctx, w, market.SensorReporting, t.Celsius[i])
+			err = t.anchorStep(ctx, w, market.SensorReporting, t.Celsius[i])
 		}
 	}
 	return err
@@ -81,7 +81,7 @@ func (t *Trip) dryRun(ctx context.Context, w *carrierSession, steps []market.Biz
 		if i < len(steps) {
 			step = steps[i]
 		}
-		_, more, err := t.event("", step, time.UnixMilli(int64(i)).UTC(), celsius)
+		_, more, err := t.buildEvent("", step, time.UnixMilli(int64(i)).UTC(), celsius)
 		if err != nil {
 			return err
 		}
@@ -102,11 +102,11 @@ func (t *Trip) Receive(ctx context.Context) error {
 		return err
 	}
 	w.documentDir = t.Save
-	return t.step(ctx, w, market.Receiving, 0)
+	return t.anchorStep(ctx, w, market.Receiving, 0)
 }
 
-// event returns a document with one event, and the result of parsing that document.
-func (t *Trip) event(readPoint string, step market.BizStep, at time.Time, celsius float64) ([]byte, Events, error) {
+// buildEvent returns a document with one event, and the result of parsing that document.
+func (t *Trip) buildEvent(readPoint string, step market.BizStep, at time.Time, celsius float64) ([]byte, Events, error) {
 	text, err := epcis.Write(t.Parcel, readPoint, step, at, celsius)
 	if err != nil {
 		return nil, nil, err
@@ -115,9 +115,9 @@ func (t *Trip) event(readPoint string, step market.BizStep, at time.Time, celsiu
 	return text, list, err
 }
 
-// step anchors one event. It stores the document on disk before it submits the hash to the ledger.
-func (t *Trip) step(ctx context.Context, w *carrierSession, step market.BizStep, celsius float64) error {
-	text, list, err := t.event(epcis.AccountURI(w.Chain, w.ownAccount.Number), step, time.Now(), celsius)
+// anchorStep anchors one event. It stores the document on disk before it submits the hash to the ledger.
+func (t *Trip) anchorStep(ctx context.Context, w *carrierSession, step market.BizStep, celsius float64) error {
+	text, list, err := t.buildEvent(epcis.AccountURI(w.Chain, w.ownAccount.Number), step, time.Now(), celsius)
 	if err != nil {
 		return err
 	}

@@ -63,8 +63,8 @@ func openTally(path string, device market.ID, slot uint64) (*tally, error) {
 }
 
 // addReading records the arrival of a reading. Each reading counts as uptime for one slot, which is the expected time
-// between two readings. To tolerate jitter, a reading that is less than half a slot late, relative to the previous
-// reading, causes no downtime. A longer delay is rounded to whole slots.
+// between two readings. To tolerate jitter, a reading causes no downtime if it is less than half a slot late relative
+// to the previous reading. A longer delay is rounded to whole slots.
 func (t *tally) addReading(at uint64) {
 	for _, s := range t.Services {
 		s.addReading(at)
@@ -126,10 +126,10 @@ func (t *tally) uptime(from, to uint64) (up, watched uint64) {
 		if w[0] >= w[1] {
 			continue
 		}
-		up, watched = up+overlap(t.Up, w), watched+w.length()
+		up, watched = up+overlapMS(t.Up, w), watched+w.length()
 		for _, s := range t.Stalls {
 			s = span{max(s[0], w[0]), min(s[1], w[1])}
-			watched -= s.length() - overlap(t.Up, s)
+			watched -= s.length() - overlapMS(t.Up, s)
 		}
 	}
 	return up, watched
@@ -153,7 +153,7 @@ func (t *tally) prune(before uint64) {
 	// Keep stalls for longer. A gap in the readings may begin before the cutoff, and all stalls within that gap are
 	// needed to evaluate it.
 	for _, x := range t.Services {
-		before -= min(before, maxGap(x.IntervalMS))
+		before -= min(before, maxGapMS(x.IntervalMS))
 	}
 	t.Stalls, t.Excused = slices.DeleteFunc(t.Stalls, over), slices.DeleteFunc(t.Excused, over)
 }

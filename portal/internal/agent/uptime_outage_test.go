@@ -40,7 +40,7 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 		w.updateTally()
 		receiveUntil(61_000)
 
-		up, measured := w.tally.measure(&list[0], 7)
+		up, measured := w.tally.measureUptime(&list[0], 7)
 		require.True(t, measured)
 		require.EqualValues(t, 60_000, up)
 	}
@@ -54,7 +54,7 @@ func TestProviderResumesAnchoringAfterOutage(t *testing.T) {
 	w.updateProvidedServices(list, nil)
 	for range 5 { // five epochs pass on the provider's clock while the ledger stands still
 		due, _ := w.nextAnchor()
-		w.anchor(t.Context(), due)
+		w.anchorReadings(t.Context(), due)
 	}
 	w.updateProvidedServices(list, nil)
 	due, _ := w.nextAnchor()

@@ -11,14 +11,14 @@ import (
 // defaultSlotMS is the expected time between readings if a service names no interval.
 const defaultSlotMS = 500
 
-// maxGap returns the longest tolerated time between two readings. A longer gap counts as downtime.
-func maxGap(intervalMS uint64) uint64 { return prorate(intervalMS, 3, 2) }
+// maxGapMS returns the longest tolerated time between two readings. A longer gap counts as downtime.
+func maxGapMS(intervalMS uint64) uint64 { return prorate(intervalMS, 3, 2) }
 
 // serviceTally is the part of a tally that depends on a service's interval and providers.
 type serviceTally struct {
 	IntervalMS uint64 `json:"intervalMs"`
-	// Runs holds one span per uninterrupted sequence of readings, from its first to its last reading. A gap above maxGap
-	// ends a sequence.
+	// Runs holds one span per uninterrupted sequence of readings, from its first to its last reading. A gap above
+	// maxGapMS ends a sequence.
 	Runs      []span     `json:"runs"`
 	Handovers []handover `json:"handovers"`
 }
@@ -30,9 +30,9 @@ type handover struct {
 	At       uint64 `json:"at"`
 }
 
-// track records new services and provider changes in the tally. It deletes the entries that were needed only for epochs
-// that are now settled.
-func (t *tally) track(list []service, now uint64) {
+// trackServices records new services and provider changes in the tally. It deletes the entries that were needed only
+// for epochs that are now settled.
+func (t *tally) trackServices(list []service, now uint64) {
 	tracked := make(map[string]*serviceTally)
 	for i := range list {
 		s := &list[i]
@@ -61,16 +61,16 @@ func (t *tally) track(list []service, now uint64) {
 func (x *serviceTally) addReading(at uint64) {
 	switch n := len(x.Runs); {
 	case x.IntervalMS == 0:
-	case n > 0 && at-min(at, x.Runs[n-1][1]) <= maxGap(x.IntervalMS):
+	case n > 0 && at-min(at, x.Runs[n-1][1]) <= maxGapMS(x.IntervalMS):
 		x.Runs[n-1][1] = max(at, x.Runs[n-1][1])
 	default:
 		x.Runs = trimSpans(append(x.Runs, span{at, at}))
 	}
 }
 
-// measure returns a provider's uptime in the next epoch of a tracked service. It extrapolates from the time that the
-// auditor observed. ok is false if the auditor observed less than half of the provider's active time in that epoch.
-func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
+// measureUptime returns a provider's uptime in the next epoch of a tracked service. It extrapolates from the time that
+// the auditor observed. ok is false if the auditor observed less than half of the provider's active time in that epoch.
+func (t *tally) measureUptime(s *service, provider uint64) (upMS uint64, ok bool) {
 	x := t.Services[fmt.Sprintf("%x", s.Service)]
 	if len(x.Handovers) == 0 || x.Handovers[0].Provider != provider {
 		return 0, false
@@ -78,7 +78,7 @@ func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 	return t.measureUptimeSince(s, x, x.Handovers[0].At)
 }
 
-// measureUptimeSince is like tally.measure, but takes the time at which the provider became active.
+// measureUptimeSince is like tally.measureUptime, but takes the time at which the provider became active.
 func (t *tally) measureUptimeSince(s *service, x *serviceTally, start uint64) (upMS uint64, ok bool) {
 	to := s.epochStart(s.Judged + 1)
 	from := min(max(start, s.epochStart(s.Judged)), to)
@@ -106,13 +106,13 @@ func (x *serviceTally) downtime(w span, from uint64, stalls []span) (down, obser
 	observed = span{max(w[0], from), w[1]}.length()
 	// gap accounts for the time between two readings, and reports whether the second reading was overdue.
 	gap := func(g span) bool {
-		if g.length() <= maxGap(x.IntervalMS) {
+		if g.length() <= maxGapMS(x.IntervalMS) {
 			return false
 		}
 		missed := span{max(g[0]+x.IntervalMS, from), g[1]}
-		stalled := overlap(stalls, missed)
+		stalled := overlapMS(stalls, missed)
 		observed -= stalled
-		overdue := g.length()-overlap(stalls, g) > maxGap(x.IntervalMS)
+		overdue := g.length()-overlapMS(stalls, g) > maxGapMS(x.IntervalMS)
 		if overdue {
 			down += missed.length() - stalled
 		}

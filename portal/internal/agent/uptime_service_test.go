@@ -32,22 +32,22 @@ func TestUptimeFollowsIntervalAndProvider(t *testing.T) {
 	} {
 		list := []service{{IntervalMS: 1000 * c.interval, EpochMS: uint32(1000 * c.epoch), Active: 1}}
 		s, y := &list[0], &tally{slotMS: 1000}
-		y.track(list, 1000*c.watchFrom)
+		y.trackServices(list, 1000*c.watchFrom)
 		for at := c.first; at <= c.last; at += c.period {
 			y.addReading(1000 * at)
 		}
 		y.addWatched(1000*c.watchFrom, 2000*c.epoch)
 		if s.Judged = 1; c.takeover != 0 {
 			s.Active, s.LastSwitch = 2, 1
-			y.track(list, 1000*c.takeover)
+			y.trackServices(list, 1000*c.takeover)
 		}
 		text, err := y.encode()
 		require.NoError(t, err)
 		restarted, provider := new(tally), s.Active
 		require.NoError(t, json.Unmarshal(text, restarted))
 		s.Active, s.LastSwitch = 3, 2
-		restarted.track(list, 2000*c.epoch)
-		up, ok := restarted.measure(s, provider)
+		restarted.trackServices(list, 2000*c.epoch)
+		up, ok := restarted.measureUptime(s, provider)
 		require.Equal(t, c.up >= 0, ok, name)
 		require.EqualValues(t, 1000*max(c.up, 0), up, name)
 	}
@@ -57,7 +57,7 @@ func TestUptimeExcludesStalls(t *testing.T) {
 	for _, interval := range []uint64{0, 1000} {
 		for stall, want := range map[span]uint64{{}: 15_000, {5000, 10_000}: 20_000, {5000, 9000}: 18_750, {0, 4000}: 15_000} {
 			list, y := []service{{IntervalMS: interval, EpochMS: 20_000, Active: 1}}, &tally{slotMS: 1000}
-			y.track(list, 0)
+			y.trackServices(list, 0)
 			y.addReading(0)
 			y.addReading(60_000) // the estimate of ledger time ran ahead during an outage
 			y.rewind(0)
@@ -68,7 +68,7 @@ func TestUptimeExcludesStalls(t *testing.T) {
 				}
 			}
 			y.addWatched(0, 20_000)
-			up, _ := y.measure(&list[0], 1)
+			up, _ := y.measureUptime(&list[0], 1)
 			require.Equal(t, want, up, "interval %d, stall %v", interval, stall)
 		}
 	}

@@ -115,7 +115,7 @@ func TestAnchorsAreMerkleTrees(t *testing.T) {
 		leaves = append(leaves, []byte(formatReading(v)))
 		require.Equal(t, tree(leaves), r.root(), "%d readings", i+1)
 	}
-	a := r.anchor(market.ID{0, 0, 1, 2, 3}, 7, 1000)
+	a := r.buildAnchor(market.ID{0, 0, 1, 2, 3}, 7, 1000)
 	require.Equal(t, market.AnchorReadings{Site: 0x102, Slot: 7, SlotMS: 1000, Count: 40, Root: r.root(), Sum: 800, Min: 1, Max: 40}, *a)
 }
 

@@ -52,7 +52,7 @@ func connectPortal(ctx context.Context, portal string) (*portalSession, error) {
 // awaitPortal is like connectPortal, but waits until the portal responds. Long-running programs use it.
 func awaitPortal(ctx context.Context, portal string, log *slog.Logger) (v *portalSession, err error) {
 	v = &portalSession{client: client.New(portal)}
-	if v.status, err = (&brokerClient{client: v.client, log: log}).status(ctx); err != nil {
+	if v.status, err = (&brokerClient{client: v.client, log: log}).awaitStatus(ctx); err != nil {
 		return nil, err
 	}
 	return v, v.checkTier(ctx)
@@ -79,20 +79,20 @@ func (v *portalSession) loginWithRole(ctx context.Context, key [32]byte, role st
 	if err != nil {
 		return nil, err
 	}
-	x, err := v.account(ctx, a.Number)
+	x, err := v.fetchAccount(ctx, a.Number)
 	if err == nil && !slices.Contains(x.Roles, roleNamed(role).apiName) {
 		err = fmt.Errorf("account %d lacks the role %s, which a registrar gives when it opens an account", a.Number, role)
 	}
 	return a, err
 }
 
-func (v *portalSession) account(ctx context.Context, number uint64) (x account, err error) {
+func (v *portalSession) fetchAccount(ctx context.Context, number uint64) (x account, err error) {
 	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/accounts/%d", number), &x)
 	return x, err
 }
 
-// now returns ledger time in ms. It also updates Origin, which shifts with each outage.
-func (v *portalSession) now(ctx context.Context) (uint64, error) {
+// fetchLedgerTime returns ledger time in ms. It also updates Origin, which shifts with each outage.
+func (v *portalSession) fetchLedgerTime(ctx context.Context) (uint64, error) {
 	var s status
 	err := getWithRetry(ctx, v.client, "/v1/status", &s)
 	if err == nil {

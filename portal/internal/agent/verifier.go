@@ -57,8 +57,8 @@ const (
 	// idlePollInterval is how often an idle verifier searches for new services. That is often enough, because a service
 	// starts one epoch after it is posted.
 	idlePollInterval = 4 * time.Second
-	// probeSaveIntervalMS is how often the measurements are saved. It bounds the measurements that a crash loses.
-	probeSaveIntervalMS = 30_000
+	// observationSaveIntervalMS is how often the measurements are saved. It bounds the measurements that a crash loses.
+	observationSaveIntervalMS = 30_000
 )
 
 // verifier is the state of a running Verifier.
@@ -67,7 +67,7 @@ type verifier struct {
 	*party
 	mechanisms   []market.Mechanism
 	teeBrokerKey [32]byte
-	records      *persistentList[observation]
+	observations *persistentList[observation]
 	savedAt      uint64
 
 	candidates  map[id]*candidateService
@@ -78,7 +78,7 @@ type verifier struct {
 
 	elapsedMS        func() uint64 // monotonic clock in ms
 	processHeartbeat *heartbeat
-	brokers          map[brokerInfo]*brokerWatch
+	brokerWatches    map[brokerInfo]*brokerWatch
 
 	// spawn runs a subscription or a heartbeat in a goroutine that belongs to the wait group verifier.tasks.
 	spawn func(context.Context, func(context.Context)) context.CancelFunc
@@ -107,9 +107,9 @@ func (v *Verifier) Run(ctx context.Context) error {
 	cancel()
 	w.tasks.Wait()
 	if !v.KeepSeats && slices.Contains(w.mechanisms, market.Voting) {
-		w.leave(ctx)
+		w.leaveAllServices(ctx)
 	}
-	return errors.Join(err, w.records.write(), w.records.close())
+	return errors.Join(err, w.observations.write(), w.observations.close())
 }
 
 func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
@@ -118,7 +118,7 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 	}
 	w = &verifier{
 		Verifier: v, teeBrokerKey: v.Key, assignments: make(map[id]*assignment),
-		brokers: make(map[brokerInfo]*brokerWatch),
+		brokerWatches: make(map[brokerInfo]*brokerWatch),
 	}
 	w.spawn = func(ctx context.Context, run func(context.Context)) context.CancelFunc {
 		return runInBackground(ctx, &w.tasks, run)
@@ -134,12 +134,12 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 	if slices.Contains(w.mechanisms, market.Voting) {
 		w.followsAfterDeviceSale = w.hasStake
 	}
-	if w.records, err = openPersistentList[observation](v.State, "the measurements", "--state"); err != nil {
+	if w.observations, err = openPersistentList[observation](v.State, "the measurements", "--state"); err != nil {
 		return nil, err
 	}
-	if list := w.records.list; len(list) > 0 && v.Device != (market.ID{}) && list[0].Device != id(v.Device) {
+	if list := w.observations.list; len(list) > 0 && v.Device != (market.ID{}) && list[0].Device != id(v.Device) {
 		err = fmt.Errorf("%s holds measurements of device %x; choose another file with --state", v.State, list[0].Device)
-		return nil, errors.Join(err, w.records.close())
+		return nil, errors.Join(err, w.observations.close())
 	}
 	return w, nil
 }
@@ -188,12 +188,12 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 
 // step probes each service once, and sends reports for the epochs that have ended.
 func (w *verifier) step(ctx context.Context) error {
-	list, err := w.discover(ctx)
+	list, err := w.discoverServices(ctx)
 	if w.idle = len(list) == 0; err == nil {
 		list, err = w.chooseServices(ctx, list)
 	}
 	if err == nil {
-		err = w.track(ctx, list)
+		err = w.trackCameras(ctx, list)
 	}
 	if err != nil {
 		return err
@@ -207,15 +207,15 @@ func (w *verifier) step(ctx context.Context) error {
 		w.recheckCamera(ctx, &list[i])
 		w.observe(&list[i], ledger.Time+ledger.Behind)
 	}
-	for i := 0; i < len(w.records.list); {
-		o, done := &w.records.list[i], true
+	for i := 0; i < len(w.observations.list); {
+		o, done := &w.observations.list[i], true
 		if at := slices.IndexFunc(list, func(s service) bool { return s.Service == o.Service }); at >= 0 {
 			if done, err = w.reportIfEpochEnded(ctx, &list[at], o, ledger.Time); err != nil {
 				return err
 			}
 		}
 		if done {
-			w.records.list = slices.Delete(w.records.list, i, i+1)
+			w.observations.list = slices.Delete(w.observations.list, i, i+1)
 		} else {
 			i++
 		}
@@ -229,9 +229,9 @@ func (w *verifier) step(ctx context.Context) error {
 		}
 	}
 	now := w.elapsedMS()
-	if len(w.records.list) == 0 || now < w.savedAt+probeSaveIntervalMS {
+	if len(w.observations.list) == 0 || now < w.savedAt+observationSaveIntervalMS {
 		return nil
 	}
 	w.savedAt = now
-	return w.records.write()
+	return w.observations.write()
 }

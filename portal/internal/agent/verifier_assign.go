@@ -16,8 +16,8 @@ import (
 const (
 	// maxAssignments is the maximum number of services that one verifier measures.
 	maxAssignments = 64
-	// enrolRetryMS is the delay before a rejected enrolment is retried. Each attempt costs a fee.
-	enrolRetryMS = 60_000
+	// enrolRetryDelayMS is the delay before a rejected enrolment is retried. Each attempt costs a fee.
+	enrolRetryDelayMS = 60_000
 	// maxRevealWait is the longest time that a voter waits during shutdown for the window in which it can reveal a vote.
 	maxRevealWait = 15 * time.Second
 )
@@ -37,11 +37,11 @@ type serviceCamera struct {
 	Resolution uint16
 }
 
-// discover returns the camera services that this account may verify, with their resolutions. If the account has stake
-// in a service, that service is included even if its camera is unknown. The voter can then still reveal its vote,
+// discoverServices returns the camera services that this account may verify, with their resolutions. If the account has
+// stake in a service, that service is included even if its camera is unknown. The voter can then still reveal its vote,
 // abstain and leave.
-func (w *verifier) discover(ctx context.Context) (found []service, err error) {
-	list, _, err := w.services(ctx)
+func (w *verifier) discoverServices(ctx context.Context) (found []service, err error) {
+	list, _, err := w.fetchServices(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 		}
 		c := w.candidates[s.Service]
 		if c == nil {
-			if c, err = w.lookUp(ctx, &s); err != nil {
+			if c, err = w.lookUpCandidate(ctx, &s); err != nil {
 				return nil, err
 			}
 		}
@@ -73,7 +73,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 	return found, nil
 }
 
-func (w *verifier) lookUp(ctx context.Context, s *service) (*candidateService, error) {
+func (w *verifier) lookUpCandidate(ctx context.Context, s *service) (*candidateService, error) {
 	client, err := w.readAccount(ctx, s.Client)
 	c := &candidateService{independentOfClient: client.Org != w.accountRecord.Org}
 	switch {
@@ -89,14 +89,14 @@ func (w *verifier) lookUp(ctx context.Context, s *service) (*candidateService, e
 // hasStake reports whether the verifier has a bond or a sealed vote in a service.
 func (w *verifier) hasStake(s *service) bool {
 	return s.isOnRoster(w.account.Number) ||
-		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service && o.Sealed })
+		slices.ContainsFunc(w.observations.list, func(o observation) bool { return o.Service == s.Service && o.Sealed })
 }
 
 // isCommittedTo reports whether the verifier is already committed to a service: it is enrolled, is measuring, or has
 // stored measurements. The verifier's limits do not apply to such a service.
 func (w *verifier) isCommittedTo(s *service) bool {
 	return s.isOnRoster(w.account.Number) || s.Quorum == 0 && w.assignments[s.Service] != nil ||
-		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service })
+		slices.ContainsFunc(w.observations.list, func(o observation) bool { return o.Service == s.Service })
 }
 
 // canStartVerifying reports whether the verifier could start working for a service. If the service enrols voters, the
@@ -139,7 +139,7 @@ func (w *verifier) chooseServices(ctx context.Context, list []service) (chosen [
 func (w *verifier) declineReason(s *service, assigned int) string {
 	// Up to 2*Quorum voters share the service's fee, and each voter sends two transactions.
 	switch cost := uint64(w.account.Fee()) * max(4*uint64(s.Quorum), 1); {
-	case s.PanelFee < cost && s.sinceVersion7() && w.usesForeignDevices:
+	case s.PanelFee < cost && s.postedSinceVersion7() && w.usesForeignDevices:
 		return fmt.Sprintf("the fee of %d does not cover the verifiers' transaction fees of %d", s.PanelFee, cost)
 	case s.PanelFee < w.MinFee:
 		return fmt.Sprintf("the fee of %d is below --min-fee %d", s.PanelFee, w.MinFee)
@@ -185,23 +185,23 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service))
 	if _, err := w.account.Send(ctx, &market.VoterEnrol{Service: market.ID(s.Service)}); err != nil {
-		c.enrolAfter = w.elapsedMS() + enrolRetryMS
+		c.enrolAfter = w.elapsedMS() + enrolRetryDelayMS
 		return "the ledger rejected the enrolment: " + err.Error(), logRejection(loggerOrDiscard(nil), "", err)
 	}
 	log.Info("enrolled as a voter", "bond", stake)
 	return "", nil
 }
 
-// leave withdraws the verifier from all services in which it is enrolled, because an enrolled voter that does not vote
-// can lose its bond. It runs after ctx has ended.
-func (w *verifier) leave(ctx context.Context) {
+// leaveAllServices withdraws the verifier from all services in which it is enrolled, because an enrolled voter that
+// does not vote can lose its bond. It runs after ctx has ended.
+func (w *verifier) leaveAllServices(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	list, err := w.discover(ctx)
+	list, err := w.discoverServices(ctx)
 	defer w.revealPendingVotes(ctx, list)
 	for i := 0; err == nil && i < len(list); i++ {
 		if list[i].isEnrolled(w.account.Number) {
-			if err = w.abstain(ctx, &list[i], w.clock()); err == nil {
+			if err = w.abstain(ctx, &list[i], w.ledgerTimeNow()); err == nil {
 				_, err = w.account.Send(ctx, &market.VoterLeave{Service: market.ID(list[i].Service)})
 			}
 		}
@@ -215,15 +215,15 @@ func (w *verifier) leave(ctx context.Context) {
 func (w *verifier) revealPendingVotes(ctx context.Context, list []service) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxRevealWait+5*time.Second)
 	defer cancel()
-	limit := w.clock() + uint64(maxRevealWait.Milliseconds())
+	limit := w.ledgerTimeNow() + uint64(maxRevealWait.Milliseconds())
 	for first, waiting := true, true; waiting && (first || sleep(ctx, time.Second) == nil); first = false {
 		waiting = false
-		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) (done bool) {
+		w.observations.list = slices.DeleteFunc(w.observations.list, func(o observation) (done bool) {
 			i := slices.IndexFunc(list, func(s service) bool { return s.Service == o.Service })
 			if i < 0 || !o.Sealed {
 				return false
 			}
-			if opens, err := w.commitEnd(ctx, &list[i], o.Epoch); err != nil || opens > limit {
+			if opens, err := w.commitWindowEnd(ctx, &list[i], o.Epoch); err != nil || opens > limit {
 				return false
 			}
 			ledger, err := w.fetchStatus(ctx)
@@ -237,13 +237,13 @@ func (w *verifier) revealPendingVotes(ctx context.Context, list []service) {
 			w.log.Info("waiting to reveal a vote before stopping", "at_most", maxRevealWait)
 		}
 	}
-	if slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Sealed }) {
+	if slices.ContainsFunc(w.observations.list, func(o observation) bool { return o.Sealed }) {
 		w.log.Warn("a sealed vote loses its stake unless the verifier restarts in time to reveal it")
 	}
 }
 
-// track keeps a subscription to the current camera of each service in the list.
-func (w *verifier) track(ctx context.Context, list []service) error {
+// trackCameras keeps a subscription to the current camera of each service in the list.
+func (w *verifier) trackCameras(ctx context.Context, list []service) error {
 	maps.DeleteFunc(w.assignments, func(key id, a *assignment) bool {
 		ended := !slices.ContainsFunc(list, func(s service) bool { return s.Service == key })
 		if ended {
@@ -259,7 +259,7 @@ func (w *verifier) track(ctx context.Context, list []service) error {
 		}
 		camera := w.candidates[s.Service].camera.Device
 		if s.Hire && s.Active != 0 {
-			o, err := w.offerOf(ctx, s, s.Active)
+			o, err := w.fetchOffer(ctx, s, s.Active)
 			if err != nil {
 				return err
 			}
@@ -291,21 +291,21 @@ func (w *verifier) trackBrokers(ctx context.Context) {
 			x.update(func() { used[x.broker] = true })
 		}
 	}
-	for at, b := range w.brokers {
+	for at, b := range w.brokerWatches {
 		// Keep all heartbeats running while a stream is still looking up its broker, because the stream may need this
 		// broker.
 		if !used[at] && !used[brokerInfo{}] {
 			b.stop()
-			delete(w.brokers, at)
+			delete(w.brokerWatches, at)
 		}
 	}
 	for at := range used {
-		if w.brokers[at] == nil && at != (brokerInfo{}) {
+		if w.brokerWatches[at] == nil && at != (brokerInfo{}) {
 			h := newHeartbeat(w.elapsedMS)
 			// Backdate the last heartbeat, because the frame stream may have stalled before this monitoring began.
 			h.lastBeatAt -= min(h.lastBeatAt, maxObservedMSPerProbe)
 			watch := func(ctx context.Context) { h.watchBroker(ctx, at.address, w.restrictDial(ctx, at, nil)) }
-			w.brokers[at] = &brokerWatch{h, w.spawn(ctx, watch)}
+			w.brokerWatches[at] = &brokerWatch{h, w.spawn(ctx, watch)}
 		}
 	}
 }

@@ -50,14 +50,14 @@ type probe struct {
 }
 
 func (a *assignment) probe(s *service, x *streamState, now uint64) probe {
-	f, gap := &x.frames.Latest, maxGap(s.frameInterval())
+	f, gap := &x.assembler.Latest, maxGapMS(s.frameIntervalMS())
 	if f.Image == nil || x.lastFrameAt < a.selectedAt || x.lastFrameAt+gap < now {
 		return probe{nil, span{max(x.lastFrameAt, a.selectedAt+handoverGraceMS), now}, gap}
 	}
 	return probe{f, span{x.lastFrameAt - min(x.lastFrameAt, span{f.Captured, f.Arrived}.length()), x.lastFrameAt}, uint64(s.DelayMS)}
 }
 
-// stallExcuse is the reason why a missing or late frame may not be the provider's fault.
+// stallExcuse is the reason why a missing or late frame might not be the provider's fault.
 type stallExcuse uint8
 
 const (
@@ -70,8 +70,8 @@ const (
 )
 
 // trustsBroker reports whether the provider is unable to cause stalls of the broker. That holds if the client chose the
-// broker. It also holds for the broker of this verifier's portal, unless the camera's description or owner has changed.
-// Such a change causes reconnections at any broker.
+// broker. It also holds for the broker of this verifier's portal, unless the camera's description or owner has changed,
+// because such a change causes reconnections at any broker.
 func (w *verifier) trustsBroker(s *service, x *streamState) bool {
 	return !s.Hire || w.ownBrokers.contains(x.broker) && !x.cameraRecordChanged
 }
@@ -93,7 +93,7 @@ func (w *verifier) excuseFor(s *service, x *streamState, p probe) stallExcuse {
 	}
 	sold := !s.Hire && x.owner != 0 && x.owner != s.Client
 	settled := !sold && x.lookupErr == nil && w.elapsedMS() >= x.graceUntil
-	switch b := w.brokers[x.broker]; {
+	switch b := w.brokerWatches[x.broker]; {
 	case settled && b != nil && x.listening && !b.stallsExplainDelay(p.waitPeriod, p.limitMS):
 		return noExcuse
 	case w.trustsBroker(s, x):
@@ -112,7 +112,7 @@ func (w *verifier) recheckCamera(ctx context.Context, s *service) {
 		})
 	}
 	if silent {
-		if d, err := deviceOf(ctx, w.client, a.stream.camera); err == nil {
+		if d, err := fetchDevice(ctx, w.client, a.stream.camera); err == nil {
 			a.stream.noteDevice(&d)
 		}
 	}
@@ -135,7 +135,7 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	// A lost connection may have been dead for some time before the loss was detected. Missing frames may then not be the
 	// provider's fault, so discard the observations whose last probe found no frame.
 	if x.interrupted && !flooded && w.trustsBroker(s, &x) {
-		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) bool {
+		w.observations.list = slices.DeleteFunc(w.observations.list, func(o observation) bool {
 			return o.Service == s.Service && o.lastProbeEmpty && !o.Sealed
 		})
 	}
@@ -165,7 +165,7 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 // currentObservation returns the observation for the running epoch, and creates it if necessary. The last parameter is
 // the ledger time at which the verifier saw the provider become active.
 func (w *verifier) currentObservation(s *service, a *assignment, selected uint64) *observation {
-	i := slices.IndexFunc(w.records.list, func(o observation) bool {
+	i := slices.IndexFunc(w.observations.list, func(o observation) bool {
 		return o.Service == s.Service && o.Epoch == s.Epoch && o.Provider == s.Active
 	})
 	if i < 0 {
@@ -173,10 +173,10 @@ func (w *verifier) currentObservation(s *service, a *assignment, selected uint64
 		if s.LastSwitch == s.Epoch && s.Epoch > 0 {
 			turn[0] = max(turn[0], selected)
 		}
-		i = len(w.records.list)
-		w.records.list = append(w.records.list, observation{
+		i = len(w.observations.list)
+		w.observations.list = append(w.observations.list, observation{
 			Device: id(a.stream.camera), Service: s.Service, Epoch: s.Epoch, Provider: s.Active, TurnMS: turn.length(),
 		})
 	}
-	return &w.records.list[i]
+	return &w.observations.list[i]
 }

@@ -29,12 +29,12 @@ func newProbeRig(ownBroker bool) *probeRig {
 	elapsed := func() uint64 { return r.nowMS }
 	r.broker, r.stream.listening = newHeartbeat(elapsed), true
 	r.verifier = &verifier{
-		party: new(party), records: new(persistentList[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
+		party: new(party), observations: new(persistentList[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
 		elapsedMS: elapsed, processHeartbeat: newHeartbeat(elapsed),
-		brokers: map[brokerInfo]*brokerWatch{{}: {heartbeat: r.broker}},
+		brokerWatches: map[brokerInfo]*brokerWatch{{}: {heartbeat: r.broker}},
 	}
 	if ownBroker {
-		r.ownBrokers.addresses = map[[32]byte]string{{}: ""}
+		r.ownBrokers.addressByKey = map[[32]byte]string{{}: ""}
 	}
 	return r
 }
@@ -81,10 +81,10 @@ func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
 	} {
 		r := newProbeRig(!c.foreign)
 		r.advance(30_000, c.broker, c.process)
-		r.stream.frames.Latest, r.stream.lastFrameAt, r.stream.messageCount = c.frame, c.frame.Arrived, c.messages
+		r.stream.assembler.Latest, r.stream.lastFrameAt, r.stream.messageCount = c.frame, c.frame.Arrived, c.messages
 		r.stream.cameraRecordChanged = c.moved
 		r.observe(&r.terms, r.nowMS)
-		require.Equal(t, c.want, append(r.records.list, observation{})[0].findings(), name)
+		require.Equal(t, c.want, append(r.observations.list, observation{})[0].findings(), name)
 	}
 }
 
@@ -94,18 +94,18 @@ func TestVerifierDoesNotBlameTheProviderForItsOwnOutage(t *testing.T) {
 		r.advance(r.nowMS+probeIntervalMS, span{}, span{})
 		r.observe(&r.terms, r.nowMS)
 	}
-	require.Equal(t, Findings{Missing: 2}, r.records.list[0].findings(), "not in the grace time")
-	require.False(t, r.records.list[0].isConclusive())
+	require.Equal(t, Findings{Missing: 2}, r.observations.list[0].findings(), "not in the grace time")
+	require.False(t, r.observations.list[0].isConclusive())
 	r.stream.listening, r.stream.interrupted = false, true
 	r.observe(&r.terms, r.nowMS)
-	require.Empty(t, r.records.list)
+	require.Empty(t, r.observations.list)
 }
 
 func TestDoubtfulStallsEarnNothingAndFailWhenTheyPersist(t *testing.T) {
 	s := newCameraFixture(t, 6, market.Uptime)
 	s.tick(80_000) // epochs 0 and 1 have no verdict
 	w := s.startScriptedVerifier(2, new(uint64))
-	defer w.records.close()
+	defer w.observations.close()
 	for _, c := range []struct {
 		epoch   uint32
 		total   Findings

@@ -37,8 +37,8 @@ func (f *Findings) scaleGoodShare(total uint64) uint64 {
 	return f.Good * total / max(1, f.Good+f.Missing+f.LowResolution+f.Late)
 }
 
-// cause returns the most frequent defect.
-func (f *Findings) cause() market.Cause {
+// mostFrequentCause returns the most frequent defect.
+func (f *Findings) mostFrequentCause() market.Cause {
 	switch max(f.Missing-f.Invalid, f.Invalid, f.LowResolution, f.Late) {
 	case 0:
 		return market.NoCause
@@ -52,12 +52,14 @@ func (f *Findings) cause() market.Cause {
 	return market.CauseMissing
 }
 
-// frameDelay returns the absolute difference between arrival and capture time, so that a provider gains nothing by
+// frameDelayMS returns the absolute difference between arrival and capture time, so that a provider gains nothing by
 // postdating a frame.
-func frameDelay(f *feed.Frame) uint64 { return max(f.Arrived, f.Captured) - min(f.Arrived, f.Captured) }
+func frameDelayMS(f *feed.Frame) uint64 {
+	return max(f.Arrived, f.Captured) - min(f.Arrived, f.Captured)
+}
 
 func isLate(f *feed.Frame, maxDelay uint16) bool {
-	return maxDelay != 0 && frameDelay(f) > uint64(maxDelay)
+	return maxDelay != 0 && frameDelayMS(f) > uint64(maxDelay)
 }
 
 // inspectFrame checks a frame, which is nil if none arrived in time. A maxDelay of 0 accepts any delay.
@@ -73,7 +75,7 @@ func inspectFrame(f *feed.Frame, minLines, maxDelay uint16) Findings {
 	case isLate(f, maxDelay):
 		return Findings{Late: 1}
 	}
-	return Findings{Good: 1, DelayMS: uint16(min(frameDelay(f), math.MaxUint16))}
+	return Findings{Good: 1, DelayMS: uint16(min(frameDelayMS(f), math.MaxUint16))}
 }
 
 // observation is a verifier's stored record of one provider in one epoch.

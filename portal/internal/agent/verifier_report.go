@@ -39,7 +39,7 @@ func (j *openVerdict) isOnPanel(voter uint64) bool {
 	return slices.Contains(j.Panel, strconv.FormatUint(voter, 10))
 }
 
-func (w *verifier) verdictOn(ctx context.Context, o *observation) (j openVerdict, err error) {
+func (w *verifier) fetchVerdict(ctx context.Context, o *observation) (j openVerdict, err error) {
 	err = getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", o.Service, o.Epoch), &j)
 	return j, err
 }
@@ -51,7 +51,7 @@ func (w *verifier) reportIfEpochEnded(ctx context.Context, s *service, o *observ
 	if o.Epoch >= s.Epoch || m == market.Uptime && o.Epoch > s.Judged { // uptime reports must be in order
 		return false, nil
 	}
-	j, err := w.verdictOn(ctx, o)
+	j, err := w.fetchVerdict(ctx, o)
 	if err != nil && !isNotFound(err) {
 		return false, err
 	}
@@ -62,7 +62,7 @@ func (w *verifier) reportIfEpochEnded(ctx context.Context, s *service, o *observ
 	switch reason, err := w.inconclusiveReason(ctx, s, o); {
 	case err != nil:
 		return false, err
-	case (reason == reasonNoUsableBroker || reason == reasonStalled) && s.sinceVersion7() && m != market.Voting:
+	case (reason == reasonNoUsableBroker || reason == reasonStalled) && s.postedSinceVersion7() && m != market.Voting:
 		log.Warn("reporting the provider as unreachable: " + reason)
 		_, err := w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(o.Service), Epoch: o.Epoch})
 		return true, logRejection(log, "the ledger rejected the abstention", err)
@@ -76,7 +76,7 @@ func (w *verifier) reportIfEpochEnded(ctx context.Context, s *service, o *observ
 			return false, nil
 		}
 	} else {
-		_, err = w.account.Send(ctx, w.buildReport(s, o, w.reportableCause(ctx, f.cause())))
+		_, err = w.account.Send(ctx, w.buildReport(s, o, w.reportableCause(ctx, f.mostFrequentCause())))
 	}
 	if err != nil {
 		return true, logRejection(log, "the ledger rejected the report", err)
@@ -93,7 +93,7 @@ func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observ
 		return "", nil
 	}
 	f := o.findings()
-	switch d, err := deviceOf(ctx, w.client, market.ID(o.Device)); {
+	switch d, err := fetchDevice(ctx, w.client, market.ID(o.Device)); {
 	case err != nil:
 		return "", err
 	case !s.Hire && (d.Revoked || d.Owner != s.Client):
@@ -103,8 +103,8 @@ func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observ
 	case !o.isConclusive():
 		return "valid probes cover less than half of the provider's turn", nil
 	}
-	// If the provider chose the broker, it may have faked the broker's stalls. An epoch that passes only when those
-	// stalls are excused is therefore not paid. The provider is slashed only if the stalls persist.
+	// A provider that chose the broker may have faked the broker's stalls. An epoch that passes only when those stalls
+	// are excused is therefore not paid. The provider is slashed only if the stalls persist.
 	if f.Doubtful == 0 {
 		return "", nil
 	}
@@ -125,7 +125,7 @@ func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observ
 	for back := uint32(1); back <= maxDoubtfulEpochs; back++ {
 		var j openVerdict
 		if back <= o.Epoch {
-			if j, err = w.verdictOn(ctx, &observation{Service: o.Service, Epoch: o.Epoch - back}); err != nil && !isNotFound(err) {
+			if j, err = w.fetchVerdict(ctx, &observation{Service: o.Service, Epoch: o.Epoch - back}); err != nil && !isNotFound(err) {
 				return "", err
 			}
 		}
@@ -141,14 +141,14 @@ func (w *verifier) inconclusiveReason(ctx context.Context, s *service, o *observ
 func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
 	due := observation{Service: s.Service, Epoch: s.Epoch - 1}
 	voted := func(o observation) bool { return o.Service == due.Service && o.Epoch == due.Epoch && o.Sealed }
-	if s.Quorum == 0 || s.Judged == s.Epoch || slices.ContainsFunc(w.records.list, voted) {
+	if s.Quorum == 0 || s.Judged == s.Epoch || slices.ContainsFunc(w.observations.list, voted) {
 		return nil
 	}
-	j, err := w.verdictOn(ctx, &due)
+	j, err := w.fetchVerdict(ctx, &due)
 	if err != nil || j.State != "open" || !j.isOnPanel(w.account.Number) {
 		return logRejection(w.log, "cannot read a verdict", err)
 	}
-	end, err := w.commitEnd(ctx, s, due.Epoch)
+	end, err := w.commitWindowEnd(ctx, s, due.Epoch)
 	if err != nil || now >= end {
 		return err
 	}
@@ -159,8 +159,8 @@ func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
 	return logRejection(w.log, "the ledger rejected the abstention", err)
 }
 
-// commitEnd returns the end of an epoch's commit window.
-func (w *verifier) commitEnd(ctx context.Context, s *service, epoch uint32) (uint64, error) {
+// commitWindowEnd returns the end of an epoch's commit window.
+func (w *verifier) commitWindowEnd(ctx context.Context, s *service, epoch uint32) (uint64, error) {
 	tenths, err := fetchParam(ctx, w.client, market.CommitTenths)
 	return s.epochStart(epoch+1) + uint64(s.EpochMS)*tenths/10, err
 }
@@ -226,11 +226,11 @@ func (w *verifier) vote(ctx context.Context, s *service, o *observation, now uin
 		Evidence: market.Hash(o.Evidence), Salt: w.deriveSecret(fmt.Sprintf("vote %x %d", o.Service, o.Epoch)),
 	}
 	if f := o.findings(); s.Quorum != 0 {
-		p.QBucket, p.Cause = uint16(f.scaleGoodShare(fullQualityBps)), f.cause()
+		p.QBucket, p.Cause = uint16(f.scaleGoodShare(fullQualityBps)), f.mostFrequentCause()
 	} else if p.Verdict == market.Pass { // before rules version 6, voters must agree on the quality
 		p.QBucket = fullQualityBps
 	}
-	end, err := w.commitEnd(ctx, s, o.Epoch)
+	end, err := w.commitWindowEnd(ctx, s, o.Epoch)
 	if err != nil {
 		return false, err
 	}
@@ -242,7 +242,7 @@ func (w *verifier) vote(ctx context.Context, s *service, o *observation, now uin
 	}
 	// The last voter to reveal its vote triggers the counting of the votes. If that fails, the ledger counts them at the
 	// deadline.
-	if j, err := w.verdictOn(ctx, o); err == nil && j.State == "open" && j.Reveals == j.Commits {
+	if j, err := w.fetchVerdict(ctx, o); err == nil && j.State == "open" && j.Reveals == j.Commits {
 		if _, err := w.account.Send(ctx, &market.VerdictFinalize{Service: p.Service, Epoch: p.Epoch}); err != nil {
 			w.log.Debug("no early tally", "reason", err)
 		}
@@ -257,7 +257,7 @@ func (w *verifier) commit(ctx context.Context, o *observation, p *market.Verdict
 		return nil
 	}
 	o.Sealed = true
-	if err := w.records.write(); err != nil {
+	if err := w.observations.write(); err != nil {
 		return err
 	}
 	seal := market.VoteSeal(p.Service, p.Epoch, w.account.Number, p.Verdict, p.QBucket, p.Evidence, p.Salt)

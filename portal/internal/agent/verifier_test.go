@@ -133,10 +133,10 @@ func (s *cameraFixture) startScriptedVerifier(n uint64, now *uint64) *verifier {
 // deliver runs a step of a scripted verifier that has just received a frame, without any stall.
 func (s *cameraFixture) deliver(w *verifier, f feed.Frame) {
 	at := brokerInfo{address: s.broker.Address, key: s.broker.Key}
-	w.processHeartbeat.lastBeatAt, w.brokers[at] = w.elapsedMS(), &brokerWatch{w.processHeartbeat, func() {}}
+	w.processHeartbeat.lastBeatAt, w.brokerWatches[at] = w.elapsedMS(), &brokerWatch{w.processHeartbeat, func() {}}
 	if a := w.assignments[id(s.service)]; a != nil && a.stream != nil {
 		if a.stream.broker, a.stream.listening = at, true; f.Image != nil {
-			a.stream.frames.Latest, a.stream.lastFrameAt = f, w.elapsedMS()
+			a.stream.assembler.Latest, a.stream.lastFrameAt = f, w.elapsedMS()
 		}
 	}
 	require.NoError(s, w.step(s.Context()))
@@ -197,10 +197,10 @@ func TestVerifierSlashesAndReplacesADegradedProvider(t *testing.T) {
 					w := running[n]
 					s.deliver(w, frame)
 					if now == 36_000 {
-						require.NoError(t, w.records.write())
+						require.NoError(t, w.observations.write())
 					}
 					if now == 36_000 || now == 42_000 || now == 96_000 {
-						require.NoError(t, w.records.close())
+						require.NoError(t, w.observations.close())
 						delete(running, n)
 					}
 				}
@@ -242,13 +242,13 @@ func TestFramesPassOnlyFromTheActiveProviderToVerifiers(t *testing.T) {
 	p := &Provider{Portal: s.url, Key: seedOf(3), Device: s.device, Price: 30, Resolution: 360}
 	running.Go(func() error { return p.Run(ctx) })
 	testenv.Eventually(t, "a frame arrives", func() bool {
-		f := w.assignments[id(s.service)].stream.takeState().frames.Latest
+		f := w.assignments[id(s.service)].stream.takeState().assembler.Latest
 		return inspectFrame(&f, 360, 0).Good == 1
 	})
 	cancel()
 	w.tasks.Wait()
 	require.NoError(t, running.Wait())
-	require.NoError(t, w.records.close())
+	require.NoError(t, w.observations.close())
 }
 
 func TestStakeUnlocksAndReturnsToTheBalance(t *testing.T) {

@@ -22,7 +22,7 @@ type Car struct {
 }
 
 // wallbox is a simulated charging station. Like a real station, it connects to the bridge over a socket. It also
-// simulates the drivers, for which it reads the reservations and their tokens directly from the bridge.
+// simulates the drivers, and for that purpose reads the reservations and their tokens directly from the bridge.
 type wallbox struct {
 	Car
 	bridge *bridge
@@ -57,7 +57,7 @@ func (w *wallbox) run(ctx context.Context) error {
 	cars.Go(func() error {
 		var last [256]id // the session that each connector has served
 		return repeatEvery(ctx, sessionPollInterval, func() error {
-			list, err := b.sessions(ctx)
+			list, err := b.fetchOccupyingSessions(ctx)
 			for _, s := range list {
 				if s.Connector != 0 && last[s.Connector] != s.Session {
 					last[s.Connector] = s.Session
@@ -98,7 +98,7 @@ func (w *wallbox) reportConnectorStatus(ctx context.Context, s *session, status 
 
 // charge simulates one car, from presenting the token to departure.
 func (w *wallbox) charge(ctx context.Context, s *session) error {
-	text, err := w.bridge.token(ctx, s)
+	text, err := w.bridge.driverToken(ctx, s)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ type Options struct {
 	// ProvedAge returns the time since a quorum of validators confirmed that the portal's state was current. It returns
 	// false if the portal has no such proof.
 	ProvedAge func() (time.Duration, bool)
-	// Await waits until the state has the minimum height and the maximum age that a read request specifies.
+	// Await waits until the state satisfies the limits on height and age that a read request specifies.
 	Await func(context.Context, followhost.Demand) error
 	// Certified returns the time at which the latest block arrived at this portal.
 	Certified func() time.Time
@@ -163,7 +163,7 @@ type server struct {
 	drafts           drafts
 	tunnelLimits     concurrencyLimits
 	descriptionStore *thing.Store
-	schemas          *thing.Store // the JSON Schemas of device models
+	schemaStore      *thing.Store // the JSON Schemas of device models
 	// The rate limit and the concurrency limit that serveExchange applies.
 	exchangeLimits      *rateLimits[exchangeLimitKey]
 	largeExchangeLimits concurrencyLimits
@@ -190,7 +190,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 		if x.descriptionStore, err = thing.Open(o.Things, o.ThingsBytes); err != nil {
 			return nil, err
 		}
-		if x.schemas, err = thing.Open(filepath.Join(o.Things, "schemas"), o.ThingsBytes/16); err != nil {
+		if x.schemaStore, err = thing.Open(filepath.Join(o.Things, "schemas"), o.ThingsBytes/16); err != nil {
 			return nil, err
 		}
 	}
@@ -211,33 +211,33 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 		DefaultFormat: "application/json",
 		Transformers:  []huma.Transformer{x.toProblem},
 	})
-	x.addStatus()
-	x.addEpochs()
-	x.addProblems()
-	x.addAccounts()
-	x.addNames()
-	x.addDevices()
-	x.addDeviceKeys()
-	x.addGrants()
-	x.addActivity()
-	x.addAuctions()
-	x.addServices()
-	x.addCharging()
-	x.addEnergy()
-	x.addParcels()
-	x.addCovers()
-	x.addFirmware()
-	x.addFederation()
-	x.addWrites()
-	x.addBatches()
-	x.addEncodings()
-	x.addDrafts()
-	x.addEnrolments()
-	x.addEvents()
-	x.addThings()
-	x.addLive()
-	x.addPromises()
-	x.addTunnels()
+	x.addStatusRoutes()
+	x.addEpochRoutes()
+	x.addProblemRoutes()
+	x.addAccountRoutes()
+	x.addNameRoutes()
+	x.addDeviceRoutes()
+	x.addDeviceKeyRoutes()
+	x.addGrantRoutes()
+	x.addActivityRoutes()
+	x.addAuctionRoutes()
+	x.addServiceRoutes()
+	x.addChargingRoutes()
+	x.addEnergyRoutes()
+	x.addParcelRoutes()
+	x.addCoverRoutes()
+	x.addFirmwareRoutes()
+	x.addFederationRoutes()
+	x.addWriteRoutes()
+	x.addBatchRoutes()
+	x.addEncodingRoutes()
+	x.addDraftRoutes()
+	x.addEnrolmentRoutes()
+	x.addEventRoutes()
+	x.addThingRoutes()
+	x.addLiveRoutes()
+	x.addPromiseRoutes()
+	x.addTunnelRoutes()
 	completeDocument(x.api.OpenAPI())
 	document, err := json.Marshal(x.api.OpenAPI())
 	if err != nil {

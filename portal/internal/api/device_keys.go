@@ -27,7 +27,7 @@ var deviceKeyRemedies = map[remedyKey]string{
 		"longer appointed: ask the insurer for a new policy.",
 }
 
-func (s *server) addDeviceKeys() {
+func (s *server) addDeviceKeyRoutes() {
 	registerGet(s, "deviceOfKey", "/v1/device-keys/{key}", "Find a device by its current public key", func(in *struct {
 		Key digest `path:"key" doc:"Ed25519 public key."`
 	},

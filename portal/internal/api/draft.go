@@ -134,7 +134,7 @@ func (s *server) describeDraft(op []byte, end time.Time) (gathering, error) {
 	if err != nil {
 		return gathering{}, err
 	}
-	t := s.describe(x, p)
+	t := s.describeTx(x, p)
 	t.Missing = s.awaitedSigners(x, p)
 	return gathering{t, end.UTC().Format(time.RFC3339)}, nil
 }
@@ -158,7 +158,7 @@ func draftNotFound(id market.Hash) error {
 	}
 }
 
-func (s *server) addDrafts() {
+func (s *server) addDraftRoutes() {
 	registerTrusted(s, huma.Operation{
 		OperationID: "draft", Method: http.MethodPost, Path: "/v1/drafts", Summary: "Store a transaction that needs several signatures",
 		Description:  "Takes envelope and payload, without signatures. Each signer decodes them before signing. The draft contains the sender's nonce, so the sender must not submit another transaction meanwhile.",

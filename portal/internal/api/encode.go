@@ -49,8 +49,8 @@ type forecast struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// describe returns the JSON form of a transaction, which may lack signatures.
-func (s *server) describe(x *market.Tx, p market.Payload) transaction {
+// describeTx returns the JSON form of a transaction, which may lack signatures.
+func (s *server) describeTx(x *market.Tx, p market.Payload) transaction {
 	t := transaction{Txid: x.ID(), Envelope: x.Envelope, Payload: p}
 	for i := range x.Signatures {
 		g := &x.Signatures[i]
@@ -118,7 +118,7 @@ type rawResponse struct {
 
 const octetStream = "application/octet-stream"
 
-func (s *server) addEncodings() {
+func (s *server) addEncodingRoutes() {
 	registerTrusted(s, huma.Operation{
 		OperationID: "preview", Method: http.MethodPost, Path: "/v1/preview", Summary: "Decode and preview a transaction",
 		Description:  "Accepts a signed or unsigned transaction and does not submit it. If you do not trust this portal, decode the transaction yourself before signing.",
@@ -134,7 +134,7 @@ func (s *server) addEncodings() {
 				return nil, invalidRequest("%v", err)
 			}
 		}
-		t := s.describe(x, p)
+		t := s.describeTx(x, p)
 		if len(t.Missing) == 0 {
 			c := s.ledger.Try(in.RawBody)
 			t.Now = &forecast{Code: c, Title: codeTitle(c)}
@@ -151,7 +151,7 @@ func (s *server) addEncodings() {
 		SkipValidateBody: true,
 		Responses:        map[string]*huma.Response{"200": {Description: "Envelope and payload.", Content: map[string]*huma.MediaType{octetStream: {}}}},
 	}, func(_ context.Context, in *struct{ Body wish }) (*rawResponse, error) {
-		b, err := s.encode(&in.Body)
+		b, err := s.encodeTx(&in.Body)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +159,7 @@ func (s *server) addEncodings() {
 	})
 }
 
-func (s *server) encode(w *wish) ([]byte, error) {
+func (s *server) encodeTx(w *wish) ([]byte, error) {
 	if w.Payload == nil {
 		w.Payload = json.RawMessage("{}")
 	}

@@ -121,7 +121,7 @@ type verdict struct {
 	Signature plain.Hex    `doc:"The registrar's signature over BFTMKT/enrol/v1, chain u32, the applicant's key, the draft's id (zeros if there is none) and the refusal."`
 }
 
-func (s *server) addEnrolments() {
+func (s *server) addEnrolmentRoutes() {
 	s.enrolments.byKey, s.enrolments.changed = make(map[market.Key]*enrolment), make(chan struct{})
 	type enrolResponse struct {
 		Status int

@@ -32,7 +32,7 @@ type handover struct {
 	Signatures []certifier `doc:"Validators are identified by ID here, not by their index in the epoch."`
 }
 
-func (s *server) addEpochs() {
+func (s *server) addEpochRoutes() {
 	if s.options.Epochs == nil {
 		return
 	}

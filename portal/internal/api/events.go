@@ -114,7 +114,7 @@ func (in *eventFilter) startPosition(last ledger.Place) (ledger.Place, error) {
 	return p, nil
 }
 
-func (s *server) addEvents() {
+func (s *server) addEventRoutes() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Summary: "Stream ledger events",
 		Description: "Server-sent events, whose data follow the schema Happening. A resync event means that events were " +
@@ -140,7 +140,7 @@ func (s *server) addEvents() {
 			}
 		})
 		client := clientAddress(ctx)
-		if err := s.openStream(client); err != nil {
+		if err := s.acquireStreamSlot(client); err != nil {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
@@ -153,8 +153,9 @@ func (s *server) addEvents() {
 	})
 }
 
-// openStream counts a stream against the client's limit. On success, the caller must call s.streamLimits.release later.
-func (s *server) openStream(client string) error {
+// acquireStreamSlot counts a stream against the client's limit. On success, the caller must call s.streamLimits.release
+// later.
+func (s *server) acquireStreamSlot(client string) error {
 	if s.streamLimits.tryAcquire(client, s.options.Streams) {
 		return nil
 	}

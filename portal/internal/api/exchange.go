@@ -38,9 +38,9 @@ type exchangeLimitKey struct {
 	peerChain uint32
 }
 
-// addExchange adds the federation exchange route to the OpenAPI document. The route has its own rate limit, so
+// addExchangeRoutes adds the federation exchange route to the OpenAPI document. The route has its own rate limit, so
 // ServeHTTP calls serveExchange directly.
-func (s *server) addExchange() {
+func (s *server) addExchangeRoutes() {
 	s.exchangeLimits = newRateLimits[exchangeLimitKey](exchangesPerSecond)
 	s.mux.HandleFunc("POST "+fedapi.ExchangePath, s.serveExchange) // other methods get status 405
 	content := map[string]*huma.MediaType{octetStream: {}}
@@ -74,7 +74,7 @@ func (s *server) answerExchange(r *http.Request) (*relay.Response, error) {
 	}
 	head, _ := readUpTo(binary.Size(relay.Query{})) // a malformed request is rate-limited too, and fails below
 	client := exchangeLimitKey{s.options.Address(r), head.Peer}
-	refund, wait := s.countExchange(client)
+	refund, wait := s.chargeExchangeLimits(client)
 	if wait > 0 {
 		return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: wait, Detail: "too many requests from your address"}
 	}
@@ -97,9 +97,9 @@ func (s *server) answerExchange(r *http.Request) (*relay.Response, error) {
 	return response, err
 }
 
-// countExchange counts a request against the client's rate limits, and returns a function that undoes this. If the
-// client has exceeded its limits, the second result is the time until the client may retry.
-func (s *server) countExchange(client exchangeLimitKey) (refund func(), wait time.Duration) {
+// chargeExchangeLimits counts a request against the client's rate limits, and returns a function that undoes this. If
+// the client has exceeded its limits, the second result is the time until the client may retry.
+func (s *server) chargeExchangeLimits(client exchangeLimitKey) (refund func(), wait time.Duration) {
 	if s.options.Federation.HasPeer(client.peerChain) && s.exchangeLimits.take(client, s.options.Now()) == 0 {
 		return func() { s.exchangeLimits.refund(client, s.options.Now()) }, 0
 	}

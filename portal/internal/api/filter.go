@@ -32,9 +32,9 @@ type DeviceFilter struct {
 	attrs []market.AttrRange
 }
 
-// attributeParam is the prefix of attribute filters, such as attr.NAME=min..max. A filter may omit a bound, or give a
-// single value.
-const attributeParam = "attr."
+// attributeParamPrefix is the prefix of attribute filters, such as attr.NAME=min..max. A filter may omit a bound, or
+// give a single value.
+const attributeParamPrefix = "attr."
 
 // resolveName looks a name up in names. It also accepts a decimal number of at most maxValue.
 func resolveName(kind, name string, names map[string]int64, maxValue uint64) (uint64, error) {
@@ -67,7 +67,7 @@ func (f *DeviceFilter) resolve(u *url.URL, names *founding.Vocabulary) (err erro
 	}
 	known := []string{"bbox", "class", "caps", "maxPrice", "checkedIn", "limit", "after"}
 	for name, values := range u.Query() {
-		attribute, isAttribute := strings.CutPrefix(name, attributeParam)
+		attribute, isAttribute := strings.CutPrefix(name, attributeParamPrefix)
 		if !isAttribute {
 			if !slices.Contains(known, name) {
 				return invalidRequest("unknown filter %q%s; the filters are %s and attr.NAME", name, protocols.Suggest(name, known), strings.Join(known, ", "))

@@ -54,11 +54,11 @@ func (in *liveRequest) Resolve(c huma.Context) []error {
 	return nil
 }
 
-func (s *server) addLive() {
+func (s *server) addLiveRoutes() {
 	if s.options.Live == nil || s.options.Live.Follow == nil {
 		return
 	}
-	s.addLivePurchases()
+	s.addLivePurchaseRoutes()
 	huma.Register(s.api, huma.Operation{
 		OperationID: "live", Method: http.MethodGet, Path: "/v1/topics/{topic}/live", Summary: "Stream the live readings of a device",
 		Description: "Server-sent events, each with a reading as data, for an account that has access. The event ended " +
@@ -84,7 +84,7 @@ func (s *server) addLive() {
 			return nil, &problem{Status: http.StatusForbidden, Detail: fmt.Sprintf("account %d has no access to this topic now: buy it first", account)}
 		}
 		client := clientAddress(ctx)
-		if err := s.openStream(client); err != nil {
+		if err := s.acquireStreamSlot(client); err != nil {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {

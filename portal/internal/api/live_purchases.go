@@ -34,9 +34,9 @@ func (in *purchasesRequest) Resolve(c huma.Context) []error {
 	return in.session.Resolve(c)
 }
 
-// addLivePurchases registers the route that sends the readings of many purchases in one stream. The route exists
+// addLivePurchaseRoutes registers the route that sends the readings of many purchases in one stream. The route exists
 // because both browsers and the portal limit the number of open streams.
-func (s *server) addLivePurchases() {
+func (s *server) addLivePurchaseRoutes() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "livePurchases", Method: http.MethodGet, Path: "/v1/live",
 		Summary: "Stream the live readings of several purchases",
@@ -61,7 +61,7 @@ func (s *server) addLivePurchases() {
 			return nil, &problem{Status: http.StatusUnauthorized, Detail: "send a token, as described in /openapi.json"}
 		}
 		client := clientAddress(ctx)
-		if err := s.openStream(client); err != nil {
+		if err := s.acquireStreamSlot(client); err != nil {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
@@ -90,8 +90,8 @@ func parseObjectIDs(list string) (ids []market.ID, err error) {
 }
 
 // resolveTopicAccess returns the topic for an ID, and reports whether the account may read that topic now. The ID names
-// either a topic or a device, in which case the result is the device's live topic. Device IDs are accepted because a
-// device that is sold only at auction has no topic record in the ledger.
+// either a topic or a device. For a device, the result is its live topic. Device IDs are accepted because a device that
+// is sold only at auction has no topic record in the ledger.
 func (s *server) resolveTopicAccess(id market.ID, account uint64) (topic market.ID, may bool) {
 	topic, now := id, s.options.Live.Now()
 	s.ledger.View(func(v *ledger.View) {

@@ -31,7 +31,7 @@ type nameRequest struct {
 	Body    nameChange
 }
 
-func (s *server) addNames() {
+func (s *server) addNameRoutes() {
 	if s.options.Names == nil {
 		return
 	}
@@ -45,10 +45,10 @@ func (s *server) addNames() {
 	registerTrusted(s, huma.Operation{
 		OperationID: "setName", Method: http.MethodPut, Path: path, Summary: "Choose a display name at this portal",
 		MaxBodyBytes: s.options.Body, BodyReadTimeout: s.options.Slow, RejectUnknownQueryParameters: true,
-	}, s.setName)
+	}, s.setDisplayName)
 }
 
-func (s *server) setName(_ context.Context, in *nameRequest) (*bodyResponse[displayName], error) {
+func (s *server) setDisplayName(_ context.Context, in *nameRequest) (*bodyResponse[displayName], error) {
 	account, e := in.Account.Value, nickname.Entry{Name: in.Body.Name, Revision: in.Body.Revision}
 	if err := e.Check(); err != nil {
 		return nil, invalidRequest("%v", err)

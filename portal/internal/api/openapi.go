@@ -41,7 +41,7 @@ func completeDocument(doc *huma.OpenAPI) {
 	search.Parameters = append(search.Parameters, &huma.Param{
 		Name: "attributes", In: "query", Style: "form", Explode: new(true),
 		Description: "Each property is a query parameter attr.NAME, with a value or a range: 20..60, 20.. or ..60.",
-		Example:     map[string]string{attributeParam + "1": "20..60"},
+		Example:     map[string]string{attributeParamPrefix + "1": "20..60"},
 		Schema: &huma.Schema{
 			Type: huma.TypeObject, AdditionalProperties: &huma.Schema{Type: huma.TypeString},
 			Extensions: map[string]any{"propertyNames": map[string]string{"pattern": `^attr\.`}},

@@ -10,19 +10,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxRefusals limits the stored refusals. Each takes about 150 bytes.
-const maxRefusals = 1 << 14
+// maxStoredRefusals limits the stored refusals. Each takes about 150 bytes.
+const maxStoredRefusals = 1 << 14
 
 // outcomes tracks the transactions that the ledger does not record, for clients that poll for a result: pending
 // transactions, and those refused without a receipt. It stores only transactions that carry a valid signature of their
 // sender, so that a forgery cannot determine the outcome of a genuine transaction.
 type outcomes struct {
-	mu          sync.Mutex
-	inFlight    int
-	pending     map[market.Hash]*submission
-	refused     map[market.Hash]ledger.Receipt
-	refusedIDs  []market.Hash // a ring buffer of the keys in the map "refused"
-	oldestIndex int
+	mu            sync.Mutex
+	inFlightCount int
+	pending       map[market.Hash]*submission
+	refused       map[market.Hash]ledger.Receipt
+	refusedIDs    []market.Hash // a ring buffer of the keys in the map "refused"
+	oldestIndex   int
 }
 
 // submission is a transaction in flight.
@@ -58,10 +58,10 @@ func (o *outcomes) pendingSubmission(id market.Hash, op []byte) *submission {
 func (o *outcomes) begin(r ledger.Receipt, op []byte, senderSigned bool) *submission {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.inFlight >= maxInFlight {
+	if o.inFlightCount >= maxInFlight {
 		return nil
 	}
-	o.inFlight++
+	o.inFlightCount++
 	f := &submission{done: make(chan struct{}), op: op, senderSigned: senderSigned, receipt: r}
 	if senderSigned {
 		if o.pending == nil {
@@ -75,19 +75,19 @@ func (o *outcomes) begin(r ledger.Receipt, op []byte, senderSigned bool) *submis
 func (o *outcomes) end(f *submission, r ledger.Receipt, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.inFlight--
+	o.inFlightCount--
 	id := f.receipt.ID
 	if o.pending[id] == f {
 		delete(o.pending, id)
 	}
 	if f.senderSigned && err == nil && r.Code.Refused() {
 		if _, known := o.refused[id]; !known {
-			if len(o.refusedIDs) < maxRefusals {
+			if len(o.refusedIDs) < maxStoredRefusals {
 				o.refusedIDs = append(o.refusedIDs, id)
 			} else {
 				delete(o.refused, o.refusedIDs[o.oldestIndex])
 				o.refusedIDs[o.oldestIndex] = id
-				o.oldestIndex = (o.oldestIndex + 1) % maxRefusals
+				o.oldestIndex = (o.oldestIndex + 1) % maxStoredRefusals
 			}
 		}
 		o.refused[id] = r

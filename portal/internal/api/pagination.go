@@ -22,8 +22,8 @@ type page[T any] struct {
 	Applied uint64 `doc:"Number of applied operations that the response reflects."`
 }
 
-// Objects holds the pagination parameters for a list of IDs, and Numbers for a list of numbers such as accounts. Both
-// are exported because huma ignores unexported types that are embedded in an input.
+// Objects holds the pagination parameters for a list keyed by ID. Numbers does the same for a list keyed by number,
+// such as accounts. Both are exported because huma ignores unexported types that are embedded in an input.
 type Objects struct {
 	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Maximum number of items per page."`
 	After cursor `query:"after" doc:"Cursor: the next value of the previous page."`
@@ -76,7 +76,7 @@ func pageByNumber[T any](v *ledger.View, accounts []uint64, p Numbers, row func(
 	next, more := uint64(0), false
 	x.Items, next, more = paginate(accounts, p.After.Value, p.After.Given, p.Limit, cmp.Compare[uint64], row)
 	if more {
-		x.Next = decimal(next)
+		x.Next = formatDecimal(next)
 	}
 	return x
 }

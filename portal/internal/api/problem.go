@@ -156,7 +156,7 @@ type explanation struct {
 	Nonce  bool `json:"nonceUsed" doc:"Whether a transaction rejected with this code consumes its nonce."`
 }
 
-func (s *server) addProblems() {
+func (s *server) addProblemRoutes() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "problem", Method: http.MethodGet, Path: "/problems/{code}", Summary: "Explain a marketplace result code",
 	}, func(_ context.Context, in *struct {

@@ -49,9 +49,9 @@ type readingSale struct {
 	Time      uint64 `doc:"Unix time of that reading in ms, by the device's clock."`
 }
 
-func (s *server) addPromises() {
+func (s *server) addPromiseRoutes() {
 	s.options.Relay = cmp.Or(s.options.Relay, new(relay.Relay))
-	s.mux.HandleFunc("GET /v1/devices/{device}/seller", s.connectSeller)
+	s.mux.HandleFunc("GET /v1/devices/{device}/seller", s.serveSellerConnection)
 	registerGet(s, "readingOffer", "/v1/devices/{device}/offer", "Get a device's price for single readings", func(in *struct {
 		Device object `path:"device"`
 	},
@@ -97,7 +97,7 @@ func (s *server) deviceInPath(r *http.Request) (id market.ID, key market.Key, ac
 	return market.ID(b), key, account, p
 }
 
-func (s *server) connectSeller(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveSellerConnection(w http.ResponseWriter, r *http.Request) {
 	switch id, key, account, p := s.deviceInPath(r); {
 	case p != nil:
 		writeProblem(w, p)
@@ -119,9 +119,9 @@ func (s *server) connectedSeller(account uint64) *relay.Seller {
 	return nil
 }
 
-// paidOwner returns the device's owner, who receives the payments of a new channel to the device. Before
+// payeeOwner returns the device's owner, who receives the payments of a new channel to the device. Before
 // deviceKeyRulesVersion, channels do not pay the owner, and the result is 0.
-func (s *server) paidOwner(device market.ID) (owner uint64) {
+func (s *server) payeeOwner(device market.ID) (owner uint64) {
 	s.ledger.View(func(v *ledger.View) {
 		if d, _ := v.Device(device); v.Param(market.RulesVersion) >= deviceKeyRulesVersion {
 			owner = d.Owner
@@ -140,7 +140,7 @@ func (s *server) readingOffer(device market.ID) (x readingOffer, err error) {
 		return x, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf(
 			"device %x sells no single readings at this portal now; it must run with --reading-price", device)}
 	}
-	x.Payee, x.Price, x.Owner = account, seller.Price, s.paidOwner(device)
+	x.Payee, x.Price, x.Owner = account, seller.Price, s.payeeOwner(device)
 	s.ledger.View(func(v *ledger.View) {
 		x.SettleMS = max(v.Param(market.ChannelSettleMS), v.Param(market.SMin), uint64(relay.MinSettle.Milliseconds()))
 	})
@@ -188,7 +188,7 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 	if _, _, revoked := s.deviceAccount(seller.Device); revoked != nil && !closing {
 		return nil, revoked
 	}
-	if c.Owner != 0 && c.Owner != s.paidOwner(seller.Device) && !closing {
+	if c.Owner != 0 && c.Owner != s.payeeOwner(seller.Device) && !closing {
 		return nil, &problem{
 			Status: http.StatusConflict, Detail: "the channel pays a former owner of the device; close it and open a new one",
 		}

@@ -13,7 +13,7 @@ type incomes struct {
 	Since uint64          `doc:"Ledger time in ms since which the list is complete."`
 }
 
-func (s *server) addAccounts() {
+func (s *server) addAccountRoutes() {
 	registerGet(s, "accountOfKey", "/v1/accounts", "Find an account by its public key", func(in *struct {
 		Key digest `query:"key" required:"true" doc:"Ed25519 public key."`
 	},

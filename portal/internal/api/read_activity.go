@@ -43,7 +43,7 @@ func (s *server) publishesElsewhere(d *market.Device) bool {
 	return elsewhere
 }
 
-func (s *server) addActivity() {
+func (s *server) addActivityRoutes() {
 	type One struct {
 		Device object `path:"device"`
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func (s *server) addAuctions() {
+func (s *server) addAuctionRoutes() {
 	registerGet(s, "auctions", "/v1/auctions", "List auctions by device, requester or phase", func(in *struct {
 		Device    object `query:"device"`
 		Requester number `query:"requester" doc:"Account that opened the auction."`

@@ -42,7 +42,7 @@ func (f SessionFilter) rowReader(v *ledger.View) func(market.ID) (session, bool)
 	}
 }
 
-func (s *server) addCharging() {
+func (s *server) addChargingRoutes() {
 	registerGet(s, "stations", "/v1/stations", "List charging stations and their occupied connectors", func(in *Objects) (x page[station], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByID(v, v.Stations, *in, func(id market.ID) (station, bool) {

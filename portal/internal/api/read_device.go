@@ -26,7 +26,7 @@ type access struct {
 	Applied uint64
 }
 
-func (s *server) addDevices() {
+func (s *server) addDeviceRoutes() {
 	registerGet(s, "models", "/v1/models", "List device models", func(in *Objects) (x page[model], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByID(v, v.Models, *in, func(id market.ID) (m model, ok bool) {

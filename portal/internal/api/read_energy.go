@@ -43,7 +43,7 @@ func readOrder(v *ledger.View, slot market.ID, account uint64) (x slotOrder, ok 
 	return x, ok
 }
 
-func (s *server) addEnergy() {
+func (s *server) addEnergyRoutes() {
 	registerGet(s, "markets", "/v1/markets", "List the energy markets that have slots", func(in *Numbers) (x page[energyMarket], err error) {
 		s.ledger.View(func(v *ledger.View) {
 			x = pageByNumber(v, v.Markets, *in, func(n uint64) (energyMarket, bool) {

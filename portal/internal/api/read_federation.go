@@ -31,13 +31,13 @@ type backlogQuery struct {
 	Numbers
 }
 
-func (s *server) addFederation() {
+func (s *server) addFederationRoutes() {
 	registerGet(s, "payments", "/v1/accounts/{account}/payments", "List an account's payments to and from other ledgers",
 		s.listPayments)
 	if s.options.Federation == nil {
 		return
 	}
-	s.addExchange()
+	s.addExchangeRoutes()
 	registerGet(s, "federation", "/v1/federation", "Get the ledger's hub or sites, and the state of the uplink",
 		func(*struct{}) (fedapi.Federation, error) { return s.options.Federation.Federation(), nil })
 	registerGet(s, "identity", "/v1/federation/identity",
@@ -88,7 +88,7 @@ func (s *server) listPayments(in *paymentsQuery) (x page[fedapi.RemotePayment], 
 		items, last, more := paginate(v.Payments(in.Account.Value), &ledger.Payment{ID: in.After.Value}, true, in.Limit, byID,
 			row)
 		if x.Items, x.Applied = items, v.Version(); more {
-			x.Next = decimal(last.ID)
+			x.Next = formatDecimal(last.ID)
 		}
 	})
 	return x, nil
@@ -111,7 +111,7 @@ func (s *server) listBacklog(in *backlogQuery) (x page[fedapi.Packet], err error
 			peer := f.Peer(k)
 			for n := max(offset+peer.Acked, in.After.Value) - offset; n < peer.Out.Count; n++ {
 				if len(x.Items) == in.Limit {
-					x.Next = decimal(offset + n)
+					x.Next = formatDecimal(offset + n)
 					return
 				}
 				p := f.Row(federation.RowKey{Pair: k, Number: n + 1})

@@ -28,7 +28,7 @@ type (
 	}
 )
 
-func (s *server) addFirmware() {
+func (s *server) addFirmwareRoutes() {
 	type One struct {
 		Device object `path:"device"`
 		About

@@ -17,7 +17,7 @@ type grantsQuery struct {
 	After  string `query:"after" doc:"Cursor: the next value of the previous page."`
 }
 
-func (s *server) addGrants() {
+func (s *server) addGrantRoutes() {
 	const summary = "List the running access grants for a device and its topics"
 	registerGet(s, "grantsOfDevice", "/v1/devices/{device}/grants", summary, func(in *grantsQuery) (x page[grant], err error) {
 		var id object

@@ -27,7 +27,7 @@ func (f CoverFilter) rowReader(v *ledger.View) func(market.ID) (cover, bool) {
 	}
 }
 
-func (s *server) addCovers() {
+func (s *server) addCoverRoutes() {
 	registerGet(s, "cover", "/v1/covers/{cover}", "Get a per-minute insurance policy", func(in *struct {
 		Cover object `path:"cover"`
 		About

@@ -34,7 +34,7 @@ func parcelReader(v *ledger.View) func(market.ID) (parcel, bool) {
 	}
 }
 
-func (s *server) addParcels() {
+func (s *server) addParcelRoutes() {
 	type One struct {
 		Parcel object `path:"parcel"`
 		About

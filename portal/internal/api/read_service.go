@@ -16,8 +16,8 @@ type sample struct {
 	Applied uint64
 }
 
-func (s *server) addServices() {
-	s.addServiceFrames()
+func (s *server) addServiceRoutes() {
+	s.addServiceFrameRoutes()
 	registerGet(s, "services", "/v1/services", "List services by state or client", func(in *struct {
 		State  string `query:"state" enum:"open,active,ended"`
 		Client number `query:"client"`

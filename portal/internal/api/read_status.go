@@ -15,10 +15,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const yamlType = "application/yaml"
+const yamlMediaType = "application/yaml"
 
-func hexOf(b []byte) string   { return hex.EncodeToString(b) }
-func decimal(v uint64) string { return strconv.FormatUint(v, 10) }
+func hexOf(b []byte) string         { return hex.EncodeToString(b) }
+func formatDecimal(v uint64) string { return strconv.FormatUint(v, 10) }
 
 // overview is the response to GET /v1/status.
 type overview struct {
@@ -94,7 +94,7 @@ type totals struct {
 	recordMeta
 }
 
-func (s *server) addStatus() {
+func (s *server) addStatusRoutes() {
 	registerGet(s, "status", "/v1/status", "Get the marketplace status", func(*struct{}) (overview, error) {
 		x := overview{
 			Genesis: s.options.Genesis, Cluster: s.options.Cluster, Broker: s.options.Broker, Unproven: s.options.Unproven,
@@ -132,9 +132,9 @@ func (s *server) addStatus() {
 			OperationID: "genesis", Method: http.MethodGet, Path: "/v1/genesis", Summary: "Get the genesis file",
 			Description:                  "Its SHA-256 is the genesis fingerprint. It has the keys of the validators (verify), and how many of them may be faulty (f).",
 			RejectUnknownQueryParameters: true,
-			Responses:                    map[string]*huma.Response{"200": {Description: "genesis.yaml", Content: map[string]*huma.MediaType{yamlType: {}}}},
+			Responses:                    map[string]*huma.Response{"200": {Description: "genesis.yaml", Content: map[string]*huma.MediaType{yamlMediaType: {}}}},
 		}, func(context.Context, *struct{}) (*rawResponse, error) {
-			return &rawResponse{yamlType, s.options.Founded}, nil
+			return &rawResponse{yamlMediaType, s.options.Founded}, nil
 		})
 	}
 	registerGet(s, "params", "/v1/params", "Get the parameters in effect for the next transaction", func(*struct{}) (params, error) {

@@ -32,7 +32,7 @@ type keptSchema struct {
 	TDSchema market.Hash
 }
 
-func (s *server) addSchemas() {
+func (s *server) addSchemaRoutes() {
 	type One struct {
 		Hash digest `path:"hash" doc:"SHA-256 of the exact bytes: tdSchema of the model."`
 	}
@@ -42,7 +42,7 @@ func (s *server) addSchemas() {
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"200": {Description: "A JSON Schema.", Content: content}},
 	}, func(_ context.Context, in *One) (*rawResponse, error) {
-		b, err := s.schemas.Get(market.Hash(in.Hash))
+		b, err := s.schemaStore.Get(market.Hash(in.Hash))
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, &problem{Status: http.StatusNotFound, Detail: "this portal has no schema with this hash: ask the maker of the model for it, or another portal"}
 		}
@@ -66,7 +66,7 @@ func (s *server) addSchemas() {
 		if err := thing.CheckSchema(in.RawBody); err != nil {
 			return nil, invalidRequest("%v", err)
 		}
-		h, err := s.schemas.Put(in.RawBody, s.options.Now(), func() map[market.Hash]bool {
+		h, err := s.schemaStore.Put(in.RawBody, s.options.Now(), func() map[market.Hash]bool {
 			used := make(map[market.Hash]bool)
 			s.ledger.View(func(v *ledger.View) {
 				for _, id := range v.Models {
@@ -115,7 +115,7 @@ func (s *server) checkModelSchema(description []byte, device, named market.ID) (
 	case m.TDSchema == market.Hash{}:
 		return modelHasNoSchema, nil
 	}
-	schema, err := s.schemas.Get(m.TDSchema)
+	schema, err := s.schemaStore.Get(m.TDSchema)
 	if errors.Is(err, fs.ErrNotExist) {
 		return modelSchemaMissing, nil
 	}

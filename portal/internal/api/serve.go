@@ -40,7 +40,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r, unmet := s.awaitFreshState(w, r)
 	if age := s.provedAgeMS(); age != nil {
 		h.Add("Access-Control-Expose-Headers", provedAgeHeader)
-		h.Set(provedAgeHeader, decimal(*age))
+		h.Set(provedAgeHeader, formatDecimal(*age))
 	}
 	if unmet != nil {
 		writeProblem(w, unmet)
@@ -48,7 +48,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if s.options.Uplink != nil {
 		h.Add("Access-Control-Expose-Headers", ageHeader)
-		h.Set(ageHeader, decimal(s.stateAgeMS()))
+		h.Set(ageHeader, formatDecimal(s.stateAgeMS()))
 	}
 	// Drop slow clients. The deadline covers reading the request, waiting for the result and writing the response. The
 	// error is ignored because httptest.ResponseRecorder does not support deadlines.

@@ -76,7 +76,7 @@ type frameResponse struct {
 	Body        []byte
 }
 
-func (s *server) addServiceFrames() {
+func (s *server) addServiceFrameRoutes() {
 	registerGet(s, "camera", "/v1/services/{service}/camera", "Get the current camera of a service", func(in *struct {
 		Service object `path:"service"`
 	},
@@ -124,7 +124,7 @@ func (s *server) latestFrame(_ context.Context, in *frameRequest) (*frameRespons
 		return nil, c.notFoundProblem("the provider's latest frame is not a JPEG or PNG image")
 	}
 	return &frameResponse{
-		ContentType: "image/" + f.Format(), Cache: "no-store", Captured: decimal(f.Captured), Arrived: decimal(f.Arrived),
-		Provider: decimal(x.Active), Device: hexOf(c.Device[:]), Body: f.Image,
+		ContentType: "image/" + f.Format(), Cache: "no-store", Captured: formatDecimal(f.Captured), Arrived: formatDecimal(f.Arrived),
+		Provider: formatDecimal(x.Active), Device: hexOf(c.Device[:]), Body: f.Image,
 	}, nil
 }

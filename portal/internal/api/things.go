@@ -25,11 +25,11 @@ type stored struct {
 	Model  string    `doc:"Result of validation against the model's schema. The description is also accepted if the model has no schema, this portal lacks the schema (PUT /v1/schemas), or the model is unknown." enum:"fits,none,missing,unknownModel"`
 }
 
-func (s *server) addThings() {
+func (s *server) addThingRoutes() {
 	if s.descriptionStore == nil {
 		return
 	}
-	s.addSchemas()
+	s.addSchemaRoutes()
 	if s.options.Peers != nil {
 		s.options.Peers.Repeat(prefetchInterval, s.prefetchDescriptions)
 	}

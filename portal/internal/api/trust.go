@@ -12,7 +12,7 @@ import (
 
 // registerTrusted registers a POST or PUT route whose handler runs only once the ledger state is trusted (see
 // [ledger.Ledger.Trust]). The route waits for a trusted state only after it has read the request body. Otherwise a
-// client could pass the check early, and then withhold the body until the state is forged.
+// client could pass the check early, and then withhold the body until the portal has adopted a forged state.
 func registerTrusted[I, O any](s *server, op huma.Operation, handler func(context.Context, *I) (*O, error)) {
 	huma.Register(s.api, op, func(ctx context.Context, in *I) (*O, error) {
 		if err := s.whenTrusted(ctx, func() {}); err != nil {

@@ -11,7 +11,7 @@ import (
 
 const maxTunnelsPerAddress = 64
 
-func (s *server) addTunnels() {
+func (s *server) addTunnelRoutes() {
 	s.mux.HandleFunc("GET /v1/devices/{device}/tunnel", s.openTunnel)
 	s.mux.HandleFunc("GET /v1/tunnels/{token}", func(w http.ResponseWriter, r *http.Request) {
 		writeRefusal(w, s.options.Relay.Join(w, r, r.PathValue("token")))

@@ -36,7 +36,7 @@ type writeResponse struct {
 	Body     *outcome
 }
 
-func (s *server) addWrites() {
+func (s *server) addWriteRoutes() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "send", Method: http.MethodPost, Path: "/v1/transactions", Summary: "Send a signed transaction",
 		Description:  "Returns once the transaction is in a certified block, or 202 if it is still pending. The request is idempotent: the same bytes can be resent at any time and get the same result.",
@@ -150,8 +150,8 @@ func (s *server) answerLocally(w *txRequest) bool {
 		return false
 	}
 	w.response, w.err = s.receiptResponse(&r)
-	// An error response is larger than the transaction that caused it. Such a transaction therefore counts against the
-	// rate limit of the client's address.
+	// An error response is larger than the transaction that caused it. A transaction that yields an error therefore
+	// counts against the rate limit of the client's address.
 	w.chargedToAccount = w.err == nil
 	return true
 }

@@ -29,7 +29,7 @@ type batchResult struct {
 	Problem *problem `json:"problem,omitempty"`
 }
 
-func (s *server) addBatches() {
+func (s *server) addBatchRoutes() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "send-batch", Method: http.MethodPost, Path: "/v1/batches", Summary: "Send many signed transactions",
 		Description: "Handles each transaction like POST /v1/transactions, and returns when all have a result or after " +

@@ -23,9 +23,9 @@ const (
 )
 
 var (
-	activeMutant, _ = strconv.Atoi(os.Getenv(Active))
-	reachedFile     = os.Getenv(Reached)
-	recorded        [1 << 16]atomic.Bool
+	activeMutant, _   = strconv.Atoi(os.Getenv(Active))
+	reachedFile       = os.Getenv(Reached)
+	recordedAsReached [1 << 16]atomic.Bool
 )
 
 // Choose returns the mutated value if the mutant with this id is active, and the original value otherwise.
@@ -33,7 +33,7 @@ func Choose(id int, mutated, original bool) bool {
 	if id == activeMutant {
 		return mutated
 	}
-	if mutated != original && reachedFile != "" && !recorded[id].Swap(true) {
+	if mutated != original && reachedFile != "" && !recordedAsReached[id].Swap(true) {
 		f, err := os.OpenFile(reachedFile, os.O_WRONLY|os.O_APPEND, 0)
 		if err != nil {
 			panic(err)

@@ -49,7 +49,7 @@ func exportedNames(dir string) ([]string, error) {
 			}
 			list = append(list, path+"."+name)
 			if _, ok := object.(*types.TypeName); ok {
-				for _, member := range members(object.Type()) {
+				for _, member := range exportedMembers(object.Type()) {
 					list = append(list, path+"."+name+"."+member)
 				}
 			}
@@ -59,9 +59,9 @@ func exportedNames(dir string) ([]string, error) {
 	return slices.Compact(list), nil
 }
 
-// members returns the exported methods and fields of a type.
-func members(t types.Type) []string {
-	names := fields(t, make(map[*types.Struct]bool))
+// exportedMembers returns the exported methods and fields of a type.
+func exportedMembers(t types.Type) []string {
+	names := exportedFields(t, make(map[*types.Struct]bool))
 	if !types.IsInterface(t) {
 		t = types.NewPointer(t)
 	}
@@ -73,8 +73,9 @@ func members(t types.Type) []string {
 	return names
 }
 
-// fields returns the exported fields of a type, including fields that are promoted from unexported embedded types.
-func fields(t types.Type, seen map[*types.Struct]bool) (names []string) {
+// exportedFields returns the exported fields of a type, including fields that are promoted from unexported embedded
+// types.
+func exportedFields(t types.Type, seen map[*types.Struct]bool) (names []string) {
 	if p, ok := t.Underlying().(*types.Pointer); ok {
 		t = p.Elem()
 	}
@@ -87,7 +88,7 @@ func fields(t types.Type, seen map[*types.Struct]bool) (names []string) {
 		if f.Exported() {
 			names = append(names, f.Name())
 		} else if f.Embedded() {
-			names = append(names, fields(f.Type(), seen)...)
+			names = append(names, exportedFields(f.Type(), seen)...)
 		}
 	}
 	return names
