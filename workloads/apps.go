@@ -267,7 +267,7 @@ var marketMixes = map[string]mix.Config{
 	"w4u": {Weights: mix.Weights{mix.Uptime: 1}, Services: 200, EpochTicks: 20, FailPermille: 50},
 	"w5x": {Weights: mix.Weights{mix.Crash: 1}},
 	"w8":  {Weights: mix.Weights{mix.Access: 1}},
-	// w10 has only the tier 1 session families of the city workload, with the weights that they have there.
+	// w10 has only the tier 1 session families of the city workload, with the same weights as in that workload.
 	"w10": {
 		Weights:  mix.Weights{mix.Anchor: 40, mix.Channel: 20, mix.Service: 15, mix.Access: 5, mix.Auction: 5, mix.Register: 1},
 		Services: 200, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,

@@ -88,7 +88,7 @@ func (s *Spec) Check() error {
 			return err
 		}
 	}
-	return s.checkKind()
+	return s.checkLoadKind()
 }
 
 // checkGateways rejects settings that gateways do not support.
@@ -112,7 +112,7 @@ func (s *Spec) checkGateways(a *App) error {
 	return nil
 }
 
-func (s *Spec) checkKind() error {
+func (s *Spec) checkLoadKind() error {
 	switch s.Kind {
 	case Open:
 		if s.Think != 0 || s.ThinkExponential || s.Ramp != 0 || len(s.Phases) > 0 {

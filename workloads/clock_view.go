@@ -17,13 +17,13 @@ import (
 // nothing for other agents.
 func (a Agent) Attach(replica *protocols.Config) {
 	if view := a.View; view != nil {
-		replica.OnStateChange = func(app protocols.Application) { publishPosition(view, app) }
+		replica.OnStateChange = func(app protocols.Application) { publishLastTick(view, app) }
 	}
 }
 
-// publishPosition finds the marketplace in app, and stores the marketplace's last tick in view if that tick has
+// publishLastTick finds the marketplace in app, and stores the marketplace's last tick in view if that tick has
 // changed.
-func publishPosition(view *clockview.View, app protocols.Application) {
+func publishLastTick(view *clockview.View, app protocols.Application) {
 	switch app := app.(type) {
 	case interface{ LastTick() market.LastTick }:
 		t := app.LastTick()
@@ -37,8 +37,8 @@ func publishPosition(view *clockview.View, app protocols.Application) {
 		}
 		view.Store(p)
 	case wrapper.Wrapper:
-		publishPosition(view, app.Inner())
+		publishLastTick(view, app.Inner())
 	case interface{ Unwrap() protocols.Application }:
-		publishPosition(view, app.Unwrap())
+		publishLastTick(view, app.Unwrap())
 	}
 }

@@ -14,7 +14,7 @@ import (
 // setUpClocks sets w.Collector, which advances ledger time. It returns a function that creates a replica's clock agent
 // from the replica's signing seed. keys holds the public keys of all clocks.
 func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Duration, keys [][32]byte, rules uint8) (func(replica int, seed [32]byte) Agent, error) {
-	ledger := ledgerAdapter(env.currentChain())
+	ledger := ledgerAdapter(env.currentChainID())
 	if rules >= 2 {
 		enableClockQuery(&ledger)
 	}
@@ -36,7 +36,7 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 	w.Collector = func(inner protocols.Client) protocols.Client {
 		own := cfg
 		if env.Committee != nil {
-			own.Present = currentClocks(env.Committee, env.Minimum)
+			own.Present = newClocksGetter(env.Committee, env.Minimum)
 		}
 		return agents.NewCollector(own, inner)
 	}
@@ -50,7 +50,8 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 	}, nil
 }
 
-// clockQuorums returns a collector's Quorum, Weak and Median for a cluster that tolerates f faults.
+// clockQuorums returns the values of a collector's settings Quorum, Weak and Median for a cluster that tolerates f
+// faults.
 func clockQuorums(f int, minimum bool) (quorum, weak, median int) {
 	if minimum {
 		return f + 1, f + 1, 0
@@ -58,9 +59,9 @@ func clockQuorums(f int, minimum bool) (quorum, weak, median int) {
 	return 2*f + 1, f + 1, f
 }
 
-// currentClocks returns a function that returns the clocks of the current committee. That function caches its result,
-// and serves a single collector.
-func currentClocks(committee func() *market.Committee, minimum bool) func() *agents.Clocks {
+// newClocksGetter returns a getter for the clocks of the current committee. The getter caches its result, and serves a
+// single collector.
+func newClocksGetter(committee func() *market.Committee, minimum bool) func() *agents.Clocks {
 	var known *market.Committee
 	var clocks *agents.Clocks
 	return func() *agents.Clocks {

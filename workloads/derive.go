@@ -65,14 +65,14 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	if s.Kind == Closed || s.Gateways.Count > 0 || s.Trace != nil {
 		outstanding = s.Outstanding
 	}
-	d := optionDeriver{Spec: s, app: app, givenOptions: given, derivedOptions: map[string]int64{}, shards: int64(len(clients))}
+	d := optionDeriver{Spec: s, app: app, givenOptions: given, derivedOptions: map[string]int64{}, shardCount: int64(len(clients))}
 	o, err := protocols.ResolveOptions(app.Options, given)
 	if err != nil {
 		return nil // Spec.Check reports this error
 	}
 	d.cfg, _ = s.mixConfig(app, clients, max(outstanding, 1), o) // Spec.Check reports the ignored error
 	if d.cfg.Persistent {
-		d.shards = 1
+		d.shardCount = 1
 	}
 	d.estimateLoad(e)
 	if d.cfg.Horizon > 0 {
@@ -90,12 +90,13 @@ type optionDeriver struct {
 	app                          *App
 	givenOptions, derivedOptions map[string]int64
 	cfg                          mix.Config
-	shards                       int64
-	// rate is an upper bound on the transactions per second, and inFlight on the concurrent transactions.
-	rate, inFlight int64
+	shardCount                   int64
+	// maxTxPerSecond is an upper bound on the transactions per second, and maxInFlight is an upper bound on the
+	// concurrent transactions.
+	maxTxPerSecond, maxInFlight int64
 	// stepDuration is the expected time from one transaction of a session to the next.
 	stepDuration time.Duration
-	// warmupTicks is the number of warm-up ticks, which Until does not include.
+	// warmupTicks is the number of warm-up ticks, which Spec.Until does not include.
 	warmupTicks int
 }
 
@@ -105,7 +106,7 @@ func (d *optionDeriver) deriveColdStartOptions(e Estimate) {
 	if d.warmupTicks = d.app.coldStartWarmupTicks(d.cfg.Stories); e.MaxStep > 0 {
 		d.stepDuration, d.warmupTicks = min(d.stepDuration, e.MaxStep), 0
 	}
-	d.deriveTick(e.Stall)
+	d.deriveTickPeriod(e.Stall)
 	d.deriveRegistrationOptions()
 	d.deriveAuctionOptions()
 	d.deriveVoteOptions()
@@ -122,10 +123,10 @@ const latenciesPerHorizon = 6
 func (d *optionDeriver) deriveSteadyStartOptions(e Estimate) {
 	// Avoid a long tick period if there are outages, because a lost tick would take too long to replace.
 	if d.stepDuration = e.Latency; !e.Outages && !e.RealTime {
-		d.stepDuration = max(d.stepDuration, d.sparseTraceTick())
+		d.stepDuration = max(d.stepDuration, d.sparseTraceTickPeriod())
 	}
-	d.deriveTick(0)
-	inFlight := d.inFlight // by Little's law, also the number of transactions per mean latency
+	d.deriveTickPeriod(0)
+	inFlight := d.maxInFlight // by Little's law, also the number of transactions per mean latency
 	lag := d.cfg.Tick + e.Stall
 	switch {
 	case d.Kind == Open && e.Outages:
@@ -134,9 +135,9 @@ func (d *optionDeriver) deriveSteadyStartOptions(e Estimate) {
 		// the timeout bounds this extra lag however long the outage lasts.
 		lag += min(cmp.Or(d.Timeout, d.Until), d.Until)
 	case d.Kind == Open:
-		inFlight = min(inFlight, eventCountAtRate(d.rate, max(time.Second, 4*e.Latency)))
+		inFlight = min(inFlight, eventCountAtRate(d.maxTxPerSecond, max(time.Second, 4*e.Latency)))
 	}
-	d.raiseOption("horizon", max(latenciesPerHorizon*inFlight, eventCountAtRate(d.rate, lag)), mix.MinHorizon)
+	d.raiseOption("horizon", max(latenciesPerHorizon*inFlight, eventCountAtRate(d.maxTxPerSecond, lag)), mix.MinHorizon)
 }
 
 func (d *optionDeriver) isGiven(name string) bool {
@@ -172,31 +173,31 @@ func eventCountAtRate(rate int64, d time.Duration) int64 { return ceilDiv(rate*d
 
 func (d *optionDeriver) estimateLoad(e Estimate) {
 	users, interval := int64(d.cfg.Clients), max(e.Interval, minTransactionInterval)
-	d.rate = min(int64(time.Second/interval), ceilDiv(users*int64(time.Second), int64(max(e.MinLatency+d.Think, interval))))
-	d.inFlight = users
+	d.maxTxPerSecond = min(int64(time.Second/interval), ceilDiv(users*int64(time.Second), int64(max(e.MinLatency+d.Think, interval))))
+	d.maxInFlight = users
 	if d.Kind == Closed {
 		// Add the queueing delay in the cluster: the time to serve one request of every user, minus the think time.
 		d.stepDuration = e.Latency + max(time.Duration(users)*interval-d.Think, 0)
 		// Add the wait for a free client. With few clients per process, a session's transactions cannot be sent
 		// concurrently.
-		d.stepDuration += (e.Latency + d.Think) * time.Duration(d.shards) / time.Duration(users)
+		d.stepDuration += (e.Latency + d.Think) * time.Duration(d.shardCount) / time.Duration(users)
 		return
 	}
 	d.stepDuration = e.Latency
 	if mean := ceilDiv(int64(d.meanRate()), int64(arrival.PerSecond)); mean > 0 {
-		d.stepDuration += time.Duration(d.shards) * time.Second / time.Duration(mean) * 3 / 2
+		d.stepDuration += time.Duration(d.shardCount) * time.Second / time.Duration(mean) * 3 / 2
 		peak := 2 * mean
 		if d.Trace != nil {
 			peak = max(peak, int64(d.Trace.Peak(time.Second)))
 		}
-		d.rate = min(d.rate, peak)
+		d.maxTxPerSecond = min(d.maxTxPerSecond, peak)
 	}
 }
 
-// deriveTick raises the tick period to the expected time between two transactions of a session. A shorter period gains
-// nothing, because a tick is itself a request. The warm-up and the lifetimes of sessions are counted in ticks, so they
-// grow with the period.
-func (d *optionDeriver) deriveTick(stall time.Duration) {
+// deriveTickPeriod raises the tick period to the expected time between two transactions of a session. A shorter period
+// gains nothing, because a tick is itself a request. The warm-up and the lifetimes of sessions are counted in ticks, so
+// they grow with the period.
+func (d *optionDeriver) deriveTickPeriod(stall time.Duration) {
 	timed := false
 	for _, f := range []mix.Family{mix.Register, mix.Auction, mix.English, mix.Batch, mix.Service, mix.Uptime, mix.Channel} {
 		timed = timed || *d.cfg.Weight(f) > 0
@@ -212,7 +213,7 @@ func (d *optionDeriver) deriveTick(stall time.Duration) {
 
 // accountsNeeded returns how many accounts of a shard a family needs for its transactions in flight.
 func (d *optionDeriver) accountsNeeded(f mix.Family) int64 {
-	return ceilDiv(d.familyShare(f, d.inFlight), d.shards)
+	return ceilDiv(d.familyShare(f, d.maxInFlight), d.shardCount)
 }
 
 // minRoleAccounts is the minimum number of accounts per role in a mix.
@@ -227,8 +228,8 @@ func (d *optionDeriver) deriveAuctionOptions() {
 		return
 	}
 	// An auction lasts about 20 latencies plus 6 ticks, and has 13 transactions.
-	perTick := eventCountAtRate(d.familyShare(mix.Auction, d.rate), d.cfg.Tick)
-	devices := 2*d.familyShare(mix.Auction, d.inFlight) + perTick/2
+	perTick := eventCountAtRate(d.familyShare(mix.Auction, d.maxTxPerSecond), d.cfg.Tick)
+	devices := 2*d.familyShare(mix.Auction, d.maxInFlight) + perTick/2
 	if d.cfg.Stories { // batch auctions and unpaid auctions occupy their devices for longer
 		devices += devices / 2
 	}
@@ -239,7 +240,7 @@ func (d *optionDeriver) deriveAuctionOptions() {
 	// Disable explicit closing. At low rates, the ledger's expiry queue closes every auction before the closing
 	// transaction arrives, so 7 % of the load would be rejected.
 	d.derivedOptions["closing"] = 0
-	d.raiseOption("expiry_batch", perTick, max(defaultExpiryBatch, 4*int64(d.cfg.Services)*d.shards))
+	d.raiseOption("expiry_batch", perTick, max(defaultExpiryBatch, 4*int64(d.cfg.Services)*d.shardCount))
 }
 
 // deriveVoteOptions derives enough voters, services and epochs for the highest rate of votes that the load can reach.
@@ -259,13 +260,13 @@ func (d *optionDeriver) deriveVoteOptions() {
 	if v := d.givenOptions["epochs"]; v > 0 {
 		epochs = v
 	}
-	services := ceilDiv(eventCountAtRate(d.familyShare(mix.Service, d.rate), epoch), int64(2*d.cfg.Panel+1)*d.shards)
+	services := ceilDiv(eventCountAtRate(d.familyShare(mix.Service, d.maxTxPerSecond), epoch), int64(2*d.cfg.Panel+1)*d.shardCount)
 	d.derivedOptions["epochs"] = epochs
 	// Use at least one service per tick of an epoch, so that no vote waits long for a commit window to end.
 	d.derivedOptions["services"] = min(max(services, voteEpochTicks), mix.MaxServices,
-		max(maxDerivedPanels/(epochs*d.shards), 1))
+		max(maxDerivedPanels/(epochs*d.shardCount), 1))
 	if v, ok := d.derivedOptions["expiry_batch"]; ok && !d.isGiven("services") {
-		d.derivedOptions["expiry_batch"] = v + 4*d.derivedOptions["services"]*d.shards
+		d.derivedOptions["expiry_batch"] = v + 4*d.derivedOptions["services"]*d.shardCount
 	}
 }
 
@@ -277,6 +278,6 @@ func (d *optionDeriver) deriveUptimeOptions() {
 			d.derivedOptions["epoch_ticks"], d.cfg.EpochTicks = int64(ticks), ticks
 		}
 		epoch := time.Duration(d.cfg.EpochTicks) * d.cfg.Tick
-		d.raiseOption("services", min(ceilDiv(eventCountAtRate(d.familyShare(mix.Uptime, d.rate), epoch), d.shards), mix.MaxServices), int64(d.cfg.Services))
+		d.raiseOption("services", min(ceilDiv(eventCountAtRate(d.familyShare(mix.Uptime, d.maxTxPerSecond), epoch), d.shardCount), mix.MaxServices), int64(d.cfg.Services))
 	}
 }

@@ -86,7 +86,7 @@ func (w *Workload) setUpGateways(s *Spec, env *Env) error {
 	}
 	var err error
 	if w.Gateways, err = gateway.New(gateway.Config{
-		Options: s.Gateways, Devices: devices, Chain: uint64(env.currentChain()), Scheme: env.Scheme, Signed: w.App.Ledger,
+		Options: s.Gateways, Devices: devices, Chain: uint64(env.currentChainID()), Scheme: env.Scheme, Signed: w.App.Ledger,
 		// With a single gateway, the collector sends its ticks through that gateway, so that the protocol has only one
 		// client. With several gateways, the collector sends directly to the replicas, and so depends on no gateway.
 		Collector: w.Collector != nil && s.Gateways.Count == 1 && env.Collector[0] == protocols.FirstClient+protocols.NodeID(devices),
@@ -101,8 +101,8 @@ func (w *Workload) setUpGateways(s *Spec, env *Env) error {
 	return nil
 }
 
-// addLoads creates one load per client process. The function "generator" returns, for each process, the constructor of
-// that process's load.Generator.
+// addLoads creates one load per client process. The argument "generator" maps a process to the constructor of that
+// process's load.Generator.
 func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(process int) func(protocols.LoadEnv, int) load.Generator) error {
 	for i, part := range s.splitTrace(env.Clients, w.App.Replays == Replays{}) {
 		if s.Trace != nil && w.App.Replays != (Replays{}) {

@@ -20,8 +20,8 @@ const (
 	Closed = "closed"
 )
 
-// Spec describes a workload. Fields that its application or kind does not use must be zero, except Keys and Zipf, which
-// apply to every application that has keys.
+// Spec describes a workload. Fields that the chosen application or kind of load does not use must be zero, except Keys
+// and Zipf, which apply to every application that has keys.
 type Spec struct {
 	// App is the name of the application. Kind is Open or Closed.
 	App, Kind string
@@ -104,9 +104,9 @@ type Env struct {
 	// CopyGenesis makes NewApplication copy a single initial ledger state instead of rebuilding it from the genesis each
 	// time. This is faster, but allowed only if one goroutine runs all replicas; see market.Template.
 	CopyGenesis bool
-	// SharedExecution, if set, makes the marketplace's replicas share their work, so that each history is executed only
-	// once. Its value is the hash function for their modelled state roots; see market.NewShared. Use it only in
-	// simulations that do not encode log records.
+	// SharedExecution, if set, is the hash function with which the marketplace's replicas compute modelled state roots.
+	// Setting it makes the replicas share execution: an operation that several replicas apply in the same state is
+	// executed only once; see market.NewShared. Use it only in simulations that do not encode log records.
 	SharedExecution protocols.Hasher
 	// AmendGenesis, if set, may append accounts to a generated genesis; see mix.Cluster.AmendGenesis.
 	AmendGenesis func(*market.Genesis)
@@ -114,8 +114,8 @@ type Env struct {
 	WrapGenerator func(inner load.Generator, env protocols.LoadEnv, firstUser int) load.Generator
 }
 
-// currentChain returns the chain ID that transactions are signed for.
-func (e *Env) currentChain() uint32 { return market.PresentChain(e.Chain, e.Successors) }
+// currentChainID returns the chain ID that transactions are signed for.
+func (e *Env) currentChainID() uint32 { return market.PresentChain(e.Chain, e.Successors) }
 
 // Agent is an auxiliary node on a replica's host.
 type Agent struct {
@@ -123,7 +123,7 @@ type Agent struct {
 	ID, Beside protocols.NodeID
 	// New returns a fresh node; it is called again at every restart.
 	New func() protocols.Node
-	// View shows a clock agent the last tick in its replica's ledger; see Attach. It is nil for other agents.
+	// View lets a clock agent read the last tick in its replica's ledger; see Attach. It is nil for other agents.
 	View *clockview.View
 }
 

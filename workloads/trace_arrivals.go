@@ -75,16 +75,16 @@ func (s *Spec) splitTrace(clients []int, timesOnly bool) []tracePart {
 	return parts
 }
 
-// sparseTraceTick returns the tick period for a steady mix that replays a trace. The period is the mean time between
-// requests, rounded down to whole seconds. More frequent ticks would have no effect, because a steady mix advances
-// ledger time only with its requests.
+// sparseTraceTickPeriod returns the tick period for a steady mix that replays a trace. The period is the mean time
+// between requests, rounded down to whole seconds. More frequent ticks would have no effect, because a steady mix
+// advances ledger time only with its requests.
 //
 // The period is capped, so that it spans at most mix.MinHorizon/2 requests at the trace's peak rate.
-func (d *optionDeriver) sparseTraceTick() time.Duration {
+func (d *optionDeriver) sparseTraceTickPeriod() time.Duration {
 	if d.Trace == nil || len(d.Trace.Events) == 0 {
 		return 0
 	}
-	limit := mix.MinHorizon / 2 * time.Second / time.Duration(max(d.rate, 1))
+	limit := mix.MinHorizon / 2 * time.Second / time.Duration(max(d.maxTxPerSecond, 1))
 	return min(d.Trace.Length()/time.Duration(len(d.Trace.Events)), limit).Truncate(time.Second)
 }
 

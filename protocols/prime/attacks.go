@@ -39,19 +39,19 @@ func clientAttacks() []protocols.Attack {
 	size := protocols.Option{Name: "bytes", Kind: protocols.OptionBytes, Default: 64 << 10, Min: 1, Max: 256 << 10, Doc: "size to which it pads its operations"}
 	return []protocols.Attack{adversary.Own("heavy-requests", "sends large requests to inflate the round-trip times between replicas, and so the delay that a leader is allowed",
 		[]protocols.Option{size}, messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
-			return &heavyClient{size: o.Int("bytes")}
+			return &heavyClient{paddedBytes: o.Int("bytes")}
 		})}
 }
 
 type heavyClient struct {
 	adversary.Honest
-	size int
+	paddedBytes int
 }
 
 // Send implements adversary.Behaviour.
 func (h *heavyClient) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if r, ok := m.(*protocols.Request); ok && a.Self().IsClient() && len(r.Op) < h.size {
-		padded := &protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Op: make([]byte, h.size), Signed: true}
+	if r, ok := m.(*protocols.Request); ok && a.Self().IsClient() && len(r.Op) < h.paddedBytes {
+		padded := &protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Op: make([]byte, h.paddedBytes), Signed: true}
 		copy(padded.Op, r.Op)
 		padded.Auth = e.Auth().Sign(protocols.TagRequest, padded.Digest(e.Auth()))
 		m = padded
@@ -91,7 +91,7 @@ func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocol
 	case *PORequest:
 		if a.Chance(t.Rate) {
 			second := &PORequest{Name: m.Name, Requests: slices.Concat(m.Requests[1:], m.Requests[:1], m.Requests[:1])}
-			second.Signature = auth.Sign(TagPOAck, m.Name.subject(auth, kit.BatchDigest(auth, second.Requests)))
+			second.Signature = auth.Sign(TagPOAck, m.Name.ackDigest(auth, kit.BatchDigest(auth, second.Requests)))
 			one, other := a.Split(to, func(protocols.NodeID) bool { return a.Chance(700) })
 			a.Pass(e, one, m)
 			a.Pass(e, other, second)
@@ -103,7 +103,7 @@ func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocol
 			for i := range more.Seqs {
 				more.Seqs[i] += uint64(a.Rand().IntN(3))
 			}
-			more.Signature = auth.Sign(TagSummary, more.subject(auth))
+			more.Signature = auth.Sign(TagSummary, more.signedDigest(auth))
 			one, _ := a.Split(to, func(protocols.NodeID) bool { return a.Chance(700) })
 			a.Pass(e, one, more)
 			return

@@ -11,6 +11,6 @@ import (
 )
 
 func TestDigestsBindTheirInputs(t *testing.T) {
-	require.Empty(t, fields.Unbound(Name.subject))
-	require.Empty(t, fields.Unbound((*Summary).subject, "0.Signature", "0.By"))
+	require.Empty(t, fields.Unbound(Name.ackDigest))
+	require.Empty(t, fields.Unbound((*Summary).signedDigest, "0.Signature", "0.By"))
 }

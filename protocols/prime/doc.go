@@ -8,7 +8,7 @@
 // # The paper's steps
 //
 //	PO-REQUEST, PO-ACK               Orderer.sendPORequests, onPORequest, onPOAck, extendPreorderedPrefix
-//	PO-SUMMARY                       Orderer.summarise, onSummary
+//	PO-SUMMARY                       Orderer.sendSummary, onSummary
 //	PRE-PREPARE, PREPARE, COMMIT     Orderer.Make, Judge, and package phases
 //	what is executed                 Orderer.computeEligibleSeqs, selectBatches, Apply
 //	SUMMARY-MATRIX, turnaround       Orderer.startTurnaround, endTurnaroundIfCovered, Period, onPing, onPong
@@ -36,6 +36,6 @@
 //     for two STATUS periods, and pre-ordering times for four.
 //  6. Pre-ordering is divided into eras. A replica that lost its disk has no record of its acknowledgements, so the
 //     others request a new era in their summaries. f+1 such summaries in a matrix end the old era: sequence numbers
-//     restart, and unexecuted requests are introduced again. A replica can trigger this at most once per eight round
+//     restart, and unexecuted requests are introduced again. A replica can force a new era at most once per eight round
 //     timeouts.
 package prime

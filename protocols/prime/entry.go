@@ -33,12 +33,12 @@ func Protocol() protocols.Entry {
 	return e
 }
 
-// subject returns the digest that a PO-ACK signs.
-func (n Name) subject(h protocols.Hasher, batch protocols.Digest) protocols.Digest {
+// ackDigest returns the digest that a PO-ACK signs.
+func (n Name) ackDigest(h protocols.Hasher, batch protocols.Digest) protocols.Digest {
 	return kit.Subject(h, batch, n.Era, uint64(uint32(n.Origin)), n.Seq)
 }
 
-func (m *Summary) subject(h protocols.Hasher) protocols.Digest {
+func (m *Summary) signedDigest(h protocols.Hasher) protocols.Digest {
 	var renew protocols.Digest
 	if m.Renew {
 		renew[0] = 1

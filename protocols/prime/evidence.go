@@ -40,9 +40,9 @@ func (e *ruleChecker) enterEra(era uint64) bool {
 	return era == e.era
 }
 
-// votes returns the acknowledgements of a batch, or nil if they are unknown. An observer cannot compute digests, so
+// acksOf returns the acknowledgements of a batch, or nil if they are unknown. An observer cannot compute digests, so
 // PO-REQUESTs are recorded under the zero digest.
-func (e *ruleChecker) votes(path string, n Name, digest protocols.Digest) *phases.Votes {
+func (e *ruleChecker) acksOf(path string, n Name, digest protocols.Digest) *phases.Votes {
 	if !e.enterEra(n.Era) || n.Origin < 0 || int(n.Origin) >= len(e.acks) {
 		return nil
 	}
@@ -58,31 +58,31 @@ func (e *ruleChecker) Sent(
 	}
 	switch m := m.(type) {
 	case *PORequest:
-		e.votes(path, m.Name, protocols.Digest{}).Add(node)
+		e.acksOf(path, m.Name, protocols.Digest{}).Add(node)
 	case *POAck:
-		v := e.votes(path, m.Name, m.Digest)
+		v := e.acksOf(path, m.Name, m.Digest)
 		v.Add(node)
 		if e.Correct(m.Name.Origin) { // the originator's PO-REQUEST counts as its PO-ACK
 			v.Add(m.Name.Origin)
 		}
 	case *Preordered:
-		e.check(at, node, path, "PREORDERED", m.Name)
+		e.checkPreordered(at, node, path, "PREORDERED", m.Name)
 	case *Summary:
 		if !e.enterEra(m.Era) {
 			return
 		}
 		for i, seq := range m.Seqs[:min(len(m.Seqs), len(e.checkedSeqs))] {
-			for e.checkedSeqs[i] < seq && e.check(at, node, path, "PO-SUMMARY", Name{m.Era, protocols.NodeID(i), e.checkedSeqs[i] + 1}) {
+			for e.checkedSeqs[i] < seq && e.checkPreordered(at, node, path, "PO-SUMMARY", Name{m.Era, protocols.NodeID(i), e.checkedSeqs[i] + 1}) {
 				e.checkedSeqs[i]++
 			}
 		}
 	}
 }
 
-// check reports whether a replica may treat a batch as pre-ordered, and records a violation if not.
-func (e *ruleChecker) check(at protocols.Time, node protocols.NodeID, path, message string, n Name) bool {
+// checkPreordered reports whether a replica may treat a batch as pre-ordered, and records a violation if not.
+func (e *ruleChecker) checkPreordered(at protocols.Time, node protocols.NodeID, path, message string, n Name) bool {
 	supports := func(v *phases.Votes) bool { return e.Supports(v, node) }
-	if supports(e.votes(path, n, protocols.Digest{})) || e.acks[n.Origin].Any(path, n.Seq, supports) {
+	if supports(e.acksOf(path, n, protocols.Digest{})) || e.acks[n.Origin].Any(path, n.Seq, supports) {
 		return true
 	}
 	e.Violate(at, node, "sends %s for batch %d of replica %d in era %d, which no quorum has acknowledged",

@@ -97,7 +97,7 @@ func (r *replica) requireIgnored(t *testing.T, from protocols.NodeID, m protocol
 func ackBy(signer protocols.NodeID, n Name, list []protocols.Request) *POAck {
 	a := authOf(signer)
 	digest := kit.BatchDigest(a, list)
-	return &POAck{n, digest, a.Sign(TagPOAck, n.subject(a, digest))}
+	return &POAck{n, digest, a.Sign(TagPOAck, n.ackDigest(a, digest))}
 }
 
 func requestBy(signer protocols.NodeID, n Name, list []protocols.Request) *PORequest {
@@ -107,12 +107,12 @@ func requestBy(signer protocols.NodeID, n Name, list []protocols.Request) *POReq
 // preorderedBatch returns a batch with the PO-ACKs of replicas 0 to 2.
 func preorderedBatch(n Name, list []protocols.Request) *Preordered {
 	a := authOf(0)
-	return &Preordered{n, list, signatures(TagPOAck, n.subject(a, kit.BatchDigest(a, list)), 0, 1, 2)}
+	return &Preordered{n, list, signatures(TagPOAck, n.ackDigest(a, kit.BatchDigest(a, list)), 0, 1, 2)}
 }
 
 func signSummary(m Summary) *Summary {
 	a := authOf(m.By)
-	m.Signature = a.Sign(TagSummary, m.subject(a))
+	m.Signature = a.Sign(TagSummary, m.signedDigest(a))
 	return &m
 }
 

@@ -112,7 +112,7 @@ func (o *Orderer) Period() {
 		o.fetch()
 	}
 	o.recordTurnaround()
-	for _, b := range o.streams[o.Self] {
+	for _, b := range o.batchesByOrigin[o.Self] {
 		o.recordPreorderDuration(b)
 	}
 	o.peerRoundTrips[o.Self] = 0
@@ -126,7 +126,7 @@ func (o *Orderer) Period() {
 }
 
 // checkTurnaround suspects the leader if the (f+1)th lowest observed turnaround exceeds the (f+1)th highest allowed
-// turnaround. f Byzantine replicas cannot move either value beyond the report of a correct replica.
+// turnaround. Up to f Byzantine replicas therefore cannot move either value beyond the report of a correct replica.
 func (o *Orderer) checkTurnaround() {
 	o.suspectsLeader = kit.KthHighest(o.worstTurnarounds, o.N-o.F) > kit.KthHighest(o.allowedTurnarounds, o.F+1)
 }

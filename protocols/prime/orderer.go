@@ -37,9 +37,9 @@ const (
 	maxSlotBytes    = 8 << 20
 )
 
-// timeoutsBetweenEras limits how often each replica may trigger a new era. It is the minimum interval, as a multiple of
-// the round timeout.
-const timeoutsBetweenEras = 8
+// minEraIntervalTimeouts limits how often each replica may trigger a new era. It is the minimum interval, as a multiple
+// of the round timeout.
+const minEraIntervalTimeouts = 8
 
 var (
 	_ smr.Orderer    = (*Orderer)(nil)
@@ -63,9 +63,9 @@ func newOrderer(c *protocols.Config) *Orderer { return phases.NewOrderer[*Ordere
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.Begun(env, boot)
-	o.log = env.Sub(logPath)
+	o.logEnv = env.Sub(logPath)
 	if !o.kit.Recovering() {
-		o.replayBatches(boot.For(o.log.Path()).Records)
+		o.replayBatches(boot.For(o.logEnv.Path()).Records)
 	}
 	o.Started(boot, o.View(), o.Primary())
 }
@@ -101,7 +101,7 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 func (o *Orderer) beginEra(era uint64) {
 	o.state.Era, o.state.Executed = era, make([]uint64, o.N)
 	o.latestSummaries, o.eligibleSeqs, o.wantsNewEra, o.expectedSeqs, o.proposedSeqs = make([]*Summary, o.N), make([]uint64, o.N), false, nil, nil
-	o.streams, o.preorderedSeqs, o.introduced = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
+	o.batchesByOrigin, o.preorderedSeqs, o.introduced = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
 }
 
 // Leader implements phases.Rules.
@@ -143,19 +143,21 @@ func (o *Orderer) endsEra(rows []*Summary) bool {
 // Act implements phases.Rules.
 func (o *Orderer) Act() {
 	o.sendPORequests()
-	o.summarise()
+	o.sendSummary()
 	o.watchLeader()
 }
 
 // Active implements phases.Rules.
-func (o *Orderer) Active() bool { return o.hasMissing || !covers(o.state.Executed, o.preorderedSeqs) }
+func (o *Orderer) Active() bool {
+	return o.hasMissingBatch || !covers(o.state.Executed, o.preorderedSeqs)
+}
 
 // Assist implements phases.Rules.
 func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
 	if next := &o.nextEraAllowedAt[to]; s.Learns && s.Position > o.state.Era && !o.wantsNewEra && o.Env.Now() >= *next {
 		// The rate limit allows two new eras in quick succession, because the first may start too early for the
 		// recovering replica.
-		wait := timeoutsBetweenEras * o.Patience
+		wait := minEraIntervalTimeouts * o.Patience
 		o.wantsNewEra, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
 	}
 	// Request missing batches only from a peer at about the same slot. A replica that is far behind receives the batches
@@ -165,15 +167,15 @@ func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
 	}
 }
 
-// summarise sends PO-SUMMARY if its content has changed, at most once per period.
-func (o *Orderer) summarise() {
+// sendSummary sends PO-SUMMARY if its content has changed, at most once per period.
+func (o *Orderer) sendSummary() {
 	own := o.latestSummaries[o.Self]
 	if o.summaryTimer.Running() || o.kit.Recovering() ||
 		own != nil && own.Renew == o.wantsNewEra && slices.Equal(own.Seqs, o.preorderedSeqs) || own == nil && !o.wantsNewEra && covers(o.state.Executed, o.preorderedSeqs) {
 		return
 	}
 	m := &Summary{Era: o.state.Era, By: o.Self, Seqs: slices.Clone(o.preorderedSeqs), Renew: o.wantsNewEra}
-	m.Signature = o.kit.Sign(TagSummary, m.subject(o.Env.Auth()))
+	m.Signature = o.kit.Sign(TagSummary, m.signedDigest(o.Env.Auth()))
 	o.logBatch(nil, true) // sync the log: peers rely on the batches that the summary covers
 	o.kit.Broadcast(m)
 	o.summaryTimer.Start(o.period)
@@ -196,7 +198,7 @@ func (o *Orderer) validSummary(m *Summary) bool {
 		return false
 	}
 	known := o.latestSummaries[m.By]
-	return known != nil && known.Renew == m.Renew && slices.Equal(known.Seqs, m.Seqs) || o.kit.Verify(TagSummary, m.By, m.subject(o.Env.Auth()), m.Signature)
+	return known != nil && known.Renew == m.Renew && slices.Equal(known.Seqs, m.Seqs) || o.kit.Verify(TagSummary, m.By, m.signedDigest(o.Env.Auth()), m.Signature)
 }
 
 // computeEligibleSeqs returns, per originator, the highest sequence number that a quorum of summaries covers.
@@ -233,10 +235,10 @@ func (o *Orderer) selectBatches(reach []uint64) (upTo []uint64, requests []proto
 				continue
 			}
 			if upTo[i] >= o.preorderedSeqs[i] {
-				o.noteMissing(Name{o.state.Era, protocols.NodeID(i), upTo[i] + 1})
+				o.scheduleFetch(Name{o.state.Era, protocols.NodeID(i), upTo[i] + 1})
 				return nil, nil, false
 			}
-			b := o.streams[i][upTo[i]-o.state.Executed[i]]
+			b := o.batchesByOrigin[i][upTo[i]-o.state.Executed[i]]
 			upTo[i], count, more = upTo[i]+1, count+len(b.Requests), true
 			for j := range b.Requests {
 				size += len(b.Requests[j].Op) // authenticators do not count, because no digest covers them
@@ -244,7 +246,7 @@ func (o *Orderer) selectBatches(reach []uint64) (upTo []uint64, requests []proto
 		}
 	}
 	for i, seq := range upTo {
-		for _, b := range o.streams[i][:seq-o.state.Executed[i]] {
+		for _, b := range o.batchesByOrigin[i][:seq-o.state.Executed[i]] {
 			requests = append(requests, b.Requests...)
 		}
 	}
@@ -267,8 +269,8 @@ func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
 	return whole, sent, true
 }
 
-// rowsOf returns the rows of a matrix indexed by signer, or nil unless the signers are valid and ascending.
-func (o *Orderer) rowsOf(m *Matrix) []*Summary {
+// rowsBySigner returns the rows of a matrix indexed by signer, or nil unless the signers are valid and ascending.
+func (o *Orderer) rowsBySigner(m *Matrix) []*Summary {
 	rows := make([]*Summary, o.N)
 	for i := range m.Rows {
 		r := &m.Rows[i]
@@ -286,7 +288,7 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 	if rest, err := order.UnmarshalMsg(v.Extra); err != nil || len(rest) > 0 || len(v.Requests) > 0 {
 		return phases.Bad
 	}
-	rows := o.rowsOf(&order.Matrix)
+	rows := o.rowsBySigner(&order.Matrix)
 	if rows == nil || slices.ContainsFunc(rows, func(r *Summary) bool { return r != nil && !o.validSummary(r) }) {
 		return phases.Bad
 	}
@@ -314,14 +316,14 @@ func (o *Orderer) Apply(v *phases.Value) {
 		return
 	}
 	next := State{View: o.state.View + v.Round, Era: o.state.Era, Executed: order.UpTo}
-	rows := o.rowsOf(&order.Matrix)
+	rows := o.rowsBySigner(&order.Matrix)
 	if o.endTurnaroundIfCovered(o.computeEligibleSeqs(rows)); o.endsEra(rows) {
 		next.Era, next.Executed = o.kit.Decided()+1, make([]uint64, o.N)
 	}
-	o.moveTo(next)
+	o.advanceState(next)
 }
 
-func (o *Orderer) moveTo(next State) {
+func (o *Orderer) advanceState(next State) {
 	if next.Era != o.state.Era {
 		o.beginEra(next.Era)
 	}
@@ -330,7 +332,7 @@ func (o *Orderer) moveTo(next State) {
 	}
 	o.pruneExecuted(next.Executed)
 	o.state = next
-	for i := range o.streams {
+	for i := range o.batchesByOrigin {
 		o.extendPreorderedPrefix(protocols.NodeID(i))
 	}
 	o.endTurnaroundIfCovered(next.Executed)
@@ -346,14 +348,14 @@ func (o *Orderer) Save() []byte {
 func (o *Orderer) Load(note []byte) {
 	var next State
 	if _, err := next.UnmarshalMsg(note); err == nil && len(next.Executed) == o.N {
-		o.moveTo(next)
+		o.advanceState(next)
 	}
 }
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	longest := 0
-	for _, s := range o.streams {
+	for _, s := range o.batchesByOrigin {
 		longest = max(longest, len(s))
 	}
 	return append(

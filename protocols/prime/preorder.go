@@ -13,18 +13,18 @@ import (
 
 // preordering holds the unexecuted batches.
 type preordering struct {
-	streams           [][]*batch // per originator: the batches after its last executed batch
+	batchesByOrigin   [][]*batch // per originator: the batches after its last executed batch
 	preorderedSeqs    []uint64   // per originator: the sequence number up to which all batches are pre-ordered
 	introduced        map[protocols.RequestKey]bool
-	backlogAtLastScan int // the queue length at the last scan that found no full batch
+	backlogAtLastScan int // queued requests that were already introduced when a scan last found no full batch
 
-	log     protocols.Env
-	records int // the number of log records since the last compaction
+	logEnv                 protocols.Env
+	recordsSinceCompaction int // the number of log records since the last compaction
 
-	hasMissing     bool // a matrix needs a batch that this replica lacks
-	missingBatch   Name // identifies the missing batch while hasMissing is set
-	firstFetchPeer int  // the replica that is asked first
-	fetchTimer     *kit.Timer
+	hasMissingBatch bool // a matrix needs a batch that this replica lacks
+	missingBatch    Name // identifies the missing batch while hasMissingBatch is set
+	firstFetchPeer  int  // the replica that is asked first
+	fetchTimer      *kit.Timer
 	// isWithholding marks the originators that seem to withhold batches. An entry is set when one of the originator's
 	// batches has to be fetched, and cleared by its next PO-REQUEST.
 	isWithholding []bool
@@ -56,7 +56,7 @@ func (o *Orderer) batchFor(n Name) *batch {
 	if n.Era != o.state.Era || !o.Member(n.Origin) || n.Seq <= o.state.Executed[n.Origin] || n.Seq-o.state.Executed[n.Origin] > 2*o.window {
 		return nil
 	}
-	s, executed := &o.streams[n.Origin], o.state.Executed[n.Origin]
+	s, executed := &o.batchesByOrigin[n.Origin], o.state.Executed[n.Origin]
 	for seq := executed + uint64(len(*s)); seq < n.Seq; seq++ {
 		*s = append(*s, &batch{Preordered: Preordered{Name: Name{n.Era, n.Origin, seq + 1}}})
 	}
@@ -69,25 +69,25 @@ func (o *Orderer) logBatch(b *batch, sync bool) {
 		return
 	}
 	m := new(Kept)
-	if o.records++; o.records >= recordsPerReplicaToCompact*o.N {
-		for _, s := range o.streams {
+	if o.recordsSinceCompaction++; o.recordsSinceCompaction >= recordsPerReplicaToCompact*o.N {
+		for _, s := range o.batchesByOrigin {
 			for _, b := range s {
 				if b.ownAck != nil || b.isPreordered() {
 					m.Batches = append(m.Batches, b.Preordered)
 				}
 			}
 		}
-		o.records = 0
-		o.log.Compact(m)
+		o.recordsSinceCompaction = 0
+		o.logEnv.Compact(m)
 		return
 	}
 	if b != nil {
 		m.Batches = []Preordered{b.Preordered}
 	}
 	if sync {
-		o.log.Log(m)
+		o.logEnv.Log(m)
 	} else {
-		o.log.LogLazily(m)
+		o.logEnv.LogLazily(m)
 	}
 }
 
@@ -98,7 +98,7 @@ func (o *Orderer) replayBatches(log []protocols.Record) {
 		for i := 0; m != nil && i < len(m.Batches); i++ {
 			if b := o.batchFor(m.Batches[i].Name); b != nil {
 				if b.Preordered, b.digest = m.Batches[i], kit.BatchDigest(o.Env.Auth(), m.Batches[i].Requests); !b.isPreordered() {
-					o.sign(b)
+					o.signAck(b)
 				}
 				o.extendPreorderedPrefix(b.Name.Origin)
 			}
@@ -106,16 +106,16 @@ func (o *Orderer) replayBatches(log []protocols.Record) {
 	}
 }
 
-// sign creates and counts this replica's PO-ACK.
-func (o *Orderer) sign(b *batch) {
-	b.ownAck = &POAck{Name: b.Name, Digest: b.digest, Signature: o.kit.Sign(TagPOAck, b.Name.subject(o.Env.Auth(), b.digest))}
+// signAck creates and counts this replica's PO-ACK.
+func (o *Orderer) signAck(b *batch) {
+	b.ownAck = &POAck{Name: b.Name, Digest: b.digest, Signature: o.kit.Sign(TagPOAck, b.Name.ackDigest(o.Env.Auth(), b.digest))}
 	b.votes.Add(o.Self, b.digest, b.ownAck.Signature)
 }
 
 // sendPORequests sends PO-REQUESTs for the requests that clients have sent to this replica.
 func (o *Orderer) sendPORequests() {
-	for !o.kit.Recovering() && uint64(len(o.streams[o.Self])) < o.window && o.kit.Backlog() > 0 {
-		seq := o.state.Executed[o.Self] + uint64(len(o.streams[o.Self])) + 1
+	for !o.kit.Recovering() && uint64(len(o.batchesByOrigin[o.Self])) < o.window && o.kit.Backlog() > 0 {
+		seq := o.state.Executed[o.Self] + uint64(len(o.batchesByOrigin[o.Self])) + 1
 		idle := o.preorderedSeqs[o.Self]+1 == seq
 		if o.backlogAtLastScan = min(o.backlogAtLastScan, o.kit.Backlog()); !idle && o.kit.Backlog() < o.backlogAtLastScan+o.BatchMax {
 			return
@@ -130,7 +130,7 @@ func (o *Orderer) sendPORequests() {
 		}
 		b := o.batchFor(Name{o.state.Era, o.Self, seq})
 		b.Requests, b.digest, b.sentAt = requests, slots.KnownDigest(o.Env.Auth(), requests), o.Env.Now()
-		o.sign(b)
+		o.signAck(b)
 		o.logBatch(b, true)
 		o.kit.Broadcast(&PORequest{b.Name, requests, b.ownAck.Signature})
 		o.countAcks(b)
@@ -148,13 +148,13 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 		return
 	}
 	digest := kit.BatchDigest(o.Env.Auth(), m.Requests)
-	if !o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), digest), m.Signature) || !o.Admitted(m.Requests) {
+	if !o.kit.Verify(TagPOAck, from, m.Name.ackDigest(o.Env.Auth(), digest), m.Signature) || !o.Admitted(m.Requests) {
 		return
 	}
 	b.Requests, b.digest = m.Requests, digest
 	b.votes.Add(from, digest, m.Signature)
 	if !o.kit.Recovering() {
-		o.sign(b)
+		o.signAck(b)
 		o.logBatch(b, true)
 		o.kit.Broadcast(b.ownAck)
 	}
@@ -163,11 +163,11 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 
 // onPOAck handles PO-ACK.
 func (o *Orderer) onPOAck(from protocols.NodeID, m *POAck) {
-	if m.Name.Origin == o.Self && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
+	if m.Name.Origin == o.Self && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.batchesByOrigin[o.Self])) {
 		return
 	}
 	if b := o.batchFor(m.Name); b != nil && !b.isPreordered() && !b.votes.Has(from) &&
-		o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
+		o.kit.Verify(TagPOAck, from, m.Name.ackDigest(o.Env.Auth(), m.Digest), m.Signature) {
 		b.votes.Add(from, m.Digest, m.Signature)
 		o.countAcks(b)
 	}
@@ -185,7 +185,7 @@ func (o *Orderer) countAcks(b *batch) {
 
 // extendPreorderedPrefix extends an originator's contiguous prefix of pre-ordered batches.
 func (o *Orderer) extendPreorderedPrefix(origin protocols.NodeID) {
-	s, executed := o.streams[origin], o.state.Executed[origin]
+	s, executed := o.batchesByOrigin[origin], o.state.Executed[origin]
 	at := o.preorderedSeqs[origin] - executed
 	for at < uint64(len(s)) && s[at].isPreordered() {
 		at++
@@ -196,23 +196,23 @@ func (o *Orderer) extendPreorderedPrefix(origin protocols.NodeID) {
 // pruneExecuted drops each originator's batches up to the given sequence number.
 func (o *Orderer) pruneExecuted(upTo []uint64) {
 	for i, seq := range upTo {
-		gone := int(min(seq-o.state.Executed[i], uint64(len(o.streams[i]))))
+		gone := int(min(seq-o.state.Executed[i], uint64(len(o.batchesByOrigin[i]))))
 		if i == int(o.Self) {
-			for _, b := range o.streams[i][:gone] {
+			for _, b := range o.batchesByOrigin[i][:gone] {
 				for j := range b.Requests {
 					delete(o.introduced, b.Requests[j].Key())
 				}
 			}
 		}
-		o.streams[i], o.preorderedSeqs[i] = slices.Delete(o.streams[i], 0, gone), max(o.preorderedSeqs[i], seq)
+		o.batchesByOrigin[i], o.preorderedSeqs[i] = slices.Delete(o.batchesByOrigin[i], 0, gone), max(o.preorderedSeqs[i], seq)
 	}
-	o.hasMissing = false
+	o.hasMissingBatch = false
 }
 
-// noteMissing records that a batch is needed, and requests it after a short delay.
-func (o *Orderer) noteMissing(n Name) {
-	if !o.hasMissing || o.missingBatch != n {
-		o.hasMissing, o.missingBatch = true, n
+// scheduleFetch records that a batch is needed, and requests it after a short delay.
+func (o *Orderer) scheduleFetch(n Name) {
+	if !o.hasMissingBatch || o.missingBatch != n {
+		o.hasMissingBatch, o.missingBatch = true, n
 		o.fetchTimer.Stop()
 		o.fetchTimer.StartAdaptive(o.fetchDelay)
 	}
@@ -237,7 +237,7 @@ func (o *Orderer) fetchDelay() time.Duration {
 // other replicas first.
 func (o *Orderer) fetch() {
 	n := o.missingBatch
-	if !o.hasMissing || n.Era != o.state.Era || o.preorderedSeqs[n.Origin] >= n.Seq {
+	if !o.hasMissingBatch || n.Era != o.state.Era || o.preorderedSeqs[n.Origin] >= n.Seq {
 		return
 	}
 	var holders protocols.Group
@@ -259,7 +259,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.kit.AllowQuery(from) {
 		return
 	}
-	for i, s := range o.streams {
+	for i, s := range o.batchesByOrigin {
 		// The size limit applies per originator. Otherwise an originator with a permanently missing batch could fill every
 		// answer.
 		size := 0
@@ -290,14 +290,14 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 
 // onPreordered handles PREORDERED.
 func (o *Orderer) onPreordered(m *Preordered) {
-	if !o.kit.WellFormed(m.Requests) || m.Name.Origin == o.Self && !o.kit.Recovering() && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
+	if !o.kit.WellFormed(m.Requests) || m.Name.Origin == o.Self && !o.kit.Recovering() && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.batchesByOrigin[o.Self])) {
 		return
 	}
 	b := o.batchFor(m.Name)
 	if b == nil || b.isPreordered() {
 		return
 	}
-	if digest := kit.BatchDigest(o.Env.Auth(), m.Requests); o.kit.VerifyCertificate(TagPOAck, m.Name.subject(o.Env.Auth(), digest), &m.Acks, o.Quorum) {
+	if digest := kit.BatchDigest(o.Env.Auth(), m.Requests); o.kit.VerifyCertificate(TagPOAck, m.Name.ackDigest(o.Env.Auth(), digest), &m.Acks, o.Quorum) {
 		o.isWithholding[m.Name.Origin] = b.digest != digest
 		b.Preordered, b.digest, b.votes = *m, digest, kit.Votes{}
 		o.logBatch(b, false)

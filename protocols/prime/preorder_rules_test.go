@@ -46,7 +46,7 @@ func TestReplicaAcknowledgesOneBatchPerName(t *testing.T) {
 	for _, compacting := range []bool{false, true} {
 		r, second := newReplica(t, 3), requestBy(0, firstBatch, requests(2))
 		if compacting {
-			r.records = recordsPerReplicaToCompact*r.N - 1
+			r.recordsSinceCompaction = recordsPerReplicaToCompact*r.N - 1
 		}
 		r.deliver(0, requestBy(0, firstBatch, requests(1)))
 		r.requireIgnored(t, 0, second, "before the restart")

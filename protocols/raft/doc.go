@@ -5,10 +5,10 @@
 // log, executor, checkpoints and state transfer as the protocols that it is compared with. The paper's steps map to the
 // code as follows:
 //
-//	RequestVote RPC            REQUEST-VOTE, VOTE, VOTE-REPLY; with Pre the pre-vote
+//	RequestVote RPC            REQUEST-VOTE, VOTE, VOTE-REPLY; the flag Pre marks a pre-vote
 //	AppendEntries RPC          APPEND, APPEND-REPLY; HEARTBEAT, HEARTBEAT-REPLY
-//	InstallSnapshot RPC        SNAPSHOT announces, smr's FETCH-STATE and STATE transfer
-//	election timeout           Orderer.onElectionTime
+//	InstallSnapshot RPC        SNAPSHOT announces the state; smr's FETCH-STATE and STATE transfer it
+//	election timeout           Orderer.onElectionTimer
 //	commitment, execution      Orderer.deliver, smr.Replica.execute
 //	log compaction             Orderer.Checkpoint, Orderer.compact
 //	membership change          JOIN, Orderer.onJoin, applyConfChange after a disk loss; otherwise package epoch

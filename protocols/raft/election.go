@@ -10,8 +10,8 @@ import (
 )
 
 // The logical clock of the library go.etcd.io/raft ticks only on leaders, where the library sends heartbeats and
-// detects the loss of a majority. Followers draw their election timeouts in this file, because the library's randomness
-// does not depend on the seed.
+// detects the loss of a majority. The code in this file draws the followers' random election timeouts, because the
+// library's randomness does not depend on the seed.
 
 const (
 	// minElectionRoundTrips is the minimum election timeout in measured round trips.
@@ -60,8 +60,8 @@ func (o *Orderer) resetElectionTimer() {
 	o.electionTimer = o.env.SetTimer(max(min(o.campaignDelay()-silent, step-silent%step), 1), timerElection, 0)
 }
 
-// onElectionTime starts a campaign if the leader has been silent for too long.
-func (o *Orderer) onElectionTime() {
+// onElectionTimer starts a campaign if the leader has been silent for too long.
+func (o *Orderer) onElectionTimer() {
 	now := o.env.Now()
 	if o.isLeader {
 		o.lastContact = now
@@ -83,7 +83,7 @@ func (o *Orderer) onElectionTime() {
 // onTick advances the library's clock on the leader.
 func (o *Orderer) onTick() {
 	if !o.isLeader {
-		o.ticking = false
+		o.tickTimerRunning = false
 		return
 	}
 	o.env.SetTimer(o.electionTimeout()/electionTicks, timerTick, 0)
@@ -93,12 +93,12 @@ func (o *Orderer) onTick() {
 		r, _ := replicaOf(id)
 		switch {
 		case pr.State != tracker.StateSnapshot:
-			o.snapshotTicks[r] = 0
-		case o.snapshotTicks[r] < 2*electionTicks:
-			o.snapshotTicks[r]++
+			o.snapshotWaitTicks[r] = 0
+		case o.snapshotWaitTicks[r] < 2*electionTicks:
+			o.snapshotWaitTicks[r]++
 		default:
 			retry = append(retry, id)
-			o.snapshotTicks[r] = 0
+			o.snapshotWaitTicks[r] = 0
 		}
 	})
 	for _, id := range retry { // the snapshot was lost or is outdated

@@ -108,7 +108,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 			stats := w.Sim.Stats()
 			require.NotZero(t, stats.Type("SNAPSHOT").Sent)
 			require.NotZero(t, stats.Type("STATE").Sent)
-			_, incarnation := replicaOf(w.orderers[2].self)
+			_, incarnation := replicaOf(w.orderers[2].selfMemberID)
 			require.Equal(t, wipe, incarnation > 0)
 		})
 	}

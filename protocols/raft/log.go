@@ -13,7 +13,7 @@ import (
 type log struct {
 	prevIndex, prevTerm uint64
 	entries             []*raftpb.Entry // starting at index prevIndex+1
-	bytes               int             // total size of entries
+	totalBytes          int             // total size of entries
 	snapshot            SnapshotRecord  // describes the last durable application state; Index 0 is genesis
 	// The state with which a raft.RawNode starts when it is built from this log.
 	hardState raftpb.HardState
@@ -38,7 +38,7 @@ func (l *log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	part := l.entries[lo-l.prevIndex-1 : hi-l.prevIndex-1]
 	size := uint64(0)
 	for i := range part {
-		if size += uint64(sizeOf(part[i : i+1])); i > 0 && size > maxSize {
+		if size += uint64(entriesBytes(part[i : i+1])); i > 0 && size > maxSize {
 			part = part[:i]
 			break
 		}
@@ -46,12 +46,12 @@ func (l *log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return part[:len(part):len(part)], nil
 }
 
-// entryOverhead is the approximate size of an entry without its data, in bytes.
-const entryOverhead = 16
+// entryOverheadBytes is the approximate size of an entry without its data, in bytes.
+const entryOverheadBytes = 16
 
-func sizeOf(entries []*raftpb.Entry) (n int) {
+func entriesBytes(entries []*raftpb.Entry) (n int) {
 	for _, e := range entries {
-		n += len(e.GetData()) + entryOverhead
+		n += len(e.GetData()) + entryOverheadBytes
 	}
 	return n
 }
@@ -99,11 +99,11 @@ func (l *log) append(entries []*raftpb.Entry) {
 	}
 	keep := entries[0].GetIndex() - l.prevIndex - 1
 	if keep < uint64(len(l.entries)) { // Raft may still hold a slice of the replaced entries
-		l.bytes -= sizeOf(l.entries[keep:])
+		l.totalBytes -= entriesBytes(l.entries[keep:])
 		l.entries = l.entries[:keep:keep]
 	}
 	l.entries = append(l.entries, entries...)
-	l.bytes += sizeOf(entries)
+	l.totalBytes += entriesBytes(entries)
 }
 
 // compact discards the entries up to i.
@@ -112,18 +112,18 @@ func (l *log) compact(i uint64) {
 		return
 	}
 	l.prevTerm, _ = l.Term(i) // cannot fail: i is in range
-	l.bytes -= sizeOf(l.entries[:i-l.prevIndex])
+	l.totalBytes -= entriesBytes(l.entries[:i-l.prevIndex])
 	l.entries = append([]*raftpb.Entry(nil), l.entries[i-l.prevIndex:]...)
 	l.prevIndex = i
 }
 
-// install makes the log start at a snapshot. It keeps the later entries if the log matches the snapshot's index and
-// term.
-func (l *log) install(s *SnapshotRecord) {
+// installSnapshot makes the log start at a snapshot. It keeps the later entries if the log matches the snapshot's index
+// and term.
+func (l *log) installSnapshot(s *SnapshotRecord) {
 	if l.matches(s.Index, s.Term) {
 		l.compact(s.Index)
 	} else {
-		l.prevIndex, l.prevTerm, l.entries, l.bytes = s.Index, s.Term, nil, 0
+		l.prevIndex, l.prevTerm, l.entries, l.totalBytes = s.Index, s.Term, nil, 0
 	}
 	l.snapshot, l.members = *s, s.Members
 }

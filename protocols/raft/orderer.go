@@ -59,7 +59,7 @@ type Orderer struct {
 	failpoints *protocols.Points
 
 	lossIncarnation uint64 // the incarnation of this replica's last disk loss
-	self            uint64 // this replica's member ID
+	selfMemberID    uint64 // this replica's member ID
 	log             log
 	node            *raft.RawNode
 	processingReady bool  // processReady is running
@@ -67,7 +67,7 @@ type Orderer struct {
 	members         Members
 
 	term                 uint64
-	leaderMember         uint64           // the leader's member ID, or 0 if unknown
+	leaderMemberID       uint64           // the leader's member ID, or 0 if unknown
 	leader               protocols.NodeID // the leader's replica ID, or Nobody
 	isLeader             bool
 	view                 uint64
@@ -82,18 +82,18 @@ type Orderer struct {
 	pending              *smr.Pending
 	inFlight             map[protocols.RequestKey]struct{}
 
-	lastContact     protocols.Time // when the leader's last message arrived, or a vote was granted
-	randomTimeout   time.Duration  // the randomized election timeout
-	electionTimer   protocols.TimerID
-	roundTripMeter  probe.Meter
-	pacer           backoff.Pacer
-	ticking         bool
-	durableDigest   protocols.Digest
-	recovering      bool   // observers were told that this replica lost its disk and cannot vote yet
-	rejoining       bool   // recovery is complete, but observers have not been told the view since
-	confChangeIndex uint64 // index of the last proposed membership change
-	awaitingState   bool   // the replica has no application state yet: see AwaitState
-	snapshotTicks   []int  // per replica: how many ticks it has been waiting for a snapshot
+	lastContact       protocols.Time // when the leader's last message arrived, or a vote was granted
+	randomTimeout     time.Duration  // the randomized election timeout
+	electionTimer     protocols.TimerID
+	roundTripMeter    probe.Meter
+	pacer             backoff.Pacer
+	tickTimerRunning  bool
+	durableDigest     protocols.Digest
+	recovering        bool   // observers were told that this replica lost its disk and cannot vote yet
+	rejoining         bool   // recovery is complete, but no view has been reported to observers since then
+	confChangeIndex   uint64 // index of the last proposed membership change
+	awaitingState     bool   // the replica has no application state yet: see AwaitState
+	snapshotWaitTicks []int  // per replica: how many ticks it has been waiting for a snapshot
 }
 
 // checkpoint describes a checkpoint that the orderer has requested from the executing replica.
@@ -114,7 +114,7 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 	}
 	return &Orderer{
 		cfg: cfg, leader: protocols.Nobody, pending: smr.NewFairPending(cfg.PendingMax, 1),
-		inFlight: make(map[protocols.RequestKey]struct{}), snapshotTicks: make([]int, cfg.N),
+		inFlight: make(map[protocols.RequestKey]struct{}), snapshotWaitTicks: make([]int, cfg.N),
 	}
 }
 
@@ -165,7 +165,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 		o.emitView()
 	}
 	o.resetElectionTimer()
-	o.join()
+	o.requestJoin()
 }
 
 // rebuildNode creates the library's node from the log, with the configuration at the start of the log. Entries that the
@@ -174,10 +174,10 @@ func (o *Orderer) rebuildNode() {
 	l := &o.log
 	l.hardState.Commit = proto.Uint64(min(max(l.hardState.GetCommit(), o.deliveredSlot, l.prevIndex), l.lastIndex()))
 	o.appliedIndex, o.members, o.isLeader, o.leader = l.prevIndex, l.members, false, protocols.Nobody
-	o.leaderMember = raft.None
+	o.leaderMemberID = raft.None
 	clear(o.inFlight) // rebuilding ends any leadership, so the proposed entries may be overwritten
 	node, err := raft.NewRawNode(&raft.Config{
-		ID: o.self, ElectionTick: electionTicks, HeartbeatTick: 1, Storage: l, Applied: l.prevIndex,
+		ID: o.selfMemberID, ElectionTick: electionTicks, HeartbeatTick: 1, Storage: l, Applied: l.prevIndex,
 		MaxSizePerMsg: maxAppendBytes, MaxCommittedSizePerReady: 4 * maxAppendBytes, MaxInflightMsgs: 2*o.cfg.Pipeline + 2,
 		AsyncStorageWrites: true, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, Logger: silentLogger{},
 	})
@@ -237,10 +237,10 @@ func (o *Orderer) Least() uint64 {
 // without application state also accepts any snapshot up to its applied index, because Raft assumes no Byzantine
 // faults.
 func (o *Orderer) Vouched(slot uint64, digest protocols.Digest) bool {
-	return o.awaitingState && slot <= o.appliedIndex || o.findAnnounced(slot, digest) != nil
+	return o.awaitingState && slot <= o.appliedIndex || o.findAnnouncedSnapshot(slot, digest) != nil
 }
 
-func (o *Orderer) findAnnounced(slot uint64, digest protocols.Digest) *SnapshotRecord {
+func (o *Orderer) findAnnouncedSnapshot(slot uint64, digest protocols.Digest) *SnapshotRecord {
 	for i := range o.announcedSnapshots {
 		if s := &o.announcedSnapshots[i]; s.Index == slot && s.Digest == digest {
 			return s
@@ -267,7 +267,7 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 	}
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
 		if n.Kind == protocols.Lost && n.Peer.IsReplica() && o.isLeader {
-			if v := o.members.voterID(n.Peer); v != 0 && v != o.self {
+			if v := o.members.voterID(n.Peer); v != 0 && v != o.selfMemberID {
 				o.node.ReportUnreachable(v)
 				o.processReady()
 			}
@@ -300,11 +300,11 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	}
 	switch t.Kind {
 	case timerElection:
-		o.onElectionTime()
+		o.onElectionTimer()
 	case timerTick:
 		o.onTick()
 	case timerJoin:
-		o.join()
+		o.requestJoin()
 	}
 }
 
@@ -325,7 +325,7 @@ func (o *Orderer) step(in *raftpb.Message) {
 	o.processReady()
 	switch in.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		if o.leaderMember == in.GetFrom() {
+		if o.leaderMemberID == in.GetFrom() {
 			o.lastContact = o.env.Now()
 		}
 	}
@@ -381,7 +381,7 @@ func (o *Orderer) handleReady() {
 		}
 	}
 	for _, m := range stores {
-		o.store(m)
+		o.persistAppend(m)
 	}
 	if rd.SoftState != nil || rd.HardState != nil {
 		o.updateTermAndLeader(&rd)
@@ -407,8 +407,9 @@ type logWriteDone struct {
 // Tag implements protocols.Message.
 func (*logWriteDone) Tag() protocols.Tag { return TagStored }
 
-// store logs the term, vote and entries in m. The responses attached to m are delivered once that write is durable.
-func (o *Orderer) store(m *raftpb.Message) {
+// persistAppend logs the term, vote and entries in m. The responses attached to m are delivered once that write is
+// durable.
+func (o *Orderer) persistAppend(m *raftpb.Message) {
 	l := &o.log
 	entries, changed := m.GetEntries(), false
 	if m.Term != nil {
@@ -424,7 +425,7 @@ func (o *Orderer) store(m *raftpb.Message) {
 		o.env.Log(r)
 	}
 	for _, r := range m.GetResponses() {
-		if r.GetTo() == o.self {
+		if r.GetTo() == o.selfMemberID {
 			o.env.Post(o.env.Lane(), &logWriteDone{r, o.node})
 		} else {
 			o.send(r)
@@ -498,19 +499,19 @@ func (o *Orderer) updateTermAndLeader(rd *raft.Ready) {
 	if o.isLeader && rd.RaftState != raft.StateLeader {
 		clear(o.inFlight)
 	}
-	o.isLeader, o.leaderMember, o.leader = rd.RaftState == raft.StateLeader, rd.Lead, protocols.Nobody
-	if o.leaderMember == raft.None {
+	o.isLeader, o.leaderMemberID, o.leader = rd.RaftState == raft.StateLeader, rd.Lead, protocols.Nobody
+	if o.leaderMemberID == raft.None {
 		return
 	}
-	o.leader, _ = replicaOf(o.leaderMember)
+	o.leader, _ = replicaOf(o.leaderMemberID)
 	if v := o.term*uint64(o.cfg.N) + uint64(o.leader); v != o.view || o.rejoining && !o.recovering {
 		o.view = v
 		o.emitView()
 	}
 	if o.isLeader {
-		clear(o.snapshotTicks)
-		if !o.ticking {
-			o.ticking = true
+		clear(o.snapshotWaitTicks)
+		if !o.tickTimerRunning {
+			o.tickTimerRunning = true
 			o.env.SetTimer(o.electionTimeout()/electionTicks, timerTick, 0)
 		}
 		return

@@ -16,7 +16,7 @@ import (
 // recover rebuilds the log from the records of earlier incarnations.
 func (o *Orderer) recover(boot protocols.Boot) {
 	l := &o.log
-	o.self, l.members = memberID(o.cfg.Self, 0), initialMembers(o.cfg.N)
+	o.selfMemberID, l.members = memberID(o.cfg.Self, 0), initialMembers(o.cfg.N)
 	if boot.Kind == protocols.Wiped {
 		o.startAsNewMember(boot.Incarnation)
 		return
@@ -24,10 +24,10 @@ func (o *Orderer) recover(boot protocols.Boot) {
 	for _, r := range boot.Records {
 		switch m := r.Message.(type) {
 		case *LogRecord:
-			o.lossIncarnation, o.self = m.Life, memberID(o.cfg.Self, m.Life)
+			o.lossIncarnation, o.selfMemberID = m.Life, memberID(o.cfg.Self, m.Life)
 			l.prevIndex, l.prevTerm, l.members = m.Slot, m.SlotTerm, m.Members
 			l.snapshot = SnapshotRecord{Index: m.Slot, Term: m.SlotTerm, Members: m.Members}
-			l.entries, l.bytes = nil, 0
+			l.entries, l.totalBytes = nil, 0
 			l.append(toEntries(m.Slot+1, m.Entries))
 			l.hardState.Term, l.hardState.Vote, l.hardState.Commit = proto.Uint64(m.Term), proto.Uint64(m.Vote), proto.Uint64(m.Commit)
 			o.announcedSnapshots = append(o.announcedSnapshots[:0], m.Announced...)
@@ -37,12 +37,12 @@ func (o *Orderer) recover(boot protocols.Boot) {
 				l.append(toEntries(m.Index, m.Entries))
 			}
 		case *SnapshotRecord:
-			o.addAnnounced(m)
+			o.addAnnouncedSnapshot(m)
 		}
 	}
 	// A transferred state may have become durable before the corresponding log did.
-	if a := o.findAnnounced(o.durableSlot, o.durableDigest); a != nil && !l.matches(a.Index, a.Term) {
-		l.install(a)
+	if a := o.findAnnouncedSnapshot(o.durableSlot, o.durableDigest); a != nil && !l.matches(a.Index, a.Term) {
+		l.installSnapshot(a)
 	}
 	// Fill in the snapshot's digest, which is not logged. Followers need the digest to verify a state transfer.
 	if l.snapshot.Index == o.durableSlot {
@@ -59,21 +59,21 @@ func (o *Orderer) recover(boot protocols.Boot) {
 // of the configuration until a leader adds it.
 func (o *Orderer) startAsNewMember(incarnation uint32) {
 	o.lossIncarnation = uint64(max(incarnation, 1))
-	o.self = memberID(o.cfg.Self, o.lossIncarnation)
+	o.selfMemberID = memberID(o.cfg.Self, o.lossIncarnation)
 	o.log = log{members: initialMembers(o.cfg.N)} // the initial configuration, which excludes the new member
 	o.announcedSnapshots = o.announcedSnapshots[:0]
 	o.env.Compact(&LogRecord{Life: o.lossIncarnation, Members: o.log.members})
 }
 
 // isMember reports whether this replica's current member ID is a voter in Raft's configuration.
-func (o *Orderer) isMember() bool { return o.members.voterID(o.cfg.Self) == o.self }
+func (o *Orderer) isMember() bool { return o.members.voterID(o.cfg.Self) == o.selfMemberID }
 
 // isFullyRecovered reports whether this replica has an application state, and its member ID from before the disk loss
 // has left the configuration. During joint consensus the old ID still counts toward a majority, so recovery is not
 // complete yet.
 func (o *Orderer) isFullyRecovered() bool {
 	outgoing := o.members.Outgoing
-	return o.isMember() && !o.awaitingState && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))
+	return o.isMember() && !o.awaitingState && (len(outgoing) == 0 || slices.Contains(outgoing, o.selfMemberID))
 }
 
 // rejoined is a message that a replica posts to itself. It arrives once the replica's recovery from a disk loss is
@@ -91,8 +91,8 @@ func (o *Orderer) onRejoined() {
 	}
 }
 
-// join sends JOIN periodically until this replica is a member.
-func (o *Orderer) join() {
+// requestJoin sends JOIN periodically until this replica is a member.
+func (o *Orderer) requestJoin() {
 	if o.isMember() {
 		return
 	}
@@ -147,14 +147,14 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 		if m.Head.Term < o.term {
 			return nil
 		}
-		if o.findAnnounced(m.Index, m.Digest) == nil {
-			o.addAnnounced(&s)
+		if o.findAnnouncedSnapshot(m.Index, m.Digest) == nil {
+			o.addAnnouncedSnapshot(&s)
 			// The announcement must be durable before the fetched state is, because a restart needs both; see
 			// Orderer.recover.
 			o.env.Log(&s)
 		}
 		o.unansweredSnapshot = m
-		if m.Head.From == o.leaderMember {
+		if m.Head.From == o.leaderMemberID {
 			o.lastContact = o.env.Now()
 		}
 		holders := make([]int, o.cfg.N)
@@ -165,7 +165,7 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 		return nil
 	}
 	if m.Index > o.appliedIndex { // the state is ahead of the log
-		o.log.install(&s)
+		o.log.installSnapshot(&s)
 		o.rebuildNode()
 	}
 	in.Snapshot = &raftpb.Snapshot{Data: m.Digest[:], Metadata: &raftpb.SnapshotMetadata{
@@ -174,8 +174,8 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 	return in
 }
 
-// addAnnounced records a snapshot whose state has not arrived yet.
-func (o *Orderer) addAnnounced(s *SnapshotRecord) {
+// addAnnouncedSnapshot records a snapshot whose state has not arrived yet.
+func (o *Orderer) addAnnouncedSnapshot(s *SnapshotRecord) {
 	if len(o.announcedSnapshots) == maxAnnouncedSnapshots {
 		o.announcedSnapshots = append(o.announcedSnapshots[:0], o.announcedSnapshots[1:]...)
 	}
@@ -199,14 +199,14 @@ func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
 		o.processReady()
 		return
 	}
-	a := o.findAnnounced(slot, digest)
+	a := o.findAnnouncedSnapshot(slot, digest)
 	if a == nil || o.fatalErr != nil {
 		return // smr.Replica installs only states that Orderer.Vouched has accepted
 	}
 	o.deliveredSlot, o.stableSlot, o.durableSlot, o.durableDigest, o.awaitingState = slot, slot, slot, digest, false
 	clear(o.requestedCheckpoints)
 	o.requestedCheckpoints = o.requestedCheckpoints[:0]
-	o.log.install(a)
+	o.log.installSnapshot(a)
 	o.rebuildNode()
 	o.compact()
 	if w := o.unansweredSnapshot; w != nil {
@@ -260,7 +260,7 @@ const (
 // lack, including those after a snapshot that a follower is fetching.
 func (o *Orderer) compactionIndex() uint64 {
 	low := o.durableSlot - min(o.durableSlot, uint64(o.cfg.Trailing))
-	if !o.isLeader || o.log.bytes > maxRetainedBytes || len(o.log.entries) > maxRetainedEntries {
+	if !o.isLeader || o.log.totalBytes > maxRetainedBytes || len(o.log.entries) > maxRetainedEntries {
 		return low
 	}
 	o.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -276,8 +276,8 @@ func (o *Orderer) compactionIndex() uint64 {
 	return low
 }
 
-// announceNewSnapshot announces the new durable state to followers that are fetching an older state, so that they
-// accept the new state if the replica from which they fetch sends it.
+// announceNewSnapshot announces the new durable state to followers that are fetching an older state, so that they also
+// accept the new state if their source replica sends it instead.
 func (o *Orderer) announceNewSnapshot() {
 	if !o.isLeader {
 		return
@@ -292,7 +292,7 @@ func (o *Orderer) announceNewSnapshot() {
 	for _, id := range to {
 		if r, _ := replicaOf(id); int(r) < o.cfg.N {
 			o.env.Send(r, &Snapshot{
-				Head: Head{From: o.self, To: id, Term: o.term}, Index: s.Index, IndexTerm: s.Term, Members: s.Members, Digest: s.Digest,
+				Head: Head{From: o.selfMemberID, To: id, Term: o.term}, Index: s.Index, IndexTerm: s.Term, Members: s.Members, Digest: s.Digest,
 			})
 		}
 	}

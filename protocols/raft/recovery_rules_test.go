@@ -86,7 +86,7 @@ func TestInstallKeepsOnlyEntriesThatFollowSnapshot(t *testing.T) {
 	for term, kept := range map[uint64]int{1: 1, 2: 0} {
 		var l log
 		l.append(toEntries(1, []Entry{{Term: 1}, {Term: 1}, {Term: 1}}))
-		l.install(&SnapshotRecord{Index: 2, Term: term})
+		l.installSnapshot(&SnapshotRecord{Index: 2, Term: term})
 		require.EqualValues(t, 2, l.prevIndex)
 		require.Len(t, l.entries, kept)
 	}
@@ -99,7 +99,7 @@ func TestRecoveryIsReportedOnceAfterJointConfiguration(t *testing.T) {
 	// recovery since it started.
 	install := func(slot uint64, outgoing []uint64) (reports int) {
 		m := r.snapshot(slot)
-		m.Members.Voters[1], m.Members.Outgoing = r.o.self, outgoing
+		m.Members.Voters[1], m.Members.Outgoing = r.o.selfMemberID, outgoing
 		r.receive(0, m)
 		r.o.Jump(slot, stateDigest)
 		r.receive(0, &Heartbeat{Head: r.head(0, 2)})

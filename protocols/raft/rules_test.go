@@ -75,7 +75,7 @@ func (r *ordererFixture) start(boot protocols.Boot, slot uint64) {
 }
 
 func (r *ordererFixture) head(from protocols.NodeID, term uint64) Head {
-	return Head{From: memberID(from, 0), To: r.o.self, Term: term}
+	return Head{From: memberID(from, 0), To: r.o.selfMemberID, Term: term}
 }
 
 // receive discards the earlier output, delivers m and completes all disk writes.

@@ -85,7 +85,7 @@ func (w *world) state() string {
 	s := ""
 	for i := range protocols.NodeID(len(w.orderers)) {
 		o := w.orderers[i]
-		s += fmt.Sprintf("replica %d: member %x of %x, term %d, leader %d, delivered %d applied %d log %d..%d durable %d dead %v; ", i, o.self, o.members.Voters, o.term, o.leader, o.deliveredSlot, o.appliedIndex, o.log.prevIndex, o.log.lastIndex(), o.durableSlot, o.fatalErr)
+		s += fmt.Sprintf("replica %d: member %x of %x, term %d, leader %d, delivered %d applied %d log %d..%d durable %d dead %v; ", i, o.selfMemberID, o.members.Voters, o.term, o.leader, o.deliveredSlot, o.appliedIndex, o.log.prevIndex, o.log.lastIndex(), o.durableSlot, o.fatalErr)
 	}
 	return s
 }

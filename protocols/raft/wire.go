@@ -60,7 +60,7 @@ func toWire(m *raftpb.Message) protocols.WireMessage {
 // of this replica, names the wrong sender, or is invalid.
 func (o *Orderer) fromWire(from protocols.NodeID, m protocols.Message) *raftpb.Message {
 	begin := func(h Head, t raftpb.MessageType) *raftpb.Message {
-		if id, _ := replicaOf(h.From); h.From == 0 || id != from || h.To != o.self || h.Term == 0 {
+		if id, _ := replicaOf(h.From); h.From == 0 || id != from || h.To != o.selfMemberID || h.Term == 0 {
 			return nil
 		}
 		return &raftpb.Message{Type: t.Enum(), From: proto.Uint64(h.From), To: proto.Uint64(h.To), Term: proto.Uint64(h.Term)}

@@ -146,11 +146,11 @@ func omitEntriesFromLog(*Orderer) zoo.Rule {
 	}}
 }
 
-// fakeReplies passes the library a fabricated response from every other member.
-func (o *Orderer) fakeReplies(t raftpb.MessageType, term uint64) {
+// injectFakeReplies passes the library a fabricated response from every other member.
+func (o *Orderer) injectFakeReplies(t raftpb.MessageType, term uint64) {
 	for _, v := range o.members.Voters {
-		if v != o.self {
-			_ = o.node.Step(&raftpb.Message{Type: t.Enum(), From: proto.Uint64(v), To: proto.Uint64(o.self), Term: proto.Uint64(term)})
+		if v != o.selfMemberID {
+			_ = o.node.Step(&raftpb.Message{Type: t.Enum(), From: proto.Uint64(v), To: proto.Uint64(o.selfMemberID), Term: proto.Uint64(term)})
 		}
 	}
 	o.processReady()
@@ -161,7 +161,7 @@ func leadWithoutMajority(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
 		if now := o.env.Now(); o.isLeader && now.Sub(last) >= o.cfg.Election/2 {
 			last = now
-			o.fakeReplies(raftpb.MsgHeartbeatResp, o.term)
+			o.injectFakeReplies(raftpb.MsgHeartbeatResp, o.term)
 		}
 	}}
 }
@@ -185,7 +185,7 @@ func skipPreVote(o *Orderer) zoo.Rule {
 		After: func() {
 			if term := preVoteTerm; term > 0 {
 				preVoteTerm = 0
-				o.fakeReplies(raftpb.MsgPreVoteResp, term)
+				o.injectFakeReplies(raftpb.MsgPreVoteResp, term)
 			}
 		},
 	}

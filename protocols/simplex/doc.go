@@ -20,8 +20,8 @@
 //	nullification: next view           onNullification   onNullification
 //	commit                             onFinalization    onLNotarization
 //
-// Both are safe because a view whose block is committed has no nullification and no other notarization, so every later
-// notarized block extends that block.
+// Both protocols are safe because a view whose block is committed has no nullification and no other notarization, so
+// every later notarized block extends that block.
 //
 // # Decisions
 //

@@ -20,7 +20,7 @@ const (
 // ruleChecker checks the votes and commits of correct replicas against the messages that were really sent, and so
 // detects a broken rule long before two replicas disagree. It shares no code with the rules.
 type ruleChecker struct {
-	minimmit                      bool
+	isMinimmit                    bool
 	certificateSize, commitQuorum int
 	// hasUnknownVotes marks the replicas whose votes cannot all be observed, and which are therefore assumed to have
 	// cast every vote. These are faulty replicas, and restarted replicas, which may have logged a vote without sending
@@ -36,7 +36,7 @@ type ruleChecker struct {
 // sentView holds the messages that were sent for one view.
 type sentView struct {
 	parents []blockchain.Ref
-	// votes holds the ID of the block that each replica voted for, by kind of vote and voter. The id is zero for NULLIFY
+	// votes holds the ID of the block that each replica voted for, by kind of vote and voter. The ID is zero for NULLIFY
 	// and for a leader's proposal.
 	votes [finalize + 1]map[protocols.NodeID]protocols.Digest
 }
@@ -50,7 +50,7 @@ func withRuleChecker(s blockchain.Spec) protocols.Entry {
 		}
 		quorum := protocols.Quorum(c.N, c.F)
 		e := &ruleChecker{certificateSize: quorum, commitQuorum: quorum, views: make(map[uint64]*sentView)}
-		if e.minimmit = len(s.Votes) <= int(finalize); e.minimmit {
+		if e.isMinimmit = len(s.Votes) <= int(finalize); e.isMinimmit {
 			e.certificateSize, e.commitQuorum = 2*c.F+1, c.N-c.F
 		}
 		for id := range protocols.NodeID(c.N) {
@@ -109,11 +109,11 @@ func (e *ruleChecker) onVote(at protocols.Time, voter protocols.NodeID, kind blo
 		delete(e.views, e.lowestView)
 	}
 	v := e.viewRecord(ref.View)
-	if v.has(kind, voter) || ref.View < e.lowestView {
+	if v.hasVote(kind, voter) || ref.View < e.lowestView {
 		return
 	}
 	if problem := e.checkVote(voter, kind, ref); problem != "" {
-		e.report(at, voter, ref.View, problem)
+		e.reportViolation(at, voter, ref.View, problem)
 	}
 	v.votes[kind][voter] = ref.ID
 }
@@ -124,25 +124,26 @@ func (e *ruleChecker) checkVote(voter protocols.NodeID, kind blockchain.Kind, re
 	switch {
 	case kind == finalize && !e.mayHaveVotes(e.certificateSize, notarize, ref):
 		return "sends FINALIZE for a block without a notarization"
-	case kind == nullify && e.minimmit && v.has(notarize, voter) && !e.isContradicted(voter, v):
+	case kind == nullify && e.isMinimmit && v.hasVote(notarize, voter) && !e.isContradicted(voter, v):
 		return "sends NULLIFY after NOTARIZE, although fewer than 2f+1 replicas contradict its vote"
 	case kind != notarize || len(v.parents) == maxObservedParents:
 	case !slices.ContainsFunc(v.parents, func(p blockchain.Ref) bool { return e.mayExtend(p, ref.View) }):
 		return "votes, although the leader proposed no block with a notarized parent and nullifications of the views between"
-	case e.minimmit && !e.mayHaveVotes(e.certificateSize, notarize, ref) &&
+	case e.isMinimmit && !e.mayHaveVotes(e.certificateSize, notarize, ref) &&
 		!slices.ContainsFunc(v.parents, func(p blockchain.Ref) bool { return !e.isVoteMissing(voter, p.View) }):
 		return "accepts the notarization of an uncommitted parent without having voted in the parent's view"
 	}
 	return ""
 }
 
-func (v *sentView) has(kind blockchain.Kind, voter protocols.NodeID) bool {
+func (v *sentView) hasVote(kind blockchain.Kind, voter protocols.NodeID) bool {
 	_, ok := v.votes[kind][voter]
 	return ok
 }
 
-// count returns the number of replicas that satisfy a condition. Replicas with unknown votes are always counted.
-func (e *ruleChecker) count(condition func(protocols.NodeID) bool) (n int) {
+// countReplicas returns the number of replicas that satisfy a condition. Replicas with unknown votes are always
+// counted.
+func (e *ruleChecker) countReplicas(condition func(protocols.NodeID) bool) (n int) {
 	for id, unknown := range e.hasUnknownVotes {
 		if unknown || condition(protocols.NodeID(id)) {
 			n++
@@ -155,13 +156,13 @@ func (e *ruleChecker) count(condition func(protocols.NodeID) bool) (n int) {
 // every block.
 func (e *ruleChecker) mayHaveVotes(threshold int, kind blockchain.Kind, ref blockchain.Ref) bool {
 	votes := e.viewRecord(ref.View).votes[kind]
-	return ref.View < max(e.lowestView, 1) || threshold <= e.count(func(voter protocols.NodeID) bool {
+	return ref.View < max(e.lowestView, 1) || threshold <= e.countReplicas(func(voter protocols.NodeID) bool {
 		id, ok := votes[voter]
-		return ok && !differ(id, ref.ID)
+		return ok && !areDifferentBlocks(id, ref.ID)
 	})
 }
 
-func differ(a, b protocols.Digest) bool { return a != b && !a.IsZero() && !b.IsZero() }
+func areDifferentBlocks(a, b protocols.Digest) bool { return a != b && !a.IsZero() && !b.IsZero() }
 
 func (e *ruleChecker) mayExtend(parent blockchain.Ref, view uint64) bool {
 	for skipped := view - 1; skipped > max(parent.View, e.lowestView); skipped-- {
@@ -173,21 +174,21 @@ func (e *ruleChecker) mayExtend(parent blockchain.Ref, view uint64) bool {
 }
 
 func (e *ruleChecker) isContradicted(voter protocols.NodeID, v *sentView) bool {
-	return e.certificateSize <= e.count(func(other protocols.NodeID) bool {
-		return v.has(nullify, other) || differ(v.votes[notarize][other], v.votes[notarize][voter])
+	return e.certificateSize <= e.countReplicas(func(other protocols.NodeID) bool {
+		return v.hasVote(nullify, other) || areDifferentBlocks(v.votes[notarize][other], v.votes[notarize][voter])
 	})
 }
 
 // isVoteMissing reports whether a replica has not voted in a view that still lacks the votes for a commit.
 func (e *ruleChecker) isVoteMissing(voter protocols.NodeID, view uint64) bool {
 	v := e.viewRecord(view)
-	return !v.has(notarize, voter) && !v.has(nullify, voter) && !e.mayCommit(view)
+	return !v.hasVote(notarize, voter) && !v.hasVote(nullify, voter) && !e.mayCommit(view)
 }
 
 // mayCommit reports whether this view or a later one may have enough votes for a commit.
 func (e *ruleChecker) mayCommit(view uint64) bool {
 	kind := finalize
-	if e.minimmit {
+	if e.isMinimmit {
 		kind = notarize
 	}
 	for later := view; e.committableView < view && later <= max(e.highestView, view); later++ {
@@ -198,18 +199,18 @@ func (e *ruleChecker) mayCommit(view uint64) bool {
 	return e.committableView >= view
 }
 
-func (e *ruleChecker) report(at protocols.Time, replica protocols.NodeID, view uint64, problem string) {
+func (e *ruleChecker) reportViolation(at protocols.Time, replica protocols.NodeID, view uint64, problem string) {
 	detail := fmt.Sprintf("in view %d, %s", view, problem)
 	e.violations = []protocols.Violation{{Invariant: "evidence", At: at, Node: replica, Detail: detail}}
 }
 
 // Observe implements protocols.Observer. It checks that a commit has enough votes. The committing replica's own vote
-// always counts, because sending that vote may be waiting for a log write.
+// always counts, because that vote may not be sent until a log write completes.
 func (e *ruleChecker) Observe(at protocols.Time, replica protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventCommitted && e.shouldCheck(replica) {
 		e.hasUnknownVotes[replica] = true
 		if !e.mayCommit(ev.View) {
-			e.report(at, replica, ev.View, "commits a block without enough votes for it or for a later block")
+			e.reportViolation(at, replica, ev.View, "commits a block without enough votes for it or for a later block")
 		}
 		e.hasUnknownVotes[replica] = false
 	}

@@ -80,14 +80,14 @@ func newProtocol(r *kit.Replica) kit.Protocol {
 	o := &Orderer{kit: r}
 	p := phases.New(r, &o.Engine, o)
 	o.NoteMax = 8 + 2*(r.F+1)
-	o.updateOrder()
+	o.updatePrimaryOrder()
 	return p
 }
 
 func newOrderer(c *protocols.Config) *Orderer { return phases.NewOrderer[*Orderer](c, newProtocol) }
 
-// updateOrder recomputes the order in which the eligible replicas become primary.
-func (o *Orderer) updateOrder() {
+// updatePrimaryOrder recomputes the order in which the eligible replicas become primary.
+func (o *Orderer) updatePrimaryOrder() {
 	o.primaryOrder = slices.DeleteFunc(slices.Concat(o.Replicas[o.nextCandidate:], o.Replicas[:o.nextCandidate]), func(id protocols.NodeID) bool {
 		return slices.Contains(o.blacklist, id)
 	})
@@ -126,7 +126,7 @@ func (o *Orderer) Apply(v *phases.Value) {
 	}
 	o.blacklist = o.blacklist[max(len(o.blacklist)-o.F, 0):]
 	o.view, o.nextCandidate = o.view+v.Round+1, int(o.Leader(v.Round)+1)%o.N
-	o.updateOrder()
+	o.updatePrimaryOrder()
 }
 
 // Save implements phases.Rules.
@@ -144,7 +144,7 @@ func (o *Orderer) Load(note []byte) {
 	for id := range slices.Chunk(note[10:], 2) {
 		o.blacklist = append(o.blacklist, protocols.NodeID(binary.BigEndian.Uint16(id)))
 	}
-	o.updateOrder()
+	o.updatePrimaryOrder()
 }
 
 // Act implements phases.Rules; Spinning has no additional rules.

@@ -15,13 +15,13 @@ func attacks() (all []protocols.Attack) {
 		does      byzantineReplica
 	}{
 		{"two-faced", "proposes two values in one round, and sends PREVOTE and PRECOMMIT for every value that it sees", byzantineReplica{equivocate: true, voteForAll: true}},
-		{"lone-locks", "sends its votes for a value to one replica and nil votes to the others, so that they lock different values in different rounds", byzantineReplica{split: true}},
-		{"traitor", "combines two-faced and lone-locks, and proposes new values instead of the valid value", byzantineReplica{equivocate: true, voteForAll: true, split: true}},
+		{"lone-locks", "sends its votes for a value to one replica and nil votes to the others, so that they lock different values in different rounds", byzantineReplica{splitVote: true}},
+		{"traitor", "combines two-faced and lone-locks, and proposes new values instead of the valid value", byzantineReplica{equivocate: true, voteForAll: true, splitVote: true}},
 	} {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 				t := a.does
-				t.rate = o.Int("rate")
+				t.ratePermille = o.Int("rate")
 				return &t
 			}))
 	}
@@ -31,33 +31,33 @@ func attacks() (all []protocols.Attack) {
 // byzantineReplica wraps a correct replica, modifies its outgoing messages, and sends additional messages.
 type byzantineReplica struct {
 	adversary.Honest
-	equivocate, voteForAll, split bool
-	rate                          int
+	equivocate, voteForAll, splitVote bool
+	ratePermille                      int
 }
 
 // Receive implements adversary.Behaviour.
 func (t *byzantineReplica) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
-	if p, ok := m.(*Proposal); ok && t.voteForAll && a.Env(e.Path) != nil && a.Chance(t.rate) {
-		to, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return !t.split || a.Chance(600) })
+	if p, ok := m.(*Proposal); ok && t.voteForAll && a.Env(e.Path) != nil && a.Chance(t.ratePermille) {
+		to, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return !t.splitVote || a.Chance(600) })
 		voteFor(a, a.Env(e.Path), to, p)
 	}
 }
 
 // voteFor sends both PREVOTE and PRECOMMIT for a proposal.
 func voteFor(a *adversary.Actor, e protocols.Env, to protocols.Group, p *Proposal) {
-	v := Vote{Height: p.Height, Round: p.Round, ID: idOf(e.Auth(), p.Height, p.Requests)}
+	v := Vote{Height: p.Height, Round: p.Round, ID: valueID(e.Auth(), p.Height, p.Requests)}
 	a.Pass(e, to, &Prevote{signVote(e, TagPrevote, v)})
 	a.Pass(e, to, &Precommit{signVote(e, TagPrecommit, v)})
 }
 
 func signVote(e protocols.Env, t protocols.Tag, v Vote) Vote {
-	v.Signature = e.Auth().Sign(t, v.subject(e.Auth()))
+	v.Signature = e.Auth().Sign(t, v.signedDigest(e.Auth()))
 	return v
 }
 
 // Send implements adversary.Behaviour.
 func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if !a.Chance(t.rate) || len(to) == 0 {
+	if !a.Chance(t.ratePermille) || len(to) == 0 {
 		a.Pass(e, to, m)
 		return
 	}
@@ -74,19 +74,19 @@ func (t *byzantineReplica) Send(a *adversary.Actor, e protocols.Env, to protocol
 			return
 		}
 	case *Prevote:
-		if t.split {
+		if t.splitVote {
 			a.Pass(e, one, m)
 			a.Pass(e, others, &Prevote{signVote(e, TagPrevote, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
 			return
 		}
 	case *Precommit:
-		if t.split {
+		if t.splitVote {
 			a.Pass(e, one, m)
 			a.Pass(e, others, &Precommit{signVote(e, TagPrecommit, Vote{Height: m.Vote.Height, Round: m.Vote.Round})})
 			return
 		}
 	case *Polka, *Decision:
-		if t.split {
+		if t.splitVote {
 			return
 		}
 	}

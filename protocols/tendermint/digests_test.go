@@ -11,6 +11,6 @@ import (
 )
 
 func TestDigestsBindTheirInputs(t *testing.T) {
-	require.Empty(t, fields.Unbound(idOf, "2.Auth", "2.Signed"))
-	require.Empty(t, fields.Unbound((*Vote).subject, "0.Signature"))
+	require.Empty(t, fields.Unbound(valueID, "2.Auth", "2.Signed"))
+	require.Empty(t, fields.Unbound((*Vote).signedDigest, "0.Signature"))
 }

@@ -28,12 +28,13 @@ func Protocol() protocols.Entry {
 	return e
 }
 
-// idOf returns the ID of a value. It is never zero, which stands for nil. The requests must satisfy slots.Base.Plain.
-func idOf(h protocols.Hasher, height uint64, batch []protocols.Request) protocols.Digest {
+// valueID returns the ID of a value. It is never zero, which stands for nil. The requests must satisfy
+// slots.Base.Plain.
+func valueID(h protocols.Hasher, height uint64, batch []protocols.Request) protocols.Digest {
 	return kit.Subject(h, kit.BatchDigest(h, batch), height)
 }
 
-func (v *Vote) subject(h protocols.Hasher) protocols.Digest {
+func (v *Vote) signedDigest(h protocols.Hasher) protocols.Digest {
 	return kit.Subject(h, v.ID, v.Height, v.Round)
 }
 

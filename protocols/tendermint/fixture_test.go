@@ -96,13 +96,13 @@ func (r *replica) requireIgnored(t *testing.T, from protocols.NodeID, m protocol
 
 func voteBy(signer protocols.NodeID, t protocols.Tag, height, round uint64, batch []protocols.Request) Vote {
 	a := authOf(signer)
-	v := Vote{Height: height, Round: round, ID: idOf(a, height, batch)}
-	v.Signature = a.Sign(t, v.subject(a))
+	v := Vote{Height: height, Round: round, ID: valueID(a, height, batch)}
+	v.Signature = a.Sign(t, v.signedDigest(a))
 	return v
 }
 
 // certificate returns a value with the votes of replicas 0 to 2.
 func certificate(t protocols.Tag, height, round uint64, batch []protocols.Request) Certified {
 	v := voteBy(0, t, height, round, batch)
-	return Certified{height, round, batch, signatures(t, v.subject(authOf(0)), 0, 1, 2)}
+	return Certified{height, round, batch, signatures(t, v.signedDigest(authOf(0)), 0, 1, 2)}
 }

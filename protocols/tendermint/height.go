@@ -11,16 +11,16 @@ import (
 
 // heightState holds the messages that a replica has received for one height.
 type heightState struct {
-	rounds       []*round // unordered
-	peerRounds   []uint64 // per replica: its highest known round
-	participants int      // the number of replicas that have started the height
+	rounds           []*round // unordered
+	peerRounds       []uint64 // per replica: its highest known round
+	participantCount int      // the number of replicas that have started the height
 }
 
 // round holds the first proposal of a round, and each replica's first PREVOTE and first PRECOMMIT in that round.
 type round struct {
 	number               uint64
 	proposal             *Proposal
-	id                   protocols.Digest // the ID of the proposed value
+	valueID              protocols.Digest // the ID of the proposed value
 	prevotes, precommits kit.Votes
 	ownVotes             [2]*Vote
 }
@@ -28,7 +28,7 @@ type round struct {
 // roundsKept is the number of most recent rounds, including the current round, whose votes a replica keeps.
 const roundsKept = 4
 
-func newHeight(n int) *heightState { return &heightState{peerRounds: make([]uint64, n)} }
+func newHeightState(n int) *heightState { return &heightState{peerRounds: make([]uint64, n)} }
 
 func (h *heightState) round(number uint64) *round {
 	for _, r := range h.rounds {
@@ -49,9 +49,9 @@ func (r *round) votesOf(t protocols.Tag) *kit.Votes {
 // roundFor returns the state of a round at a height, creating it if necessary. It returns nil if messages for that
 // round are not kept.
 func (o *Orderer) roundFor(number, in uint64) *round {
-	h, currentRound := o.current, o.state.Round
+	h, currentRound := o.currentHeight, o.state.Round
 	if number == o.state.Height+1 {
-		h, currentRound = o.next, 1
+		h, currentRound = o.nextHeight, 1
 	} else if number != o.state.Height {
 		return nil
 	}
@@ -68,13 +68,13 @@ func (o *Orderer) roundFor(number, in uint64) *round {
 
 // notePeerRound records that a replica has reached a round, and joins a later round that f+1 replicas have reached.
 func (o *Orderer) notePeerRound(from protocols.NodeID, number, in uint64) {
-	h := o.current
+	h := o.currentHeight
 	switch {
 	case number > o.state.Height+1:
 		o.kit.CatchUp(from)
 		return
 	case number > o.state.Height:
-		h = o.next
+		h = o.nextHeight
 	case number < o.state.Height:
 		return
 	}
@@ -82,49 +82,49 @@ func (o *Orderer) notePeerRound(from protocols.NodeID, number, in uint64) {
 		return
 	}
 	if h.peerRounds[from] == 0 {
-		h.participants++
+		h.participantCount++
 	}
-	if h.peerRounds[from] = in; h == o.current && in > o.state.Round {
+	if h.peerRounds[from] = in; h == o.currentHeight && in > o.state.Round {
 		o.joinLaterRound()
 	}
 }
 
 func (o *Orderer) joinLaterRound() {
-	if in := kit.KthHighest(o.current.peerRounds, o.F+1); in > o.state.Round {
+	if in := kit.KthHighest(o.currentHeight.peerRounds, o.F+1); in > o.state.Round {
 		o.enterRound(in)
 	}
 }
 
 // onProposal handles PROPOSAL.
 func (o *Orderer) onProposal(from protocols.NodeID, m *Proposal) {
-	o.skipper.Heard(from)
+	o.fastSkip.Heard(from)
 	o.notePeerRound(from, m.Height, m.Round)
 	r := o.roundFor(m.Height, m.Round)
 	if r == nil || r.proposal != nil || from != proposer(m.Height, m.Round, o.N) || m.Valid >= m.Round || !o.kit.WellFormed(m.Requests) {
 		return
 	}
-	id := idOf(o.Env.Auth(), m.Height, m.Requests)
-	if m.Valid == 0 || o.certifies(TagPrevote, &Certified{Height: m.Height, Round: m.Valid, Votes: m.Polka}, id) {
-		r.proposal, r.id = m, id
+	id := valueID(o.Env.Auth(), m.Height, m.Requests)
+	if m.Valid == 0 || o.verifyCertificate(TagPrevote, &Certified{Height: m.Height, Round: m.Valid, Votes: m.Polka}, id) {
+		r.proposal, r.valueID = m, id
 	}
 }
 
 // onVote handles PREVOTE and PRECOMMIT. It skips verification if the vote cannot affect the outcome.
 func (o *Orderer) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
-	o.skipper.Heard(from)
+	o.fastSkip.Heard(from)
 	o.notePeerRound(from, v.Height, v.Round)
 	r := o.roundFor(v.Height, v.Round)
 	if r == nil || r.votesOf(t).Has(from) {
 		return
 	}
-	if _, won := r.votesOf(t).Winner(o.Quorum); !won && o.kit.Verify(t, from, v.subject(o.Env.Auth()), v.Signature) {
+	if _, won := r.votesOf(t).Winner(o.Quorum); !won && o.kit.Verify(t, from, v.signedDigest(o.Env.Auth()), v.Signature) {
 		r.votesOf(t).Add(from, v.ID, v.Signature)
 	}
 }
 
-func (o *Orderer) certifies(t protocols.Tag, c *Certified, id protocols.Digest) bool {
+func (o *Orderer) verifyCertificate(t protocols.Tag, c *Certified, id protocols.Digest) bool {
 	v := Vote{Height: c.Height, Round: c.Round, ID: id}
-	return o.kit.VerifyCertificate(t, v.subject(o.Env.Auth()), &c.Votes, o.Quorum)
+	return o.kit.VerifyCertificate(t, v.signedDigest(o.Env.Auth()), &c.Votes, o.Quorum)
 }
 
 // onPolka handles POLKA, a value with a quorum of PREVOTEs. A polka from a later round replaces validValue. That is
@@ -134,7 +134,7 @@ func (o *Orderer) onPolka(from protocols.NodeID, c *Certified) {
 		!o.kit.WellFormed(c.Requests) || !o.kit.AllowQuery(from) {
 		return
 	}
-	if id := idOf(o.Env.Auth(), c.Height, c.Requests); o.certifies(TagPrevote, c, id) {
+	if id := valueID(o.Env.Auth(), c.Height, c.Requests); o.verifyCertificate(TagPrevote, c, id) {
 		o.validValue = &value{*c, id}
 	}
 }
@@ -142,7 +142,7 @@ func (o *Orderer) onPolka(from protocols.NodeID, c *Certified) {
 // onDecision handles DECISION.
 func (o *Orderer) onDecision(from protocols.NodeID, m *Decision) {
 	if c := &m.Value; c.Height == o.state.Height && o.kit.WellFormed(c.Requests) {
-		if id := idOf(o.Env.Auth(), c.Height, c.Requests); o.certifies(TagPrecommit, c, id) {
+		if id := valueID(o.Env.Auth(), c.Height, c.Requests); o.verifyCertificate(TagPrecommit, c, id) {
 			o.decide(m, id)
 			o.kit.ContinueCatchUp(from)
 		}
@@ -154,8 +154,8 @@ func (o *Orderer) requestsOf(id protocols.Digest) ([]protocols.Request, bool) {
 	if o.validValue != nil && o.validValue.id == id {
 		return o.validValue.Requests, true
 	}
-	if at := slices.IndexFunc(o.current.rounds, func(r *round) bool { return r.proposal != nil && r.id == id }); at >= 0 {
-		return o.current.rounds[at].proposal.Requests, true
+	if at := slices.IndexFunc(o.currentHeight.rounds, func(r *round) bool { return r.proposal != nil && r.valueID == id }); at >= 0 {
+		return o.currentHeight.rounds[at].proposal.Requests, true
 	}
 	return nil, false
 }
@@ -171,7 +171,7 @@ func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 	if s.Detail[0] > 1 {
 		o.notePeerRound(to, s.Position, s.Detail[0])
 	}
-	r := o.current.round(o.state.Round)
+	r := o.currentHeight.round(o.state.Round)
 	if r == nil || s.Detail[0] > r.number {
 		return
 	}

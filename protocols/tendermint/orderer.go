@@ -15,16 +15,16 @@ type Orderer struct {
 	kit *kit.Replica
 	// state holds the current height and round, and the messages that this replica has signed in that round. The field
 	// state.Valid is always empty.
-	state            Promise
-	validValue       *value
-	loggedValidValue *value // the validValue that was logged last
-	polkaSentFor     uint64 // the last round for which this replica sent POLKA to the proposer
-	current          *heightState
-	next             *heightState
-	recoveredVotes   Promise // logged before a restart, for a height that this incarnation has not reached
-	timers           [stepCount]*kit.Timer
-	pauseTimer       *kit.Timer
-	skipper          kit.FastSkip
+	state              Promise
+	validValue         *value
+	loggedValidValue   *value // the validValue that was logged last
+	lastPolkaSentRound uint64 // the last round for which this replica sent POLKA to the proposer
+	currentHeight      *heightState
+	nextHeight         *heightState
+	recoveredVotes     Promise // logged before a restart, for a height that this incarnation has not reached
+	stepTimers         [stepCount]*kit.Timer
+	pauseTimer         *kit.Timer
+	fastSkip           kit.FastSkip
 }
 
 // Steps of a round.
@@ -47,12 +47,12 @@ var (
 )
 
 func newProtocol(r *kit.Replica) kit.Protocol {
-	o := &Orderer{kit: r, state: Promise{Height: 1, Round: 1}, current: newHeight(r.N), next: newHeight(r.N)}
+	o := &Orderer{kit: r, state: Promise{Height: 1, Round: 1}, currentHeight: newHeightState(r.N), nextHeight: newHeightState(r.N)}
 	slots.Embed(r, &o.Base, o)
 	for step := range stepCount {
-		o.timers[step] = r.NewTimer(func() { o.onStepTimeout(step) })
+		o.stepTimers[step] = r.NewTimer(func() { o.onStepTimeout(step) })
 	}
-	o.pauseTimer, o.skipper = r.NewTimer(nil), kit.NewFastSkip(r.Config)
+	o.pauseTimer, o.fastSkip = r.NewTimer(nil), kit.NewFastSkip(r.Config)
 	return (*protocol)(o)
 }
 
@@ -83,7 +83,7 @@ func (o *Orderer) restoreVotes() {
 	}
 	o.state, o.recoveredVotes = o.recoveredVotes, Promise{}
 	for _, c := range o.state.Valid {
-		o.validValue = &value{c, idOf(o.Env.Auth(), c.Height, c.Requests)}
+		o.validValue = &value{c, valueID(o.Env.Auth(), c.Height, c.Requests)}
 	}
 	o.state.Valid, o.loggedValidValue = nil, o.validValue
 	if o.state.Step >= stepPrevote {
@@ -128,8 +128,8 @@ func (o *Orderer) mustNotVote() bool {
 
 // heightStarted reports whether this replica or another correct replica has started work on the current height.
 func (o *Orderer) heightStarted() bool {
-	return o.state.Round > 1 || o.state.Step > stepPropose || o.current.participants > o.F ||
-		o.next.participants > o.F || o.recoveredVotes.Height > o.state.Height
+	return o.state.Round > 1 || o.state.Step > stepPropose || o.currentHeight.participantCount > o.F ||
+		o.nextHeight.participantCount > o.F || o.recoveredVotes.Height > o.state.Height
 }
 
 // persist logs the voting state before this replica signs a message.
@@ -157,7 +157,7 @@ func (o *Orderer) tryFinishRecovery() {
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
-	return append(o.Base.Bounds(dst), slots.Bound("rounds with votes", len(o.current.rounds)+len(o.next.rounds), roundsKept+3))
+	return append(o.Base.Bounds(dst), slots.Bound("rounds with votes", len(o.currentHeight.rounds)+len(o.nextHeight.rounds), roundsKept+3))
 }
 
 // protocol adapts an Orderer to the interface kit.Protocol.
@@ -172,7 +172,7 @@ func (p *protocol) View() (uint64, protocols.NodeID) {
 
 func (p *protocol) Position() (uint64, [2]uint64) {
 	proposed := uint64(0)
-	if r := p.current.round(p.state.Round); r != nil && r.proposal != nil {
+	if r := p.currentHeight.round(p.state.Round); r != nil && r.proposal != nil {
 		proposed = 1
 	}
 	return p.state.Height, [2]uint64{p.state.Round, proposed}
@@ -183,12 +183,12 @@ func (*protocol) Checkpoint() []byte                             { return nil }
 func (*protocol) NewDecision() protocols.WireMessage             { return new(Decision) }
 
 func (p *protocol) Restore([]byte) {
-	p.next = newHeight(p.N)
+	p.nextHeight = newHeightState(p.N)
 	(*Orderer)(p).beginHeight(p.kit.Decided() + 1)
 }
 
 func (p *protocol) Replay(record protocols.WireMessage) {
 	if m, ok := record.(*Decision); ok && m.Value.Height == p.state.Height {
-		(*Orderer)(p).decide(m, idOf(p.Env.Auth(), m.Value.Height, m.Value.Requests))
+		(*Orderer)(p).decide(m, valueID(p.Env.Auth(), m.Value.Height, m.Value.Requests))
 	}
 }

@@ -27,25 +27,25 @@ func (o *Orderer) step() {
 
 // beginHeight starts the height with the given number.
 func (o *Orderer) beginHeight(number uint64) {
-	o.state, o.validValue, o.loggedValidValue, o.polkaSentFor = Promise{Height: number, Round: 1}, nil, nil, 0
-	o.current, o.next = o.next, newHeight(o.N)
+	o.state, o.validValue, o.loggedValidValue, o.lastPolkaSentRound = Promise{Height: number, Round: 1}, nil, nil, 0
+	o.currentHeight, o.nextHeight = o.nextHeight, newHeightState(o.N)
 	o.stopTimers()
 	o.restoreVotes()
-	if o.current.participants > o.F {
+	if o.currentHeight.participantCount > o.F {
 		o.joinLaterRound()
 	}
 }
 
 func (o *Orderer) stopTimers() {
-	for i := range o.timers {
-		o.timers[i].Stop()
+	for i := range o.stepTimers {
+		o.stepTimers[i].Stop()
 	}
 }
 
 // enterRound moves to a later round of the current height.
 func (o *Orderer) enterRound(in uint64) {
 	o.state.Round, o.state.Step, o.state.Proposed = in, stepPropose, false
-	o.current.rounds = slices.DeleteFunc(o.current.rounds, func(r *round) bool { return r.number+roundsKept <= in })
+	o.currentHeight.rounds = slices.DeleteFunc(o.currentHeight.rounds, func(r *round) bool { return r.number+roundsKept <= in })
 	o.stopTimers()
 	o.sendPolka(in)
 	o.kit.ReportViewChange()
@@ -53,8 +53,8 @@ func (o *Orderer) enterRound(in uint64) {
 
 // sendPolka sends validValue, with its quorum of PREVOTEs, to the proposer of the given round.
 func (o *Orderer) sendPolka(in uint64) {
-	if to := proposer(o.state.Height, in, o.N); o.validValue != nil && o.polkaSentFor != in && to != o.Self {
-		o.polkaSentFor = in
+	if to := proposer(o.state.Height, in, o.N); o.validValue != nil && o.lastPolkaSentRound != in && to != o.Self {
+		o.lastPolkaSentRound = in
 		o.Env.Send(to, &Polka{o.validValue.Certified})
 	}
 }
@@ -70,7 +70,7 @@ func (o *Orderer) propose(r *round) bool {
 	} else if m.Requests = o.kit.NextBatch(nil); len(m.Requests) == 0 && !o.kit.PeerWaiting() && !o.heightStarted() {
 		return false
 	}
-	o.state.Proposed, r.proposal, r.id = true, m, idOf(o.Env.Auth(), m.Height, m.Requests)
+	o.state.Proposed, r.proposal, r.valueID = true, m, valueID(o.Env.Auth(), m.Height, m.Requests)
 	o.persist()
 	o.kit.Broadcast(m)
 	return true
@@ -84,8 +84,8 @@ func (o *Orderer) prevote(r *round) bool {
 		return false
 	}
 	var id protocols.Digest
-	if (o.state.LockRound <= m.Valid || o.state.Lock == r.id) && (m.Valid > 0 || o.kit.Authentic(m.Requests)) {
-		id = r.id
+	if (o.state.LockRound <= m.Valid || o.state.Lock == r.valueID) && (m.Valid > 0 || o.kit.Authentic(m.Requests)) {
+		id = r.valueID
 		o.kit.Preverify(id, m.Requests)
 	}
 	o.vote(stepPrevote, id)
@@ -104,7 +104,7 @@ func (o *Orderer) precommit(r *round) bool {
 		if !ok {
 			return false
 		}
-		o.validValue, o.polkaSentFor = &value{Certified{o.state.Height, r.number, requests, r.prevotes.Certificate(id, o.Quorum)}, id}, 0
+		o.validValue, o.lastPolkaSentRound = &value{Certified{o.state.Height, r.number, requests, r.prevotes.Certificate(id, o.Quorum)}, id}, 0
 	}
 	if o.state.Step != stepPrevote || !id.IsZero() && o.validValue.id != id {
 		return false
@@ -118,7 +118,7 @@ func (o *Orderer) precommit(r *round) bool {
 
 // vote enters the prevote or precommit step, and logs and broadcasts this replica's vote for that step.
 func (o *Orderer) vote(step uint8, id protocols.Digest) {
-	o.timers[step-1].Stop()
+	o.stepTimers[step-1].Stop()
 	if o.state.Step = step; step == stepPrevote {
 		o.state.Prevoted = id
 		o.persist()
@@ -133,7 +133,7 @@ func (o *Orderer) vote(step uint8, id protocols.Digest) {
 // castVote signs and counts a vote of this replica.
 func (o *Orderer) castVote(t protocols.Tag, id protocols.Digest) *Vote {
 	v := &Vote{Height: o.state.Height, Round: o.state.Round, ID: id}
-	v.Signature = o.kit.Sign(t, v.subject(o.Env.Auth()))
+	v.Signature = o.kit.Sign(t, v.signedDigest(o.Env.Auth()))
 	r := o.roundFor(v.Height, v.Round)
 	r.votesOf(t).Add(o.Self, id, v.Signature)
 	r.ownVotes[t-TagPrevote] = v
@@ -142,7 +142,7 @@ func (o *Orderer) castVote(t protocols.Tag, id protocols.Digest) *Vote {
 
 // tryDecide decides a value that a quorum has precommitted in any round.
 func (o *Orderer) tryDecide() bool {
-	for _, r := range o.current.rounds {
+	for _, r := range o.currentHeight.rounds {
 		id, won := r.precommits.Winner(o.Quorum)
 		if !won || id.IsZero() {
 			continue
@@ -167,7 +167,7 @@ func (o *Orderer) decide(m *Decision, id protocols.Digest) {
 // the proposal, and it leaves the round as soon as a quorum has precommitted nil. Other rounds keep the PRECOMMIT
 // timeout, because it gives a polka time to reach the next proposer.
 func (o *Orderer) skipSilentProposer(r *round) bool {
-	if r.proposal != nil || !o.skipper.Skips(o.Primary()) {
+	if r.proposal != nil || !o.fastSkip.Skips(o.Primary()) {
 		return false
 	}
 	if o.state.Step == stepPropose && (o.kit.HasWork() || o.heightStarted()) {
@@ -189,7 +189,7 @@ func (o *Orderer) updateTimers(r *round) {
 	if o.state.Step == stepPropose && (o.kit.HasWork() || o.heightStarted()) {
 		o.startTimer(stepPropose)
 	} else {
-		o.timers[stepPropose].Stop()
+		o.stepTimers[stepPropose].Stop()
 	}
 	if o.state.Step == stepPrevote && o.quorumVoted(&r.prevotes) {
 		o.startTimer(stepPrevote)
@@ -201,13 +201,13 @@ func (o *Orderer) updateTimers(r *round) {
 }
 
 func (o *Orderer) startTimer(step uint8) {
-	if t := o.timers[step]; !t.Running() {
-		t.StartAdaptive(func() time.Duration { return o.timeout(step) })
+	if t := o.stepTimers[step]; !t.Running() {
+		t.StartAdaptive(func() time.Duration { return o.stepTimeout(step) })
 	}
 }
 
-// timeout returns the timeout for a step of the current round.
-func (o *Orderer) timeout(step uint8) time.Duration {
+// stepTimeout returns the timeout for a step of the current round.
+func (o *Orderer) stepTimeout(step uint8) time.Duration {
 	first, limit := o.kit.RoundTimeout(0), o.MaxRoundTimeout()
 	each := first / 6
 	if step != stepPropose {
@@ -222,7 +222,7 @@ func (o *Orderer) quorumVoted(p *kit.Votes) bool {
 	if count+o.F < o.Quorum { // at most f replicas are in a later round, or this replica would have joined them
 		return false
 	}
-	for i, in := range o.current.peerRounds {
+	for i, in := range o.currentHeight.peerRounds {
 		if in > o.state.Round && !p.Has(protocols.NodeID(i)) {
 			count++
 		}
@@ -236,7 +236,7 @@ func (o *Orderer) onStepTimeout(step uint8) {
 	case stepPropose:
 		o.kit.Suspect(o.Primary(), o.View(), "no proposal in time")
 		if o.Primary() != o.Self {
-			o.skipper.Missed(o.Primary())
+			o.fastSkip.Missed(o.Primary())
 		}
 		o.vote(stepPrevote, protocols.Digest{})
 	case stepPrevote:

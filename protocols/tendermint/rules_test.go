@@ -128,7 +128,7 @@ func TestVotesAreResentOnlyToReplicasThatNeedThem(t *testing.T) {
 func TestRestartKeepsVotes(t *testing.T) {
 	t.Run("PROPOSAL", func(t *testing.T) {
 		r := newReplica(t, 0)
-		r.current.participants = r.F + 1
+		r.currentHeight.participantCount = r.F + 1
 		require.True(t, r.propose(r.roundFor(1, 1))) // the proposer crashes before it logs its own PREVOTE
 		r.restart()
 		r.Submit(&requests(2)[0])

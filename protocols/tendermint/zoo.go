@@ -57,7 +57,7 @@ func ignoreValidValue(o *Orderer) zoo.Rule {
 
 func unlockOnNilPolka(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		for _, r := range o.current.rounds {
+		for _, r := range o.currentHeight.rounds {
 			if id, polka := r.prevotes.Winner(o.Quorum); polka && id.IsZero() && r.number > o.state.LockRound {
 				o.state.Lock, o.state.LockRound, o.validValue = protocols.Digest{}, 0, nil
 			}

@@ -35,8 +35,8 @@ func OneHop() *topology.Topology {
 	}
 }
 
-// Setup describes a cluster and its clients. Entry and either Clients or Plan are required; all other fields are
-// optional.
+// Setup describes a cluster and its clients. The field Entry and either Clients or Plan are required; all other fields
+// are optional.
 type Setup struct {
 	Entry protocols.Entry
 	// F is the number of tolerated faults (default 1). N is the number of replicas (default: as the protocol requires for

@@ -34,8 +34,8 @@ func (m *Memory) Size() int64 { return int64(m.Len()) }
 // Release implements protocols.State.
 func (*Memory) Release() {}
 
-// Copy adds a node that copies the cluster's state. The node starts after the given delay, and retries until the
-// callback returns true for a copy.
+// Copy adds a node that copies the cluster's state. The node starts after the given delay, and retries until accept
+// returns true for a copy.
 func (w *World) Copy(t testing.TB, begin time.Duration, holder protocols.NodeID, accept func(*Copy) bool) *[]Copy {
 	t.Helper()
 	var list []Copy

@@ -50,9 +50,9 @@ type Clock struct {
 }
 
 type pendingRequest struct {
-	request ClockRequest
-	timer   protocols.TimerID
-	polls   int
+	request   ClockRequest
+	timer     protocols.TimerID
+	pollCount int
 }
 
 var _ protocols.Node = (*Clock)(nil)
@@ -86,7 +86,7 @@ func (c *Clock) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.
 		return
 	}
 	if p := c.cfg.View.Load(); p != nil {
-		c.onRequest(i, *r, p)
+		c.answerWithView(i, *r, p)
 		return
 	}
 	if c.hasLostDisk { // after a disk loss, skip the ticks that this clock may already have signed
@@ -97,7 +97,7 @@ func (c *Clock) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.
 		c.env.Compact(&ClockRecord{Floor: c.lastClosedTick})
 		return
 	}
-	c.answer(i, *r)
+	c.answerWithoutView(i, *r)
 }
 
 // Timeout implements protocols.Node. It reconsiders a waiting request.
@@ -107,13 +107,13 @@ func (c *Clock) Timeout(t protocols.Timer) {
 		if p := c.cfg.View.Load(); p != nil {
 			c.reportNextTick(i, p)
 		} else {
-			c.answer(i, c.pendingRequests[i].request)
+			c.answerWithoutView(i, c.pendingRequests[i].request)
 		}
 	}
 }
 
-// answer handles a collector's request if the clock cannot observe its replica's ledger.
-func (c *Clock) answer(collector int, r ClockRequest) {
+// answerWithoutView handles a collector's request if the clock cannot observe its replica's ledger.
+func (c *Clock) answerWithoutView(collector int, r ClockRequest) {
 	w := &c.pendingRequests[collector]
 	c.env.CancelTimer(w.timer)
 	*w = pendingRequest{}
@@ -143,7 +143,7 @@ func (c *Clock) answer(collector int, r ClockRequest) {
 		*w = pendingRequest{request: r, timer: c.env.SetTimer(time.Duration(max(past, 1)), 0, uint64(collector))}
 		return
 	}
-	c.sign(r.Tick, uint64(now))
+	c.signAndLog(r.Tick, uint64(now))
 	c.send(to, c.signedReports[len(c.signedReports)-1])
 }
 
@@ -153,13 +153,13 @@ func (c *Clock) newReport(tick, now uint64) ClockReport {
 	return ClockReport{Tick: tick, Time: now, Signature: sig[:]}
 }
 
-func (c *Clock) sign(tick, now uint64) {
+func (c *Clock) signAndLog(tick, now uint64) {
 	if len(c.signedReports) == Memory {
 		c.signedReports = append(c.signedReports[:0], c.signedReports[1:]...)
 	}
 	c.signedReports = append(c.signedReports, c.newReport(tick, now))
 	c.lastClosedTick = tick
-	// The record replaces all earlier ones, so the log stays small.
+	// This log record replaces all earlier records, so the log stays small.
 	c.env.Compact(&ClockRecord{Floor: c.lastClosedTick, Reports: append([]ClockReport(nil), c.signedReports...)})
 }
 

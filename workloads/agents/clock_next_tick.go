@@ -18,8 +18,8 @@ const (
 	maxViewPolls     = 100
 )
 
-// onRequest handles a collector's request if the clock can observe its replica's ledger (ClockConfig.View).
-func (c *Clock) onRequest(collector int, r ClockRequest, p *clockview.Position) {
+// answerWithView handles a collector's request if the clock can observe its replica's ledger (ClockConfig.View).
+func (c *Clock) answerWithView(collector int, r ClockRequest, p *clockview.Position) {
 	if r.Tick == 0 || r.Tick > p.Tick+1 {
 		c.send(c.cfg.Collectors[collector], ClockReport{Time: p.Paused, Signature: make([]byte, 64)})
 	}
@@ -43,7 +43,7 @@ func (c *Clock) reportNextTick(collector int, p *clockview.Position) {
 		}
 		return
 	}
-	if w.polls++; w.polls <= maxViewPolls {
+	if w.pollCount++; w.pollCount <= maxViewPolls {
 		w.timer = c.env.SetTimer(viewPollInterval, 0, uint64(collector))
 	}
 }

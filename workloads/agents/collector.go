@@ -85,9 +85,9 @@ type Collector struct {
 	outerEnv protocols.Env // the node's environment
 	env      protocols.Env // outerEnv.Sub(Path), for the agents' own messages and timers
 
-	tick       uint64 // the tick that is being collected or is in flight
-	ledgerTime uint64 // the last known ledger time
-	reports    []*Report
+	tick         uint64 // the tick that is being collected or is in flight
+	ledgerTimeMS uint64 // the last known ledger time
+	reports      []*Report
 	// lastReports holds the latest valid report from each clock.
 	lastReports         []ClockReport
 	collecting          bool
@@ -99,7 +99,7 @@ type Collector struct {
 	collectingSince     protocols.Time
 	sentPreviousTick    bool // the previous tick was sent by this collector, and applied
 	timer               protocols.TimerID
-	appliedTicks        uint64
+	appliedTickCount    uint64
 	reserve             reserveCollectorState
 	standby             portalStandby
 	pauses              pauseBudget
@@ -140,16 +140,16 @@ func NewCollector(cfg CollectorConfig, inner protocols.Client) *Collector {
 		cfg.Retry = min(cfg.Period, time.Second)
 	}
 	return &Collector{
-		cfg: cfg, inner: inner, tick: 1, ledgerTime: cfg.Genesis,
+		cfg: cfg, inner: inner, tick: 1, ledgerTimeMS: cfg.Genesis,
 		reports: make([]*Report, len(cfg.Agents)), lastReports: make([]ClockReport, len(cfg.Agents)),
 	}
 }
 
 // Applied counts the ticks of this collector that were applied.
-func (c *Collector) Applied() uint64 { return c.appliedTicks }
+func (c *Collector) Applied() uint64 { return c.appliedTickCount }
 
 // LedgerTime returns the last known ledger time in ms.
-func (c *Collector) LedgerTime() uint64 { return c.ledgerTime }
+func (c *Collector) LedgerTime() uint64 { return c.ledgerTimeMS }
 
 // Unanswered reports whether the collector is repeating a request because fewer than a quorum of clocks have answered.
 // Any goroutine may call it.
@@ -160,7 +160,7 @@ func (c *Collector) Start(env protocols.Env, boot protocols.Boot) {
 	c.outerEnv, c.env = env, env.Sub(Path)
 	for _, r := range boot.For(c.env.Path()).Records {
 		if p, ok := r.Message.(*ClockProgress); ok {
-			c.tick, c.ledgerTime = p.Tick, p.Now
+			c.tick, c.ledgerTimeMS = p.Tick, p.Now
 		}
 	}
 	c.inner.Start(&innerEnv{env, c}, boot)
@@ -198,13 +198,13 @@ func (c *Collector) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case timerTick:
 		if !c.tryPostponeTick() {
-			c.collect()
+			c.startCollecting()
 		}
 	case timerRetry:
 		if c.spreadExceeded && !c.timeNotAdvanced {
-			c.submit()
+			c.submitTick()
 		} else {
-			c.requestMissing()
+			c.requestMissingReadings()
 		}
 	case timerPoll:
 		c.pollClocks()
@@ -232,8 +232,8 @@ func (c *Collector) refreshClocks() bool {
 	return true
 }
 
-// collect starts collecting the clocks' readings for the current tick.
-func (c *Collector) collect() {
+// startCollecting starts collecting the clocks' readings for the current tick.
+func (c *Collector) startCollecting() {
 	c.refreshClocks()
 	c.collecting, c.timeNotAdvanced, c.spreadExceeded, c.collectingSince = true, false, false, c.env.Now()
 	clear(c.reports)
@@ -243,17 +243,17 @@ func (c *Collector) collect() {
 }
 
 func (c *Collector) newRequest() *ClockRequest {
-	r := &ClockRequest{Tick: c.tick, After: c.ledgerTime, Synced: c.sentPreviousTick}
+	r := &ClockRequest{Tick: c.tick, After: c.ledgerTimeMS, Synced: c.sentPreviousTick}
 	if c.cfg.Source != nil {
 		r.After = max(r.After+1, c.cfg.Source()) - 1
 	}
 	return r
 }
 
-// requestMissing requests the readings that are still missing.
-func (c *Collector) requestMissing() {
+// requestMissingReadings requests the readings that are still missing.
+func (c *Collector) requestMissingReadings() {
 	if c.refreshClocks() {
-		c.collect()
+		c.startCollecting()
 		return
 	}
 	timeout := max(disagreementTimeout, c.cfg.Retry)
@@ -309,7 +309,7 @@ func (c *Collector) onReport(i int, r *ClockReport) {
 	}
 	if r.Tick > c.tick {
 		if synced := c.sentPreviousTick; c.catchUp() && !c.tryYieldTick(synced) {
-			c.collect()
+			c.startCollecting()
 		}
 		return
 	}
@@ -322,7 +322,7 @@ func (c *Collector) onReport(i int, r *ClockReport) {
 			return
 		}
 	}
-	c.submit()
+	c.submitTick()
 }
 
 // exceedsMaxSpread reports whether a quorum of readings has arrived, and these readings differ by more than MaxSpread.
@@ -354,9 +354,9 @@ func (c *Collector) confirmedTick() uint64 {
 	return ticks[len(ticks)-c.cfg.Weak]
 }
 
-// catchUp skips ahead if f+1 clocks have reported a later tick, and reports whether it did. It also estimates ledger
-// time as just below the lowest of the f+1 highest readings. This works because a clock signs only readings that are
-// ahead of ledger time.
+// catchUp skips ahead if f+1 clocks have reported a later tick, and reports whether it did. catchUp also estimates
+// ledger time as just below the lowest of the f+1 highest readings. This works because a clock signs only readings that
+// are ahead of ledger time.
 func (c *Collector) catchUp() bool {
 	t, heard := c.confirmedTick(), c.lastReports
 	if t <= c.tick {
@@ -369,14 +369,14 @@ func (c *Collector) catchUp() bool {
 		}
 	}
 	slices.Sort(times)
-	c.ledgerTime = max(c.ledgerTime, times[len(times)-c.cfg.Weak]-1)
+	c.ledgerTimeMS = max(c.ledgerTimeMS, times[len(times)-c.cfg.Weak]-1)
 	c.tick, c.sentPreviousTick = t, false
 	return true
 }
 
 // tryYieldTick reports whether this collector leaves the next tick to another collector, and if so sets its timer. Only
-// standby collectors yield. It is called when the clocks report a later tick than this collector expected. wasActive is
-// true if this collector sent the last known tick.
+// standby collectors yield. tryYieldTick is called when the clocks report a later tick than this collector expected.
+// wasActive is true if this collector sent the last known tick.
 func (c *Collector) tryYieldTick(wasActive bool) bool {
 	switch {
 	case c.isPauseBudgetExceeded():
@@ -409,8 +409,8 @@ func (c *Collector) selectQuorum() []Report {
 	return reports
 }
 
-// submit builds the tick once a quorum has answered.
-func (c *Collector) submit() {
+// submitTick builds the tick once a quorum has answered.
+func (c *Collector) submitTick() {
 	reports := c.selectQuorum()
 	if len(reports) < c.cfg.Quorum {
 		return
@@ -473,16 +473,16 @@ func (c *Collector) onTickVerdict(v Verdict) {
 	}
 	switch v {
 	case Applied:
-		c.appliedTicks++
+		c.appliedTickCount++
 		c.reserve.alreadyAppliedTicks = 0
-		c.ledgerTime = max(c.ledgerTime, c.medianReading())
+		c.ledgerTimeMS = max(c.ledgerTimeMS, c.medianReading())
 		c.tick++
 		c.sentPreviousTick = true
 		c.standby.estimateReadingTime(c.medianReading(), c.env.Now())
 		// A portal's collector skips this disk write, which would delay the portal's requests. After a restart, that
 		// collector recovers from the portal's ledger instead.
 		if c.standby.observeLedger == nil {
-			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.ledgerTime})
+			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.ledgerTimeMS})
 		}
 	case Passed:
 		if c.recordAlreadyAppliedTick() {
@@ -491,7 +491,7 @@ func (c *Collector) onTickVerdict(v Verdict) {
 		}
 		c.sentPreviousTick, c.standby.isWaitingForOtherPortal, c.standby.waitingSince = false, true, c.env.Now()
 		// Estimate the time of the other collector's tick from this collector's readings.
-		c.ledgerTime = max(c.ledgerTime, c.medianReading())
+		c.ledgerTimeMS = max(c.ledgerTimeMS, c.medianReading())
 		c.tick++
 		if c.alreadyAppliedTicks >= maxAlreadyAppliedTicks {
 			c.lookUpNextTick()
@@ -506,8 +506,8 @@ func (c *Collector) onTickVerdict(v Verdict) {
 		c.sentPreviousTick = false
 		c.tick = max(c.tick-1, 1)
 	case NotAhead, Short:
-		// Keep collecting, because the missing readings may still make the tick succeed. If they do not, requestMissing
-		// starts over.
+		// Keep collecting, because the missing readings may still make the tick succeed. If they do not,
+		// requestMissingReadings restarts the collection.
 		c.timeNotAdvanced = true
 		c.collecting, c.collectingSince = true, c.env.Now()
 		c.resetTimer(c.cfg.Retry, timerRetry)

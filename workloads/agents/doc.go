@@ -18,9 +18,9 @@
 // next reading must exceed that time. The clock takes both values from its view, never from a request. A reading for
 // tick k+1 is therefore taken after tick k was executed. While nothing is executed, only one tick can be collected.
 //
-// For a later request, the clock signs the same tick again. An early request thus cannot leave other collectors with
-// stale readings. Signing again is safe, because no correct reading is in the future. The clock therefore needs no
-// disk, and follows its replica through rollbacks, state transfers and restores.
+// If another request for that tick arrives later, the clock signs a fresh reading for the same tick. An early request
+// thus cannot leave other collectors with stale readings. Signing again is safe, because no correct reading is in the
+// future. The clock therefore needs no disk, and follows its replica through rollbacks, state transfers and restores.
 //
 // The view shows the executed state even if it is not yet final, because some protocols finalize only at checkpoints.
 // If replicas execute speculatively, a faulty collector can make their views differ. A correct collector then gets
@@ -38,14 +38,15 @@
 // time or hide an outage.
 //
 // Such a clock signs each tick number once, in ascending order. It signs when its reading exceeds the time in the
-// request, and logs the reading. Asked for an earlier tick, it returns both the reading logged for that tick and its
-// latest reading. After a disk loss, it waits for a request from a collector that saw the previous tick applied. It
-// takes the current tick number from that request, and skips that tick and the next.
+// request, and logs the reading. If a request names an earlier tick, the clock returns both the reading logged for that
+// tick and its latest reading. After a disk loss, it waits for a request from a collector that saw the previous tick
+// applied. It takes the current tick number from that request, and skips that tick and the next.
 //
 // # Reconfiguration
 //
 // After a reconfiguration, the collector switches to the clocks of the current replicas ([CollectorConfig.Present]) and
 // asks for the same tick again.
 //
-// The ledger, not this package, computes the median of the readings. The agents submit no BeaconReveal.
+// The ledger, not this package, computes the median of the readings. The agents do not submit the marketplace's
+// BeaconReveal transactions.
 package agents

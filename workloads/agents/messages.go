@@ -36,9 +36,9 @@ type ClockRequest struct {
 
 // ClockReport (CLOCK-REPORT) is a clock's signed reading for a tick.
 //
-// A report for tick 0 is only an acknowledgement. A clock with a view of its ledger sends it in reply to a request for
-// tick 0, or for a tick ahead of the ledger. The acknowledgement's signature is zero, and its Time is the total time
-// for which ledger time has been paused.
+// A report for tick 0 is only an acknowledgement. A clock that can observe its ledger sends this acknowledgement in
+// reply to a request for tick 0, or for a tick ahead of the ledger. The acknowledgement's signature is zero, and its
+// Time is the total time for which ledger time has been paused.
 type ClockReport struct {
 	Tick uint64
 	// Time is the reading in ms.

@@ -19,9 +19,9 @@ type portalStandby struct {
 	// The value of Observation.Submitted when the other portal's tick was noticed.
 	submittedOpsAtLastTick uint64
 	initialAgeHandled      bool // the age of the last tick at startup (Observation.Age) is no longer needed
-	// resuming is set after startup if waitingSince was derived from the age of the ledger's last tick. The next tick
-	// clears it.
-	resuming bool
+	// waitDerivedFromAge is set after startup if waitingSince was derived from the age of the ledger's last tick. The
+	// next tick clears it.
+	waitDerivedFromAge bool
 	// ticksSeenWhileBusy counts consecutive ticks from other portals. It is reset if this portal submits no operation
 	// between two ticks.
 	ticksSeenWhileBusy int
@@ -82,25 +82,25 @@ func (c *Collector) tryPostponeTick() bool {
 		c.pauses.observe(c.env.Now(), o.Paused, period+idleTakeoverDelay)
 	}
 	if o.Tick >= c.tick {
-		c.tick, c.ledgerTime, c.sentPreviousTick = o.Tick+1, max(c.ledgerTime, o.Now), false
+		c.tick, c.ledgerTimeMS, c.sentPreviousTick = o.Tick+1, max(c.ledgerTimeMS, o.Now), false
 		if s.ticksSeenWhileBusy++; o.Submitted == s.submittedOpsAtLastTick {
 			s.ticksSeenWhileBusy = 0
 		}
-		s.isWaitingForOtherPortal, s.resuming, s.waitingSince, s.submittedOpsAtLastTick = true, false, c.env.Now(), o.Submitted
+		s.isWaitingForOtherPortal, s.waitDerivedFromAge, s.waitingSince, s.submittedOpsAtLastTick = true, false, c.env.Now(), o.Submitted
 	}
 	if o.Age != 0 && !s.initialAgeHandled {
-		s.initialAgeHandled, s.resuming, s.waitingSince = true, true, c.env.Now().Add(-max(o.Age, 0))
+		s.initialAgeHandled, s.waitDerivedFromAge, s.waitingSince = true, true, c.env.Now().Add(-max(o.Age, 0))
 	}
 	wait := period + idleTakeoverDelay
-	// Take over sooner if this portal is submitting operations, because its requests already contend with the active
-	// portal's. The wait stays below two periods, because the ledger counts a longer gap as an outage.
-	if o.Submitted != s.submittedOpsAtLastTick || s.resuming {
+	// Take over sooner if this portal is submitting operations, because its requests already contend with those of the
+	// active portal. The wait stays below two periods, because the ledger counts a longer gap as an outage.
+	if o.Submitted != s.submittedOpsAtLastTick || s.waitDerivedFromAge {
 		wait = min(wait, period+period/4)
 	}
 	stale := c.isPauseBudgetExceeded() && c.env.Now().Sub(s.readAt) >= period+period/2
 	if !s.isWaitingForOtherPortal || stale || s.ticksSeenWhileBusy >= busyTicksToTakeOver ||
 		c.env.Now().Sub(s.waitingSince) >= wait {
-		s.isWaitingForOtherPortal, s.resuming, s.ticksSeenWhileBusy = false, false, 0
+		s.isWaitingForOtherPortal, s.waitDerivedFromAge, s.ticksSeenWhileBusy = false, false, 0
 		return false
 	}
 	c.resetTimer(period/pollsPerPeriod, timerTick)

@@ -15,10 +15,10 @@ const disagreementTimeout = time.Second
 type tickSearch struct {
 	// The highest probed tick that was already applied, and the lowest that was too far ahead; 0 if none.
 	highestAppliedTick, lowestPrematureTick uint64
-	probedTick, step                        uint64
+	probedTick, stride                      uint64
 }
 
-// lookUpNextTick starts to find the ledger's next tick, by means of ordered operations. The caller must then call
+// lookUpNextTick starts the search for the ledger's next tick, using ordered operations. The caller must then call
 // invokeNext.
 func (c *Collector) lookUpNextTick() {
 	c.collecting = false
@@ -26,14 +26,14 @@ func (c *Collector) lookUpNextTick() {
 		c.isQueryingLastTick, c.pendingOwnOp = true, c.cfg.Ledger.Ask
 		return
 	}
-	c.search = &tickSearch{step: 1}
+	c.search = &tickSearch{stride: 1}
 	c.probe(c.tick)
 }
 
 // onQueryResult handles the result of Ledger.Ask.
 func (c *Collector) onQueryResult(result []byte) {
 	if tick, now, ok := c.cfg.Ledger.Answer(result); ok {
-		c.tick, c.ledgerTime = tick+1, now
+		c.tick, c.ledgerTimeMS = tick+1, now
 	}
 	c.resumeAt(c.tick)
 }
@@ -68,10 +68,10 @@ func (c *Collector) onProbeVerdict(v Verdict) {
 	}
 	next := s.highestAppliedTick + (s.lowestPrematureTick-s.highestAppliedTick)/2
 	if s.lowestPrematureTick == 0 {
-		next = s.highestAppliedTick + s.step
-	} else if s.highestAppliedTick == 0 && 0 < s.step && s.step < s.lowestPrematureTick {
-		next = s.lowestPrematureTick - s.step
+		next = s.highestAppliedTick + s.stride
+	} else if s.highestAppliedTick == 0 && 0 < s.stride && s.stride < s.lowestPrematureTick {
+		next = s.lowestPrematureTick - s.stride
 	}
-	s.step *= 2
+	s.stride *= 2
 	c.probe(next)
 }

@@ -63,7 +63,7 @@ func (c *Collector) pollClocks() {
 		r.polledAfterTimeout = false
 		r.setActive(true)
 		c.catchUp()
-		c.collect()
+		c.startCollecting()
 		return
 	}
 	c.env.Multicast(c.cfg.Agents, &ClockRequest{}) // tick 0 does not exist, so this is only a poll

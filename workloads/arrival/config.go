@@ -45,8 +45,9 @@ const (
 // is not part of the text form, except for the kind "piecewise".
 type Config struct {
 	Kind string
-	// Rate is the mean rate for the kinds poisson, constant, mmpp, diurnal, workday and timetable. For the kinds beta,
-	// uniform and aligned it determines the default of Devices: Rate times Over (or Every, if set), or Rate times Period.
+	// Rate is the mean rate for the kinds poisson, constant, mmpp, diurnal, workday and timetable. For the other kinds
+	// that use it, Rate determines the default of Devices: Rate times Over (or Every, if set) for beta and uniform, and
+	// Rate times Period for aligned.
 	Rate Rate
 	// Ratio applies to the kind "mmpp" (Markov-modulated Poisson process). It is the burst rate divided by the quiet
 	// rate, 1..1000, default 20. Quiet and Burst are the mean durations of the two states, default 110 s and 10 s.
@@ -57,7 +58,7 @@ type Config struct {
 	// compress time, which also scales the default Peak. Day also applies to workday and timetable.
 	Amplitude Milli
 	Peak, Day time.Duration
-	// Steps defines a piecewise rate. Their times ascend from 0.
+	// Steps defines a piecewise rate. The steps' times ascend from 0.
 	Steps []Step
 	// Gaps is the distribution of inter-arrival times for the kind "piecewise". Its value is "poisson" (default) or
 	// "constant".
@@ -79,9 +80,9 @@ type Config struct {
 	// the seeds passed to New for that purpose. All processes with the same Background burst together.
 	Background uint64
 
-	// part and parts are set by [Config.Share] for a process with constant gaps. The process then yields every n-th
-	// arrival, with n = parts, starting at the offset in part. If parts is 0, it yields all arrivals.
-	part, parts int
+	// partIndex and partCount are set by [Config.Share] for a process with constant gaps. The process then yields every
+	// n-th arrival, with n = partCount, starting at the offset partIndex. If partCount is 0, it yields all arrivals.
+	partIndex, partCount int
 }
 
 var kinds = []string{Aligned, Beta, Constant, Diurnal, MMPP, Piecewise, Poisson, Timetable, Uniform, Workday}
@@ -372,15 +373,15 @@ func (c *Config) inapplicableField() string {
 // ensures that maxParts*workPerOperation fits in 64 bits.
 const maxParts = 16_384
 
-// Share returns part i of n of the process. Together, the n parts have the original mean rate. Their storms and edges
-// coincide, and so do mmpp bursts if the parts share a Background. With constant gaps, part i gets every n-th arrival,
-// so that the combined arrivals stay evenly spaced (for up to 16,384 parts).
+// Share returns part i of n of the process. Together, the n parts have the original mean rate. The parts' waves and
+// clock edges coincide, and so do mmpp bursts if the parts share a Background. With constant gaps, part i gets every
+// n-th arrival, so that the combined arrivals stay evenly spaced (for up to 16,384 parts).
 func (c Config) Share(i, n int) Config {
 	if i < 0 || n <= 1 || i >= n {
 		return c
 	}
-	if (c.Kind == Constant || c.Kind == Piecewise && c.Gaps == Constant) && n <= maxParts && c.parts == 0 {
-		c.part, c.parts = i, n
+	if (c.Kind == Constant || c.Kind == Piecewise && c.Gaps == Constant) && n <= maxParts && c.partCount == 0 {
+		c.partIndex, c.partCount = i, n
 		return c
 	}
 	rate := func(r Rate) Rate {
@@ -451,7 +452,7 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 		if c.Gaps == Constant {
 			gap = c.constantGap()
 		}
-		return newModulated(&piecewiseRate{list: c.Steps}, gap), nil
+		return newModulated(&piecewiseRate{steps: c.Steps}, gap), nil
 	case Aligned:
 		return &waveProcess{draw: newUniformSampler(r, c.Jitter), arrivalsPerWave: c.Devices, start: c.Start, repeatInterval: c.Period}, nil
 	case Beta:

@@ -20,7 +20,7 @@
 //     model 2, for example all devices coming back after an outage);
 //   - uniform: the same with uniform times (model 1 of the same report);
 //   - aligned: devices that fire at a clock edge plus a uniform jitter;
-//   - timetable: a marker that each part of the workload has its own process.
+//   - timetable: a marker, meaning that each part of the workload has its own arrival process.
 //
 // [Zipf] draws keys with p(i) proportional to 1/i^theta, and [Sniper] draws how long before the close of an auction a
 // bid is sent.
@@ -35,5 +35,5 @@
 // Equal configuration and seeds give equal sequences. The gaps and the states of the Markov chain are drawn from
 // separate random generators, so that changing a rate does not move the bursts.
 //
-// This package does not submit anything (package load does), and does not model networks or devices.
+// This package does not submit operations (package load does), and does not model networks or devices.
 package arrival

@@ -78,8 +78,8 @@ func exponentialGaps(r *rand.PCG) func() uint64 {
 // constantGap returns a source of constant gaps of workPerOperation. For a part created by [Config.Share], the source
 // yields the gaps between that part's arrivals.
 func (c *Config) constantGap() func() uint64 {
-	gap := uint64(max(c.parts, 1)) * workPerOperation
-	next := uint64(c.part+1) * workPerOperation
+	gap := uint64(max(c.partCount, 1)) * workPerOperation
+	next := uint64(c.partIndex+1) * workPerOperation
 	return func() uint64 {
 		now := next
 		next = gap
@@ -121,18 +121,18 @@ type Step struct {
 
 // piecewiseRate yields the segments of a piecewise rate. The last rate lasts forever.
 type piecewiseRate struct {
-	list []Step
-	i    int
+	steps    []Step
+	nextStep int
 }
 
 func (s *piecewiseRate) next() (time.Duration, Rate, bool) {
-	if s.i == len(s.list) {
+	if s.nextStep == len(s.steps) {
 		return 0, 0, false
 	}
-	st := s.list[s.i]
-	s.i++
-	if s.i < len(s.list) {
-		return s.list[s.i].At, st.Rate, true
+	st := s.steps[s.nextStep]
+	s.nextStep++
+	if s.nextStep < len(s.steps) {
+		return s.steps[s.nextStep].At, st.Rate, true
 	}
 	return forever, st.Rate, st.Rate > 0
 }
@@ -219,9 +219,9 @@ func (d *diurnalRate) next() (time.Duration, Rate, bool) {
 // workdayRate models the arrival of cars at workplace chargers as two Gaussian peaks with a standard deviation of 50
 // minutes: 70 % around 08:45 and the rest around 17:30.
 type workdayRate struct {
-	rates     [stepsPerDay]Rate
-	step      time.Duration
-	stepIndex int64
+	rates        [stepsPerDay]Rate
+	stepDuration time.Duration
+	stepIndex    int64
 }
 
 func newWorkday(mean Rate, day time.Duration) *workdayRate {
@@ -237,7 +237,7 @@ func newWorkday(mean Rate, day time.Duration) *workdayRate {
 		weights[k] = 7*bell(middle-2*(8*60+45)) + 3*bell(middle-2*(17*60+30))
 		sum += weights[k]
 	}
-	w := &workdayRate{step: day / stepsPerDay}
+	w := &workdayRate{stepDuration: day / stepsPerDay}
 	for k, v := range weights {
 		w.rates[k] = mean.scaledBy(v*stepsPerDay, sum)
 	}
@@ -246,7 +246,7 @@ func newWorkday(mean Rate, day time.Duration) *workdayRate {
 
 func (w *workdayRate) next() (time.Duration, Rate, bool) {
 	w.stepIndex++
-	return time.Duration(w.stepIndex) * w.step, w.rates[(w.stepIndex-1)%stepsPerDay], w.stepIndex < int64(MaxDuration/w.step)
+	return time.Duration(w.stepIndex) * w.stepDuration, w.rates[(w.stepIndex-1)%stepsPerDay], w.stepIndex < int64(MaxDuration/w.stepDuration)
 }
 
 // waveProcess yields arrivals in waves. Each wave consists of arrivalsPerWave independently drawn times, in ascending
@@ -255,31 +255,31 @@ type waveProcess struct {
 	draw                  func() time.Duration
 	arrivalsPerWave       int
 	start, repeatInterval time.Duration // if repeatInterval is 0, there is only one wave
-	buf                   []time.Duration
-	i                     int
+	waveTimes             []time.Duration
+	nextIndex             int
 	begun                 bool
 }
 
 // Next implements Process.
 func (w *waveProcess) Next() (time.Duration, bool) {
-	if w.i == len(w.buf) {
+	if w.nextIndex == len(w.waveTimes) {
 		switch {
 		case !w.begun:
 			w.begun = true
-			w.buf = make([]time.Duration, w.arrivalsPerWave)
+			w.waveTimes = make([]time.Duration, w.arrivalsPerWave)
 		case w.repeatInterval == 0 || w.start > forever-2*w.repeatInterval:
 			return 0, false
 		default:
 			w.start += w.repeatInterval
 		}
-		for i := range w.buf {
-			w.buf[i] = w.start + w.draw()
+		for i := range w.waveTimes {
+			w.waveTimes[i] = w.start + w.draw()
 		}
-		slices.Sort(w.buf)
-		w.i = 0
+		slices.Sort(w.waveTimes)
+		w.nextIndex = 0
 	}
-	w.i++
-	return w.buf[w.i-1], true
+	w.nextIndex++
+	return w.waveTimes[w.nextIndex-1], true
 }
 
 // newUniformSampler returns a source of uniform times in [0, over).

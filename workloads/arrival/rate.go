@@ -21,7 +21,7 @@ const (
 	MaxRate        = 1_000_000_000 * PerSecond
 )
 
-// workPerOperation is the product of a Rate and a duration in nanoseconds that amounts to one operation.
+// workPerOperation is one operation in units of work, where work is a Rate multiplied by a duration in nanoseconds.
 const workPerOperation = 1_000_000_000_000_000
 
 // ParseRate reads the text form of a rate.

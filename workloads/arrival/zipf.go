@@ -20,7 +20,7 @@ const maxWeightBits = 43
 // Zipf draws keys 0..n-1, key i with probability proportional to 1/(i+1)^theta.
 // It is immutable and may be shared.
 type Zipf struct {
-	n                 uint64
+	keyCount          uint64
 	cumulativeWeights []uint64 // entry i is the total weight of the keys 0..i
 	guideTable        []uint32 // maps the leading bits of a random value to the key at which the search starts
 	guideShift        uint
@@ -45,13 +45,13 @@ func NewZipfPart(n int, theta Milli, part, parts int) (*Zipf, error) {
 	}
 	own := (n - part + parts - 1) / parts
 	if theta == 0 {
-		return &Zipf{n: uint64(own)}, nil
+		return &Zipf{keyCount: uint64(own)}, nil
 	}
 	return buildZipf(own, theta, part, parts), nil
 }
 
 func buildZipf(n int, theta Milli, part, parts int) *Zipf {
-	z := &Zipf{n: uint64(n), cumulativeWeights: make([]uint64, n)}
+	z := &Zipf{keyCount: uint64(n), cumulativeWeights: make([]uint64, n)}
 	var sum uint64
 	for i := range z.cumulativeWeights {
 		sum += z.weight(part+i*parts, theta)
@@ -79,12 +79,12 @@ func (z *Zipf) weight(i int, theta Milli) uint64 {
 }
 
 // Keys returns the number of keys.
-func (z *Zipf) Keys() int { return int(z.n) }
+func (z *Zipf) Keys() int { return int(z.keyCount) }
 
 // Key maps a uniform 64-bit value to a key; 0 is the hottest.
 func (z *Zipf) Key(x uint64) int {
 	if z.cumulativeWeights == nil {
-		return int(scaleToRange(x, z.n))
+		return int(scaleToRange(x, z.keyCount))
 	}
 	v := scaleToRange(x, z.cumulativeWeights[len(z.cumulativeWeights)-1])
 	i := int(z.guideTable[x>>z.guideShift])
@@ -100,7 +100,7 @@ func (z *Zipf) Key(x uint64) int {
 // Share returns the probability of key i as Q32, for reports and tests.
 func (z *Zipf) Share(i int) uint64 {
 	if z.cumulativeWeights == nil {
-		return (1 << 32) / z.n
+		return (1 << 32) / z.keyCount
 	}
 	w := z.cumulativeWeights[i]
 	if i > 0 {

@@ -34,8 +34,8 @@ type Func func(dst []Touch, op []byte) []Touch
 // Nothing is the Func of operations without effect.
 func Nothing(dst []Touch, _ []byte) []Touch { return dst }
 
-// Key returns the key of an object. space distinguishes objects of different kinds that have the same ID. Two objects
-// collide with a probability of 2^-64.
+// Key returns the key of an object. The parameter space distinguishes objects of different kinds that have the same ID.
+// Two objects collide with a probability of 2^-64.
 func Key(space uint8, id []byte) uint64 {
 	h := uint64(space)<<56 ^ uint64(len(id)) ^ 0x9e3779b97f4a7c15
 	for len(id) > 0 {

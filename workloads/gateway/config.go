@@ -96,18 +96,18 @@ type Config struct {
 	// client's ID follows the last device's ID.
 	Collector bool
 
-	gateways protocols.Group
-	keys     *sync.Map // public keys by kind and number
-	stats    *Stats
+	gateways   protocols.Group
+	publicKeys *sync.Map // public keys by kind and number
+	stats      *Stats
 }
 
 // Stats holds totals over all devices and gateways of a run.
 type Stats struct {
-	// Requests counts the gateways' requests to the ledger, Bytes their size, and Transactions the transactions or
-	// readings in them.
+	// Requests counts the gateways' requests to the ledger. Bytes is their total size, and Transactions counts the
+	// transactions or readings in them.
 	Requests, Bytes, Transactions uint64
-	// Silent counts how often a device timed out waiting for a gateway, Checks the cross-checked replies, and Liars how
-	// often a device detected a false reply.
+	// Silent counts how often a device timed out waiting for a gateway. The field Checks counts the cross-checked
+	// replies, and Liars counts how often a device detected a false reply.
 	Silent, Checks, Liars uint64
 }
 
@@ -132,7 +132,7 @@ func New(c Config) (*Config, error) {
 	if c.Count == 0 || c.Devices < 1 || c.Scheme == nil {
 		return nil, fmt.Errorf("gateway: %d gateways for %d devices; at least one of each and a signature scheme are required", c.Count, c.Devices)
 	}
-	c.stats, c.keys = new(Stats), new(sync.Map)
+	c.stats, c.publicKeys = new(Stats), new(sync.Map)
 	for i := range c.Count {
 		c.gateways = append(c.gateways, c.IDs(i)[0])
 	}
@@ -174,11 +174,11 @@ func (c *Config) seed(k kind, signer uint32) [32]byte {
 // publicKey returns the public key of a device or gateway.
 func (c *Config) publicKey(k kind, signer uint32) [32]byte {
 	at := uint64(k)<<32 | uint64(signer)
-	if key, ok := c.keys.Load(at); ok {
+	if key, ok := c.publicKeys.Load(at); ok {
 		return key.([32]byte)
 	}
 	key := c.Scheme.Public(c.seed(k, signer))
-	c.keys.Store(at, key)
+	c.publicKeys.Store(at, key)
 	return key
 }
 

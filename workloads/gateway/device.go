@@ -19,15 +19,15 @@ type Device struct {
 	requestNumber    uint64 // the number of the last request
 
 	hasOutstandingOp bool
-	id               uint64
+	opID             uint64
 	op               []byte
-	message          protocols.WireMessage // the current request
+	currentRequest   protocols.WireMessage // the current request
 	currentGateway   int                   // the gateway contacted last
 	askedGateways    []bool
 	answers          []string // per gateway: status and result, or "" without a reply
 	quorum           int      // the number of matching replies required
-	proof            *Proof   // the proof that is being cross-checked
-	retries          int      // the number of timeouts of this operation
+	proofUnderCheck  *Proof   // the proof that is being cross-checked
+	timeoutCount     int      // the number of timeouts of this operation
 	timer            protocols.TimerID
 	lastProof        *Proof
 }
@@ -66,7 +66,7 @@ func (d *Device) Start(env protocols.Env, boot protocols.Boot) {
 
 // Invoke implements protocols.Client.
 func (d *Device) Invoke(id uint64, op []byte) {
-	d.hasOutstandingOp, d.id, d.op, d.retries = true, id, op, 0
+	d.hasOutstandingOp, d.opID, d.op, d.timeoutCount = true, id, op, 0
 	d.submit()
 }
 
@@ -79,8 +79,8 @@ func (d *Device) submit() {
 		d.cfg.sign(d.env.Auth(), &e)
 		m.Signature = e.signature
 	}
-	d.message, d.proof, d.quorum = m, nil, 1
-	if d.trustedCount() > 1 && d.env.Rand().IntN(1_000_000) < d.cfg.CheckPPM {
+	d.currentRequest, d.proofUnderCheck, d.quorum = m, nil, 1
+	if d.trustedGatewayCount() > 1 && d.env.Rand().IntN(1_000_000) < d.cfg.CheckPPM {
 		d.quorum = 2
 		d.cfg.stats.Checks++
 	}
@@ -96,8 +96,8 @@ func (d *Device) startAttempt() {
 	d.sendTo(d.preferredGateway)
 }
 
-// trustedCount returns the number of gateways that are not blacklisted.
-func (d *Device) trustedCount() int {
+// trustedGatewayCount returns the number of gateways that are not blacklisted.
+func (d *Device) trustedGatewayCount() int {
 	n := 0
 	for _, bad := range d.blacklisted {
 		if !bad {
@@ -121,9 +121,9 @@ func (d *Device) nextGateway(g int) int {
 
 func (d *Device) sendTo(g int) {
 	d.currentGateway, d.askedGateways[g] = g, true
-	d.env.Send(d.cfg.gateways[g], d.message)
+	d.env.Send(d.cfg.gateways[g], d.currentRequest)
 	d.env.CancelTimer(d.timer)
-	d.timer = d.env.SetTimer(d.cfg.Patience<<min(d.retries, 4), 0, 0)
+	d.timer = d.env.SetTimer(d.cfg.Patience<<min(d.timeoutCount, 4), 0, 0)
 }
 
 // Timeout implements protocols.Node. The timer fires if the gateway did not reply, or if no two replies match. An
@@ -132,7 +132,7 @@ func (d *Device) Timeout(t protocols.Timer) {
 	if t.ID != d.timer || !d.hasOutstandingOp {
 		return
 	}
-	d.retries++
+	d.timeoutCount++
 	if d.answers[d.currentGateway] != "" {
 		d.retryOperation()
 		return
@@ -163,7 +163,7 @@ func (d *Device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 	}
 	switch m := m.(type) {
 	case *Answer:
-		_, isSubmit := d.message.(*Submit)
+		_, isSubmit := d.currentRequest.(*Submit)
 		switch {
 		case m.Number != d.requestNumber || isSubmit && d.cfg.Anchored:
 		case isSubmit && m.Status != statusOK: // the ledger rejects only bad signatures, so the gateway is faulty
@@ -173,7 +173,7 @@ func (d *Device) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 			d.recordReply(g, string(append([]byte{m.Status}, m.Result...)))
 		}
 	case *Inclusion:
-		if m.Number == d.requestNumber && d.cfg.Anchored && d.proof == nil {
+		if m.Number == d.requestNumber && d.cfg.Anchored && d.proofUnderCheck == nil {
 			d.onInclusion(g, m)
 		}
 	}
@@ -192,9 +192,9 @@ func (d *Device) onInclusion(g int, m *Inclusion) {
 		d.lastProof = p
 		d.complete(nil)
 	default:
-		d.proof = p
+		d.proofUnderCheck = p
 		d.requestNumber++
-		d.message = &Lookup{Number: d.requestNumber, Gateway: uint32(g), Slot: m.Slot}
+		d.currentRequest = &Lookup{Number: d.requestNumber, Gateway: uint32(g), Slot: m.Slot}
 		clear(d.askedGateways)
 		d.askedGateways[g], d.answers[g] = true, string(append([]byte{statusOK}, anchorBody(m.Count, root)...))
 		d.sendTo(d.nextGateway(g))
@@ -228,12 +228,12 @@ func (d *Device) recordReply(g int, answer string) {
 		}
 	}
 	switch {
-	case d.proof == nil:
+	case d.proofUnderCheck == nil:
 		d.complete([]byte(answer[1:]))
-	case d.blacklisted[d.proof.Gateway]:
+	case d.blacklisted[d.proofUnderCheck.Gateway]:
 		d.submit()
 	default:
-		d.lastProof = d.proof
+		d.lastProof = d.proofUnderCheck
 		d.complete(nil)
 	}
 }
@@ -241,7 +241,7 @@ func (d *Device) recordReply(g int, answer string) {
 // blacklist permanently excludes a gateway, unless it is the last trusted gateway.
 func (d *Device) blacklist(g int) {
 	d.cfg.stats.Liars++
-	if d.trustedCount() > 1 {
+	if d.trustedGatewayCount() > 1 {
 		d.blacklisted[g] = true
 	}
 }
@@ -249,5 +249,5 @@ func (d *Device) blacklist(g int) {
 func (d *Device) complete(result []byte) {
 	d.hasOutstandingOp = false
 	d.env.CancelTimer(d.timer)
-	d.outerEnv.Complete(protocols.Completion{ID: d.id, Result: result, Retransmissions: d.retries})
+	d.outerEnv.Complete(protocols.Completion{ID: d.opID, Result: result, Retransmissions: d.timeoutCount})
 }

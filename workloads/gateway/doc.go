@@ -22,13 +22,14 @@
 //
 // # The option "edge"
 //
-// With Options.Edge, a gateway is eight clients of the protocol in one process, each with one request in flight, so
-// that transmission, verification and execution overlap. It also packs marketplace transactions (packed.go). Replicas
-// restore the signed bytes before they verify the signatures, so a packed request can do nothing that a plain request
-// cannot.
+// With Options.Edge, a gateway runs eight protocol clients in one process, each with one request in flight, so that
+// transmission, verification and execution overlap. The gateway also packs marketplace transactions into a compact
+// encoding (packed.go). Replicas restore the signed bytes before they verify the signatures, so a packed request can do
+// nothing that a plain request cannot.
 //
-// The protocols see ordinary clients, so their safety does not depend on the order of these requests. Neither does the
-// ledger's safety: a device appears in at most one of a gateway's requests at a time, and each anchor has its own slot.
+// To the protocol, the eight clients are ordinary clients, so its safety does not depend on the order of their
+// requests. Neither does the ledger's safety: a device appears in at most one of a gateway's requests at a time, and
+// each anchor has its own slot.
 //
 // Only the progress of the Quorum protocol depends on the order. The clients of a process share one FIFO connection to
 // each replica, and a request goes to all replicas in one step, so all replicas execute the same sequence. If a
@@ -42,12 +43,12 @@
 // of every device. That transaction is executed once even if several gateways submit it, and all these gateways get the
 // same result.
 //
-// A gateway cannot change a transaction, which is signed, but it can invent a result, or a proof whose root no ledger
-// has. So devices cross-check a sample of replies (Options.CheckPPM): in transparent mode they send the same
+// A gateway cannot change a transaction, which is signed, but it can invent a result, or a proof whose root is not in
+// the ledger. So devices cross-check a sample of replies (Options.CheckPPM): in transparent mode they send the same
 // transaction through another gateway, in anchored mode they ask another gateway for the root. When two gateways
-// disagree, the device asks more gateways until two agree. It never again asks a gateway that gave a different answer.
-// With two gateways a device learns that one of them is faulty but not which. Identifying the faulty gateway requires
-// three gateways and no collusion.
+// disagree, the device asks more gateways until two agree. The device then blacklists any gateway that gave a different
+// answer. With two gateways a device learns that one of them is faulty but not which. Identifying the faulty gateway
+// requires three gateways and no collusion.
 //
 // # Limits
 //

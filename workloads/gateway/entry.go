@@ -58,8 +58,8 @@ func (e *entry) append(dst []byte) []byte {
 	return append(append(dst, 1), e.signature...)
 }
 
-// nextEntry decodes the first entry and returns the remaining bytes. ok is false if the entry is missing or malformed.
-func nextEntry(op []byte) (e entry, rest []byte, ok bool) {
+// cutEntry decodes the first entry and returns the remaining bytes. ok is false if the entry is missing or malformed.
+func cutEntry(op []byte) (e entry, rest []byte, ok bool) {
 	const head = 1 + 4 + 8 + 4
 	if len(op) < head {
 		return e, nil, false
@@ -86,7 +86,7 @@ func nextEntry(op []byte) (e entry, rest []byte, ok bool) {
 func decodeEntries(op []byte) ([]entry, bool) {
 	var list []entry
 	for op = op[len(magic):]; len(op) > 0; {
-		e, rest, ok := nextEntry(op)
+		e, rest, ok := cutEntry(op)
 		if !ok {
 			return nil, false
 		}
@@ -117,8 +117,8 @@ func appendResult(dst []byte, status uint8, result []byte) []byte {
 	return append(dst, result...)
 }
 
-// nextResult decodes the first result and returns the remaining bytes.
-func nextResult(b []byte) (status uint8, result, rest []byte, ok bool) {
+// cutResult decodes the first result and returns the remaining bytes.
+func cutResult(b []byte) (status uint8, result, rest []byte, ok bool) {
 	if len(b) < resultOverhead {
 		return 0, nil, nil, false
 	}

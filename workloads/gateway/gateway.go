@@ -11,8 +11,8 @@ import (
 const MaxBytes = protocols.MaxOperation - len(magic)
 
 // Gateway batches the transactions of devices and sends them through the protocol client that it wraps. One request is
-// in flight while the next batch fills. With additional clients (see NewNodes), it has one request in flight per
-// client. It implements protocols.Client, but Invoke is never called.
+// in flight while the next batch fills. With additional clients (see NewNodes), the gateway has one request in flight
+// per client. Gateway implements protocols.Client, but Invoke is never called.
 type Gateway struct {
 	// OnCommit, if set, is called for each committed request. Its arguments are the view or instance that committed the
 	// request, and the number of device transactions or readings in the request.
@@ -28,22 +28,22 @@ type Gateway struct {
 	window         batcher.Window
 	deviceStates   []deviceState // by device
 	timer          protocols.TimerID
-	lastID         uint64 // the ID of the last request to the ledger
+	lastRequestID  uint64 // the ID of the last request to the ledger
 	lastAnchorSlot uint64 // the slot of the last anchor
 }
 
 // deviceRequest is a Submit or Lookup received from a device.
 type deviceRequest struct {
-	device uint32
-	number uint64
-	at     protocols.Time
-	entry  entry
+	device     uint32
+	number     uint64
+	receivedAt protocols.Time
+	entry      entry
 }
 
 func (q *deviceRequest) size() int { return Overhead + len(q.entry.body) }
 
 // deviceState holds the numbers of a device's queued request and in-flight request; 0 means none.
-type deviceState struct{ queued, inFlight uint64 }
+type deviceState struct{ queuedNumber, inFlightNumber uint64 }
 
 var (
 	_ protocols.Client  = (*Gateway)(nil)
@@ -111,22 +111,22 @@ func (g *Gateway) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 // that older request.
 func (g *Gateway) enqueue(q deviceRequest) {
 	s := &g.deviceStates[q.device]
-	if q.number == 0 || q.number == s.queued || q.number == s.inFlight || q.size() > MaxBytes {
+	if q.number == 0 || q.number == s.queuedNumber || q.number == s.inFlightNumber || q.size() > MaxBytes {
 		return
 	}
-	q.at = g.env.Now()
+	q.receivedAt = g.env.Now()
 	g.queuedBytes += q.size()
-	if s.queued == 0 {
+	if s.queuedNumber == 0 {
 		g.queue = append(g.queue, q)
 	} else {
 		for i := range g.queue {
 			if g.queue[i].device == q.device {
 				g.queuedBytes -= g.queue[i].size()
-				q.at, g.queue[i] = g.queue[i].at, q
+				q.receivedAt, g.queue[i] = g.queue[i].receivedAt, q
 			}
 		}
 	}
-	s.queued = q.number
+	s.queuedNumber = q.number
 	g.sendBatches()
 }
 
@@ -152,7 +152,7 @@ func (g *Gateway) sendBatches() {
 // A batch is due if it is full, if the batch delay has expired, or if every device has a pending request. Lookups are
 // sent without delay.
 func (g *Gateway) trySendBatch(s *sender, limit int) bool {
-	wait := g.queue[0].at.Add(g.cfg.Delay).Sub(g.env.Now())
+	wait := g.queue[0].receivedAt.Add(g.cfg.Delay).Sub(g.env.Now())
 	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.queuedBytes >= MaxBytes || g.allDevicesPending()
 	if due {
 		g.env.CancelTimer(g.timer)
@@ -164,12 +164,12 @@ func (g *Gateway) trySendBatch(s *sender, limit int) bool {
 	for _, q := range g.queue {
 		room = room && len(s.batch) < limit && size+q.size() <= MaxBytes
 		// Concurrent batches may be executed in any order, so each device may appear in at most one batch in flight.
-		if !room || !due && q.entry.kind != kindLookup || g.deviceStates[q.device].inFlight != 0 {
+		if !room || !due && q.entry.kind != kindLookup || g.deviceStates[q.device].inFlightNumber != 0 {
 			rest = append(rest, q)
 			continue
 		}
 		size += q.size()
-		g.deviceStates[q.device] = deviceState{inFlight: q.number}
+		g.deviceStates[q.device] = deviceState{inFlightNumber: q.number}
 		s.batch = append(s.batch, q)
 	}
 	clear(g.queue[len(rest):])
@@ -177,13 +177,13 @@ func (g *Gateway) trySendBatch(s *sender, limit int) bool {
 	if g.queuedBytes -= size; len(s.batch) == 0 {
 		return false
 	}
-	g.lastID++
+	g.lastRequestID++
 	g.cfg.stats.Requests++
 	op := g.encodeRequest(s)
 	g.cfg.stats.Bytes += uint64(len(op))
 	s.sentAt = g.env.Now()
 	g.window.Sent(s.sentAt, len(s.batch))
-	s.Invoke(g.lastID, op)
+	s.Invoke(g.lastRequestID, op)
 	return true
 }
 
@@ -215,12 +215,12 @@ func (g *Gateway) encodeRequest(s *sender) []byte {
 			op = e.append(op)
 		}
 	}
-	s.transactions = 0
+	s.transactionCount = 0
 	for i := range s.batch {
 		e := &s.batch[i].entry
 		if e.kind == kindTransaction && int(e.owner) < g.cfg.Devices {
 			g.cfg.stats.Transactions++
-			s.transactions++
+			s.transactionCount++
 		}
 		if e.kind != kindTransaction || !g.cfg.Anchored {
 			op = e.append(op)
@@ -235,12 +235,12 @@ func (g *Gateway) encodeRequest(s *sender) []byte {
 // onCompletion handles the commit of a sender's request.
 func (g *Gateway) onCompletion(s *sender, c protocols.Completion) {
 	if g.OnCommit != nil {
-		g.OnCommit(c.View, s.transactions)
+		g.OnCommit(c.View, s.transactionCount)
 	}
 	g.forwardResults(s, c.Result)
 	g.window.Committed(g.env.Now(), s.sentAt, len(s.batch), c.View)
 	for i := range s.batch {
-		g.deviceStates[s.batch[i].device].inFlight = 0
+		g.deviceStates[s.batch[i].device].inFlightNumber = 0
 	}
 	clear(s.batch)
 	s.batch = s.batch[:0]
@@ -253,7 +253,7 @@ func (g *Gateway) forwardResults(s *sender, result []byte) {
 	if anchored {
 		var ok bool
 		var status uint8
-		status, _, result, ok = nextResult(result)
+		status, _, result, ok = cutResult(result)
 		anchored = ok && status == statusOK
 	}
 	leafIndex := 0
@@ -270,7 +270,7 @@ func (g *Gateway) forwardResults(s *sender, result []byte) {
 			leafIndex++
 			continue
 		}
-		status, part, rest, ok := nextResult(result)
+		status, part, rest, ok := cutResult(result)
 		if !ok {
 			return
 		}

@@ -18,9 +18,9 @@ import (
 // Kept is the number of anchors that the ledger retains per gateway.
 const Kept = 256
 
-// Ledger wraps an application and unpacks gateway requests for it. It executes each device transaction once, even if
-// several gateways submit it, and stores the anchors of readings. Operations that do not come from a gateway are passed
-// through.
+// Ledger wraps an application and unpacks gateway requests for it. The Ledger executes each device transaction once,
+// even if several gateways submit it, and stores the anchors of readings. Operations that do not come from a gateway
+// are passed through.
 type Ledger struct {
 	protocols.Application
 	cfg      *Config
@@ -79,7 +79,7 @@ func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 	if !bytes.HasPrefix(op, []byte(magic)) {
 		return l.Application.Checks(dst, op)
 	}
-	list, _ := l.cfg.decode(op)
+	list, _ := l.cfg.decodeRequest(op)
 	dst = slices.Grow(dst, len(list))
 	for i := range list {
 		e := &list[i]
@@ -102,7 +102,7 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
 	if !bytes.HasPrefix(op, []byte(magic)) {
 		return l.Application.Apply(op, verify)
 	}
-	list, ok := l.cfg.decode(op)
+	list, ok := l.cfg.decodeRequest(op)
 	if !ok {
 		return nil
 	}

@@ -73,7 +73,7 @@ type outcome struct {
 
 func decodeResults(t require.TestingT, b []byte) (list []outcome) {
 	for len(b) > 0 {
-		status, result, rest, ok := nextResult(b)
+		status, result, rest, ok := cutResult(b)
 		require.True(t, ok)
 		list, b = append(list, outcome{status, string(result)}), rest
 	}

@@ -43,8 +43,9 @@ func pack(op []byte) []byte {
 	return out
 }
 
-// decode returns the entries of an operation that begins with magic, in either form, or false if it is malformed.
-func (c *Config) decode(op []byte) ([]entry, bool) {
+// decodeRequest returns the entries of an operation that begins with magic, in either form, or false if it is
+// malformed.
+func (c *Config) decodeRequest(op []byte) ([]entry, bool) {
 	packed, ok := bytes.CutPrefix(op, []byte(packedMagic))
 	if !ok || !c.Edge {
 		return decodeEntries(op)
@@ -55,7 +56,7 @@ func (c *Config) decode(op []byte) ([]entry, bool) {
 	for u.Take(4); len(u.Rest) > 0; {
 		var e entry
 		if device := u.Uvarint(); device == 0 {
-			e, u.Rest, ok = nextEntry(u.Rest)
+			e, u.Rest, ok = cutEntry(u.Rest)
 		} else {
 			number += u.Difference()
 			e = entry{kind: kindTransaction, owner: uint32(device - 1), number: number, body: u.Transaction()}

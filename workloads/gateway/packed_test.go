@@ -38,13 +38,13 @@ func TestPackingIsLossless(t *testing.T) {
 		}
 		plain := encodeRequest(list...)
 		packed := pack(plain)
-		got, ok := cfg.decode(packed)
+		got, ok := cfg.decodeRequest(packed)
 		require.True(t, ok)
 		require.Equal(t, plain, encodeRequest(got...))
 		require.LessOrEqual(t, len(packed), len(plain))
 		require.Equal(t, len(plain), wrapper.PlainSize(packed))
 		corrupt(packed, len(magic))
-		require.NotPanics(t, func() { cfg.decode(packed) })
+		require.NotPanics(t, func() { cfg.decodeRequest(packed) })
 	})
 }
 
@@ -65,7 +65,7 @@ func TestDecodeRejectsMalformedPacking(t *testing.T) {
 		{"unknown word", append(packed(2), 1, 0, 3, 0, 0, 0, 2), true, false},
 		{"overlong varint", append(packed(2), bytes.Repeat([]byte{0xff}, 11)...), true, false},
 	} {
-		_, ok := newTestConfig(t, func(c *Config) { c.Edge = tc.edge }).decode(tc.op)
+		_, ok := newTestConfig(t, func(c *Config) { c.Edge = tc.edge }).decodeRequest(tc.op)
 		require.Equal(t, tc.ok, ok, tc.name)
 	}
 }

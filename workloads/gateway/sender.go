@@ -32,11 +32,11 @@ func NewNodes(
 type sender struct {
 	protocols.Client
 
-	batch        []deviceRequest // empty while the client is idle
-	transactions int             // the number of device transactions in the batch
-	tree         tree            // the Merkle tree over the batch's readings
-	anchorSlot   uint64          // the slot of the batch's anchor
-	sentAt       protocols.Time
+	batch            []deviceRequest // empty while the client is idle
+	transactionCount int             // the number of device transactions in the batch
+	tree             tree            // the Merkle tree over the batch's readings
+	anchorSlot       uint64          // the slot of the batch's anchor
+	sentAt           protocols.Time
 }
 
 func (g *Gateway) addSender(inner protocols.Client) *sender {

@@ -23,8 +23,8 @@ func hashInnerNode(h protocols.Hasher, left, right protocols.Digest) protocols.D
 	return h.Digest(b[:])
 }
 
-// tree is a Merkle tree: its levels from the leaves to the root. In a level with an odd number of nodes the
-// last one becomes a node of the next level unchanged.
+// tree holds the levels of a Merkle tree, from the leaves to the root. If a level has an odd number of nodes, its last
+// node moves up to the next level unchanged.
 type tree [][]protocols.Digest
 
 func newTree(h protocols.Hasher, leaves []protocols.Digest) tree {

@@ -95,5 +95,5 @@ func TestDeviceIsInOneRequestAtATime(t *testing.T) {
 	f.commit(1, 0)
 	require.Equal(t, batchSizes{1}, f.inFlight())
 	f.commit(0, 0)
-	require.Equal(t, deviceState{inFlight: 3}, f.deviceStates[0])
+	require.Equal(t, deviceState{inFlightNumber: 3}, f.deviceStates[0])
 }

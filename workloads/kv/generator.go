@@ -18,11 +18,11 @@ func Classes() []string { return []string{"get", "put", "cas"} }
 // Generator creates operations on randomly drawn keys. Every written value is unique across all processes, which makes
 // histories more informative. It implements load.Generator.
 type Generator struct {
-	mix         Mix
-	firstClient uint64
-	pickKey     func(x uint64) int
-	r           *rand.PCG
-	counts      []uint64
+	mix            Mix
+	firstClient    uint64
+	pickKey        func(x uint64) int
+	r              *rand.PCG
+	writesByClient []uint64
 	// lastSeenValues[k] is the last value of key k that any client observed. The next compare-and-swap on k expects this
 	// value.
 	lastSeenValues []uint64
@@ -32,8 +32,8 @@ type Generator struct {
 const MaxClients = 1<<24 - 1
 
 // NewGenerator returns a generator for a store with the given number of keys. It serves clients first to
-// first+clients-1. A run has at most MaxClients clients, and no two generators may share a client. pick maps a uniform
-// 64-bit value to a key.
+// first+clients-1. A run has at most MaxClients clients, and no two generators may share a client. The function pick
+// maps a uniform 64-bit value to a key.
 func NewGenerator(mix Mix, keys, first, clients int, pick func(x uint64) int, seed1, seed2 uint64) (*Generator, error) {
 	if keys < 1 || keys > MaxKeys {
 		return nil, fmt.Errorf("kv: %d keys; allowed is 1 to %d", keys, MaxKeys)
@@ -44,7 +44,7 @@ func NewGenerator(mix Mix, keys, first, clients int, pick func(x uint64) int, se
 	if first < 0 || clients < 0 || first+clients > MaxClients {
 		return nil, fmt.Errorf("kv: clients %d to %d; allowed is 0 to %d", first, first+clients-1, MaxClients-1)
 	}
-	return &Generator{mix: mix, firstClient: uint64(first), pickKey: pick, r: rand.NewPCG(seed1, seed2), counts: make([]uint64, clients), lastSeenValues: make([]uint64, keys)}, nil
+	return &Generator{mix: mix, firstClient: uint64(first), pickKey: pick, r: rand.NewPCG(seed1, seed2), writesByClient: make([]uint64, clients), lastSeenValues: make([]uint64, keys)}, nil
 }
 
 // Next implements load.Generator.
@@ -72,8 +72,8 @@ func (g *Generator) Make(client int, class uint8, key, _ int) []byte {
 		in.Expected = g.lastSeenValues[key]
 	}
 	if in.Kind != Get {
-		g.counts[client]++
-		in.Value = (g.firstClient+uint64(client)+1)<<40 | g.counts[client]
+		g.writesByClient[client]++
+		in.Value = (g.firstClient+uint64(client)+1)<<40 | g.writesByClient[client]
 	}
 	return in.Append(nil)
 }

@@ -16,8 +16,8 @@ import (
 // MaxKeys bounds the number of registers.
 const MaxKeys = 1 << 16
 
-// pageSize is the number of registers that are hashed together.
-const pageSize = 64
+// registersPerPage is the number of registers that are hashed together.
+const registersPerPage = 64
 
 // App is the application; it implements protocols.Application.
 type App struct {
@@ -28,11 +28,11 @@ type App struct {
 	dirtyPages []bool
 }
 
-// undoRecord is an undo record. It holds the value that an operation overwrote, if any.
+// undoRecord holds the value that an operation overwrote, if any.
 type undoRecord struct {
-	key     uint32
-	changed bool
-	value   uint64
+	key      uint32
+	changed  bool
+	oldValue uint64
 }
 
 var _ protocols.Application = (*App)(nil)
@@ -42,7 +42,7 @@ func New(keys int) *App {
 	if keys < 1 || keys > MaxKeys {
 		panic(fmt.Sprintf("kv: %d keys; allowed is 1 to %d", keys, MaxKeys))
 	}
-	n := (keys + pageSize - 1) / pageSize
+	n := (keys + registersPerPage - 1) / registersPerPage
 	a := &App{values: make([]uint64, keys), pageHashes: make([]protocols.Digest, n), dirtyPages: make([]bool, n)}
 	a.markAllDirty()
 	return a
@@ -83,7 +83,7 @@ func (a *App) Apply(op []byte, _ protocols.Verify) []byte {
 
 func (a *App) set(key uint32, v uint64) {
 	a.values[key] = v
-	a.dirtyPages[key/pageSize] = true
+	a.dirtyPages[key/registersPerPage] = true
 }
 
 // Query implements protocols.Application: q is a get operation.
@@ -105,7 +105,7 @@ func (a *App) Version() uint64 { return a.log.Version() }
 func (a *App) Rollback(v uint64) error {
 	if err := a.log.Rollback(v, func(w undoRecord) {
 		if w.changed {
-			a.set(w.key, w.value)
+			a.set(w.key, w.oldValue)
 		}
 	}); err != nil {
 		return fmt.Errorf("kv: %w", err)
@@ -116,13 +116,13 @@ func (a *App) Rollback(v uint64) error {
 // Release implements protocols.Application.
 func (a *App) Release(v uint64) { a.log.Release(v) }
 
-var magic = [8]byte{'k', 'v', '/', 'v', '1', 0, 0, 0}
+var snapshotMagic = [8]byte{'k', 'v', '/', 'v', '1', 0, 0, 0}
 
 // Snapshot implements protocols.Application: magic, version, number of registers,
 // values.
 func (a *App) Snapshot(w io.Writer) error {
 	b := make([]byte, 0, 20+8*len(a.values))
-	b = append(b, magic[:]...)
+	b = append(b, snapshotMagic[:]...)
 	b = binary.BigEndian.AppendUint64(b, a.log.Version())
 	b = binary.BigEndian.AppendUint32(b, uint32(len(a.values)))
 	for _, v := range a.values {
@@ -142,8 +142,8 @@ func (a *App) Restore(r io.Reader) error {
 		return fmt.Errorf("kv: snapshot of %d bytes or more; a store of %d registers has %d", n, len(a.values), len(b)-1)
 	case !errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("kv: %w", err)
-	case [8]byte(b) != magic || binary.BigEndian.Uint32(b[16:]) != uint32(len(a.values)):
-		return fmt.Errorf("kv: snapshot header %x; want %q and %d registers", b[:20], magic[:], len(a.values))
+	case [8]byte(b) != snapshotMagic || binary.BigEndian.Uint32(b[16:]) != uint32(len(a.values)):
+		return fmt.Errorf("kv: snapshot header %x; want %q and %d registers", b[:20], snapshotMagic[:], len(a.values))
 	}
 	for i := range a.values {
 		a.values[i] = binary.BigEndian.Uint64(b[20+8*i:])
@@ -155,12 +155,12 @@ func (a *App) Restore(r io.Reader) error {
 
 // Root implements protocols.Application.
 func (a *App) Root() protocols.Digest {
-	var b [8 * pageSize]byte
+	var b [8 * registersPerPage]byte
 	for p := range a.pageHashes {
 		if !a.dirtyPages[p] {
 			continue
 		}
-		page := a.values[p*pageSize : min((p+1)*pageSize, len(a.values))]
+		page := a.values[p*registersPerPage : min((p+1)*registersPerPage, len(a.values))]
 		for i, v := range page {
 			binary.BigEndian.PutUint64(b[8*i:], v)
 		}

@@ -7,8 +7,8 @@
 //   - a BidOpen in an English auction, above every bid made before. Two bids in one auction
 //     do not commute: the later bid may be rejected.
 //
-// The rungs differ in which user uses which key, and when: see [Rung]. Ledger time does not advance, so that there are
-// no other transactions.
+// The ladder's rungs (levels of contention) differ in which user uses which key, and when: see [Rung]. Ledger time does
+// not advance, so that no ticks or other transactions interfere.
 package ladder
 
 import (
@@ -144,10 +144,10 @@ func New(c Config, scheme protocols.AppScheme) (*World, error) {
 		g.Auctions = append(g.Auctions, market.GenesisAuction{Device: device, Kind: market.English, CommitUntil: forever - 1, RevealUntil: forever})
 		w.auctionIDs = append(w.auctionIDs, market.AuctionID(c.Chain, device, 0, 0))
 	}
-	return w, w.check()
+	return w, w.checkGenesis()
 }
 
-func (w *World) check() error {
+func (w *World) checkGenesis() error {
 	_, err := market.New(w.genesis)
 	return err
 }
@@ -155,7 +155,7 @@ func (w *World) check() error {
 // Succeed sets the ledger's successor chain IDs; see market.Genesis.
 func (w *World) Succeed(chains []uint32) error {
 	w.genesis.Successors = chains
-	return w.check()
+	return w.checkGenesis()
 }
 
 // Application returns the marketplace at genesis.
@@ -179,13 +179,13 @@ func (w *World) Questions(first, users int) []market.Question {
 		list[i] = market.Ask(market.QueryAccount, func(a *market.Account) error {
 			w.nonces[user] = a.Nonce
 			return nil
-		}, w.account(user))
+		}, w.accountID(user))
 	}
 	return list
 }
 
-// account returns a user's account ID.
-func (w *World) account(user int) uint64 { return uint64(w.cfg.N + 1 + user) }
+// accountID returns a user's account ID.
+func (w *World) accountID(user int) uint64 { return uint64(w.cfg.N + 1 + user) }
 
 // Classes returns the names of the operation classes.
 func Classes() []string {
@@ -216,7 +216,7 @@ func (w *World) NewGenerator(env protocols.LoadEnv, first, users int) *Generator
 	g.r = rand.NewPCG(env.Stream("ladder"))
 	for i := range g.wallets {
 		g.wallets[i] = market.Wallet{
-			Scheme: env.Scheme(), Chain: market.PresentChain(w.genesis.Chain, w.genesis.Successors), Account: w.account(first + i), Seed: seedOf(w.cfg.Chain, "user", first+i),
+			Scheme: env.Scheme(), Chain: market.PresentChain(w.genesis.Chain, w.genesis.Successors), Account: w.accountID(first + i), Seed: seedOf(w.cfg.Chain, "user", first+i),
 		}
 		if w.nonces != nil {
 			g.wallets[i].Nonce = w.nonces[first+i]

@@ -45,7 +45,7 @@ type Closed struct {
 	retryAt           protocols.Time
 	idleTimeUpdatedAt protocols.Time // the time of the last update of Stats.Idle
 	startedAt         protocols.Time
-	remainingOps      int // operations left to submit after Further; otherwise 0
+	remainingOps      int // operations left to submit after a call to Further; otherwise 0
 }
 
 var _ Load = (*Closed)(nil)
@@ -92,7 +92,7 @@ func (l *Closed) Start(env protocols.LoadEnv, clients int) {
 func (l *Closed) Wake(now protocols.Time) {
 	l.nextWake = never
 	l.accumulateIdleTime(now)
-	l.expire(now)
+	l.recordTimeouts(now)
 	if l.retryAt <= now {
 		l.retryStarvedUsers()
 	}
@@ -206,7 +206,7 @@ func (l *Closed) scheduleWake(now protocols.Time) {
 func (l *Closed) Completed(client int, c protocols.Completion) {
 	now := l.env.Now()
 	l.accumulateIdleTime(now)
-	l.expire(now)
+	l.recordTimeouts(now)
 	user := l.recordCompletion(client, c)
 	if user < 0 {
 		return

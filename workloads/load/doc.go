@@ -19,11 +19,12 @@
 // An operation that still has no result when [Config.Timeout] has passed since its intended time gives one TimedOut
 // sample whose latency is exactly the timeout. Its client stays busy until the protocol answers, because a protocol
 // client cannot abandon a request; the late result reaches the generator and gives no second sample. An arrival that is
-// still waiting at its timeout is abandoned in the same way and never submitted. Such arrivals, and dropped ones, never
-// got a class from the generator: they carry the class Config.Unsent.
+// still waiting at its timeout is abandoned in the same way and never submitted. Abandoned and dropped arrivals never
+// reach the generator, which assigns classes, so their samples have the class Config.Unsent.
 //
 // A load ends at [Config.Until]: no operation is scheduled from then on, but queued ones are still submitted. The
-// caller that stops a run calls Close, so that unfinished operations are counted and censored instead of being omitted.
+// caller that stops a run calls Close, so that unfinished operations are recorded as censored samples instead of being
+// omitted.
 //
 // When the generator has no operation for a client, the generator is polled again whenever an operation completes, and
 // every [Retry] at the latest.

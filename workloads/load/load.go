@@ -108,14 +108,14 @@ func checkDuration(name string, d time.Duration) error {
 
 // Stats are the counters of a load.
 type Stats struct {
-	// Submitted counts the submitted operations, and Completed the results, including late results.
+	// Submitted counts the submitted operations, and Completed counts the results, including late results.
 	Submitted, Completed uint64
 	// Bytes is the total size of the submitted operations.
 	Bytes uint64
 	// TimedOut counts the operations that timed out, sent or not. Dropped counts the arrivals that found the queue full.
 	TimedOut, Dropped uint64
 	// Open is the current number of outstanding operations. Waiting is the current number of queued arrivals, and
-	// MostWaiting its maximum.
+	// MostWaiting is the peak of Waiting.
 	Open, Waiting, MostWaiting int
 	// Starved counts how often the generator had no operation. Held counts the open-loop arrivals that were delayed for
 	// that reason although a client was idle.
@@ -131,15 +131,15 @@ type userState struct {
 	busy, timedOut     bool
 	stalled            bool // an outage delayed the operation; see protocols.Sample.Stalled
 	class              uint8
-	id                 uint64
+	opID               uint64
 	op                 []byte
 	intendedAt, sentAt protocols.Time
 }
 
 type deadline struct {
-	at   protocols.Time
-	user int
-	id   uint64
+	at          protocols.Time
+	user        int
+	operationID uint64
 }
 
 // pool manages the users of all kinds of load.
@@ -150,7 +150,7 @@ type pool struct {
 	planner   Planner // the same value as gen if that generator schedules its own operations
 	users     []userState
 	deadlines ring[deadline]
-	lastID    uint64
+	lastOpID  uint64
 	end       protocols.Time // the end of the load; no operation is scheduled at or after it
 	// nextWake is the time of the requested wake-up, or never.
 	nextWake protocols.Time
@@ -187,15 +187,15 @@ func (p *pool) submit(user int, intended protocols.Time) bool {
 	if p.planner != nil {
 		intended = p.planner.Intended()
 	}
-	p.lastID++
-	p.users[user] = userState{busy: true, class: class, id: p.lastID, op: op, intendedAt: intended, sentAt: now}
+	p.lastOpID++
+	p.users[user] = userState{busy: true, class: class, opID: p.lastOpID, op: op, intendedAt: intended, sentAt: now}
 	if p.cfg.Timeout > 0 {
-		p.deadlines.push(deadline{intended.Add(p.cfg.Timeout), user, p.lastID})
+		p.deadlines.push(deadline{intended.Add(p.cfg.Timeout), user, p.lastOpID})
 	}
 	p.stats.Submitted++
 	p.stats.Bytes += uint64(len(op))
 	p.stats.Open++
-	p.env.Invoke(user/p.cfg.Outstanding, p.lastID, op)
+	p.env.Invoke(user/p.cfg.Outstanding, p.lastOpID, op)
 	return true
 }
 
@@ -234,7 +234,7 @@ func (p *pool) abandonOutstanding(onFree func(user int)) error {
 	}
 	p.nextWake = never
 	now := p.env.Now()
-	p.expire(now)
+	p.recordTimeouts(now)
 	for u := range p.users {
 		s := &p.users[u]
 		if !s.busy {
@@ -262,19 +262,19 @@ func (p *pool) findUser(client int, id uint64) int {
 		return -1
 	}
 	for u := first; u < first+p.cfg.Outstanding; u++ {
-		if p.users[u].busy && p.users[u].id == id {
+		if p.users[u].busy && p.users[u].opID == id {
 			return u
 		}
 	}
 	return -1
 }
 
-// expire records a TimedOut sample for each operation whose timeout has expired by now.
-func (p *pool) expire(now protocols.Time) {
+// recordTimeouts records a TimedOut sample for each operation whose timeout has expired by now.
+func (p *pool) recordTimeouts(now protocols.Time) {
 	for p.deadlines.len() > 0 {
 		d := p.deadlines.front()
 		s := &p.users[d.user]
-		open := s.busy && s.id == d.id && !s.timedOut
+		open := s.busy && s.opID == d.operationID && !s.timedOut
 		if open && d.at > now {
 			return
 		}
@@ -289,7 +289,7 @@ func (p *pool) expire(now protocols.Time) {
 
 // Close implements Load.
 func (p *pool) Close(now protocols.Time) {
-	p.expire(now)
+	p.recordTimeouts(now)
 	for u := range p.users {
 		if s := &p.users[u]; s.busy && !s.timedOut {
 			s.timedOut = true

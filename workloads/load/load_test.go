@@ -516,11 +516,11 @@ func TestOutageIsDistinguishedFromSmallPool(t *testing.T) {
 // After a pause, a process finds many replies and overdue arrivals. The delay is attributed to the process and not to
 // an outage, however long the gap between replies.
 func TestProcessPauseIsNotAnOutage(t *testing.T) {
-	o := outageDetector{latency: 2 * ms}
+	o := outageDetector{smoothedLatency: 2 * ms}
 	o.onQueued(0)
 	o.onReply(protocols.Time(500*ms), protocols.Time(1*ms), 0, 0)
 	require.False(t, o.isStalled(protocols.Time(501*ms)))
-	o = outageDetector{latency: 2 * ms}
+	o = outageDetector{smoothedLatency: 2 * ms}
 	o.onQueued(0)
 	o.onReply(protocols.Time(500*ms), protocols.Time(501*ms), 0, 0)
 	require.True(t, o.isStalled(protocols.Time(501*ms)))

@@ -37,7 +37,7 @@ type Open struct {
 	cfg            OpenConfig
 	process        arrival.Process
 	startedAt      protocols.Time
-	nextArrival    protocols.Time // the time of the next arrival, or never
+	nextArrivalAt  protocols.Time // the time of the next arrival, or never
 	idleUsers      ring[int]
 	queuedArrivals ring[protocols.Time]
 	outage         outageDetector
@@ -89,11 +89,11 @@ func (o *Open) Start(env protocols.LoadEnv, clients int) {
 func (o *Open) fetchNextArrival() {
 	at, ok := o.process.Next()
 	if !ok || at > time.Duration(never-o.startedAt) {
-		o.nextArrival = never
+		o.nextArrivalAt = never
 		return
 	}
-	if o.nextArrival = o.startedAt.Add(at); o.nextArrival >= o.end {
-		o.nextArrival = never
+	if o.nextArrivalAt = o.startedAt.Add(at); o.nextArrivalAt >= o.end {
+		o.nextArrivalAt = never
 	}
 }
 
@@ -102,14 +102,14 @@ func (o *Open) Wake(now protocols.Time) {
 	o.nextWake = never
 	for {
 		// Process events in time order: an earlier timeout may free a place in the queue for this arrival.
-		due := min(o.nextArrival, now)
-		o.expire(due)
+		due := min(o.nextArrivalAt, now)
+		o.recordTimeouts(due)
 		o.expireQueued(due)
 		o.dispatchQueued()
-		if o.nextArrival > now {
+		if o.nextArrivalAt > now {
 			break
 		}
-		o.onArrival(o.nextArrival)
+		o.onArrival(o.nextArrivalAt)
 		o.fetchNextArrival()
 	}
 	o.scheduleWake(now)
@@ -169,7 +169,7 @@ func (o *Open) expireQueued(now protocols.Time) {
 }
 
 func (o *Open) scheduleWake(now protocols.Time) {
-	at := min(o.nextArrival, o.nextDeadline())
+	at := min(o.nextArrivalAt, o.nextDeadline())
 	if o.queuedArrivals.len() > 0 {
 		if o.cfg.Timeout > 0 {
 			at = min(at, o.queuedArrivals.front().Add(o.cfg.Timeout))
@@ -184,10 +184,10 @@ func (o *Open) scheduleWake(now protocols.Time) {
 // Completed implements protocols.Load.
 func (o *Open) Completed(client int, c protocols.Completion) {
 	now := o.env.Now()
-	o.expire(now)
+	o.recordTimeouts(now)
 	o.expireQueued(now)
 	if user := o.findUser(client, c.ID); user >= 0 {
-		o.outage.onReply(now, o.nextArrival, o.users[user].sentAt, c.Retransmissions)
+		o.outage.onReply(now, o.nextArrivalAt, o.users[user].sentAt, c.Retransmissions)
 	}
 	user := o.recordCompletion(client, c)
 	if user < 0 {

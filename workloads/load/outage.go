@@ -16,7 +16,7 @@ const (
 	// detect an outage.
 	halfIdleOutageLatencyFactor = 2
 	// recoveryFactor bounds how long an outage's backlog may delay later arrivals, as a multiple of the outage's
-	// duration. Delays after that mean that the pool has too few clients or the system is too slow.
+	// duration. Delays beyond that period mean that the pool has too few clients or the system is too slow.
 	recoveryFactor = 10
 )
 
@@ -25,8 +25,8 @@ const (
 type outageDetector struct {
 	hasQueuedArrivals bool           // whether arrivals are queued
 	queuedSince       protocols.Time // when queueing began
-	lastReply         protocols.Time // the time of the last reply
-	latency           time.Duration  // smoothed request latency; 0 before the first reply
+	lastReplyAt       protocols.Time // the time of the last reply
+	smoothedLatency   time.Duration  // smoothed request latency; 0 before the first reply
 	recoveryUntil     protocols.Time // queueing before this time is attributed to an outage
 
 	halfOfUsersWereIdle bool // half of the users have been idle since the last reply
@@ -54,31 +54,31 @@ func (o *outageDetector) onQueueEmpty(idle, users int) {
 func (o *outageDetector) onReply(now, due, sent protocols.Time, retransmissions int) {
 	// Measure the time without replies from when the request was sent. The start of queueing would be too late, because
 	// a large client pool runs out of idle users only near the end of an outage.
-	silence := min(now, due).Sub(max(sent, o.lastReply))
-	limit := outageLatencyFactor * o.latency
+	silence := min(now, due).Sub(max(sent, o.lastReplyAt))
+	limit := outageLatencyFactor * o.smoothedLatency
 	if o.halfOfUsersWereIdle {
-		limit = halfIdleOutageLatencyFactor * o.latency
+		limit = halfIdleOutageLatencyFactor * o.smoothedLatency
 	}
-	stalled := silence > limit && o.latency > 0 || o.hasQueuedArrivals && o.latency == 0 && retransmissions > 0
+	stalled := silence > limit && o.smoothedLatency > 0 || o.hasQueuedArrivals && o.smoothedLatency == 0 && retransmissions > 0
 	if stalled {
 		o.recoveryUntil = max(o.recoveryUntil, now.Add(recoveryFactor*silence))
 	}
 	switch took := max(now.Sub(sent), 1); {
-	case o.latency == 0:
-		o.latency = took
+	case o.smoothedLatency == 0:
+		o.smoothedLatency = took
 	case !stalled || !o.hasQueuedArrivals:
-		o.latency = (7*o.latency + took) / 8
+		o.smoothedLatency = (7*o.smoothedLatency + took) / 8
 	}
-	o.lastReply, o.halfOfUsersWereIdle = now, false
+	o.lastReplyAt, o.halfOfUsersWereIdle = now, false
 }
 
 // silenceDuration returns how long arrivals have been queued without any reply.
 func (o *outageDetector) silenceDuration(now protocols.Time) time.Duration {
-	return now.Sub(max(o.queuedSince, o.lastReply))
+	return now.Sub(max(o.queuedSince, o.lastReplyAt))
 }
 
 // isStalled reports whether an outage keeps arrivals from being sent.
 func (o *outageDetector) isStalled(now protocols.Time) bool {
 	return now < o.recoveryUntil || o.hasQueuedArrivals &&
-		(o.latency == 0 || o.silenceDuration(now) > outageLatencyFactor*o.latency)
+		(o.smoothedLatency == 0 || o.silenceDuration(now) > outageLatencyFactor*o.smoothedLatency)
 }

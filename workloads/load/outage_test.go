@@ -13,7 +13,7 @@ import (
 
 func TestRecoveryLastsUntilBacklogHasDrained(t *testing.T) {
 	const second = protocols.Time(time.Second)
-	o := outageDetector{latency: 10 * time.Millisecond}
+	o := outageDetector{smoothedLatency: 10 * time.Millisecond}
 	o.onQueued(second)
 	o.onReply(2*second, never, second, 0)
 	o.onQueueEmpty(1, 64)
@@ -26,7 +26,7 @@ func TestRecoveryLastsUntilBacklogHasDrained(t *testing.T) {
 func TestOutageIsRecognisedIfThePoolFillsLate(t *testing.T) {
 	const second = protocols.Time(time.Second)
 	for sent, want := range map[protocols.Time]bool{second: true, 5 * second: false} {
-		o := outageDetector{latency: time.Second}
+		o := outageDetector{smoothedLatency: time.Second}
 		o.onQueued(6 * second)
 		o.onReply(7*second, never, sent, 0)
 		require.Equal(t, want, o.isStalled(8*second), sent)
@@ -40,7 +40,7 @@ func TestShortOutageIsRecognisedOnlyIfThePoolWasLargeEnough(t *testing.T) {
 		silence protocols.Time
 		want    bool
 	}{{32, 3 * second, true}, {31, 3 * second, false}, {32, 2 * second, false}} {
-		o := outageDetector{latency: time.Second}
+		o := outageDetector{smoothedLatency: time.Second}
 		o.onQueueEmpty(c.idle, 64)
 		o.onReply(c.silence, never, 0, 0)
 		require.Equal(t, c.want, o.isStalled(4*second), c)

@@ -54,7 +54,7 @@ func (p *Planned) Wake(now protocols.Time) {
 }
 
 func (p *Planned) dispatchReady(now protocols.Time) {
-	p.expire(now)
+	p.recordTimeouts(now)
 	for p.plan(now); p.idleUsers.len() > 0 && p.waitingCount() > 0; p.plan(now) {
 		if user := p.idleUsers.front(); p.submit(user, now) {
 			p.users[user].stalled = now < p.outage.recoveryUntil
@@ -93,7 +93,7 @@ func (p *Planned) waitingCount() int {
 // Completed implements protocols.Load.
 func (p *Planned) Completed(client int, c protocols.Completion) {
 	now := p.env.Now()
-	p.expire(now)
+	p.recordTimeouts(now)
 	if user := p.findUser(client, c.ID); user >= 0 {
 		p.outage.onReply(now, p.nextDue, p.users[user].sentAt, c.Retransmissions)
 		p.idleUsers.push(p.recordCompletion(client, c))

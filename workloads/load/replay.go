@@ -36,15 +36,15 @@ type ReplayConfig struct {
 // Requests queue while their client is busy, and latency counts from the recorded time.
 type Replay struct {
 	pool
-	cfg             ReplayConfig
-	player          Player
-	startedAt       protocols.Time
-	nextArrival     int
-	queuedByClient  []ring[int] // by client
-	queuedByAge     ring[int]   // arrivals that were queued, oldest first
-	expiredArrivals map[int]bool
-	queuedCount     int // the number of queued arrivals
-	outage          outageDetector
+	cfg              ReplayConfig
+	player           Player
+	startedAt        protocols.Time
+	nextArrivalIndex int
+	queuedByClient   []ring[int] // by client
+	queuedByAge      ring[int]   // arrivals that were queued, oldest first
+	expiredArrivals  map[int]bool
+	queuedCount      int // the number of queued arrivals
+	outage           outageDetector
 }
 
 var _ Load = (*Replay)(nil)
@@ -80,19 +80,19 @@ func (l *Replay) intendedTime(i int) protocols.Time { return l.startedAt.Add(l.c
 // Wake implements protocols.Load.
 func (l *Replay) Wake(now protocols.Time) {
 	l.nextWake = never
-	for l.nextArrival < len(l.cfg.Arrivals) && l.intendedTime(l.nextArrival) <= now {
-		at := l.intendedTime(l.nextArrival)
+	for l.nextArrivalIndex < len(l.cfg.Arrivals) && l.intendedTime(l.nextArrivalIndex) <= now {
+		at := l.intendedTime(l.nextArrivalIndex)
 		if at >= l.end {
-			l.nextArrival = len(l.cfg.Arrivals)
+			l.nextArrivalIndex = len(l.cfg.Arrivals)
 			break
 		}
 		// An earlier timeout may free a place in the queue for this arrival.
-		l.expire(at)
+		l.recordTimeouts(at)
 		l.expireQueued(at)
-		l.onArrival(l.nextArrival)
-		l.nextArrival++
+		l.onArrival(l.nextArrivalIndex)
+		l.nextArrivalIndex++
 	}
-	l.expire(now)
+	l.recordTimeouts(now)
 	l.expireQueued(now)
 	l.scheduleWake()
 }
@@ -165,8 +165,8 @@ func (l *Replay) recordUnsent(i int, end protocols.Time) {
 
 // nextArrivalTime returns the time of the next arrival, or never.
 func (l *Replay) nextArrivalTime() protocols.Time {
-	if l.nextArrival < len(l.cfg.Arrivals) {
-		return l.intendedTime(l.nextArrival)
+	if l.nextArrivalIndex < len(l.cfg.Arrivals) {
+		return l.intendedTime(l.nextArrivalIndex)
 	}
 	return never
 }
@@ -182,7 +182,7 @@ func (l *Replay) scheduleWake() {
 // Completed implements protocols.Load.
 func (l *Replay) Completed(client int, c protocols.Completion) {
 	now := l.env.Now()
-	l.expire(now)
+	l.recordTimeouts(now)
 	l.expireQueued(now)
 	if user := l.findUser(client, c.ID); user >= 0 {
 		l.outage.onReply(now, l.nextArrivalTime(), l.users[user].sentAt, c.Retransmissions)

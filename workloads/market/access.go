@@ -6,9 +6,9 @@ import (
 	"cmp"
 )
 
-// maxTopics is the maximum number of topics per device under rules version 5. The limit is needed because the sale of a
-// device updates each of its topics.
-const maxTopics = 256
+// maxTopicsPerDevice is the maximum number of topics per device under rules version 5. The limit is needed because the
+// sale of a device updates each of its topics.
+const maxTopicsPerDevice = 256
 
 func (s *State) topicPut(p *TopicPut) Code {
 	d := s.devices.get(p.Device)
@@ -20,13 +20,13 @@ func (s *State) topicPut(p *TopicPut) Code {
 	case p.Kind != Public && p.Kind != Live:
 		return ErrTopicKind
 	}
-	id := TopicID(s.config.chain, p.Device, p.Topic)
+	id := TopicID(s.config.currentChainID, p.Device, p.Topic)
 	t := Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
 	switch old, exists := read(s.topics, id); {
 	case !s.usesRulesV5():
 	case p.Kind == Live && p.UnitMS == 0:
 		return ErrUnits
-	case !exists && len(s.index.topics[p.Device]) >= maxTopics:
+	case !exists && len(s.index.topicsByDevice[p.Device]) >= maxTopicsPerDevice:
 		return ErrLimit
 	case max(old.UnitMS, old.LongestMS) > p.UnitMS:
 		t.LongestMS = max(old.UnitMS, old.LongestMS)
@@ -61,7 +61,7 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 	if s.accounts.get(s.tx.Sender).Balance < total {
 		return ErrFunds
 	}
-	storesCredential := s.rules() >= 2
+	storesCredential := s.rulesVersion() >= 2
 	if storesCredential && len(p.Cred) != SealedSize && len(p.Cred) != 0 {
 		return ErrSealed
 	}
@@ -112,12 +112,12 @@ func (s *State) endGrant(object ID, consumer uint64) {
 	}
 }
 
-// GrantsUntil considers the current access grants that would stay in force if the device were sold to buyer. It returns
-// the latest end time among these grants, or 0 if there are none.
+// GrantsUntil returns the latest end time among the access grants that would stay in force if the device were sold to
+// buyer, or 0 if there are no such grants.
 func (s *State) GrantsUntil(device ID, buyer uint64) (end uint64) {
 	d, _ := read(s.devices, device)
-	for _, object := range append([]ID{device}, s.index.topics[device]...) {
-		for _, consumer := range s.index.grantees[object] {
+	for _, object := range append([]ID{device}, s.index.topicsByDevice[device]...) {
+		for _, consumer := range s.index.granteesByObject[object] {
 			if g := s.grants.get(partyKey{object, consumer}); consumer != d.Owner && consumer != buyer && g.End > s.Now() {
 				end = max(end, g.End)
 			}

@@ -52,7 +52,7 @@ func (s *State) paramSet(p *ParamSet) Code {
 	if p.EffectiveAt <= s.Position() {
 		return ErrPastHeight
 	}
-	if p.Key == RulesVersion || p.Key == Tier && p.Value < 2 || p.Key.Since() > s.rules() || p.Key.Check(p.Value) != nil {
+	if p.Key == RulesVersion || p.Key == Tier && p.Value < 2 || p.Key.Since() > s.rulesVersion() || p.Key.Check(p.Value) != nil {
 		return ErrLimit
 	}
 	s.params.put(paramKey{p.Key, p.EffectiveAt}, p.Value)
@@ -74,7 +74,7 @@ func (s *State) stakeWithdraw(p *StakeWithdraw) Code {
 	if a.FreeStake < p.Amount {
 		return ErrStakeLocked
 	}
-	if a.Unbonds == maxUnbonding {
+	if a.Unbonds == maxUnbondingEntries {
 		return ErrLimit
 	}
 	until := addSat(s.Now(), s.param(TUnbond))
@@ -82,13 +82,13 @@ func (s *State) stakeWithdraw(p *StakeWithdraw) Code {
 	a.FreeStake -= p.Amount
 	a.Unbonding[a.Unbonds] = Unbonding{p.Amount, until}
 	a.Unbonds++
-	s.schedule(until, ExpireUnbonding, accountID(s.tx.Sender))
+	s.scheduleExpiry(until, ExpireUnbonding, expiryIDOfAccount(s.tx.Sender))
 	return OK
 }
 
-// accountID encodes an account handle as an id for the expiry queue. The result cannot collide with a service id:
-// service ids are hashes, and genesis rejects explicit ids of this form.
-func accountID(acc uint64) ID {
+// expiryIDOfAccount encodes an account handle as an id for the expiry queue. The result cannot collide with a service
+// id: service ids are hashes, and genesis rejects explicit ids of this form.
+func expiryIDOfAccount(acc uint64) ID {
 	var id ID
 	for i := range 8 {
 		id[8+i] = byte(acc >> (56 - 8*i))
@@ -96,7 +96,7 @@ func accountID(acc uint64) ID {
 	return id
 }
 
-func accountOfID(id ID) (acc uint64, ok bool) {
+func accountOfExpiryID(id ID) (acc uint64, ok bool) {
 	for i := range 8 {
 		if id[i] != 0 {
 			return 0, false
@@ -106,8 +106,8 @@ func accountOfID(id ID) (acc uint64, ok bool) {
 	return acc, true
 }
 
-// unbond credits an account's balance with the withdrawn stake whose unbonding period has ended.
-func (s *State) unbond(acc uint64) {
+// releaseUnbondedStake credits an account's balance with the withdrawn stake whose unbonding period has ended.
+func (s *State) releaseUnbondedStake(acc uint64) {
 	now := s.Now()
 	a := s.accounts.mut(acc)
 	if a == nil {

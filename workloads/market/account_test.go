@@ -180,7 +180,7 @@ func TestParamSet(t *testing.T) {
 func TestParams(t *testing.T) {
 	seen := make(map[string]bool)
 	for i, p := range Params() {
-		if i < int(lastTableParam) {
+		if i < int(lastSpecParam) {
 			require.Equal(t, Param(i+1), p)
 		}
 		require.NoError(t, p.Check(p.Default()), "%s", p)
@@ -226,7 +226,7 @@ func TestGenesisErrors(t *testing.T) {
 		{"service client", func(g *Genesis) { g.Services = []GenesisService{{Client: 1200, Provider: 130}} }, "account 1200"},
 		{"service id", func(g *Genesis) {
 			g.Services = []GenesisService{genesisService()}
-			g.Services[0].ID = accountID(120)
+			g.Services[0].ID = expiryIDOfAccount(120)
 		}, "has the id that the queue gives account 120"},
 		{"service twice", func(g *Genesis) { g.Services = []GenesisService{genesisService(), genesisService()} }, "is listed twice"},
 		{"service start", func(g *Genesis) {

@@ -45,7 +45,7 @@ func DecodeAnswer(b []byte) (Answer, error) {
 	if c.failed {
 		return Answer{}, fmt.Errorf("answer of %d bytes, at least 9 expected", len(b))
 	}
-	if h.status == queryUnknown {
+	if h.status == queryMalformed {
 		return Answer{}, fmt.Errorf("the query was malformed")
 	}
 	return Answer{Found: h.status == queryFound, Applied: h.version, Body: b[c.off:]}, nil
@@ -96,8 +96,8 @@ type Proven struct {
 	query []byte
 }
 
-// tableOf maps each kind of single-record query to the number of the table that the query reads.
-var tableOf = [...]byte{
+// tableByQueryKind maps each kind of single-record query to the number of the table that the query reads.
+var tableByQueryKind = [...]byte{
 	QueryAccount: 0x01, QueryDevice: 0x03, QueryAuction: 0x05, QueryService: 0x09, QueryVerdict: 0x0B, QueryChannel: 0x0D,
 	QueryTopic: 0x08, QueryGrant: 0x07, QueryAnchor: 0x0E, QueryBid: 0x06,
 	QueryModel: 0x02, QueryOffer: 0x0A, QueryClock: 0x19, QueryReadings: 0x1A,
@@ -107,10 +107,10 @@ var tableOf = [...]byte{
 
 // table returns the table that this kind of query reads, or 0 if the query does not read a single record.
 func (k QueryKind) table() byte {
-	if int(k) >= len(tableOf) {
+	if int(k) >= len(tableByQueryKind) {
 		return 0
 	}
-	return tableOf[k]
+	return tableByQueryKind[k]
 }
 
 // key returns the record's key in its table. The query's arguments are the canonical encoding of the key, except for

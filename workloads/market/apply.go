@@ -181,20 +181,20 @@ func init() {
 	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).withErrorCodes(ErrCoverState, ErrWrongParty))
 }
 
-// parse decodes op into the scratch transaction, for execution at the given position. The returned payload is scratch
+// parseTx decodes op into the scratch transaction, for execution at the given position. The returned payload is scratch
 // space too.
-func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
+func (s *State) parseTx(op []byte, position uint64) (Payload, *rule) {
 	if len(op) > MaxTx || !s.tx.decode(op) {
 		return nil, nil
 	}
-	r, version := rules[s.tx.Type], s.rules()
+	r, version := rules[s.tx.Type], s.rulesVersion()
 	if r == nil || r.sinceVersion > version || r.sinceVersion == tier2RulesVersion && s.paramAt(Tier, position) < 2 {
 		return nil, nil
 	}
-	p := s.scratch[s.tx.Type]
+	p := s.payloadByType[s.tx.Type]
 	if p == nil {
 		p = r.newPayload()
-		s.scratch[s.tx.Type] = p
+		s.payloadByType[s.tx.Type] = p
 	}
 	c := &s.decoder // a local codec would escape to the heap through the interface
 	*c = codec{
@@ -221,7 +221,7 @@ func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (result []byte) {
 	s.startBackgroundHashing()
 	s.version++
-	s.journalStep = firstStep(s.version)
+	s.journalStep = firstJournalStep(s.version)
 	if c := s.DueCommittee(); c != nil {
 		s.installCommittee(c)
 	}
@@ -261,7 +261,7 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 	if s.isRelayed(op) {
 		return s.applyRelayed(op, verify)
 	}
-	p, r := s.parse(op, s.Position())
+	p, r := s.parseTx(op, s.Position())
 	if r == nil {
 		return ErrEncoding
 	}
@@ -288,7 +288,7 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 		}
 		s.createdID = ID{}
 	}
-	if s.tx.Sender != 0 && s.rules() >= 2 {
+	if s.tx.Sender != 0 && s.rulesVersion() >= 2 {
 		s.accounts.mut(s.tx.Sender).Last = &Receipt{Tx: s.tx.ID(), Code: code, Made: s.createdID}
 	}
 	return code
@@ -300,7 +300,7 @@ func (s *State) validateEnvelope(p Payload, r *rule, verify protocols.Verify) Co
 	if x.Version != Version {
 		return ErrVersion
 	}
-	if x.Chain != s.config.chain {
+	if x.Chain != s.config.currentChainID {
 		return ErrChain
 	}
 	tick := x.Type == TypeClockTick
@@ -418,8 +418,9 @@ func (s *State) signerKey(p Payload, g *Signature) (Key, bool) {
 	return a.Key, true
 }
 
-// signerIn returns the account whose signature on the current transaction has the given role, or 0 if there is none.
-func (s *State) signerIn(role Role) uint64 {
+// signerWithRole returns the account whose signature on the current transaction has the given role, or 0 if there is
+// none.
+func (s *State) signerWithRole(role Role) uint64 {
 	for i := range s.tx.Signatures {
 		if s.tx.Signatures[i].Role == role {
 			return s.tx.Signatures[i].Signer
@@ -445,12 +446,12 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	if s.isRelayed(op) {
 		return federation.Checks(dst, federationLedger{s}, op)
 	}
-	p, r := s.parse(op, s.Position()+1)
-	if r == nil || s.tx.Version != Version || s.tx.Chain != s.config.chain {
+	p, r := s.parseTx(op, s.Position()+1)
+	if r == nil || s.tx.Version != Version || s.tx.Chain != s.config.currentChainID {
 		return dst
 	}
-	// Apply rejects unexpected signatures without verifying them, so they are skipped here too. Otherwise one cheap
-	// transaction could cause 255 verifications.
+	// Apply rejects a transaction with unexpected signatures without verifying them, so Checks skips them too. Otherwise
+	// one cheap transaction could cause 255 verifications.
 	if !s.hasRequiredSigners(p, r) {
 		return dst
 	}
@@ -485,16 +486,16 @@ func (s *State) verifyInnerSignature(key Key, message []byte, sig Sig) bool {
 const batchVerificationVersion = 5
 
 func (s *State) usesCofactoredRule() bool {
-	return s.config.usesCofactoredVerification || s.rules() >= batchVerificationVersion
+	return s.config.usesCofactoredVerification || s.rulesVersion() >= batchVerificationVersion
 }
 
 // CoalescesBlocks reports whether replicas may combine several single-transaction blocks into one certified block. All
 // software that supports version 5 of the rules accepts such blocks.
-func (s *State) CoalescesBlocks() bool { return s.rules() >= batchVerificationVersion }
+func (s *State) CoalescesBlocks() bool { return s.rulesVersion() >= batchVerificationVersion }
 
 // appendResultAccount appends an account handle to the result of the current transaction.
 func (s *State) appendResultAccount(acc uint64) {
-	s.resultBody, s.createdID = binary.BigEndian.AppendUint64(s.resultBody, acc), accountID(acc)
+	s.resultBody, s.createdID = binary.BigEndian.AppendUint64(s.resultBody, acc), expiryIDOfAccount(acc)
 }
 
 func (s *State) appendResultID(id ID) { s.resultBody, s.createdID = append(s.resultBody, id[:]...), id }

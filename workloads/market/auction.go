@@ -99,7 +99,7 @@ func (s *State) bidOpen(p *BidOpen) Code {
 		return ErrLimit
 	}
 	if a.Winner != 0 {
-		s.refund(p.Auction, a.Winner, BidLost)
+		s.refundBid(p.Auction, a.Winner, BidLost)
 	}
 	s.debit(bidder, p.Amount)
 	s.creditPot(PotBids, p.Amount)
@@ -113,17 +113,17 @@ func (s *State) bidOpen(p *BidOpen) Code {
 	if a.CommitUntil-now <= s.paramAt(EnglishWindow, a.Opened) && uint64(a.Extensions) < s.paramAt(EnglishCap, a.Opened) {
 		end := min(addSat(a.CommitUntil, s.paramAt(EnglishExtension, a.Opened)), a.RevealUntil)
 		if end > a.CommitUntil {
-			s.unschedule(a.CommitUntil, ExpireAuctionClose, p.Auction)
+			s.unscheduleExpiry(a.CommitUntil, ExpireAuctionClose, p.Auction)
 			a.CommitUntil = end
 			a.Extensions++
-			s.schedule(end, ExpireAuctionClose, p.Auction)
+			s.scheduleExpiry(end, ExpireAuctionClose, p.Auction)
 		}
 	}
 	return OK
 }
 
-// refund returns all locked funds of a bid and sets the bid's state.
-func (s *State) refund(auction ID, bidder uint64, state BidState) {
+// refundBid returns all locked funds of a bid and sets the bid's state.
+func (s *State) refundBid(auction ID, bidder uint64, state BidState) {
 	b := s.bids.mut(partyKey{auction, bidder})
 	s.debitPot(PotBids, b.Lock)
 	s.credit(bidder, b.Lock)
@@ -153,7 +153,7 @@ func (s *State) auctionClose(p *AuctionClose) Code {
 		s.forfeitCandidateBond(p.Auction)
 		return OK
 	}
-	if !s.closeAuction(p.Auction) {
+	if !s.tryCloseBidding(p.Auction) {
 		return ErrPhase
 	}
 	return OK
@@ -167,16 +167,16 @@ func (a *Auction) biddingEnd() uint64 {
 	return a.RevealUntil
 }
 
-// closeAuction ends the bidding and penalises bidders who did not reveal. It then awards the auction or, in bond mode,
-// opens the first candidate's payment window. It returns false if the auction is not due to close.
-func (s *State) closeAuction(id ID) bool {
+// tryCloseBidding ends the bidding and penalises bidders who did not reveal. It then awards the auction or, in bond
+// mode, opens the first candidate's payment window. It returns false if the auction is not due to close.
+func (s *State) tryCloseBidding(id ID) bool {
 	a := s.auctions.get(id)
 	if a == nil || a.Phase != PhaseCommit || s.Now() < a.biddingEnd() {
 		return false
 	}
-	s.unschedule(a.biddingEnd(), ExpireAuctionClose, id)
+	s.unscheduleExpiry(a.biddingEnd(), ExpireAuctionClose, id)
 	a = s.auctions.mut(id)
-	for _, bidder := range s.index.bidders[id] {
+	for _, bidder := range s.index.biddersByAuction[id] {
 		if s.bids.get(partyKey{id, bidder}).State == BidCommitted {
 			s.penaliseUnrevealedBid(id, bidder, a.Opened)
 		}
@@ -210,7 +210,7 @@ func (s *State) closeAuction(id ID) bool {
 // the smaller tie hash.
 func (s *State) topTwoBidders(id ID) (first, second uint64) {
 	var best, next uint64
-	for _, bidder := range s.index.bidders[id] {
+	for _, bidder := range s.index.biddersByAuction[id] {
 		b := s.bids.get(partyKey{id, bidder})
 		if b.State != BidRevealed {
 			continue
@@ -241,16 +241,16 @@ func (s *State) award(id ID, a *Auction, winner, price uint64) {
 	a.Winner, a.Price, a.Escrow = winner, price, price
 	s.creditPot(PotAwards, price)
 	a.Deadline = addSat(s.Now(), s.paramAt(KeyMS, a.Opened))
-	s.schedule(a.Deadline, ExpireKey, id)
+	s.scheduleExpiry(a.Deadline, ExpireKey, id)
 	s.refundLosingBids(id)
 }
 
 // refundLosingBids refunds the bids that did not win.
 func (s *State) refundLosingBids(id ID) {
-	for _, bidder := range s.index.bidders[id] {
+	for _, bidder := range s.index.biddersByAuction[id] {
 		switch s.bids.get(partyKey{id, bidder}).State {
 		case BidCommitted, BidRevealed:
-			s.refund(id, bidder, BidLost)
+			s.refundBid(id, bidder, BidLost)
 		}
 	}
 }
@@ -268,7 +268,7 @@ func (s *State) advanceToNextCandidate(id ID, a *Auction) {
 	a.Position++
 	a.Candidate = first
 	a.Deadline = addSat(s.Now(), uint64(a.PayMS))
-	s.schedule(a.Deadline, ExpirePay, id)
+	s.scheduleExpiry(a.Deadline, ExpirePay, id)
 }
 
 // forfeitCandidateBond confiscates the bond of a candidate who did not pay in time.
@@ -277,7 +277,7 @@ func (s *State) forfeitCandidateBond(id ID) {
 	if a == nil || a.Phase != PhasePay || s.Now() < a.Deadline {
 		return
 	}
-	s.unschedule(a.Deadline, ExpirePay, id)
+	s.unscheduleExpiry(a.Deadline, ExpirePay, id)
 	a = s.auctions.mut(id)
 	b := s.bids.mut(partyKey{id, a.Candidate})
 	toOwner := applyBasisPoints(b.Lock, s.paramAt(BondOwnerBps, a.Opened))
@@ -312,9 +312,9 @@ func (s *State) awardPay(p *AwardPay) Code {
 		return ErrFunds
 	}
 	a = s.auctions.mut(p.Auction)
-	s.unschedule(a.Deadline, ExpirePay, p.Auction)
+	s.unscheduleExpiry(a.Deadline, ExpirePay, p.Auction)
 	s.debit(s.tx.Sender, p.Amount)
-	s.refund(p.Auction, s.tx.Sender, BidWon)
+	s.refundBid(p.Auction, s.tx.Sender, BidWon)
 	s.award(p.Auction, a, s.tx.Sender, p.Amount)
 	return OK
 }
@@ -331,12 +331,12 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 	if now >= a.Deadline {
 		return ErrKeyLate
 	}
-	storesKey := s.rules() >= 2
+	storesKey := s.rulesVersion() >= 2
 	if storesKey && len(p.SealedKey) != SealedSize {
 		return ErrSealed
 	}
 	a = s.auctions.mut(p.Auction)
-	s.unschedule(a.Deadline, ExpireKey, p.Auction)
+	s.unscheduleExpiry(a.Deadline, ExpireKey, p.Auction)
 	fee := applyBasisPoints(a.Price, s.paramAt(MarketFeeBps, a.Opened))
 	s.debitPot(PotAwards, a.Escrow)
 	a.Escrow = 0
@@ -365,20 +365,20 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 }
 
 func (s *State) awardCancel(p *AwardCancel) Code {
-	if !s.cancelAward(p.Auction) {
+	if !s.tryCancelAward(p.Auction) {
 		return ErrPhase
 	}
 	return OK
 }
 
-// cancelAward refunds a winner to whom the owner did not deliver the access key in time. It returns false if no
+// tryCancelAward refunds a winner to whom the owner did not deliver the access key in time. It returns false if no
 // delivery is overdue.
-func (s *State) cancelAward(id ID) bool {
+func (s *State) tryCancelAward(id ID) bool {
 	a := s.auctions.get(id)
 	if a == nil || a.Phase != PhaseAwarded || s.Now() < a.Deadline {
 		return false
 	}
-	s.unschedule(a.Deadline, ExpireKey, id)
+	s.unscheduleExpiry(a.Deadline, ExpireKey, id)
 	a = s.auctions.mut(id)
 	s.refundAward(a)
 	s.reduceReputation(a.Owner, a.Opened)
@@ -397,11 +397,11 @@ func (s *State) abandonAuction(id ID) {
 	a := s.auctions.mut(id)
 	switch a.Phase {
 	case PhaseCommit:
-		s.unschedule(a.biddingEnd(), ExpireAuctionClose, id)
+		s.unscheduleExpiry(a.biddingEnd(), ExpireAuctionClose, id)
 	case PhasePay:
-		s.unschedule(a.Deadline, ExpirePay, id)
+		s.unscheduleExpiry(a.Deadline, ExpirePay, id)
 	case PhaseAwarded:
-		s.unschedule(a.Deadline, ExpireKey, id)
+		s.unscheduleExpiry(a.Deadline, ExpireKey, id)
 		s.refundAward(a)
 	}
 	s.refundLosingBids(id)
@@ -413,9 +413,9 @@ func (s *State) endAuction(id ID, a *Auction, phase Phase) {
 	a.Phase = phase
 	a.Candidate = 0
 	s.devices.mut(a.Device).LiveAuction = ID{}
-	s.settleDeposit(id, a)
-	for _, bidder := range s.index.bidders[id] {
+	s.settleAuctionDeposit(id, a)
+	for _, bidder := range s.index.biddersByAuction[id] {
 		s.removeOpenObject(bidder)
 	}
-	s.retireAuction(id, a)
+	s.scheduleAuctionPruning(id, a)
 }

@@ -11,19 +11,19 @@ func (s *State) auctionOpen(p *AuctionOpen) Code {
 	if code := s.checkAuctionable(p.Device); code != OK {
 		return code
 	}
-	if code := s.checkWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
+	if code := s.checkAuctionWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
 		return code
 	}
-	terms, code := s.auctionTerms(*p, false)
+	terms, code := s.resolveAuctionTerms(*p, false)
 	if code == OK {
 		s.appendResultID(s.startAuction(&terms))
 	}
 	return code
 }
 
-// auctionTerms checks a requested auction against the terms of the device's owner, and returns the auction to start. If
-// atFloor is set, the reserve price becomes the owner's minimum price, which must not exceed p.Reserve.
-func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
+// resolveAuctionTerms checks a requested auction against the terms of the device's owner, and returns the auction to
+// start. If atFloor is set, the reserve price becomes the owner's minimum price, which must not exceed p.Reserve.
+func (s *State) resolveAuctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
 	d := s.devices.get(p.Device)
 	bound := s.usesRulesV5() && d.Owner != s.tx.Sender
 	if bound && (s.msUntil(p.CommitUntil) < cmp.Or(d.WindowMS, s.param(WMin)) || p.Mode == Bond && uint64(p.PayMS) < s.param(WMin)) {
@@ -58,17 +58,17 @@ func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
 	if s.devices.get(p.Device).Owner == requester {
 		return 0
 	}
-	return s.occupancyCost(s.msUntil(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.Position())), s.Position())
+	return s.occupancyCost(s.msUntil(s.latestBidderDeadline(p.Mode, p.RevealUntil, p.PayMS, s.Position())), s.Position())
 }
 
-// settleDeposit divides the deposit of the account that requested an auction, when the auction ends. The requester gets
-// a refund in these cases:
+// settleAuctionDeposit divides the deposit of the account that requested an auction, when the auction ends. The
+// requester gets a refund in these cases:
 //   - If its bid won, the refund is the price.
 //   - If its bid lost without a default, the refund is the amount of the bid.
 //   - If the auction was cancelled early, the refund is at least the occupancy cost of the unused time.
 //
 // The refund never exceeds the deposit. The device's owner gets the rest.
-func (s *State) settleDeposit(id ID, a *Auction) {
+func (s *State) settleAuctionDeposit(id ID, a *Auction) {
 	var refund uint64
 	if b := s.bids.get(partyKey{id, a.Requester}); b != nil && (b.State == BidWon || b.State == BidLost) {
 		refund = max(b.Amount, a.Reserve) // a cancelled bid may still be sealed
@@ -77,9 +77,9 @@ func (s *State) settleDeposit(id ID, a *Auction) {
 		}
 	}
 	if s.Now() < a.biddingEnd() {
-		refund = max(refund, s.occupancyCost(s.msUntil(s.latestEnd(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
+		refund = max(refund, s.occupancyCost(s.msUntil(s.latestBidderDeadline(a.Mode, a.RevealUntil, a.PayMS, a.Opened)), a.Opened))
 	}
-	s.unlock(a.Requester, PotBids, a.Deposit, a.Owner, a.Deposit-min(a.Deposit, refund))
+	s.unlockFunds(a.Requester, PotBids, a.Deposit, a.Owner, a.Deposit-min(a.Deposit, refund))
 	a.Deposit = 0
 }
 
@@ -103,7 +103,7 @@ func (s *State) checkAuctionable(device ID) Code {
 // is set by the owner, and defaults to GrantTerm. The argument "asked" is the requested term; 0 selects the maximum.
 // Version 1 of the rules accepts any term at the same price.
 func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64, code Code) {
-	if s.rules() < 2 {
+	if s.rulesVersion() < 2 {
 		return asked, d.MinPrice, OK
 	}
 	longest := d.Term
@@ -122,28 +122,28 @@ func (s *State) termAndMinPrice(d *Device, asked uint64) (term, minPrice uint64,
 // isBondSufficient reports whether the bond is at least the penalty that an unrevealed bid of the reserve price would
 // incur in the auction mode Full. A smaller bond would let bidders block a device with bids that they never pay.
 func (s *State) isBondSufficient(mode AuctionMode, bond, reserve uint64) bool {
-	return mode == Full || s.rules() < 2 || bond >= applyBasisPoints(reserve, s.param(NoRevealBps))
+	return mode == Full || s.rulesVersion() < 2 || bond >= applyBasisPoints(reserve, s.param(NoRevealBps))
 }
 
-// checkWindows checks that now < commitUntil < revealUntil. The reveal window must last at least WMin, so that a leader
-// cannot get honest bidders penalised by censoring their reveals. Since version 2 of the rules, the auction must also
-// end within AuctionMS. In bond mode, that limit includes the payment windows of all candidates.
-func (s *State) checkWindows(mode AuctionMode, commitUntil, revealUntil uint64, payMS uint32) Code {
+// checkAuctionWindows checks that now < commitUntil < revealUntil. The reveal window must last at least WMin, so that a
+// leader cannot get honest bidders penalised by censoring their reveals. Since version 2 of the rules, the auction must
+// also end within AuctionMS. In bond mode, that limit includes the payment windows of all candidates.
+func (s *State) checkAuctionWindows(mode AuctionMode, commitUntil, revealUntil uint64, payMS uint32) Code {
 	if s.Now() >= commitUntil || commitUntil >= revealUntil {
 		return ErrPhase
 	}
 	if revealUntil-commitUntil < s.param(WMin) {
 		return ErrWindowShort
 	}
-	if s.rules() >= 2 && s.latestEnd(mode, revealUntil, payMS, s.Position()) > addSat(s.Now(), s.param(AuctionMS)) {
+	if s.rulesVersion() >= 2 && s.latestBidderDeadline(mode, revealUntil, payMS, s.Position()) > addSat(s.Now(), s.param(AuctionMS)) {
 		return ErrLateEnd
 	}
 	return OK
 }
 
-// latestEnd returns the last possible deadline for an auction's bidders. That is revealUntil, plus the payment windows
-// of all candidates in bond mode.
-func (s *State) latestEnd(mode AuctionMode, revealUntil uint64, payMS uint32, opened uint64) uint64 {
+// latestBidderDeadline returns the last possible deadline for an auction's bidders. That is revealUntil, plus the
+// payment windows of all candidates in bond mode.
+func (s *State) latestBidderDeadline(mode AuctionMode, revealUntil uint64, payMS uint32, opened uint64) uint64 {
 	if mode == Bond {
 		return addSat(revealUntil, uint64(payMS)*s.paramAt(Cascade, opened))
 	}
@@ -153,7 +153,7 @@ func (s *State) latestEnd(mode AuctionMode, revealUntil uint64, payMS uint32, op
 func (s *State) startAuction(p *AuctionOpen) ID { return s.startAuctionFor(s.tx.Sender, p) }
 
 func (s *State) startAuctionFor(requester uint64, p *AuctionOpen) ID {
-	id := AuctionID(s.config.chain, p.Device, s.tx.Sender, s.tx.Nonce)
+	id := AuctionID(s.config.currentChainID, p.Device, s.tx.Sender, s.tx.Nonce)
 	d := s.devices.mut(p.Device)
 	d.LiveAuction = id
 	a := s.auctions.put(id, Auction{
@@ -161,12 +161,12 @@ func (s *State) startAuctionFor(requester uint64, p *AuctionOpen) ID {
 		Reserve: p.Reserve, Bond: p.Bond, Term: p.Term, CommitUntil: p.CommitUntil, RevealUntil: p.RevealUntil,
 		PayMS: p.PayMS, Opened: s.Position(), Deposit: s.auctionDeposit(requester, p),
 	})
-	s.lock(requester, PotBids, a.Deposit)
+	s.lockFunds(requester, PotBids, a.Deposit)
 	end := p.RevealUntil
 	if p.Kind == English {
 		end = p.CommitUntil
 	}
-	s.schedule(end, ExpireAuctionClose, id)
+	s.scheduleExpiry(end, ExpireAuctionClose, id)
 	return id
 }
 
@@ -180,7 +180,7 @@ func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 			return ErrLimit
 		}
 	}
-	if code := s.checkWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
+	if code := s.checkAuctionWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
 		return code
 	}
 	for _, device := range p.Devices {
@@ -190,7 +190,7 @@ func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 			Term: p.Term, CommitUntil: p.CommitUntil, RevealUntil: p.RevealUntil, PayMS: p.PayMS,
 		}
 		if code == OK {
-			terms, code = s.auctionTerms(terms, true)
+			terms, code = s.resolveAuctionTerms(terms, true)
 		}
 		if code == OK {
 			s.startAuction(&terms)

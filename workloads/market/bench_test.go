@@ -292,7 +292,7 @@ func BenchmarkDecode(b *testing.B) {
 	require.NoError(b, err)
 	b.ReportAllocs()
 	for range b.N {
-		if p, _ := s.parse(op, 1); p == nil {
+		if p, _ := s.parseTx(op, 1); p == nil {
 			b.Fatal("refused")
 		}
 	}

@@ -12,7 +12,9 @@ import (
 const bundleRulesVersion = 7
 
 // AcceptsBundles reports whether the ledger's rules execute bundles. Earlier rules answer a bundle with ErrEncoding.
-func (s *State) AcceptsBundles() bool { return s.restoreErr == nil && s.rules() >= bundleRulesVersion }
+func (s *State) AcceptsBundles() bool {
+	return s.restoreErr == nil && s.rulesVersion() >= bundleRulesVersion
+}
 
 // DecodeBundle returns the transactions of a bundle, for programs that read blocks. ok is false for a malformed bundle
 // and for any other operation.
@@ -41,7 +43,7 @@ func (s *State) applyBundle(transactions [][]byte, verify protocols.Verify, onRe
 	for i, tx := range transactions {
 		if i > 0 {
 			s.startBackgroundHashing()
-			s.journalStep = firstStep(s.version) + stepsPerTransaction*uint64(i)
+			s.journalStep = firstJournalStep(s.version) + stepsPerTransaction*uint64(i)
 			s.bundledTxCount.put(0, s.Position()-s.version+1)
 		}
 		result := s.applyTransaction(tx, verify)
@@ -61,6 +63,6 @@ const (
 	maxVersion = 1 << 50
 )
 
-// firstStep and lastStep delimit the undo-journal steps of the operation that produces the given version.
-func firstStep(version uint64) uint64 { return version * stepsPerOperation }
-func lastStep(version uint64) uint64  { return firstStep(version+1) - 1 }
+// firstJournalStep and lastJournalStep delimit the undo-journal steps of the operation that produces the given version.
+func firstJournalStep(version uint64) uint64 { return version * stepsPerOperation }
+func lastJournalStep(version uint64) uint64  { return firstJournalStep(version+1) - 1 }

@@ -34,7 +34,7 @@ type Watcher struct {
 // Changes calls w for each row that changed after the given version, which must not have been released. Rows are
 // reported table by table, in the order of their first change. An observer can thus see the effects of a ClockTick.
 // Most of these effects, such as expiries, have no transaction of their own.
-func (s *State) Changes(since uint64, w *Watcher) { s.changesAfter(lastStep(since), w) }
+func (s *State) Changes(since uint64, w *Watcher) { s.changesAfter(lastJournalStep(since), w) }
 
 // LastChanges is like [State.Changes], but covers only the last transaction. Call it from the callback of ApplyEach.
 func (s *State) LastChanges(w *Watcher) {
@@ -51,7 +51,7 @@ func (s *State) changesAfter(step uint64, w *Watcher) {
 	reportChanges(s.topics, step, w.Topic)
 	reportChanges(s.services, step, w.Service)
 	reportChanges(s.offers, step, partyKeyCallback(w.Offer))
-	reportChanges(s.verdicts, step, epochKeyCallback(w.Judgement))
+	reportChanges(s.judgements, step, epochKeyCallback(w.Judgement))
 	reportChanges(s.channels, step, w.Channel)
 	reportChanges(s.announcedFirmware, step, w.Announced)
 	reportChanges(s.installedFirmware, step, w.Installed)
@@ -77,7 +77,7 @@ func (s *State) Rows(w *Watcher) {
 	eachRow(s.topics, w.Topic)
 	eachRow(s.services, w.Service)
 	eachRow(s.offers, partyKeyCallback(w.Offer))
-	eachRow(s.verdicts, epochKeyCallback(w.Judgement))
+	eachRow(s.judgements, epochKeyCallback(w.Judgement))
 	eachRow(s.channels, w.Channel)
 	eachRow(s.announcedFirmware, w.Announced)
 	eachRow(s.installedFirmware, w.Installed)

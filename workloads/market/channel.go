@@ -21,12 +21,12 @@ func (s *State) channelOpen(p *ChannelOpen) Code {
 	if s.isAtOpenObjectLimit(payer) {
 		return ErrLimit
 	}
-	id := ChannelID(s.config.chain, payer, p.Payee, s.tx.Nonce)
+	id := ChannelID(s.config.currentChainID, payer, p.Payee, s.tx.Nonce)
 	s.debit(payer, p.Deposit)
 	s.creditPot(PotChannels, p.Deposit)
 	s.addOpenObject(payer)
 	v := Channel{Payer: payer, Payee: p.Payee, Deposit: p.Deposit, SettleMS: p.SettleMS, State: ChannelOpened}
-	v.Price, v.Owner = p.Price, s.deviceOwner(p.Payee)
+	v.Price, v.Owner = p.Price, s.ownerOfDeviceAccount(p.Payee)
 	if a := s.accounts.get(payer); a.Keys != nil && a.Keys.First != (Key{}) {
 		v.PayerKey = a.Key
 	}
@@ -58,7 +58,7 @@ func (p *ChannelClaim) appendInnerChecks(s *State, dst []protocols.SigCheck) []p
 	}
 	sig := append([]byte(nil), p.PayerSig[:]...)
 	return append(dst, protocols.SigCheck{
-		Key: s.promiseKey(v), Message: PromiseMessage(s.config.chain, p.Channel, p.Cum), Signature: sig,
+		Key: s.promiseKey(v), Message: PromiseMessage(s.config.currentChainID, p.Channel, p.Cum), Signature: sig,
 	})
 }
 
@@ -75,7 +75,7 @@ func (s *State) channelClaim(p *ChannelClaim) Code {
 	}
 	owner := v.Owner
 	if owner == 0 { // no owner is recorded if the channel predates the device or version 6 of the rules
-		owner = s.deviceOwner(v.Payee)
+		owner = s.ownerOfDeviceAccount(v.Payee)
 	}
 	final := owner == 0 || owner == s.tx.Sender || p.Cum >= v.Deposit
 	switch {
@@ -123,7 +123,7 @@ func (s *State) startSettling(id ID) {
 	v := s.channels.mut(id)
 	v.State = ChannelSettling
 	v.Until = addSat(s.Now(), v.SettleMS)
-	s.schedule(v.Until, ExpireChannelSettle, id)
+	s.scheduleExpiry(v.Until, ExpireChannelSettle, id)
 }
 
 func (s *State) channelSettle(p *ChannelSettle) Code {
@@ -138,8 +138,8 @@ func (s *State) channelSettle(p *ChannelSettle) Code {
 	return OK
 }
 
-// settleChannel performs a ChannelSettle for the expiry queue.
-func (s *State) settleChannel(id ID) {
+// onSettlementDeadline performs a ChannelSettle for the expiry queue.
+func (s *State) onSettlementDeadline(id ID) {
 	if v := s.channels.get(id); v != nil && v.State == ChannelSettling && s.Now() >= v.Until {
 		s.closeChannel(id, 0)
 	}
@@ -149,7 +149,7 @@ func (s *State) settleChannel(id ID) {
 func (s *State) closeChannel(id ID, toPayee uint64) {
 	v := s.channels.mut(id)
 	if v.State == ChannelSettling {
-		s.unschedule(v.Until, ExpireChannelSettle, id)
+		s.unscheduleExpiry(v.Until, ExpireChannelSettle, id)
 	}
 	v.State = ChannelClosed
 	toPayee = max(toPayee, v.Claimed)
@@ -158,7 +158,7 @@ func (s *State) closeChannel(id ID, toPayee uint64) {
 	s.credit(cmp.Or(v.Owner, v.Payee), toPayee)
 	s.credit(v.Payer, v.Deposit-toPayee)
 	s.removeOpenObject(v.Payer)
-	s.schedule(addSat(s.Now(), s.param(TRetain)), ExpirePrune, id)
+	s.scheduleExpiry(addSat(s.Now(), s.param(TRetain)), ExpirePrune, id)
 }
 
 // Promise is an off-ledger payment: the payer's signed statement that it owes a total of Cum on a channel.
@@ -171,7 +171,7 @@ type Promise struct {
 // PromiseSize is the wire size of a promise in bytes.
 const PromiseSize = 16 + 8 + 64
 
-// SignPromise makes a promise with the payer's seed.
+// SignPromise returns a promise signed with the payer's private key, which is derived from seed.
 func SignPromise(scheme protocols.AppScheme, seed [32]byte, chain uint32, channel ID, cum uint64) Promise {
 	return Promise{channel, cum, Sig(scheme.Sign(seed, PromiseMessage(chain, channel, cum)))}
 }

@@ -43,13 +43,13 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 	case s.isAtOpenObjectLimit(driver):
 		return ErrLimit
 	}
-	id := SessionID(s.config.chain, driver, s.tx.Nonce)
-	s.lock(driver, PotSessions, p.MaxCost)
+	id := SessionID(s.config.currentChainID, driver, s.tx.Nonce)
+	s.lockFunds(driver, PotSessions, p.MaxCost)
 	v := s.sessions.put(id, Session{
 		Station: p.Station, Connector: p.Connector, Driver: driver, Operator: d.Owner, Tariff: *tariff, Opened: s.Position(), State: SessionReserved, MaxCost: p.MaxCost,
 		NoShowFee: s.noShowFee(tariff, p.Expires),
 	})
-	s.reschedule(&v.Due, p.Expires, ExpireSession, id)
+	s.rescheduleExpiry(&v.Due, p.Expires, ExpireSession, id)
 	s.appendResultID(id)
 	return OK
 }
@@ -84,7 +84,7 @@ func (s *State) sessionStart(p *SessionStart) Code {
 	}
 	v = s.sessions.mut(p.Session)
 	v.State, v.StartWh, v.StartTime, v.NoShowFee = SessionActive, p.MeterWh, p.Time, 0
-	s.reschedule(&v.Due, addSat(s.Now(), addSat(s.paramAt(SessionMS, v.Opened), s.paramAt(EVDispute, v.Opened))), ExpireSession, p.Session)
+	s.rescheduleExpiry(&v.Due, addSat(s.Now(), addSat(s.paramAt(SessionMS, v.Opened), s.paramAt(EVDispute, v.Opened))), ExpireSession, p.Session)
 	return OK
 }
 
@@ -93,7 +93,7 @@ func (s *State) sessionStop(p *SessionStop) Code {
 	if v == nil || v.State != SessionActive && v.State != SessionStopped || s.Now() >= v.Due {
 		return ErrSessionState
 	}
-	other, stopped := s.signerIn(RoleCounterparty), v.State == SessionStopped
+	other, stopped := s.signerWithRole(RoleCounterparty), v.State == SessionStopped
 	confirms := stopped && s.tx.Sender == v.Driver && p.MeterWh == v.StopWh && p.Time == v.StopTime && p.RecordHash == v.RecordHash
 	agreed := confirms || other == v.Driver
 	switch {
@@ -112,7 +112,7 @@ func (s *State) sessionStop(p *SessionStop) Code {
 	if agreed {
 		s.endSession(p.Session)
 	} else {
-		s.reschedule(&v.Due, addSat(s.Now(), s.paramAt(EVDispute, v.Opened)), ExpireSession, p.Session)
+		s.rescheduleExpiry(&v.Due, addSat(s.Now(), s.paramAt(EVDispute, v.Opened)), ExpireSession, p.Session)
 	}
 	return OK
 }
@@ -137,8 +137,8 @@ func (s *State) endSession(id ID) {
 		next.NoShowFee = 0
 	}
 	v := s.sessions.replace(id, next)
-	s.unlock(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost+v.NoShowFee)
-	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
+	s.unlockFunds(v.Driver, PotSessions, v.MaxCost, v.Operator, v.Cost+v.NoShowFee)
+	s.rescheduleExpiry(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
 }
 
 // onSessionDeadline handles a session's entry in the expiry queue: it ends a live session, and prunes a session that

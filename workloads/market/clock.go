@@ -17,7 +17,7 @@ func (p *ClockTick) appendInnerChecks(s *State, dst []protocols.SigCheck) []prot
 		r := &p.Reports[i]
 		if v, ok := s.seat(r.Replica); ok {
 			sig := append([]byte(nil), r.Sig[:]...)
-			dst = append(dst, protocols.SigCheck{Key: v.Key, Message: ClockMessage(s.config.chain, s.tx.Nonce, r.Time), Signature: sig})
+			dst = append(dst, protocols.SigCheck{Key: v.Key, Message: ClockMessage(s.config.currentChainID, s.tx.Nonce, r.Time), Signature: sig})
 		}
 	}
 	return dst
@@ -39,7 +39,7 @@ func (s *State) clockTick(p *ClockTick) Code {
 	for i := range p.Reports {
 		r := &p.Reports[i]
 		if v, ok := s.seat(r.Replica); ok && s.verifyInnerSignature(v.Key,
-			ClockMessage(s.config.chain, s.tx.Nonce, r.Time), r.Sig) {
+			ClockMessage(s.config.currentChainID, s.tx.Nonce, r.Time), r.Sig) {
 			times = append(times, r.Time)
 		}
 	}
@@ -60,22 +60,22 @@ func (s *State) clockTick(p *ClockTick) Code {
 	return OK
 }
 
-// schedule puts an action into the expiry queue.
-func (s *State) schedule(deadline uint64, kind ExpiryKind, id ID) {
-	s.expiry.put(expiryKey{deadline, kind, id}, struct{}{})
+// scheduleExpiry puts an action into the expiry queue.
+func (s *State) scheduleExpiry(deadline uint64, kind ExpiryKind, id ID) {
+	s.expiryEntries.put(expiryKey{deadline, kind, id}, struct{}{})
 }
 
-// unschedule removes an action from the expiry queue.
-func (s *State) unschedule(deadline uint64, kind ExpiryKind, id ID) {
-	s.expiry.del(expiryKey{deadline, kind, id})
+// unscheduleExpiry removes an action from the expiry queue.
+func (s *State) unscheduleExpiry(deadline uint64, kind ExpiryKind, id ID) {
+	s.expiryEntries.del(expiryKey{deadline, kind, id})
 }
 
-// reschedule moves a tier 2 object's only entry in the expiry queue to a new deadline. The argument "due" points to the
-// object's deadline field, which is updated too.
-func (s *State) reschedule(due *uint64, to uint64, kind ExpiryKind, id ID) {
-	s.unschedule(*due, kind, id)
+// rescheduleExpiry moves a tier 2 object's only entry in the expiry queue to a new deadline. The argument "due" points
+// to the object's deadline field, which is updated too.
+func (s *State) rescheduleExpiry(due *uint64, to uint64, kind ExpiryKind, id ID) {
+	s.unscheduleExpiry(*due, kind, id)
 	*due = to
-	s.schedule(to, kind, id)
+	s.scheduleExpiry(to, kind, id)
 }
 
 // runDueActions executes the entries of the expiry queue whose deadlines have passed, in the order (deadline, kind,
@@ -87,30 +87,30 @@ func (s *State) runDueActions() {
 		if !ok || k.deadline > now {
 			return
 		}
-		s.expiry.del(k)
+		s.expiryEntries.del(k)
 		switch k.kind {
 		case ExpireAuctionClose:
-			s.closeAuction(k.id)
+			s.tryCloseBidding(k.id)
 		case ExpirePay:
 			s.forfeitCandidateBond(k.id)
 		case ExpireKey:
-			s.cancelAward(k.id)
+			s.tryCancelAward(k.id)
 		case ExpireVerdict:
 			s.expireVerdict(k.id, k.deadline)
 		case ExpireServiceEpoch:
 			s.advanceServiceEpoch(k.id, k.deadline)
 		case ExpireChannelSettle:
-			s.settleChannel(k.id)
+			s.onSettlementDeadline(k.id)
 		case ExpireUnbonding:
-			if acc, ok := accountOfID(k.id); ok {
-				s.unbond(acc)
+			if acc, ok := accountOfExpiryID(k.id); ok {
+				s.releaseUnbondedStake(acc)
 			} else {
-				s.unlockOffers(k.id, k.deadline)
+				s.unlockOfferStakes(k.id, k.deadline)
 			}
 		case ExpireBeaconEpoch:
 			s.endBeaconEpoch(k.deadline)
 		case ExpirePrune:
-			s.prune(k.id)
+			s.pruneClosedObject(k.id)
 		case ExpireSession:
 			s.onSessionDeadline(k.id)
 		case ExpireSlot:
@@ -122,16 +122,16 @@ func (s *State) runDueActions() {
 		case ExpireCover:
 			s.onPolicyDeadline(k.id)
 		case ExpireRekey:
-			if acc, ok := accountOfID(k.id); ok {
+			if acc, ok := accountOfExpiryID(k.id); ok {
 				s.applyPendingKey(acc)
 			}
 		}
 	}
 }
 
-// prune deletes a closed channel, auction or service. This is safe because ids are never reused, and grants and
-// ownership chains do not depend on these rows.
-func (s *State) prune(id ID) {
+// pruneClosedObject deletes a closed channel, auction or service. This is safe because ids are never reused, and grants
+// and ownership chains do not depend on these rows.
+func (s *State) pruneClosedObject(id ID) {
 	s.channels.del(id)
 	if s.auctions.get(id) != nil {
 		s.pruneAuction(id)
@@ -218,7 +218,7 @@ func (s *State) endBeaconEpoch(deadline uint64) {
 	c.Epoch += uint32(skipped) + 1
 	c.EpochAt = addSat(deadline, addSat(mulSat(skipped, length), length))
 	c.Reveals = 0
-	s.schedule(c.EpochAt, ExpireBeaconEpoch, ID{})
+	s.scheduleExpiry(c.EpochAt, ExpireBeaconEpoch, ID{})
 
 	if n := uint64(len(seats)); n > 0 {
 		fees := s.Pot(Fees)

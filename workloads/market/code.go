@@ -12,7 +12,7 @@ import (
 type Code uint16
 
 // Result codes. Codes 101 to 109 and 112 reject the envelope: nothing changes, not even the nonce. With any other error
-// code, the transaction's handler rejected it: only the nonce and the fee are consumed.
+// code, the transaction was rejected by its handler: only the nonce and the fee are consumed.
 const (
 	OK Code = 0
 

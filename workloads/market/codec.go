@@ -212,8 +212,8 @@ func (c *codec) hasV6Fields(nonzero bool, earlier int) bool {
 // hasV7Fields is like hasV6Fields, but for the fields of version 7. They follow the fields of version 6.
 func (c *codec) hasV7Fields(nonzero bool) bool { return !c.beforeV7 && c.hasV6Fields(nonzero, 0) }
 
-// require rejects an encoding that is not canonical.
-func (c *codec) require(canonical bool) {
+// requireCanonical rejects an encoding that is not canonical.
+func (c *codec) requireCanonical(canonical bool) {
 	if !canonical {
 		c.fail()
 	}

@@ -41,13 +41,13 @@ func (v *Seat) encodeOrDecode(c *codec) {
 
 // committeeHeader is the row that identifies the current committee.
 type committeeHeader struct {
-	chain uint32
-	epoch uint64
-	f     uint16
+	chainID uint32
+	epoch   uint64
+	f       uint16
 }
 
 func (v *committeeHeader) encodeOrDecode(c *codec) {
-	c.u32(&v.chain)
+	c.u32(&v.chainID)
 	c.u64(&v.epoch)
 	c.u16(&v.f)
 }
@@ -63,13 +63,13 @@ func (s *State) DueCommittee() *Committee {
 	if c == nil || s.restoreErr != nil {
 		return nil
 	}
-	if now := s.committeeHeader.get(0); now != nil && now.chain == s.config.chain && now.epoch >= c.Epoch {
+	if now := s.committeeHeader.get(0); now != nil && now.chainID == s.config.currentChainID && now.epoch >= c.Epoch {
 		return nil
 	}
 	return c
 }
 
-// installCommittee installs a committee.
+// installCommittee writes a committee to the state.
 func (s *State) installCommittee(c *Committee) {
 	for _, old := range s.Seats() {
 		at := slices.IndexFunc(c.Seats, func(v Seat) bool { return v.Replica == old.Replica })
@@ -83,8 +83,8 @@ func (s *State) installCommittee(c *Committee) {
 	for _, v := range c.Seats {
 		s.validatorSeats.put(v.Replica, v)
 	}
-	s.committeeHeader.put(0, committeeHeader{s.config.chain, c.Epoch, uint16(c.F)})
-	if to := uint64(min(c.Rules, maxRules)); to > s.rules() {
+	s.committeeHeader.put(0, committeeHeader{s.config.currentChainID, c.Epoch, uint16(c.F)})
+	if to := uint64(min(c.Rules, maxRulesVersion)); to > s.rulesVersion() {
 		s.params.put(paramKey{RulesVersion, s.Position()}, to)
 	}
 	s.recountReveals()
@@ -115,7 +115,7 @@ func (s *State) Seats() []Seat {
 		}
 		return list
 	}
-	for i := range s.config.replicas {
+	for i := range s.config.replicaAccounts {
 		v, _ := s.seat(uint16(i))
 		list = append(list, v)
 	}
@@ -127,10 +127,10 @@ func (s *State) seat(replica uint16) (v Seat, ok bool) {
 	if v := s.validatorSeats.get(replica); v != nil {
 		return *v, true
 	}
-	if s.Seated() || int(replica) >= len(s.config.replicas) {
+	if s.Seated() || int(replica) >= len(s.config.replicaAccounts) {
 		return v, false
 	}
-	account := s.config.replicas[replica]
+	account := s.config.replicaAccounts[replica]
 	return Seat{replica, s.accounts.get(account).Key, account}, true
 }
 

@@ -144,9 +144,9 @@ func TestRulesAreRaised(t *testing.T) {
 		for i := range 2000 {
 			if i == 700 {
 				raise := committeeOf(1, 1, 0, 1, 2, 3)
-				raise.Rules = maxRules
+				raise.Rules = maxRulesVersion
 				c.installCommittee(raise)
-				require.EqualValues(t, maxRules, c.s.rules())
+				require.EqualValues(t, maxRulesVersion, c.s.rulesVersion())
 			}
 			c.lastResult = c.s.Apply(c.next(), c.verify)
 			require.NoError(t, Check(c.s), "seed %d, transaction %d", seed, i)

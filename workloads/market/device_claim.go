@@ -51,7 +51,7 @@ func (p *DeviceClaim) appendInnerChecks(s *State, dst []protocols.SigCheck) []pr
 	}
 	maker, _ := read(s.accounts, m.OEM)
 	return append(dst, protocols.SigCheck{
-		Key: maker.Key, Message: DeviceCertificateMessage(s.config.chain, p.Model, p.DeviceKey),
+		Key: maker.Key, Message: DeviceCertificateMessage(s.config.currentChainID, p.Model, p.DeviceKey),
 		Signature: slices.Clone(p.Certificate[:]),
 	})
 }

@@ -59,9 +59,9 @@ func (s *State) deviceKeyTaken(key Key) bool {
 	return current || s.devices.get(DeviceID(key)) != nil
 }
 
-// deviceOwner finds the device that has the same key as the account, and returns the device's owner. It returns 0 if
-// there is no such device, or if the ledger's rules are older than rules version 6.
-func (s *State) deviceOwner(account uint64) uint64 {
+// ownerOfDeviceAccount finds the device that has the same key as the account, and returns the device's owner. It
+// returns 0 if there is no such device, or if the ledger's rules are older than rules version 6.
+func (s *State) ownerOfDeviceAccount(account uint64) uint64 {
 	if a := s.accounts.get(account); a != nil && s.usesRulesV6() {
 		if id, ok := s.DeviceOf(a.Key); ok {
 			return s.devices.get(id).Owner
@@ -74,13 +74,13 @@ func (s *State) deviceOwner(account uint64) uint64 {
 // device's key. An account with roles other than Meter and DeviceRole does not qualify, so that the sale of a device
 // never transfers a privileged role or a stake.
 func (s *State) belongsToDevice(account uint64) bool {
-	owner := s.deviceOwner(account)
+	owner := s.ownerOfDeviceAccount(account)
 	return owner != 0 && owner != account && s.accounts.get(account).Roles&^(Meter|DeviceRole) == 0
 }
 
-// trustsKey reports whether the device's key is unchanged since the insurance policy was opened. Without this check, an
-// insured owner could install its own key and report a false loss.
-func (v *Cover) trustsKey(d *Device) bool { return d.Rekeyed <= v.Opened }
+// isDeviceKeyUnchanged reports whether the device's key is unchanged since the insurance policy was opened. Without
+// this check, an insured owner could install its own key and report a false loss.
+func (v *Cover) isDeviceKeyUnchanged(d *Device) bool { return d.Rekeyed <= v.Opened }
 
 // encodeOrDecodeOptional handles the fields added since version 5 of the rules. If Rekeyed is nonzero, WindowMS and
 // Gateway are written even if they are zero.

@@ -50,9 +50,9 @@
 // Registrars, the accounts that open other accounts, cannot grant the roles REPLICA and ADMIN (111). That would
 // undermine the m-of-n administrator quorum.
 //
-// Outages. From version 6 of the rules, ledger time stands still during a gap between ticks (pause.go), so no other
-// rule needs to know about outages. The one exception is the timestamp of a device's reading. It is bounded by the wall
-// clock instead of ledger time, because devices may follow the wall clock.
+// Outages. From version 6 of the rules, ledger time pauses during a long gap between ticks (pause.go), so no other rule
+// has to handle outages. The one exception is the timestamp of a device's reading. That timestamp is bounded by the
+// wall clock instead of ledger time, because devices may follow the wall clock.
 //
 // Beacon. Replicas commit to a value in one beacon epoch and reveal it in the next. A replica has no commitment when it
 // first takes part, or after it missed an epoch. It then reveals zero and only commits. If the clock jumps over several
@@ -77,8 +77,8 @@
 //   - ReadingAppend by an unauthorised account gives 111.
 //   - Readings and purchases on a revoked device give 207.
 //
-// Services. A client posts a service, and providers make offers, which they back with a stake. The service runs in
-// periods called epochs, each of which gets one verdict. A panel is the set of accounts that vote on a verdict.
+// Services. A client posts a service, and providers make offers, each backed by a stake. The service runs in periods
+// called epochs, each of which gets one verdict. A panel is the set of accounts that vote on a verdict.
 //
 //   - Epoch 0 begins at the first epoch boundary at which there is a provider. A service of k epochs waits for at most
 //     k boundaries. Without a provider, it then ends and returns its budget.
@@ -131,9 +131,9 @@
 // it.
 //
 // Version 4 adds tier 2. Each object of tier 2 has at most one entry in the expiry queue. These entries have their own
-// kinds, because senders choose the ids of parcels and could reuse a channel's id. The money that is locked for objects
-// is held in balances called pots. The pots of tier 2 have no row until they first hold funds, so upgrading a ledger
-// changes only one row.
+// kinds (ExpiryKind), because a sender chooses a parcel's ID and could pick the ID of a channel. The money that is
+// locked for objects is held in balances called pots. The pots of tier 2 have no row until they first hold funds, so
+// upgrading a ledger changes only one row.
 //
 // Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions
 // use the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
@@ -157,6 +157,6 @@
 // The difference is stored in a row that the root covers, so a forged snapshot cannot shift positions.
 //
 // Version 7 also changes the rules for services that are posted under that version. service_queue.go chooses the
-// providers. service_hold.go has the hold cost, the fines and the unlocking of stake. Finally, federation.go connects
-// version 7 to the rules for payments between ledgers.
+// providers. service_hold.go has the hold cost, the fines and the unlocking of stake. Finally, version 7 adds payments
+// between ledgers; see federation.go.
 package market

@@ -19,7 +19,7 @@ type randomStream struct {
 	off   int
 }
 
-func newStream(seed Hash) *randomStream {
+func newRandomStream(seed Hash) *randomStream {
 	s := &randomStream{off: 32}
 	copy(s.block[:], seed[:])
 	return s
@@ -51,7 +51,7 @@ func (s *randomStream) uniformBelow(m uint64) uint64 {
 // their indices in the order drawn. If k exceeds n, it returns all n indices.
 func Sample(service ID, epoch uint32, beacon Hash, n, k uint32) []uint32 {
 	seed := newPreimage(domainSample).bytes(service[:]).u32(epoch).bytes(beacon[:]).hash()
-	st := newStream(seed)
+	st := newRandomStream(seed)
 	k = min(k, n)
 	out := make([]uint32, 0, k)
 	// The shuffled array starts as 0..n-1, so only the swapped positions need to be stored.
@@ -110,7 +110,7 @@ func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []ui
 	m := int(s.paramAt(PanelSize, v.Opened))
 	freshSeats := m / 3
 	beacon := s.clock.get(0).Beacon
-	st := newStream(newPreimage(domainPanel).bytes(id[:]).u32(epoch).bytes(beacon[:]).hash())
+	st := newRandomStream(newPreimage(domainPanel).bytes(id[:]).u32(epoch).bytes(beacon[:]).hash())
 	var panel []uint64
 	for len(panel) < m {
 		if freshSeats == 0 {

@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	// MaxTraders is the maximum number of accounts with orders in one slot. It bounds the time to clear the slot.
+	// MaxTraders is the maximum number of accounts with orders in one slot. It bounds the time needed to run the slot's
+	// auction (clearing).
 	MaxTraders = 1 << 16
 	// orderRetentionMS is how long a slot's orders are retained after clearing. Meters may report during this time.
 	orderRetentionMS = dayMS
-	// orderPruneBatch is the maximum number of orders that are pruned per entry of the expiry queue.
-	orderPruneBatch = 1024
+	// orderPruneBatchSize is the maximum number of orders that are pruned per entry of the expiry queue.
+	orderPruneBatchSize = 1024
 )
 
 // costRoundedUp and costRoundedDown return the cost of wh watt-hours at a price per kWh.
@@ -35,16 +36,16 @@ func (s *State) slotOpen(p *SlotOpen) Code {
 		return ErrLimit
 	}
 	s.addOpenObject(s.tx.Sender)
-	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened, Opened: s.positionSinceV5()})
-	s.reschedule(&v.Due, p.Gate, ExpireSlot, id)
+	v := s.slots.put(id, Slot{Operator: s.tx.Sender, Gate: p.Gate, Floor: p.Floor, Cap: p.Cap, State: SlotOpened, Opened: s.positionOrZeroBeforeV5()})
+	s.rescheduleExpiry(&v.Due, p.Gate, ExpireSlot, id)
 	return OK
 }
 
 // senderMayOperate reports whether the sender may open a slot in an energy market. The market must have no slots, or
 // already have a slot that the sender opened. By choosing a market, traders thus also choose its operator.
 func (s *State) senderMayOperate(market uint32) bool {
-	_, found := slices.BinarySearch(s.index.operators[market], s.tx.Sender)
-	return found || len(s.index.operators[market]) == 0
+	_, found := slices.BinarySearch(s.index.operatorsByMarket[market], s.tx.Sender)
+	return found || len(s.index.operatorsByMarket[market]) == 0
 }
 
 // collateral returns the charge for a shortfall of wh watt-hours. Slots from before rules version 5 require no
@@ -102,7 +103,7 @@ func (s *State) slotClear(p *SlotClear) Code {
 
 // clearSlot runs the uniform-price double auction of a slot.
 func (s *State) clearSlot(id ID) {
-	traders := s.index.traders[id]
+	traders := s.index.tradersBySlot[id]
 	orders := make([]*Order, len(traders))
 	var buys, sells []*Limit
 	for i, acc := range traders {
@@ -117,7 +118,7 @@ func (s *State) clearSlot(id ID) {
 	}
 	v := s.slots.mut(id)
 	v.State = SlotCleared
-	v.MatchedWh, v.Price = match(rankOrders(buys, Buy), rankOrders(sells, Sell))
+	v.MatchedWh, v.Price = matchOrders(rankOrders(buys, Buy), rankOrders(sells, Sell))
 	var locked, paid, earned uint64
 	for i, o := range orders {
 		o.Buy.Amount, o.Sell.Amount = costRoundedUp(uint64(o.Buy.FilledWh), v.Price), costRoundedDown(uint64(o.Sell.FilledWh), v.Price)
@@ -132,7 +133,7 @@ func (s *State) clearSlot(id ID) {
 	s.debitPot(PotOrders, locked)
 	s.creditPot(Kitty, v.Residue)
 	s.removeOpenObject(v.Operator)
-	s.reschedule(&v.Due, addSat(s.Now(), min(s.param(TRetain), orderRetentionMS)), ExpireSlot, id)
+	s.rescheduleExpiry(&v.Due, addSat(s.Now(), min(s.param(TRetain), orderRetentionMS)), ExpireSlot, id)
 }
 
 func (s *State) releaseCollateral(seller uint64, o *Order, amount uint64) {
@@ -159,9 +160,9 @@ func rankOrders(orders []*Limit, side Side) []*Limit {
 	return out
 }
 
-// match fills the buy and sell orders, in ranked order, as long as the buy price is at least the sell price. The
+// matchOrders fills the buy and sell orders, in ranked order, as long as the buy price is at least the sell price. The
 // clearing price is the midpoint of the prices of the last matched pair.
-func match(buys, sells []*Limit) (wh uint64, price uint32) {
+func matchOrders(buys, sells []*Limit) (wh uint64, price uint32) {
 	for len(buys) > 0 && len(sells) > 0 && buys[0].Price >= sells[0].Price {
 		b, s := buys[0], sells[0]
 		n := min(b.Wh-b.FilledWh, s.Wh-s.FilledWh)
@@ -239,7 +240,7 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 // batch per tick, and finally delete the slot.
 func (s *State) onSlotDeadline(id ID) {
 	v := s.slots.get(id)
-	traders := s.index.traders[id]
+	traders := s.index.tradersBySlot[id]
 	switch {
 	case v == nil:
 	case v.State == SlotOpened:
@@ -247,18 +248,18 @@ func (s *State) onSlotDeadline(id ID) {
 	case v.State == SlotArchived && len(traders) == 0:
 		s.slots.del(id)
 	default:
-		for _, acc := range slices.Clone(traders[:min(len(traders), orderPruneBatch)]) {
+		for _, acc := range slices.Clone(traders[:min(len(traders), orderPruneBatchSize)]) {
 			forfeit := s.orders.get(partyKey{id, acc}).Collateral // nonzero if the seller's meter never reported
 			s.debitPot(PotOrders, forfeit)
 			s.creditPot(Kitty, forfeit)
 			s.orders.del(partyKey{id, acc})
 		}
 		next := addSat(s.Now(), 1)
-		if len(traders) <= orderPruneBatch {
+		if len(traders) <= orderPruneBatchSize {
 			next = max(next, addSat(v.Gate, s.param(TRetain)))
 		}
 		v = s.slots.mut(id)
 		v.State = SlotArchived
-		s.reschedule(&v.Due, next, ExpireSlot, id)
+		s.rescheduleExpiry(&v.Due, next, ExpireSlot, id)
 	}
 }

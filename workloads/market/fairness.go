@@ -6,7 +6,7 @@ package market
 // signs the terms of each payment. The package comment lists them.
 const rulesV5 = 5
 
-func (s *State) usesRulesV5() bool { return s.rules() >= rulesV5 }
+func (s *State) usesRulesV5() bool { return s.rulesVersion() >= rulesV5 }
 
 // usesRulesV5At reports whether rules version 5 applies to an object that was opened at the given position (see
 // State.Position). Older objects keep their terms.
@@ -18,7 +18,7 @@ func (s *State) usesRulesV5At(opened uint64) bool {
 // time during outages, and the replacement of device keys.
 const rulesV6 = 6
 
-func (s *State) usesRulesV6() bool { return s.rules() >= rulesV6 }
+func (s *State) usesRulesV6() bool { return s.rulesVersion() >= rulesV6 }
 
 // usesRulesV6At reports whether rules version 6 applies to an object that was opened at the given position (see
 // State.Position).
@@ -36,9 +36,9 @@ func (s *State) usesOfferQueue(v *Service) bool {
 	return v.Opened != 0 && s.paramAt(RulesVersion, v.Opened) >= offerQueueVersion
 }
 
-// positionSinceV5 returns the current transaction's position, or 0 before version 5 of the rules. It supplies the field
-// Opened of the record types that gained this field in version 5.
-func (s *State) positionSinceV5() uint64 {
+// positionOrZeroBeforeV5 returns the current transaction's position, or 0 before version 5 of the rules. The result is
+// the value for the field Opened in the record types that gained this field in version 5.
+func (s *State) positionOrZeroBeforeV5() uint64 {
 	if !s.usesRulesV5() {
 		return 0
 	}

@@ -77,7 +77,7 @@ func (s *State) unclaimedPay(p *UnclaimedPay) Code {
 // isRelayed reports whether op is a message relayed from another ledger (UPDATE or DELIVER), and the ledger's rules
 // accept such messages.
 func (s *State) isRelayed(op []byte) bool {
-	return federation.IsOperation(op) && s.rules() >= federationRulesVersion
+	return federation.IsOperation(op) && s.rulesVersion() >= federationRulesVersion
 }
 
 func (s *State) applyRelayed(op []byte, verify protocols.Verify) Code {
@@ -113,7 +113,7 @@ func (s *State) supply() uint64 {
 	return federation.Supply(federationLedger{s}) - federation.Held(federationLedger{s})
 }
 
-func (c *checker) checkStreams() {
+func (c *invariantChecker) checkStreams() {
 	onPending := func(account uint64) { c.countOpenObject(account, "remote payment") }
 	if err := federation.Check(federationLedger{c.s}, len(c.s.packets.rows), onPending); err != nil {
 		c.fail("streams: %v", err)

@@ -17,7 +17,7 @@ func (s *State) Federation() federation.View { return federationLedger{s} }
 // federationLedger adapts a State to the interface federation.Ledger.
 type federationLedger struct{ s *State }
 
-func (f federationLedger) Chain() uint32                                { return f.s.config.chain }
+func (f federationLedger) Chain() uint32                                { return f.s.config.currentChainID }
 func (f federationLedger) GenesisSupply() uint64                        { return f.s.config.supply }
 func (f federationLedger) Peers() []federation.Pair                     { return f.s.index.peers }
 func (f federationLedger) Peer(k federation.Pair) *federation.Peer      { return f.s.peers.get(k) }
@@ -83,6 +83,6 @@ func (c *codec) fixedSizeRecord(v fixedRecord, size int) {
 	if c.isEncoding {
 		c.b = v.Append(c.b)
 	} else {
-		c.require(v.Decode(c.take(size)))
+		c.requireCanonical(v.Decode(c.take(size)))
 	}
 }

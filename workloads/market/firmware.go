@@ -39,7 +39,7 @@ func (s *State) featureUnlock(p *FeatureUnlock) Code {
 	if d == nil {
 		return ErrDeviceUnknown
 	}
-	sender, other := s.tx.Sender, s.signerIn(RoleCounterparty)
+	sender, other := s.tx.Sender, s.signerWithRole(RoleCounterparty)
 	owner, maker := d.Owner == sender || d.Owner == other, d.OEM == sender || d.OEM == other
 	switch {
 	case !owner && !maker, p.Price > 0 && !(owner && maker):

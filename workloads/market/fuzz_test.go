@@ -15,7 +15,7 @@ import (
 // FuzzDecodeTx checks that a decoded transaction re-encodes to the same bytes, and that no input causes a panic, even
 // if all signatures are accepted.
 func FuzzDecodeTx(f *testing.F) {
-	c := newTxGenerator(testWithRules{f, maxRules}, 1)
+	c := newTxGenerator(testWithRules{f, maxRulesVersion}, 1)
 	seen := make(map[[2]byte]bool)
 	for range 10_000 { // seed one valid transaction per type and payload length, to cover the optional fields
 		op := c.next()
@@ -26,7 +26,7 @@ func FuzzDecodeTx(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, op []byte) {
 		x, p, err := DecodeTx(op)
-		s, nerr := New(generatorGenesis(maxRules))
+		s, nerr := New(generatorGenesis(maxRulesVersion))
 		require.NoError(t, nerr)
 		if _, isBundle := DecodeBundle(op); isBundle || bytes.HasPrefix(op, []byte(domainRead)) {
 			require.Error(t, err)
@@ -62,7 +62,7 @@ func FuzzDecodeTx(f *testing.F) {
 
 // FuzzRestore checks that no snapshot causes a panic, and that an accepted snapshot satisfies the invariants.
 func FuzzRestore(f *testing.F) {
-	c := newTxGenerator(testWithRules{f, maxRules}, 2)
+	c := newTxGenerator(testWithRules{f, maxRulesVersion}, 2)
 	for range 300 {
 		c.s.Apply(c.next(), c.verify)
 	}
@@ -71,7 +71,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(snap.Bytes())
 	f.Add(snap.Bytes()[:100])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := New(generatorGenesis(maxRules))
+		s, err := New(generatorGenesis(maxRulesVersion))
 		require.NoError(t, err)
 		if s.Restore(bytes.NewReader(b)) == nil {
 			require.NoError(t, Check(s))

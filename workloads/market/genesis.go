@@ -198,13 +198,13 @@ func (s *State) releaseAll() {
 		t.release(math.MaxUint64)
 	}
 	s.releasedVersion = s.version
-	s.journalStep = lastStep(s.version)
+	s.journalStep = lastJournalStep(s.version)
 }
 
 func (g *Genesis) config() (config, error) {
 	cfg := config{
 		usesCofactoredVerification: g.Cofactored,
-		chain:                      g.Chain, replicas: slices.Clone(g.Replicas), f: g.F, usesMinimumReport: g.Minimum, adminQuorum: max(g.AdminQuorum, 1),
+		currentChainID:             g.Chain, replicaAccounts: slices.Clone(g.Replicas), f: g.F, usesMinimumReport: g.Minimum, adminQuorum: max(g.AdminQuorum, 1),
 		supply: g.Kitty,
 	}
 	n := len(g.Replicas)
@@ -241,8 +241,8 @@ func (g *Genesis) config() (config, error) {
 			return cfg, fmt.Errorf("genesis: accounts %d and %d have the same key", keys[a.Key], a.ID)
 		case a.Roles&^allRoles != 0:
 			return cfg, fmt.Errorf("genesis: account %d has unknown roles %#x", a.ID, a.Roles&^allRoles)
-		case a.Rep > maxRep:
-			return cfg, fmt.Errorf("genesis: account %d has reputation %d, at most %d", a.ID, a.Rep, maxRep)
+		case a.Rep > maxReputation:
+			return cfg, fmt.Errorf("genesis: account %d has reputation %d, at most %d", a.ID, a.Rep, maxReputation)
 		}
 		seen[a.ID], keys[a.Key] = true, a.ID
 		if a.Roles&Admin != 0 {
@@ -288,8 +288,8 @@ func (g *Genesis) config() (config, error) {
 	cfg.standingPanels = make(map[ID]*Judgement, len(g.StandingPanels))
 	for _, p := range g.StandingPanels {
 		voters := slices.Compact(slices.Sorted(slices.Values(p.Voters)))
-		if len(voters) > maxPanel || slices.ContainsFunc(voters, func(v uint64) bool { return !seen[v] }) {
-			return cfg, fmt.Errorf("genesis: the panel of service %x must have at most %d existing accounts", p.Service, maxPanel)
+		if len(voters) > maxPanelSize || slices.ContainsFunc(voters, func(v uint64) bool { return !seen[v] }) {
+			return cfg, fmt.Errorf("genesis: the panel of service %x must have at most %d existing accounts", p.Service, maxPanelSize)
 		}
 		cfg.standingPanels[p.Service] = &Judgement{State: JudgementPlanned, Panel: voters}
 	}
@@ -297,12 +297,12 @@ func (g *Genesis) config() (config, error) {
 }
 
 func (g *Genesis) addToState(s *State) error {
-	for p := range numPots {
+	for p := range numTier1Pots {
 		s.pots.put(p, 0)
 	}
 	s.creditPot(Kitty, g.Kitty)
-	if g.Rules > maxRules {
-		return fmt.Errorf("genesis: unsupported rules version %d; must be 1 to %d", g.Rules, maxRules)
+	if g.Rules > maxRulesVersion {
+		return fmt.Errorf("genesis: unsupported rules version %d; must be 1 to %d", g.Rules, maxRulesVersion)
 	}
 	if g.Rules > 1 { // a ledger of version 1 has no such row
 		s.params.put(paramKey{RulesVersion, 0}, uint64(g.Rules))
@@ -316,8 +316,8 @@ func (g *Genesis) addToState(s *State) error {
 			return fmt.Errorf("genesis: %w", err)
 		case p.Key == RulesVersion:
 			return fmt.Errorf("genesis: parameter %s: set Rules instead", p.Key)
-		case p.Key.Since() > s.rules():
-			return fmt.Errorf("genesis: parameter %s needs rules of version %d, but the ledger has version %d", p.Key, p.Key.Since(), s.rules())
+		case p.Key.Since() > s.rulesVersion():
+			return fmt.Errorf("genesis: parameter %s needs rules of version %d, but the ledger has version %d", p.Key, p.Key.Since(), s.rulesVersion())
 		}
 		s.params.put(paramKey{p.Key, 0}, p.Value)
 	}
@@ -336,7 +336,7 @@ func (g *Genesis) addToState(s *State) error {
 	next = max(next, 1)
 	length := s.param(BeaconEpoch)
 	s.clock.put(0, Clock{NextAccount: next, EpochAt: length})
-	s.schedule(length, ExpireBeaconEpoch, ID{})
+	s.scheduleExpiry(length, ExpireBeaconEpoch, ID{})
 	for _, r := range g.Replicas {
 		s.accounts.mut(r).Roles |= Replica
 	}
@@ -359,7 +359,7 @@ func (g *Genesis) addToState(s *State) error {
 		s.brokers.put(b.Account, Broker{Key: s.accounts.get(b.Account).Key, From: b.From, Until: b.Until})
 	}
 	for _, m := range g.Measurements {
-		s.measurements.put(measureKey{m.Service, m.Measurement}, struct{}{})
+		s.measurements.put(measurementKey{m.Service, m.Measurement}, struct{}{})
 	}
 	for _, m := range g.Models {
 		if err := known(m.Model.OEM, "model"); err != nil {
@@ -380,7 +380,7 @@ func (g *Genesis) addToState(s *State) error {
 			return err
 		}
 	}
-	// Equal panels share one slice, because ten thousand epochs may have the same few voters.
+	// Equal panels share one slice to save memory, because ten thousand epochs may have the same few voters.
 	panels := make(map[string][]uint64)
 	var key []byte
 	for _, p := range g.Panels {
@@ -395,15 +395,15 @@ func (g *Genesis) addToState(s *State) error {
 			voters = slices.Compact(voters)
 			panels[string(key)] = voters
 		}
-		if len(voters) > maxPanel {
-			return fmt.Errorf("genesis: panel of %d voters, at most %d", len(voters), maxPanel)
+		if len(voters) > maxPanelSize {
+			return fmt.Errorf("genesis: panel of %d voters, at most %d", len(voters), maxPanelSize)
 		}
 		for _, v := range voters {
 			if err := known(v, "panel"); err != nil {
 				return err
 			}
 		}
-		s.verdicts.put(epochKey{p.Service, p.Epoch}, Judgement{State: JudgementPlanned, Panel: voters})
+		s.judgements.put(epochKey{p.Service, p.Epoch}, Judgement{State: JudgementPlanned, Panel: voters})
 	}
 	for i := range g.Auctions {
 		if err := g.Auctions[i].addToState(s); err != nil {
@@ -420,7 +420,7 @@ func (g *Genesis) addToState(s *State) error {
 		}
 		topic := t.Topic
 		topic.Device = t.Device
-		s.topics.put(TopicID(s.config.chain, t.Device, t.Name), topic)
+		s.topics.put(TopicID(s.config.currentChainID, t.Device, t.Name), topic)
 	}
 	for i := range g.Channels {
 		if err := g.Channels[i].addToState(s, known); err != nil {
@@ -459,7 +459,7 @@ func (c *GenesisChannel) addToState(s *State, known func(uint64, string) error) 
 			return err
 		}
 	}
-	id := ChannelID(s.config.chain, c.Payer, c.Payee, 0)
+	id := ChannelID(s.config.currentChainID, c.Payer, c.Payee, 0)
 	if c.Payer == c.Payee || s.channels.get(id) != nil {
 		return fmt.Errorf("genesis: channel from %d to %d: it needs two parties, and each pair may have only one", c.Payer, c.Payee)
 	}
@@ -491,10 +491,10 @@ func (d *GenesisDevice) addToState(s *State, known func(uint64, string) error) e
 	}
 	v := s.devices.put(id, Device{
 		Key: d.Key, Model: d.Model, Class: m.Class, OEM: m.OEM, Owner: m.OEM, TDHash: d.TDHash, Lat: d.Lat, Lon: d.Lon,
-		Caps: d.Caps, Attrs: slices.Clone(d.Attrs), MinPrice: d.MinPrice, Head: LinkGenesis(s.config.chain, id, m.OEM),
+		Caps: d.Caps, Attrs: slices.Clone(d.Attrs), MinPrice: d.MinPrice, Head: LinkGenesis(s.config.currentChainID, id, m.OEM),
 	})
 	if d.Owner != m.OEM {
-		s.addLink(id, v, d.Owner, 0)
+		s.transferDevice(id, v, d.Owner, 0)
 	}
 	v.CheckedIn = d.CheckedIn
 	if s.tx.Sender = d.Owner; d.Gateway != 0 && (!s.usesRulesV5() || s.gatewaySet(&GatewaySet{id, d.Gateway}) != OK) {
@@ -512,12 +512,12 @@ func (v *GenesisService) addToState(s *State, known func(uint64, string) error) 
 	if s.services.get(v.ID) != nil {
 		return fmt.Errorf("genesis: service %x is listed twice", v.ID)
 	}
-	if acc, ok := accountOfID(v.ID); ok {
+	if acc, ok := accountOfExpiryID(v.ID); ok {
 		return fmt.Errorf("genesis: service %x has the id that the queue gives account %d; one of the first 8 bytes must not be 0", v.ID, acc)
 	}
 	p := &v.Post
-	if p.EpochMS < 10 || p.Epochs == 0 || v.Price > p.PriceMax || v.Q > maxRep || p.Mechanism < Sampling || p.Mechanism > Uptime {
-		return fmt.Errorf("genesis: service %x: epochs of at least 10 ms, at least one, price up to price_max, quality up to %d and a known mechanism needed", v.ID, maxRep)
+	if p.EpochMS < 10 || p.Epochs == 0 || v.Price > p.PriceMax || v.Q > maxReputation || p.Mechanism < Sampling || p.Mechanism > Uptime {
+		return fmt.Errorf("genesis: service %x: epochs of at least 10 ms, at least one, price up to price_max, quality up to %d and a known mechanism needed", v.ID, maxReputation)
 	}
 	if v.Start > MaxSupply {
 		return fmt.Errorf("genesis: service %x starts at %d ms; at most 2^62 are allowed", v.ID, v.Start)
@@ -540,17 +540,17 @@ func (v *GenesisService) addToState(s *State, known func(uint64, string) error) 
 		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(v.Client, p),
 		Device: p.Device,
 	})
-	if p.hasVersion6() && !s.usesRulesV6() || !p.hasValidRequirements() {
+	if p.usesV6Fields() && !s.usesRulesV6() || !p.hasValidRequirements() {
 		return fmt.Errorf("genesis: service %x: requirements must be valid, and need rules version %d", v.ID, rulesV6)
 	}
-	if code := s.checkDevice(service, v.Provider, v.Device); code != OK {
+	if code := s.checkOfferedDevice(service, v.Provider, v.Device); code != OK {
 		return fmt.Errorf("genesis: service %x does not accept device %x: %v", v.ID, v.Device, code)
 	}
 	s.offers.put(partyKey{v.ID, v.Provider}, Offer{
 		Price: v.Price, Stake: v.Stake, State: OfferActive, LastTill: p.Epochs, Qs: 1, Q: [maxQualitySamples]uint16{v.Q},
 		Device: v.Device,
 	})
-	s.schedule(edge, ExpireServiceEpoch, v.ID)
+	s.scheduleExpiry(edge, ExpireServiceEpoch, v.ID)
 	return nil
 }
 
@@ -563,17 +563,17 @@ func (s *State) computeGenesisDigest() {
 	h := sha256.New()
 	h.Write([]byte(snapshotMagic))
 	c := codec{isEncoding: true}
-	c.u32(&s.config.chain)
+	c.u32(&s.config.currentChainID)
 	f := uint32(s.config.f)
 	c.u32(&f)
 	c.flag(&s.config.usesMinimumReport)
 	m := uint32(s.config.adminQuorum)
 	c.u32(&m)
 	c.u64(&s.config.supply)
-	for i := range s.config.replicas {
-		c.u64(&s.config.replicas[i])
+	for i := range s.config.replicaAccounts {
+		c.u64(&s.config.replicaAccounts[i])
 	}
 	h.Write(c.b)
 	h.Write(root[:])
-	s.config.digest = Hash(h.Sum(nil))
+	s.config.genesisDigest = Hash(h.Sum(nil))
 }

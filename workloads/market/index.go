@@ -20,7 +20,7 @@ type index struct {
 	rekeyedDevices     map[Key]ID // devices whose key was replaced, by current key
 	voters             []uint64   // ascending
 	devicesByClass     map[uint16]orderedSet[ID]
-	bidders            map[ID][]uint64     // by auction, ascending
+	biddersByAuction   map[ID][]uint64     // by auction, ascending
 	providersByService map[ID][]uint64     // providers with an offer, by service, ascending
 	servicesByDevice   map[ID][]ID         // one entry for each offer that names the device, ascending
 	grantsByConsumer   map[uint64][]ID     // ids of the granted devices and topics, ascending
@@ -31,13 +31,13 @@ type index struct {
 	seatedReplicas     []uint16            // the replicas in the current committee, ascending
 	expiryQueue        orderedSet[expiryKey]
 	auditors           []uint64        // ascending
-	topics             map[ID][]ID     // by device, ascending
-	grantees           map[ID][]uint64 // consumers with a grant, by device or topic, ascending
+	topicsByDevice     map[ID][]ID     // by device, ascending
+	granteesByObject   map[ID][]uint64 // consumers with a grant, by device or topic, ascending
 
-	events             map[eventKey]bool   // set of retained parcel events
+	parcelEvents       map[eventKey]bool   // set of retained parcel events
 	sessionByConnector map[partyKey]ID     // the key is a station and a connector number
-	traders            map[ID][]uint64     // accounts with orders, by energy slot, ascending
-	operators          map[uint32][]uint64 // by energy market, ascending, with one entry per slot
+	tradersBySlot      map[ID][]uint64     // accounts with orders, by energy slot, ascending
+	operatorsByMarket  map[uint32][]uint64 // by energy market, ascending, with one entry per slot
 	policiesByDevice   map[ID][]ID         // insurance policies that watch a device's readings, ascending
 
 	peers []federation.Pair // ascending
@@ -47,22 +47,22 @@ type index struct {
 func (x *index) reset() {
 	x.voters, x.beaconEpochs, x.seatedReplicas, x.expiryQueue = nil, nil, nil, newOrderedSet(lessExpiry)
 	x.auditors, x.peers = nil, nil
-	x.topics = make(map[ID][]ID)
-	x.grantees = make(map[ID][]uint64)
-	x.operators = make(map[uint32][]uint64)
+	x.topicsByDevice = make(map[ID][]ID)
+	x.granteesByObject = make(map[ID][]uint64)
+	x.operatorsByMarket = make(map[uint32][]uint64)
 	x.accountByKey = make(map[Key]uint64)
 	x.rekeyedDevices = make(map[Key]ID)
 	x.devicesByClass = make(map[uint16]orderedSet[ID])
-	x.bidders = make(map[ID][]uint64)
+	x.biddersByAuction = make(map[ID][]uint64)
 	x.providersByService = make(map[ID][]uint64)
 	x.servicesByDevice = make(map[ID][]ID)
 	x.grantsByConsumer = make(map[uint64][]ID)
 	x.servicesBySite = make(map[uint32][]ID)
 	x.anchoredSlots = make(map[uint32][]uint64)
 	x.paramPositions = make([][]uint64, len(paramTable))
-	x.events = make(map[eventKey]bool)
+	x.parcelEvents = make(map[eventKey]bool)
 	x.sessionByConnector = make(map[partyKey]ID)
-	x.traders = make(map[ID][]uint64)
+	x.tradersBySlot = make(map[ID][]uint64)
 	x.policiesByDevice = make(map[ID][]ID)
 }
 
@@ -102,8 +102,8 @@ func (x *index) attach(s *State) {
 		x.devicesByClass[d.Class].Delete(k)
 		delete(x.rekeyedDevices, d.Key)
 	}
-	s.bids.onAdd = func(k partyKey, _ *Bid) { addChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
-	s.bids.onRemove = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
+	s.bids.onAdd = func(k partyKey, _ *Bid) { addChild(x.biddersByAuction, k.object, k.party, cmp.Compare[uint64]) }
+	s.bids.onRemove = func(k partyKey, _ *Bid) { removeChild(x.biddersByAuction, k.object, k.party, cmp.Compare[uint64]) }
 	s.offers.onAdd = func(k partyKey, o *Offer) {
 		addChild(x.providersByService, k.object, k.party, cmp.Compare[uint64])
 		if o.Device != (ID{}) {
@@ -118,14 +118,14 @@ func (x *index) attach(s *State) {
 	}
 	s.grants.onAdd = func(k partyKey, _ *Grant) {
 		addChild(x.grantsByConsumer, k.party, k.object, compareID)
-		addChild(x.grantees, k.object, k.party, cmp.Compare[uint64])
+		addChild(x.granteesByObject, k.object, k.party, cmp.Compare[uint64])
 	}
 	s.grants.onRemove = func(k partyKey, _ *Grant) {
 		removeChild(x.grantsByConsumer, k.party, k.object, compareID)
-		removeChild(x.grantees, k.object, k.party, cmp.Compare[uint64])
+		removeChild(x.granteesByObject, k.object, k.party, cmp.Compare[uint64])
 	}
-	s.topics.onAdd = func(k ID, t *Topic) { addChild(x.topics, t.Device, k, compareID) }
-	s.topics.onRemove = func(k ID, t *Topic) { removeChild(x.topics, t.Device, k, compareID) }
+	s.topics.onAdd = func(k ID, t *Topic) { addChild(x.topicsByDevice, t.Device, k, compareID) }
+	s.topics.onRemove = func(k ID, t *Topic) { removeChild(x.topicsByDevice, t.Device, k, compareID) }
 	s.services.onAdd = func(k ID, _ *Service) { addChild(x.servicesBySite, ServiceSite(k), k, compareID) }
 	s.services.onRemove = func(k ID, _ *Service) { removeChild(x.servicesBySite, ServiceSite(k), k, compareID) }
 	s.anchors.onAdd = func(k anchorKey, _ *Anchor) { addChild(x.anchoredSlots, k.site, k.slot, cmp.Compare[uint64]) }
@@ -140,8 +140,8 @@ func (x *index) attach(s *State) {
 	s.beacons.onRemove = func(k uint32, _ *Beacon) { x.beaconEpochs = removeSorted(x.beaconEpochs, k) }
 	s.validatorSeats.onAdd = func(k uint16, _ *Seat) { x.seatedReplicas = insertSorted(x.seatedReplicas, k) }
 	s.validatorSeats.onRemove = func(k uint16, _ *Seat) { x.seatedReplicas = removeSorted(x.seatedReplicas, k) }
-	s.expiry.onAdd = func(k expiryKey, _ *struct{}) { x.expiryQueue.Load(k) }
-	s.expiry.onRemove = func(k expiryKey, _ *struct{}) { x.expiryQueue.Delete(k) }
+	s.expiryEntries.onAdd = func(k expiryKey, _ *struct{}) { x.expiryQueue.Load(k) }
+	s.expiryEntries.onRemove = func(k expiryKey, _ *struct{}) { x.expiryQueue.Delete(k) }
 	x.attachTier2(s)
 }
 
@@ -149,17 +149,17 @@ func (x *index) attach(s *State) {
 // in place. A row must therefore be replaced when a session releases its connector, and when an insurance policy is
 // first paid or ends.
 func (x *index) attachTier2(s *State) {
-	s.events.onAdd = func(k partyKey, e *ParcelEvent) { x.events[eventKey{k.object, e.EventHash}] = true }
-	s.events.onRemove = func(k partyKey, e *ParcelEvent) { delete(x.events, eventKey{k.object, e.EventHash}) }
-	s.orders.onAdd = func(k partyKey, _ *Order) { addChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
-	s.orders.onRemove = func(k partyKey, _ *Order) { removeChild(x.traders, k.object, k.party, cmp.Compare[uint64]) }
+	s.events.onAdd = func(k partyKey, e *ParcelEvent) { x.parcelEvents[eventKey{k.object, e.EventHash}] = true }
+	s.events.onRemove = func(k partyKey, e *ParcelEvent) { delete(x.parcelEvents, eventKey{k.object, e.EventHash}) }
+	s.orders.onAdd = func(k partyKey, _ *Order) { addChild(x.tradersBySlot, k.object, k.party, cmp.Compare[uint64]) }
+	s.orders.onRemove = func(k partyKey, _ *Order) { removeChild(x.tradersBySlot, k.object, k.party, cmp.Compare[uint64]) }
 	s.slots.onAdd = func(k ID, v *Slot) {
 		market, _ := SlotOf(k)
-		addChild(x.operators, market, v.Operator, cmp.Compare[uint64])
+		addChild(x.operatorsByMarket, market, v.Operator, cmp.Compare[uint64])
 	}
 	s.slots.onRemove = func(k ID, v *Slot) {
 		market, _ := SlotOf(k)
-		removeChild(x.operators, market, v.Operator, cmp.Compare[uint64])
+		removeChild(x.operatorsByMarket, market, v.Operator, cmp.Compare[uint64])
 	}
 	s.sessions.onAdd = func(k ID, v *Session) {
 		if v.occupiesConnector() {

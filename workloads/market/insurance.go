@@ -36,11 +36,11 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 	case s.isAtOpenObjectLimit(insurer):
 		return ErrLimit
 	}
-	id := CoverID(s.config.chain, insurer, s.tx.Nonce)
-	s.lock(insurer, PotCovers, p.Sum)
+	id := CoverID(s.config.currentChainID, insurer, s.tx.Nonce)
+	s.lockFunds(insurer, PotCovers, p.Sum)
 	s.insurancePolicies.put(id, Cover{
 		Insurer: insurer, Insured: p.Insured, Device: p.Device, Unit: p.Unit, Threshold: p.Threshold, Sum: p.Sum, MinutePrice: p.MinutePrice, State: CoverOpened,
-		Opened: s.positionSinceV5(), Gateway: p.Gateway,
+		Opened: s.positionOrZeroBeforeV5(), Gateway: p.Gateway,
 	})
 	s.appendResultID(id)
 	return OK
@@ -66,7 +66,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 		return ErrWrongParty
 	case d.Revoked:
 		return ErrRevoked
-	case v.Gateway != 0 && v.Gateway != d.Gateway, v.Gateway == 0 && !v.trustsKey(d):
+	case v.Gateway != 0 && v.Gateway != d.Gateway, v.Gateway == 0 && !v.isDeviceKeyUnchanged(d):
 		return ErrTermsChanged
 	case p.Minutes == 0 || until-s.Now() > maxPrepaidMS:
 		return ErrUnits
@@ -122,11 +122,11 @@ func (s *State) coverClose(p *CoverClose) Code {
 	}
 	v := s.insurancePolicies.mut(p.Cover)
 	v.State = CoverClosing
-	s.reschedule(&v.Due, v.PaidUntil, ExpireCover, p.Cover)
+	s.rescheduleExpiry(&v.Due, v.PaidUntil, ExpireCover, p.Cover)
 	return OK
 }
 
-// payTriggeredPolicies pays out each insurance policy on the device for which the new reading reaches the threshold. It
+// payTriggeredPolicies pays out each of the device's insurance policies whose threshold the new reading reaches. It
 // uses ledger time, not the reading's timestamp. The reading must come from the device itself or from the gateway named
 // in the policy. A policy from before rules version 5 accepts any gateway, unless the device has an account.
 func (s *State) payTriggeredPolicies(p *ReadingAppend, d *Device) {
@@ -137,7 +137,7 @@ func (s *State) payTriggeredPolicies(p *ReadingAppend, d *Device) {
 	own := s.AccountOf(d.Key)
 	for _, id := range slices.Clone(covers) {
 		v := s.insurancePolicies.get(id)
-		trusted := s.tx.Sender == own && v.trustsKey(d) || s.tx.Sender == v.Gateway || v.Opened == 0 && own == 0
+		trusted := s.tx.Sender == own && v.isDeviceKeyUnchanged(d) || s.tx.Sender == v.Gateway || v.Opened == 0 && own == 0
 		if trusted && v.Unit == p.Unit && p.Value >= v.Threshold && s.Now() < v.PaidUntil {
 			s.endInsurancePolicy(id, p.Seq)
 		}
@@ -153,8 +153,8 @@ func (s *State) endInsurancePolicy(id ID, reading uint64) {
 		next.State, payout = CoverPaidOut, next.Sum
 	}
 	v := s.insurancePolicies.replace(id, next)
-	s.unlock(v.Insurer, PotCovers, v.Sum, v.Insured, payout)
-	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
+	s.unlockFunds(v.Insurer, PotCovers, v.Sum, v.Insured, payout)
+	s.rescheduleExpiry(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
 }
 
 // onPolicyDeadline handles a policy's entry in the expiry queue: it ends a closing policy, or prunes an ended one.

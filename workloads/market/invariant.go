@@ -16,15 +16,15 @@ import (
 //	awards      an auction that was awarded has one winner, at the price of its rules
 //	bids        nothing stays locked for a bid that has lost
 //	channels    a channel pays at most its deposit, and only when it closes
-//	reputation  it stays within its bounds
+//	reputation  an account's reputation stays within its bounds
 //	grants      a grant lasts for a time and refers to what was bought
 //	ownership   the chain of transfers of a device leads to its owner
 //	slashing    only a Fail slashes more than an epoch's hold cost, which is 0 before version 7
 //	panels      an organisation has one seat in a service, and a verdict has the votes of a majority
 //	hiring      an offer names a device if the service hires one, and the active provider owns its device
-//	custody     the events of a parcel are a chain, and it changes hands by shipping and receiving only
+//	custody     a parcel's events form a chain, and the parcel changes hands only by shipping and receiving
 //	shipments   the shipper gets the amount on delivery, less the penalty after an excursion, and otherwise nothing
-//	sessions    a connector has one session, which costs what its tariff says and at most what was locked
+//	sessions    a connector has one session, whose cost follows its tariff and is at most the locked amount
 //	energy      purchases equal sales, within each order's limits, and rounding leaves less than a unit for each fill
 //	covers      an insurance policy pays its sum once, for a reading within the paid time
 //	streams     the unacknowledged packets to another ledger form a bounded hash chain
@@ -36,7 +36,7 @@ func Check(s *State) error {
 	if err := checkBasicRows(s); err != nil {
 		return err
 	}
-	c := checker{s: s, supply: s.supply()}
+	c := invariantChecker{s: s, supply: s.supply()}
 	c.checkAccounts()
 	c.checkAuctions()
 	c.checkDevices()
@@ -49,7 +49,7 @@ func Check(s *State) error {
 	if c.err != nil {
 		return c.err
 	}
-	for p := PotBids; p < allPots; p++ {
+	for p := PotBids; p < numAllPots; p++ {
 		if got := s.Pot(p); got != c.pots[p] {
 			return fmt.Errorf("pots: pot %s holds %d, its objects %d", p, got, c.pots[p])
 		}
@@ -59,20 +59,20 @@ func Check(s *State) error {
 
 // checkMoneyConserved checks that the money in accounts and pots adds up to the supply.
 func checkMoneyConserved(s *State) error {
-	c := checker{s: s, supply: s.supply()}
+	c := invariantChecker{s: s, supply: s.supply()}
 	for _, r := range allRows(s.accounts) {
 		a := &r.val
-		c.addAmount(&c.money, a.Balance)
-		c.addAmount(&c.money, a.FreeStake)
+		c.addAmount(&c.totalMoney, a.Balance)
+		c.addAmount(&c.totalMoney, a.FreeStake)
 		for i := range a.Unbonding {
-			c.addAmount(&c.money, a.Unbonding[i].Amount)
+			c.addAmount(&c.totalMoney, a.Unbonding[i].Amount)
 		}
 	}
-	for p := range allPots {
-		c.addAmount(&c.money, s.Pot(p))
+	for p := range numAllPots {
+		c.addAmount(&c.totalMoney, s.Pot(p))
 	}
-	if c.err == nil && c.money != c.supply {
-		c.fail("money: %d units of money, the supply is %d", c.money, c.supply)
+	if c.err == nil && c.totalMoney != c.supply {
+		c.fail("money: %d units of money, the supply is %d", c.totalMoney, c.supply)
 	}
 	return c.err
 }
@@ -82,7 +82,7 @@ func checkBasicRows(s *State) error {
 	if s.clock.get(0) == nil {
 		return fmt.Errorf("deadlines: the state has no clock")
 	}
-	for p := range numPots {
+	for p := range numTier1Pots {
 		if s.pots.get(p) == nil {
 			return fmt.Errorf("pots: the state has no pot %s", p)
 		}
@@ -91,7 +91,7 @@ func checkBasicRows(s *State) error {
 	if err := c.checkPauses(); err != nil {
 		return err
 	}
-	if s.expiry.get(expiryKey{c.EpochAt, ExpireBeaconEpoch, ID{}}) == nil {
+	if s.expiryEntries.get(expiryKey{c.EpochAt, ExpireBeaconEpoch, ID{}}) == nil {
 		return fmt.Errorf("deadlines: the beacon epoch ending at %d is not in the queue", c.EpochAt)
 	}
 	for k, r := range allRows(s.params) {
@@ -99,7 +99,7 @@ func checkBasicRows(s *State) error {
 			return err
 		}
 	}
-	for _, r := range s.config.replicas {
+	for _, r := range s.config.replicaAccounts {
 		if s.accounts.get(r) == nil {
 			return fmt.Errorf("replica account %d is missing", r)
 		}
@@ -110,25 +110,25 @@ func checkBasicRows(s *State) error {
 // Audit implements protocols.Auditor.
 func (s *State) Audit() error { return Check(s) }
 
-type checker struct {
+type invariantChecker struct {
 	s                *State
 	err              error
 	supply           uint64
-	money            uint64
-	pots             [allPots]uint64
+	totalMoney       uint64
+	pots             [numAllPots]uint64
 	openObjectCounts map[uint64]uint32
 }
 
 // fail records a violation. Rows are visited in no fixed order, so fail keeps the lexicographically smallest message to
 // make the result deterministic.
-func (c *checker) fail(format string, args ...any) {
+func (c *invariantChecker) fail(format string, args ...any) {
 	if err := fmt.Errorf(format, args...); c.err == nil || err.Error() < c.err.Error() {
 		c.err = err
 	}
 }
 
 // addAmount adds amount to *to. It records a violation if the amount exceeds the supply or the sum overflows.
-func (c *checker) addAmount(to *uint64, amount uint64) {
+func (c *invariantChecker) addAmount(to *uint64, amount uint64) {
 	if amount > c.supply {
 		c.fail("pots: amount %d exceeds the supply of %d", amount, c.supply)
 		return
@@ -142,13 +142,13 @@ func (c *checker) addAmount(to *uint64, amount uint64) {
 }
 
 // checkQueued checks that the expiry queue contains the given entry.
-func (c *checker) checkQueued(deadline uint64, kind ExpiryKind, id ID) {
-	if c.s.expiry.get(expiryKey{deadline, kind, id}) == nil {
+func (c *invariantChecker) checkQueued(deadline uint64, kind ExpiryKind, id ID) {
+	if c.s.expiryEntries.get(expiryKey{deadline, kind, id}) == nil {
 		c.fail("deadlines: %x waits for %d at %d, which is not in the queue", id, kind, deadline)
 	}
 }
 
-func (c *checker) requireAccount(acc uint64, what string) *Account {
+func (c *invariantChecker) requireAccount(acc uint64, what string) *Account {
 	a := c.s.accounts.get(acc)
 	if a == nil {
 		c.fail("%s names account %d, which does not exist", what, acc)
@@ -157,14 +157,14 @@ func (c *checker) requireAccount(acc uint64, what string) *Account {
 	return a
 }
 
-func (c *checker) checkAccounts() {
+func (c *invariantChecker) checkAccounts() {
 	next := c.s.clock.get(0).NextAccount
 	for id, r := range allRows(c.s.accounts) {
 		a := &r.val
 		if id == 0 || id >= next {
 			c.fail("account %d is not below the next handle %d", id, next)
 		}
-		if a.Rep > maxRep {
+		if a.Rep > maxReputation {
 			c.fail("reputation: account %d has reputation %d", id, a.Rep)
 		}
 		for i := range a.Unbonding {
@@ -175,12 +175,12 @@ func (c *checker) checkAccounts() {
 				}
 				continue
 			}
-			c.checkQueued(u.Until, ExpireUnbonding, accountID(id))
+			c.checkQueued(u.Until, ExpireUnbonding, expiryIDOfAccount(id))
 		}
 	}
 	for id, r := range allRows(c.s.accounts) {
 		if k := r.val.Keys; k != nil && k.At != 0 {
-			c.checkQueued(k.At, ExpireRekey, accountID(id))
+			c.checkQueued(k.At, ExpireRekey, expiryIDOfAccount(id))
 		}
 	}
 	if len(c.s.index.accountByKey) != len(c.s.accounts.rows) {
@@ -188,7 +188,7 @@ func (c *checker) checkAccounts() {
 	}
 }
 
-func (c *checker) countOpenObject(acc uint64, what string) {
+func (c *invariantChecker) countOpenObject(acc uint64, what string) {
 	c.requireAccount(acc, what)
 	if c.openObjectCounts == nil {
 		c.openObjectCounts = make(map[uint64]uint32)
@@ -196,7 +196,7 @@ func (c *checker) countOpenObject(acc uint64, what string) {
 	c.openObjectCounts[acc]++
 }
 
-func (c *checker) checkAuctions() {
+func (c *invariantChecker) checkAuctions() {
 	s := c.s
 	for id, r := range allRows(s.auctions) {
 		a := &r.val
@@ -216,7 +216,7 @@ func (c *checker) checkAuctions() {
 		if a.Escrow != 0 && a.Phase != PhaseAwarded {
 			c.fail("pots: auction %x in phase %s has %d in award escrow", id, a.Phase, a.Escrow)
 		}
-		bidders := s.index.bidders[id]
+		bidders := s.index.biddersByAuction[id]
 		if s.isPruningEnabled() && !a.isLive() && len(bidders) == 0 {
 			continue
 		}
@@ -285,7 +285,7 @@ func (c *checker) checkAuctions() {
 	}
 }
 
-func (c *checker) checkDevices() {
+func (c *invariantChecker) checkDevices() {
 	s := c.s
 	links := 0
 	var chain Ownership
@@ -324,7 +324,7 @@ func (c *checker) checkDevices() {
 	}
 }
 
-func (c *checker) checkServices() {
+func (c *invariantChecker) checkServices() {
 	s := c.s
 	for id, r := range allRows(s.services) {
 		v := &r.val
@@ -372,7 +372,7 @@ func (c *checker) checkServices() {
 	}
 	pending := make(map[ID]uint32)
 	checked := make(map[*uint64]int) // many epochs share a panel slice; maps each checked slice to its length
-	for k, r := range allRows(s.verdicts) {
+	for k, r := range allRows(s.judgements) {
 		j := &r.val
 		v := s.services.get(k.service)
 		if v == nil {
@@ -416,7 +416,7 @@ func (c *checker) checkServices() {
 	}
 	for k, r := range allRows(s.votes) {
 		c.addAmount(&c.pots[PotVotes], r.val.Stake)
-		j := s.verdicts.get(epochKey{k.service, k.epoch})
+		j := s.judgements.get(epochKey{k.service, k.epoch})
 		if j == nil || !slices.Contains(j.Panel, k.voter) {
 			c.fail("vote of %d, who is not in the panel of epoch %d of service %x", k.voter, k.epoch, k.service)
 		} else if j.State != JudgementOpen && r.val.Stake != 0 {
@@ -425,7 +425,7 @@ func (c *checker) checkServices() {
 	}
 }
 
-func (c *checker) checkRoster(id ID, v *Service) {
+func (c *invariantChecker) checkRoster(id ID, v *Service) {
 	var orgs []uint32
 	for _, e := range v.Voters() {
 		c.addAmount(&c.pots[PotVotes], e.Bond)
@@ -443,7 +443,7 @@ func (c *checker) checkRoster(id ID, v *Service) {
 	}
 }
 
-func (c *checker) checkHiredDevice(id ID, v *Service, provider uint64, o *Offer) {
+func (c *invariantChecker) checkHiredDevice(id ID, v *Service, provider uint64, o *Offer) {
 	switch d := c.s.devices.get(o.Device); {
 	case v.Hire != (d != nil), v.Hire && o.State == OfferActive && !v.hasNoEpochsLeft() && d.Owner != provider:
 		c.fail("hiring: provider %d cannot offer device %x to service %x", provider, o.Device, id)
@@ -452,7 +452,7 @@ func (c *checker) checkHiredDevice(id ID, v *Service, provider uint64, o *Offer)
 	}
 }
 
-func (c *checker) checkChannels() {
+func (c *invariantChecker) checkChannels() {
 	s := c.s
 	for id, r := range allRows(s.channels) {
 		v := &r.val
@@ -483,7 +483,7 @@ func (c *checker) checkChannels() {
 
 // checkOpenObjects verifies the accounts' counts of open objects. It must run after all checks that call
 // countOpenObject.
-func (c *checker) checkOpenObjects() {
+func (c *invariantChecker) checkOpenObjects() {
 	for id, r := range allRows(c.s.accounts) {
 		if r.val.Open != c.openObjectCounts[id] {
 			c.fail("account %d counts %d open objects and has %d", id, r.val.Open, c.openObjectCounts[id])
@@ -491,7 +491,7 @@ func (c *checker) checkOpenObjects() {
 	}
 }
 
-func (c *checker) checkGrants() {
+func (c *invariantChecker) checkGrants() {
 	s := c.s
 	for k, r := range allRows(s.grants) {
 		g := &r.val

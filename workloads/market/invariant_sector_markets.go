@@ -5,7 +5,7 @@
 package market
 
 // checkTier2 checks the invariants of firmware, parcels, charging, energy and insurance.
-func (c *checker) checkTier2() {
+func (c *invariantChecker) checkTier2() {
 	s := c.s
 	for id := range s.announcedFirmware.rows {
 		if s.models.get(id) == nil {
@@ -26,7 +26,7 @@ func (c *checker) checkTier2() {
 	c.checkSessions()
 	c.checkSlots()
 	c.checkInsurancePolicies()
-	for k := range s.expiry.rows {
+	for k := range s.expiryEntries.rows {
 		if due, isTier2 := s.deadlineOf(k.kind, k.id); isTier2 && due != k.deadline {
 			c.fail("deadlines: the queue has %d for %x at %d, which is due at %d", k.kind, k.id, k.deadline, due)
 		}
@@ -56,13 +56,13 @@ func (s *State) deadlineOf(kind ExpiryKind, id ID) (due uint64, isTier2 bool) {
 	return 0, false
 }
 
-func (c *checker) requireDevice(id ID, what string) {
+func (c *invariantChecker) requireDevice(id ID, what string) {
 	if c.s.devices.get(id) == nil {
 		c.fail("%s names device %x, which does not exist", what, id)
 	}
 }
 
-func (c *checker) checkParcels() {
+func (c *invariantChecker) checkParcels() {
 	s, events := c.s, 0
 	for id, r := range allRows(s.parcels) {
 		v := &r.val
@@ -97,12 +97,12 @@ func (c *checker) checkParcels() {
 			c.fail("custody: the events of parcel %x do not lead to its record", id)
 		}
 	}
-	if events != len(s.events.rows) || events != len(s.index.events) {
-		c.fail("custody: %d events with %d hashes, the parcels account for %d", len(s.events.rows), len(s.index.events), events)
+	if events != len(s.events.rows) || events != len(s.index.parcelEvents) {
+		c.fail("custody: %d events with %d hashes, the parcels account for %d", len(s.events.rows), len(s.index.parcelEvents), events)
 	}
 }
 
-func (c *checker) checkShipments() {
+func (c *invariantChecker) checkShipments() {
 	for id, r := range allRows(c.s.shipments) {
 		v, want := &r.val, uint64(0)
 		c.requireAccount(v.Buyer, "shipment")
@@ -127,7 +127,7 @@ func (c *checker) checkShipments() {
 	}
 }
 
-func (c *checker) checkSessions() {
+func (c *invariantChecker) checkSessions() {
 	for id, r := range allRows(c.s.sessions) {
 		v, price := &r.val, uint64(0)
 		c.requireAccount(v.Driver, "session")
@@ -150,14 +150,14 @@ func (c *checker) checkSessions() {
 	}
 }
 
-func (c *checker) checkSlots() {
+func (c *invariantChecker) checkSlots() {
 	s := c.s
 	for id, r := range allRows(s.slots) {
 		v := &r.val
 		c.requireAccount(v.Operator, "slot")
 		c.checkQueued(v.Due, ExpireSlot, id)
-		if v.State != SlotArchived && len(s.index.traders[id]) != int(v.Traders) || v.State != SlotOpened && s.Now() < v.Gate {
-			c.fail("energy: slot %x in state %d with its gate at %d counts %d traders and has %d", id, v.State, v.Gate, v.Traders, len(s.index.traders[id]))
+		if v.State != SlotArchived && len(s.index.tradersBySlot[id]) != int(v.Traders) || v.State != SlotOpened && s.Now() < v.Gate {
+			c.fail("energy: slot %x in state %d with its gate at %d counts %d traders and has %d", id, v.State, v.Gate, v.Traders, len(s.index.tradersBySlot[id]))
 		}
 		switch v.State {
 		case SlotOpened:
@@ -187,10 +187,10 @@ func (c *checker) checkSlots() {
 }
 
 // checkClearedSlot checks the outcome of a slot without clearing it again.
-func (c *checker) checkClearedSlot(id ID, v *Slot) {
+func (c *invariantChecker) checkClearedSlot(id ID, v *Slot) {
 	var bought, sold, paid, earned, fills uint64
 	bid, ask := int64(-1), int64(1)<<32 // the best unfilled bid and ask
-	for _, acc := range c.s.index.traders[id] {
+	for _, acc := range c.s.index.tradersBySlot[id] {
 		o := c.s.orders.get(partyKey{id, acc})
 		b, s := &o.Buy, &o.Sell
 		if b.FilledWh > b.Wh || s.FilledWh > s.Wh || b.FilledWh > 0 && b.Price < v.Price || s.FilledWh > 0 && s.Price > v.Price ||
@@ -216,7 +216,7 @@ func (c *checker) checkClearedSlot(id ID, v *Slot) {
 	}
 }
 
-func (c *checker) checkInsurancePolicies() {
+func (c *invariantChecker) checkInsurancePolicies() {
 	for id, r := range allRows(c.s.insurancePolicies) {
 		v := &r.val
 		c.requireAccount(v.Insurer, "cover")

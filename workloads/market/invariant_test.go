@@ -70,12 +70,12 @@ func TestCheckFindsFaults(t *testing.T) {
 		{"ownership link", "ownership: ", func(s *State) { s.ownershipLinks.mut(linkKey{d1, 0}).Time = 4 }},
 		{"ownership hop", "ownership: ", func(s *State) { s.ownershipLinks.del(linkKey{d1, 0}) }},
 		{"vote of a stranger", "not in the panel", func(s *State) { s.votes.put(voteKey{service, 0, 120}, Vote{}) }},
-		{"key deadline", "deadlines: ", func(s *State) { s.unschedule(s.auctions.get(auction).Deadline, ExpireKey, auction) }},
-		{"settle deadline", "deadlines: ", func(s *State) { s.unschedule(s.channels.get(settling).Until, ExpireChannelSettle, settling) }},
-		{"service edge", "deadlines: ", func(s *State) { s.unschedule(s.services.get(service).NextEdge, ExpireServiceEpoch, service) }},
-		{"verdict deadline", "deadlines: ", func(s *State) { s.unschedule(300, ExpireVerdict, service) }},
-		{"unbonding", "deadlines: ", func(s *State) { s.unschedule(dayMS, ExpireUnbonding, accountID(140)) }},
-		{"beacon edge", "deadlines: ", func(s *State) { s.unschedule(60_000, ExpireBeaconEpoch, ID{}) }},
+		{"key deadline", "deadlines: ", func(s *State) { s.unscheduleExpiry(s.auctions.get(auction).Deadline, ExpireKey, auction) }},
+		{"settle deadline", "deadlines: ", func(s *State) { s.unscheduleExpiry(s.channels.get(settling).Until, ExpireChannelSettle, settling) }},
+		{"service edge", "deadlines: ", func(s *State) { s.unscheduleExpiry(s.services.get(service).NextEdge, ExpireServiceEpoch, service) }},
+		{"verdict deadline", "deadlines: ", func(s *State) { s.unscheduleExpiry(300, ExpireVerdict, service) }},
+		{"unbonding", "deadlines: ", func(s *State) { s.unscheduleExpiry(dayMS, ExpireUnbonding, expiryIDOfAccount(140)) }},
+		{"beacon edge", "deadlines: ", func(s *State) { s.unscheduleExpiry(60_000, ExpireBeaconEpoch, ID{}) }},
 		{"open count", "open objects", func(s *State) { s.accounts.mut(123).Open++ }},
 		{"bid count", "counts", func(s *State) { s.auctions.mut(auction).Bids++ }},
 		{"live mark", "live", func(s *State) { s.devices.mut(d1).LiveAuction = ID{} }},
@@ -88,7 +88,7 @@ func TestCheckFindsFaults(t *testing.T) {
 	} {
 		root := k.s.Root()
 		k.s.version++ // the corruption counts as an operation, so that it can be rolled back
-		k.s.journalStep = firstStep(k.s.version)
+		k.s.journalStep = firstJournalStep(k.s.version)
 		c.corrupt(k.s)
 		require.ErrorContains(t, Check(k.s), c.want, c.name)
 		require.NoError(t, k.s.Rollback(k.s.version-1))
@@ -108,7 +108,7 @@ func TestCheckFindsOverflow(t *testing.T) {
 			have += u.Amount
 		}
 	}
-	for p := range numPots {
+	for p := range numTier1Pots {
 		have += k.s.Pot(p)
 	}
 	for i := range uint64(4) { // the four amounts add up to 2^64
@@ -122,7 +122,7 @@ func TestCheckFindsOverflow(t *testing.T) {
 func TestMonitorFindsFaults(t *testing.T) {
 	k, auction, service, channel, _ := kitWithOpenObjects(t)
 	fail := func(s *State, slashed uint64) {
-		j := s.verdicts.mut(epochKey{service, 0})
+		j := s.judgements.mut(epochKey{service, 0})
 		j.State, j.Verdict, j.Slashed = JudgementSettled, Fail, slashed
 	}
 	payOut := func(s *State, paid, back uint64) {
@@ -155,7 +155,7 @@ func TestMonitorFindsFaults(t *testing.T) {
 		var m Monitor
 		require.NoError(t, m.After(k.s))
 		k.s.version++
-		k.s.journalStep = firstStep(k.s.version)
+		k.s.journalStep = firstJournalStep(k.s.version)
 		c.corrupt(k.s)
 		err := m.After(k.s)
 		if c.want == "" {
@@ -243,7 +243,7 @@ func TestQueries(t *testing.T) {
 		{QueryDevice, []any{d1}, &Device{}, k.s.devices.get(d1)},
 		{QueryAuction, []any{auction}, &Auction{}, k.s.auctions.get(auction)},
 		{QueryService, []any{service}, &Service{}, k.s.services.get(service)},
-		{QueryVerdict, []any{service, uint32(0)}, &Judgement{}, k.s.verdicts.get(epochKey{service, 0})},
+		{QueryVerdict, []any{service, uint32(0)}, &Judgement{}, k.s.judgements.get(epochKey{service, 0})},
 		{QueryChannel, []any{channel}, &Channel{}, k.s.channels.get(channel)},
 		{QueryTopic, []any{topic}, &Topic{}, k.s.topics.get(topic)},
 		{QueryGrant, []any{topic, bob}, &Grant{}, k.s.grants.get(partyKey{topic, bob})},

@@ -113,7 +113,7 @@ func rulesOf(t testing.TB) uint8 {
 
 // underAllRules runs a test under every version of the rules.
 func underAllRules(t *testing.T, test func(t testing.TB)) {
-	for rules := range uint8(maxRules) {
+	for rules := range uint8(maxRulesVersion) {
 		t.Run(fmt.Sprint("rules ", rules+1), func(t *testing.T) { test(testWithRules{t, rules + 1}) })
 	}
 }
@@ -200,12 +200,12 @@ func (k *kit) rootAfterFeeOnly(op []byte) protocols.Digest {
 	require.NoError(k.t, k.s.Rollback(v-1))
 	x, _, err := DecodeTx(op)
 	require.NoError(k.t, err)
-	k.s.version, k.s.journalStep = v, firstStep(v)
+	k.s.version, k.s.journalStep = v, firstJournalStep(v)
 	if x.Sender != 0 {
 		k.s.accounts.mut(x.Sender).Nonce++
 		k.s.debit(x.Sender, uint64(x.Fee))
 		k.s.creditPot(Fees, uint64(x.Fee))
-		if k.s.rules() > 1 {
+		if k.s.rulesVersion() > 1 {
 			k.s.accounts.mut(x.Sender).Last = &Receipt{Tx: x.ID(), Code: CodeOf(k.lastResult)}
 		}
 	}

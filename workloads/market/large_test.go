@@ -10,23 +10,23 @@ import (
 )
 
 func TestLargeStateHashesAheadOfItsRoots(t *testing.T) {
-	g := generatorGenesis(maxRules)
+	g := generatorGenesis(maxRulesVersion)
 	for i := range uint64(40_000) {
 		g.Measurements = append(g.Measurements, GenesisMeasurement{Measurement: Hash(numberedKey(i))})
 	}
 	plain, err := New(g)
 	require.NoError(t, err)
 	plain.skipBackgroundHashing = true
-	c := newTxGenerator(testWithRules{t, maxRules}, 7)
+	c := newTxGenerator(testWithRules{t, maxRulesVersion}, 7)
 	c.s, err = New(g)
 	require.NoError(t, err)
 	for range 3 {
-		for range 5 * flushInterval {
+		for range 5 * txsPerFlush {
 			op := c.next()
 			require.Equal(t, plain.Apply(op, c.verify), c.s.Apply(op, c.verify))
-			require.LessOrEqual(t, c.s.unflushedTxs, uint64(flushInterval))
+			require.LessOrEqual(t, c.s.unflushedTxs, uint64(txsPerFlush))
 		}
-		back := c.s.Version() - c.uint64N(3*flushInterval)
+		back := c.s.Version() - c.uint64N(3*txsPerFlush)
 		require.NoError(t, plain.Rollback(back))
 		require.NoError(t, c.s.Rollback(back))
 		require.Equal(t, plain.Root(), c.s.Root())

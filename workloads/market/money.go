@@ -5,7 +5,7 @@ package market
 // Pot identifies a pool of money that belongs to no account: the treasury, the collected fees, or one kind of escrow.
 type Pot uint8
 
-// Pots. Kitty is the treasury, and Fees holds the collected fees. Each other pot holds the total amount that one kind
+// Pots. Kitty is the treasury, and Fees holds the collected fees. Every other pot holds the total amount that one kind
 // of object has locked.
 const (
 	Kitty Pot = iota
@@ -16,29 +16,29 @@ const (
 	PotBudgets  // budgets of services
 	PotOffers   // locked stakes of offers
 	PotVotes    // locked stakes of votes
-	numPots
+	numTier1Pots
 )
 
 // Pots of tier 2. Each gets its row when it first holds money.
 const (
-	PotSessions  = numPots + iota // funds locked for charging sessions
-	PotOrders                     // funds locked for energy orders
-	PotShipments                  // escrows of shipments
-	PotCovers                     // insured sums of policies
-	allPots
+	PotSessions  = numTier1Pots + iota // funds locked for charging sessions
+	PotOrders                          // funds locked for energy orders
+	PotShipments                       // escrows of shipments
+	PotCovers                          // insured sums of policies
+	numAllPots
 )
 
-var potNames = [allPots]string{"KITTY", "FEES", "BIDS", "AWARDS", "CHANNELS", "BUDGETS", "OFFERS", "VOTES", "SESSIONS", "ORDERS", "SHIPMENTS", "COVERS"}
+var potNames = [numAllPots]string{"KITTY", "FEES", "BIDS", "AWARDS", "CHANNELS", "BUDGETS", "OFFERS", "VOTES", "SESSIONS", "ORDERS", "SHIPMENTS", "COVERS"}
 
-func (p Pot) String() string { return potNames[min(p, allPots-1)] }
+func (p Pot) String() string { return potNames[min(p, numAllPots-1)] }
 
-// potKey encodes a pot as its name. No name is a prefix of another.
-func potKey(c *codec, k *Pot) {
+// encodeOrDecodePot encodes a pot as its name. No name is a prefix of another.
+func encodeOrDecodePot(c *codec, k *Pot) {
 	if c.isEncoding {
 		c.b = append(c.b, k.String()...)
 		return
 	}
-	for p := range allPots {
+	for p := range numAllPots {
 		name := potNames[p]
 		if len(c.b)-c.off >= len(name) && string(c.b[c.off:c.off+len(name)]) == name {
 			c.off += len(name)
@@ -97,16 +97,17 @@ func (s *State) isAtOpenObjectLimit(acc uint64) bool {
 	return uint64(s.accounts.get(acc).Open) >= s.param(OpenObjects)
 }
 
-// lock moves an amount from an account to a pot and counts a new open object. The caller must have checked the balance.
-func (s *State) lock(acc uint64, p Pot, amount uint64) {
+// lockFunds moves an amount from an account to a pot and counts a new open object. The caller must have checked the
+// balance.
+func (s *State) lockFunds(acc uint64, p Pot, amount uint64) {
 	s.debit(acc, amount)
 	s.creditPot(p, amount)
 	s.addOpenObject(acc)
 }
 
-// unlock reverses [State.lock]. The argument "part" is the share of the amount that is paid to the payee; the rest is
-// refunded to acc.
-func (s *State) unlock(acc uint64, p Pot, amount, payee, part uint64) {
+// unlockFunds reverses [State.lockFunds]. The argument "part" is the share of the amount that is paid to the payee; the
+// rest is refunded to acc.
+func (s *State) unlockFunds(acc uint64, p Pot, amount, payee, part uint64) {
 	s.debitPot(p, amount)
 	s.credit(payee, part)
 	s.credit(acc, amount-part)

@@ -19,7 +19,7 @@ type Monitor struct {
 	accounts        map[uint64]Account
 	channels        map[ID]Channel
 	auctions        map[ID]Auction
-	grants          map[partyKey]uint64
+	grantEnds       map[partyKey]uint64
 	owners          map[ID]ownershipPeriod // the owner of each device or topic that has access grants
 	settledVerdicts map[epochKey]verdictSummary
 	tier2           tier2Rows
@@ -34,8 +34,8 @@ type ownershipPeriod struct {
 
 // verdictSummary is a Monitor's summary of a judgement.
 type verdictSummary struct {
-	verdict           Verdict
-	provider, slashed uint64
+	verdict                Verdict
+	provider, slashedStake uint64
 }
 
 // After checks the effect of one transaction on time, deadlines, nonces, awards, channel payments, verdicts,
@@ -61,9 +61,9 @@ func (m *Monitor) capture(s *State) {
 	*m = Monitor{
 		hasCaptured: true, now: c.Now, tick: c.Tick, pausedMS: c.Paused, treasury: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
-		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
+		auctions: make(map[ID]Auction, len(s.auctions.rows)), grantEnds: make(map[partyKey]uint64, len(s.grants.rows)),
 		settledVerdicts: make(map[epochKey]verdictSummary,
-			len(s.verdicts.rows)), owners: make(map[ID]ownershipPeriod), tier2: captureTier2(s),
+			len(s.judgements.rows)), owners: make(map[ID]ownershipPeriod), tier2: captureTier2(s),
 	}
 	for id, r := range allRows(s.accounts) {
 		m.accounts[id] = r.val
@@ -75,7 +75,7 @@ func (m *Monitor) capture(s *State) {
 		m.auctions[id] = r.val
 	}
 	for k, r := range allRows(s.grants) {
-		m.grants[k] = r.val.End
+		m.grantEnds[k] = r.val.End
 		device := k.object
 		if t := s.topics.get(k.object); t != nil {
 			device = t.Device
@@ -84,7 +84,7 @@ func (m *Monitor) capture(s *State) {
 			m.owners[k.object] = ownershipPeriod{d.Owner, d.Head}
 		}
 	}
-	for k, r := range allRows(s.verdicts) {
+	for k, r := range allRows(s.judgements) {
 		if j := &r.val; j.State == JudgementSettled {
 			m.settledVerdicts[k] = verdictSummary{j.Verdict, j.Provider, j.Slashed}
 		}
@@ -147,7 +147,7 @@ func (m *Monitor) checkAuctions(s *State, old *Monitor) error {
 		if d := s.devices.get(a.Device); d != nil && d.Revoked {
 			continue // revocation may end an auction at any time
 		}
-		if s.rules() > 1 && before.Bids == 0 && a.Phase == PhaseCancelled {
+		if s.rulesVersion() > 1 && before.Bids == 0 && a.Phase == PhaseCancelled {
 			continue // the owner checked the device out
 		}
 		due := uint64(0)
@@ -209,25 +209,26 @@ func (m *Monitor) checkChannels(_ *State, old *Monitor) error {
 	return nil
 }
 
-// checkGrants checks that no grant shrinks, except that under rules version 5 a sale must end the seller's grants.
+// checkGrants checks that no access grant shrinks, except that under rules version 5 the sale of a device must end the
+// seller's grants.
 func (m *Monitor) checkGrants(s *State, old *Monitor) error {
-	for k, end := range old.grants {
+	for k, end := range old.grantEnds {
 		before := old.owners[k.object]
 		sold := s.usesRulesV5() && k.party == before.owner && m.owners[k.object] != before
-		if sold && m.grants[k] != min(end, m.now) {
+		if sold && m.grantEnds[k] != min(end, m.now) {
 			return fmt.Errorf("grants: grant of seller %d on %x ends at %d after a sale at %d",
-				k.party, k.object, m.grants[k], m.now)
+				k.party, k.object, m.grantEnds[k], m.now)
 		}
-		if !sold && m.grants[k] < end {
-			return fmt.Errorf("grants: grant of %d on %x shrank from %d to %d", k.party, k.object, end, m.grants[k])
+		if !sold && m.grantEnds[k] < end {
+			return fmt.Errorf("grants: grant of %d on %x shrank from %d to %d", k.party, k.object, end, m.grantEnds[k])
 		}
 	}
 	return nil
 }
 
-// mayHavePruned reports whether a verdict may have been pruned, either because the verdict is old or because its
+// mayHavePrunedVerdict reports whether a verdict may have been pruned, either because the verdict is old or because its
 // service was pruned.
-func (s *State) mayHavePruned(k epochKey) bool {
+func (s *State) mayHavePrunedVerdict(k epochKey) bool {
 	v := s.services.get(k.service)
 	return s.isPruningEnabled() && (v == nil || k.epoch+verdictsKept < v.Judged)
 }
@@ -236,7 +237,7 @@ func (s *State) mayHavePruned(k epochKey) bool {
 // second check after a Pass, whose bonus comes from the treasury.
 func (m *Monitor) checkVerdicts(s *State, old *Monitor) error {
 	for k, v := range old.settledVerdicts {
-		if now, ok := m.settledVerdicts[k]; !ok && s.mayHavePruned(k) {
+		if now, ok := m.settledVerdicts[k]; !ok && s.mayHavePrunedVerdict(k) {
 			continue
 		} else if !ok || now != v {
 			return fmt.Errorf("reputation: verdict on epoch %d of service %x changed", k.epoch, k.service)
@@ -245,7 +246,7 @@ func (m *Monitor) checkVerdicts(s *State, old *Monitor) error {
 	slashed, passed := uint64(0), false
 	for k, v := range m.settledVerdicts {
 		if _, before := old.settledVerdicts[k]; !before {
-			slashed += v.slashed
+			slashed += v.slashedStake
 			passed = passed || v.verdict == Pass
 		}
 	}
@@ -256,7 +257,7 @@ func (m *Monitor) checkVerdicts(s *State, old *Monitor) error {
 }
 
 // checkReputation checks that each change of reputation matches a verdict or an undelivered access key. It skips an
-// account with several of these events in one transaction, because their order is unknown.
+// account with several of these events in one transaction, because the order of the events is unknown.
 func (m *Monitor) checkReputation(s *State, old *Monitor) error {
 	type event struct {
 		count  int
@@ -268,7 +269,7 @@ func (m *Monitor) checkReputation(s *State, old *Monitor) error {
 		if lost {
 			rep = rep * s.paramAt(RepLossThirds, opened) / 3
 		} else {
-			rep += (maxRep - rep) / s.paramAt(RepGainDivisor, opened)
+			rep += (maxReputation - rep) / s.paramAt(RepGainDivisor, opened)
 		}
 		events[acc] = event{events[acc].count + 1, rep}
 	}

@@ -30,11 +30,11 @@ func majority(seats int) uint8 { return uint8(seats/2 + 1) }
 // Since version 7, a requested quorum is clamped between that default and a majority of all these organisations. With a
 // lower quorum a minority could decide a verdict, and with a higher quorum a minority could block it.
 func (s *State) quorumFor(client uint64, p *ServicePost) uint8 {
-	if p.Quorum != 0 && s.rules() < offerQueueVersion || p.Mechanism != Voting || !s.usesRulesV6() {
+	if p.Quorum != 0 && s.rulesVersion() < offerQueueVersion || p.Mechanism != Voting || !s.usesRulesV6() {
 		return p.Quorum
 	}
 	seats := max(int(s.param(PanelSize)), 2*int(p.Quorum)-2)
-	if len(s.index.voters) <= maxVoterScan || s.rules() >= offerQueueVersion {
+	if len(s.index.voters) <= maxVoterScan || s.rulesVersion() >= offerQueueVersion {
 		orgs := []uint32{s.accounts.get(client).Org}
 		for _, acc := range s.index.voters {
 			if org := s.accounts.get(acc).Org; !slices.Contains(orgs, org) {
@@ -74,7 +74,7 @@ func (s *State) voterEnrol(p *VoterEnrol) Code {
 	switch {
 	case a.FreeStake < seat.Bond:
 		return ErrVoterStake
-	case seated == maxPanel || len(voters) == maxRoster:
+	case seated == maxPanelSize || len(voters) == maxRosterSize:
 		return ErrLimit
 	case v.State == ServiceActive:
 		seat.From = v.Epoch + 1
@@ -135,7 +135,7 @@ func (s *State) enrolledPanel(v *Service, provider uint64) []uint64 {
 // canReachQuorum reports whether enough voters are enrolled to judge the provider in the current epoch. It always
 // returns true if the genesis defines the service or the epoch's panel.
 func (s *State) canReachQuorum(id ID, v *Service, provider uint64) bool {
-	return v.Quorum == 0 || v.Opened == 0 || s.verdicts.get(epochKey{id, v.Epoch}) != nil ||
+	return v.Quorum == 0 || v.Opened == 0 || s.judgements.get(epochKey{id, v.Epoch}) != nil ||
 		len(s.enrolledPanel(v, provider)) >= int(v.Quorum)
 }
 
@@ -146,7 +146,7 @@ func (s *State) assignPanel(v *Service, j *Judgement) {
 		j.Panel, j.Quorum = s.enrolledPanel(v, j.Provider), v.Quorum
 	}
 	j.Quorum = max(j.Quorum, majority(len(j.Panel)))
-	j.Delayed = s.usesOfferQueue(v) && s.Now()-j.Due > s.windowMS(v, CommitTenths)/2
+	j.Delayed = s.usesOfferQueue(v) && s.Now()-j.Due > s.verdictWindowMS(v, CommitTenths)/2
 }
 
 // verdictAbstain records an abstention, which is stored as a revealed vote that has no verdict.
@@ -166,12 +166,12 @@ func (s *State) verdictAbstain(p *VerdictAbstain) Code {
 	return OK
 }
 
-// tally counts the votes on an epoch, and reports whether it settled the epoch. If no verdict has a quorum and the
-// argument "final" is true, the epoch is settled without a verdict.
-func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
-	j := s.verdicts.get(epochKey{id, epoch})
+// trySettleByQuorum counts the votes on an epoch, and reports whether this call settled the epoch. If no verdict has a
+// quorum and the argument "final" is true, the epoch is settled without a verdict.
+func (s *State) trySettleByQuorum(id ID, v *Service, epoch uint32, final bool) bool {
+	j := s.judgements.get(epochKey{id, epoch})
 	var count [Fail + 1]uint8
-	votes := make([]*Vote, 0, maxPanel) // indexed like j.Panel; nil for a voter that sent nothing
+	votes := make([]*Vote, 0, maxPanelSize) // indexed like j.Panel; nil for a voter that sent nothing
 	for _, voter := range j.Panel {
 		vote := s.votes.get(voteKey{id, epoch, voter})
 		if votes = append(votes, vote); vote != nil && vote.Revealed {
@@ -191,9 +191,9 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 	fines := s.recordAttendance(v, epoch, j.Panel, votes, !j.Delayed)
 	for i, vote := range votes {
 		if k := (voteKey{id, epoch, j.Panel[i]}); vote != nil && !vote.Revealed {
-			fines += s.forfeitStake(k)
+			fines += s.forfeitVoteStake(k)
 		} else {
-			s.returnStake(k)
+			s.refundVoteStake(k)
 		}
 	}
 	compensation := min(fines, j.Price)
@@ -210,9 +210,9 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 // rewardVoters divides the panel fee and the forfeited stakes equally among the voters of the majority. It returns the
 // outcome that the majority voted for.
 func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verdict) epochOutcome {
-	j := s.verdicts.get(e)
+	j := s.judgements.get(e)
 	var causes [CauseInvalid + 1]int
-	buckets, evidence := make([]uint16, 0, maxPanel), sha256.New()
+	buckets, evidence := make([]uint16, 0, maxPanelSize), sha256.New()
 	for _, vote := range votes {
 		if vote != nil && vote.Verdict == verdict {
 			buckets = append(buckets, vote.QBucket)
@@ -232,9 +232,9 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 		// Since version 7, a revealed vote is never fined, because a provider can show different data to different
 		// voters.
 		if vote.Revealed && (vote.Verdict == None || s.usesOfferQueue(v) || slices.ContainsFunc(buckets, near)) {
-			s.returnStake(k)
+			s.refundVoteStake(k)
 		} else {
-			pool += s.forfeitStake(k)
+			pool += s.forfeitVoteStake(k)
 		}
 	}
 	winners := uint64(len(buckets))
@@ -252,10 +252,10 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 	f := epochOutcome{verdict: verdict, cause: Cause(slices.Index(causes[:], slices.Max(causes[:])))}
 	evidence.Sum(f.evidence[:0])
 	if s.paramAt(QMode, v.Opened) == 0 {
-		// Use the quorum-th lowest score, so that fewer voters than a quorum cannot lower the quality.
-		f.quality = min(buckets[j.Quorum-1], maxRep)
+		// Use the k-th lowest score, with k = Quorum, so that fewer voters than a quorum cannot lower the quality.
+		f.quality = min(buckets[j.Quorum-1], maxReputation)
 	} else if verdict == Pass {
-		f.quality = maxRep
+		f.quality = maxReputation
 	}
 	return f
 }

@@ -62,7 +62,7 @@ const (
 	EVDispute
 	QueryLimit
 
-	lastTableParam = QueryLimit
+	lastSpecParam = QueryLimit
 
 	// QMode selects which votes count as equal. If it is 0, both the verdict and the quality score must match. If it is
 	// 1, only the verdict must match.
@@ -115,10 +115,10 @@ const (
 	lastParam = IdleTickMS
 )
 
-const maxRules = bundleRulesVersion
+const maxRulesVersion = bundleRulesVersion
 
 // MaxRules returns the highest version of the rules that this release supports.
-func MaxRules() uint8 { return maxRules }
+func MaxRules() uint8 { return maxRulesVersion }
 
 // LatestRules is the highest version of the rules in release 0.2.
 //
@@ -133,8 +133,8 @@ type paramRow struct {
 
 const dayMS = 86_400_000
 
-// maxPanel is the maximum number of voters that judge one epoch of a service.
-const maxPanel = 64
+// maxPanelSize is the maximum number of voters that judge one epoch of a service.
+const maxPanelSize = 64
 
 var paramTable = []paramRow{
 	{TickPeriod, "tick_period_ms", 1000, 1, math.MaxUint32},
@@ -155,7 +155,7 @@ var paramTable = []paramRow{
 	{OpenObjects, "open_objects", 1024, 1, math.MaxUint32},
 	{GrantTerm, "grant_term_ms", 30 * dayMS, 0, math.MaxUint64},
 	{SlashBps, "slash_bps", 2000, 0, 10_000},
-	{RepInit, "rep_init", 5000, 0, maxRep},
+	{RepInit, "rep_init", 5000, 0, maxReputation},
 	{RepGainDivisor, "rep_gain_divisor", 32, 1, math.MaxUint16},
 	{RepLossThirds, "rep_loss_thirds", 2, 0, 3},
 	{KittyBps, "kitty_bps", 1000, 0, 10_000},
@@ -163,7 +163,7 @@ var paramTable = []paramRow{
 	{DefaultHystBps, "hyst_bps", 1000, 0, math.MaxUint16},
 	{CooldownEpochs, "cooldown_epochs", 1, 0, math.MaxUint32},
 	{SecondAuditBps, "second_audit_bps", 500, 0, 10_000},
-	{PanelSize, "panel_size", 5, 1, maxPanel},
+	{PanelSize, "panel_size", 5, 1, maxPanelSize},
 	{SampleC, "sample_c", 0, 0, math.MaxUint16},
 	{VoterStake, "voter_stake", 50, 0, math.MaxUint64},
 	{StakeRef, "stake_ref", 5000, 1, math.MaxUint64},
@@ -179,7 +179,7 @@ var paramTable = []paramRow{
 	{EVDispute, "ev_dispute_ms", dayMS, 0, math.MaxUint64},
 	{QueryLimit, "query_limit", 500, 1, 500},
 	{QMode, "q_mode", 0, 0, 1},
-	{RulesVersion, "rules_version", 1, 1, maxRules},
+	{RulesVersion, "rules_version", 1, 1, maxRulesVersion},
 	{ReadingsKept, "readings_kept", 60, 0, maxReadings},
 	{AuctionMS, "auction_ms", 7 * dayMS, 1, math.MaxUint64},
 	{RekeyMS, "rekey_ms", 7 * dayMS, 1, math.MaxUint64},
@@ -203,7 +203,7 @@ func Params() []Param {
 }
 
 func (p Param) row() *paramRow {
-	if p >= 1 && p <= lastTableParam {
+	if p >= 1 && p <= lastSpecParam {
 		return &paramTable[p-1]
 	}
 	if p >= QMode && p <= lastParam {
@@ -230,7 +230,7 @@ func (p Param) Since() uint64 {
 // tableIndex is the parameter's index in paramTable; the key must be known.
 func (p Param) tableIndex() int {
 	if p >= QMode {
-		return int(lastTableParam) + int(p-QMode)
+		return int(lastSpecParam) + int(p-QMode)
 	}
 	return int(p) - 1
 }
@@ -264,7 +264,7 @@ func (p Param) Bounds() (low, high uint64) {
 func (p Param) Check(v uint64) error {
 	r := p.row()
 	if r == nil {
-		return fmt.Errorf("parameter key %d is unknown; 1 to %d and %d to %d are known", uint16(p), lastTableParam, uint16(QMode), uint16(lastParam))
+		return fmt.Errorf("parameter key %d is unknown; 1 to %d and %d to %d are known", uint16(p), lastSpecParam, uint16(QMode), uint16(lastParam))
 	}
 	if v < r.min || v > r.max {
 		return fmt.Errorf("parameter %s = %d, allowed %d to %d", r.name, v, r.min, r.max)

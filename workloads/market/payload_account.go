@@ -2,7 +2,7 @@
 
 package market
 
-// AccountOpen creates an account. Signed by a registrar and by the new key.
+// AccountOpen creates an account. It is signed by a registrar and with the new account's key.
 type AccountOpen struct {
 	Key    Key
 	Scheme uint8
@@ -66,7 +66,7 @@ func (p *ClockTick) encodeOrDecode(c *codec) {
 	})
 	if c.hasV6Fields(p.IdleMS != 0, 0) {
 		c.u64(&p.IdleMS)
-		c.require(p.IdleMS != 0)
+		c.requireCanonical(p.IdleMS != 0)
 	} else {
 		setIfDecoding(c, &p.IdleMS, 0)
 	}

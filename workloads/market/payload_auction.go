@@ -8,7 +8,7 @@ package market
 // Term is the duration of the auctioned access. A Term of 0 selects the longest term that the owner allows, except
 // under version 1 of the rules, where it means no time at all. Since version 5, an auction that is requested by an
 // account other than the device's owner uses the owner's term and minimum price. Term is then the shortest term that
-// the sender accepts, and Reserve the highest reserve price.
+// the sender accepts, and Reserve is the highest reserve price that it accepts.
 type AuctionOpen struct {
 	Device      ID
 	Kind        AuctionKind

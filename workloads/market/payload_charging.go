@@ -129,7 +129,7 @@ type Session struct {
 	Driver    uint64
 	Operator  uint64 // the payee: the station's owner at the time of the reservation
 	Tariff    Tariff // the tariff at the time of the reservation
-	Opened    uint64 // State.Position at the reservation; the parameter values from then apply
+	Opened    uint64 // State.Position at the reservation; the session uses the parameters of that position
 	State     SessionState
 	MaxCost   uint64 // locked until the session is closed or has expired
 	// The values that the station has reported.
@@ -139,7 +139,8 @@ type Session struct {
 	// Cost is paid to the operator when the session closes. Overrun is the unpaid part of the price above MaxCost.
 	Cost, Overrun uint64
 	Due           uint64 // when the current state expires; a closed or expired session is then pruned
-	// NoShowFee (since version 5) goes to the operator if the reservation expires unused. It is 0 after the start.
+	// NoShowFee (since version 5) goes to the operator if the reservation expires unused. It is 0 once charging has
+	// started.
 	NoShowFee uint64
 }
 

@@ -120,8 +120,8 @@ type Slot struct {
 	MatchedWh uint64
 	Residue   uint64
 	Due       uint64 // when the current state expires
-	// Opened is State.Position at the opening. Balancing is the total charged for shortfalls, minus the total credited
-	// for surpluses. Both exist since version 5.
+	// Opened is State.Position when the slot was opened. Balancing is the total charged for shortfalls, minus the total
+	// credited for surpluses. Both exist since version 5.
 	Opened, Balancing uint64
 }
 

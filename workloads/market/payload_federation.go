@@ -6,8 +6,8 @@ package market
 // ledgers send the same payload, each to their own ledger, and sign it like a ParamSet. At the hub, the sender pays the
 // amount in the field Backing.
 type SiteOpen struct {
-	// Hub and Site are chain ids. Each id is followed by a membership epoch of that ledger, and by the digest of that
-	// epoch's validators.
+	// Hub and Site are chain ids. The two fields after each ID hold a membership epoch of that ledger, and the digest of
+	// that epoch's validators.
 	Hub            uint32
 	HubEpoch       uint64
 	HubValidators  Hash

@@ -84,9 +84,9 @@ func (p *DeviceDescribe) encodeOrDecode(c *codec) {
 	encodeOrDecodeAttrs(c, &p.Attrs)
 }
 
-// DeviceCheckIn makes a device available for auctions. The floor price is the greater of MinPrice and HourPrice applied
-// to the auctioned term. Term is the maximum term; 0 means the parameter GrantTerm. Version 1 of the rules uses only
-// MinPrice.
+// DeviceCheckIn makes a device available for auctions. The floor price is MinPrice, or the cost of the auctioned term
+// at the hourly rate HourPrice if that is higher. Term is the maximum term; 0 means the parameter GrantTerm. Version 1
+// of the rules uses only MinPrice.
 type DeviceCheckIn struct {
 	Device    ID
 	Flags     uint8
@@ -117,7 +117,7 @@ func (*DeviceCheckOut) Type() Type { return TypeDeviceCheckOut }
 
 func (p *DeviceCheckOut) encodeOrDecode(c *codec) { c.id(&p.Device) }
 
-// OwnershipTransfer sells a device: sent by its owner, signed by the buyer too.
+// OwnershipTransfer sells a device. The device's owner sends it, and the buyer co-signs.
 type OwnershipTransfer struct {
 	Device   ID
 	PrevLink Hash

@@ -63,7 +63,7 @@ func (p *ServicePost) encodeOrDecode(c *codec) {
 	if !c.isEncoding {
 		p.Hire, p.Resolution, p.District, p.Quorum, p.Device = false, 0, BBox{}, 0, ID{}
 	}
-	if !c.hasV6Fields(p.hasVersion6(), 2*8) {
+	if !c.hasV6Fields(p.usesV6Fields(), 2*8) {
 		c.optionalV5Fields(&p.Auditor, &p.IntervalMS)
 		return
 	}
@@ -75,20 +75,20 @@ func (p *ServicePost) encodeOrDecode(c *codec) {
 	c.u8(&p.Quorum)
 	if c.hasV7Fields(p.Device != ID{}) {
 		c.id(&p.Device)
-		c.require(p.Device != ID{})
+		c.requireCanonical(p.Device != ID{})
 	}
-	c.require(p.hasVersion6())
+	c.requireCanonical(p.usesV6Fields())
 }
 
-func (p *ServicePost) hasVersion6() bool {
+func (p *ServicePost) usesV6Fields() bool {
 	return p.Hire || p.Resolution != 0 || p.District != BBox{} || p.Quorum != 0 || p.Device != ID{}
 }
 
 // ProviderOffer offers to provide a service, backed by locked stake.
 //
-// Since version 2 of the rules, a provider can send another ProviderOffer to update its offer. The lifetime changes at
-// once, and the price from the next epoch on. Stake is the new total and cannot decrease. Q does not replace the
-// recorded quality. Since version 7, such an update also renews an offer that has ended.
+// Since version 2 of the rules, a provider can send another ProviderOffer to update its offer. The offer's lifetime
+// changes at once, and its price changes from the next epoch on. Stake is the new total and cannot decrease. Q does not
+// replace the recorded quality. Since version 7, such an update also renews an offer that has ended.
 type ProviderOffer struct {
 	Service   ID
 	Price     uint64 // per epoch
@@ -109,7 +109,7 @@ func (p *ProviderOffer) encodeOrDecode(c *codec) {
 	c.u32(&p.TTLEpochs)
 	if setIfDecoding(c, &p.Device, ID{}); c.hasV6Fields(p.Device != ID{}, 0) {
 		c.id(&p.Device)
-		c.require(p.Device != ID{})
+		c.requireCanonical(p.Device != ID{})
 	}
 }
 

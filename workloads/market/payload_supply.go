@@ -50,7 +50,7 @@ type EpcisAnchor struct {
 	EventType   EventType
 	Action      EventAction
 	BizStep     BizStep
-	Disposition uint16 // for SensorReporting the temperature, see TempOffset
+	Disposition uint16 // holds the temperature if BizStep is SensorReporting; see TempOffset
 	EventHash   Hash
 	// EpcRoot and EpcCount identify the parcel's contents. Events after Commissioning must repeat them or leave them
 	// zero.
@@ -180,8 +180,8 @@ type Shipment struct {
 	Excursions       uint32 // readings above MaxTemp
 	Paid             uint64 // the amount paid to the shipper; the rest was refunded to the buyer
 	Due              uint64 // the deadline; after the escrow has ended, the time of pruning
-	// These fields exist since version 5. Opened is State.Position at the opening. Payee is 0 if the consignee will name
-	// the payee on receipt. Deposit is the money that the buyer locked in addition to Amount.
+	// These fields exist since version 5. Opened is State.Position when the escrow was opened. Payee is 0 if the
+	// consignee will name the payee on receipt. Deposit is the money that the buyer locked in addition to Amount.
 	Opened, Payee, Deposit uint64
 }
 

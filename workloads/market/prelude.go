@@ -19,7 +19,7 @@ func (s *State) applyPreludeTx(now uint64, op []byte) ([]byte, error) {
 		s.clock.mut(0).Now = now
 		s.runDueActions()
 	}
-	s.resultBody, s.createdID, s.journalStep = s.resultBody[:0], ID{}, firstStep(0)
+	s.resultBody, s.createdID, s.journalStep = s.resultBody[:0], ID{}, firstJournalStep(0)
 	if code := s.execute(op, func(protocols.SigCheck) bool { return true }); code != OK {
 		return nil, fmt.Errorf("genesis: the ledger rejected %v at %d ms of the prelude: %v", s.tx.Type, now, code)
 	}

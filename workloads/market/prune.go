@@ -17,35 +17,36 @@ const (
 	bidRetentionMS = dayMS
 	// verdictsKept is the number of recent verdicts retained per service.
 	verdictsKept = 64
-	// anchorPruneBatch is the maximum number of anchors that are pruned per transaction or per entry of the expiry queue.
-	anchorPruneBatch = 64
+	// anchorPruneBatchSize is the maximum number of anchors that are pruned per transaction or per entry of the expiry
+	// queue.
+	anchorPruneBatchSize = 64
 )
 
-func (s *State) isPruningEnabled() bool { return s.rules() >= 3 }
+func (s *State) isPruningEnabled() bool { return s.rulesVersion() >= 3 }
 
 // pruneBids deletes the bids of an ended auction. The auction's row still records the winner and the price.
 func (s *State) pruneBids(id ID) {
-	for _, b := range slices.Clone(s.index.bidders[id]) {
+	for _, b := range slices.Clone(s.index.biddersByAuction[id]) {
 		s.bids.del(partyKey{id, b})
 	}
 }
 
-// retireAuction schedules an ended auction for pruning after the retention period. The auction's bids are scheduled to
-// be pruned earlier.
-func (s *State) retireAuction(id ID, a *Auction) {
+// scheduleAuctionPruning schedules an ended auction for pruning after the retention period. The auction's bids are
+// scheduled to be pruned earlier.
+func (s *State) scheduleAuctionPruning(id ID, a *Auction) {
 	wait := s.param(TRetain)
 	if s.isPruningEnabled() && a.Bids > 0 {
 		wait = min(wait, bidRetentionMS)
 	}
-	s.schedule(addSat(s.Now(), wait), ExpirePrune, id)
+	s.scheduleExpiry(addSat(s.Now(), wait), ExpirePrune, id)
 }
 
 // pruneAuction deletes an auction's bids, and the auction itself once its retention period has ended.
 func (s *State) pruneAuction(id ID) {
-	bids := len(s.index.bidders[id]) > 0
+	bids := len(s.index.biddersByAuction[id]) > 0
 	s.pruneBids(id)
 	if rest := s.param(TRetain) - min(s.param(TRetain), bidRetentionMS); s.isPruningEnabled() && bids && rest > 0 {
-		s.schedule(addSat(s.Now(), rest), ExpirePrune, id)
+		s.scheduleExpiry(addSat(s.Now(), rest), ExpirePrune, id)
 		return
 	}
 	s.auctions.del(id)
@@ -55,22 +56,22 @@ func (s *State) pruneAuction(id ID) {
 // the old and the new value of Service.Judged. The verdicts of the epochs in [from-verdictsKept, judged-verdictsKept)
 // are deleted; earlier verdicts are already pruned.
 func (s *State) pruneEpochs(id ID, epoch, from, judged uint32) {
-	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
+	for _, voter := range s.judgements.get(epochKey{id, epoch}).Panel {
 		s.votes.del(voteKey{id, epoch, voter})
 	}
 	for e := from - min(from, verdictsKept); e < judged-min(judged, verdictsKept); e++ {
-		s.verdicts.del(epochKey{id, e})
+		s.judgements.del(epochKey{id, e})
 	}
 }
 
-// retireService schedules an ended service for pruning after the retention period, but not before all its providers'
-// stakes are unlocked.
-func (s *State) retireService(id ID) {
+// scheduleServicePruning schedules an ended service for pruning after the retention period, but not before all its
+// providers' stakes are unlocked.
+func (s *State) scheduleServicePruning(id ID) {
 	at := addSat(s.Now(), s.param(TRetain))
 	for _, acc := range s.index.providersByService[id] {
 		at = max(at, s.offerRemovalTime(id, s.offers.get(partyKey{id, acc})))
 	}
-	s.schedule(at, ExpirePrune, id)
+	s.scheduleExpiry(at, ExpirePrune, id)
 }
 
 // pruneService deletes a service, its anchors, its remaining verdicts, and the genesis panels of epochs that never ran.
@@ -78,7 +79,7 @@ func (s *State) retireService(id ID) {
 func (s *State) pruneService(id ID, v *Service) {
 	site := ServiceSite(id)
 	if s.pruneAnchors(site) {
-		s.schedule(addSat(s.Now(), 1), ExpirePrune, id)
+		s.scheduleExpiry(addSat(s.Now(), 1), ExpirePrune, id)
 		return
 	}
 	if len(s.index.anchoredSlots[site]) == 0 && len(s.index.servicesBySite[site]) == 1 {
@@ -86,18 +87,18 @@ func (s *State) pruneService(id ID, v *Service) {
 	}
 	for e := v.Judged - min(v.Judged, verdictsKept); ; e++ {
 		k := epochKey{id, e}
-		if s.verdicts.get(k) == nil {
+		if s.judgements.get(k) == nil {
 			break
 		}
-		s.verdicts.del(k)
+		s.judgements.del(k)
 	}
 	s.services.del(id)
 }
 
 // pruneAnchors deletes a batch of a site's anchors whose retention period has ended, except anchors still needed to
-// judge an epoch. It reports whether more can be pruned.
+// judge an epoch. It reports whether more anchors can be pruned.
 func (s *State) pruneAnchors(site uint32) (more bool) {
-	for range anchorPruneBatch {
+	for range anchorPruneBatchSize {
 		if !s.hasPrunableAnchor(site) {
 			return false
 		}

@@ -21,7 +21,7 @@ func TestServicesArePruned(t *testing.T) {
 			if rules == 3 {
 				want = min(want, verdictsKept)
 			}
-			require.Len(t, d.s.verdicts.rows, want, "epoch %d", e)
+			require.Len(t, d.s.judgements.rows, want, "epoch %d", e)
 		}
 		require.Equal(t, ServiceEnded, d.service().State)
 		d.advanceTo(81_000 + 8999)
@@ -30,9 +30,9 @@ func TestServicesArePruned(t *testing.T) {
 		require.Empty(t, d.s.offers.rows)
 		if rules == 3 {
 			require.Empty(t, d.s.services.rows)
-			require.Empty(t, d.s.verdicts.rows)
+			require.Empty(t, d.s.judgements.rows)
 		} else {
-			require.Len(t, d.s.verdicts.rows, 80)
+			require.Len(t, d.s.judgements.rows, 80)
 		}
 		require.NoError(t, Check(d.s))
 	}
@@ -79,7 +79,7 @@ func TestAnchorsArePruned(t *testing.T) {
 		require.Len(t, d.s.index.anchoredSlots[site], min(int(e)+1, verdictsKept+2), "epoch %d", e)
 	}
 	d.mustSend("gateway", &AnchorReadings{Site: 44, Slot: 100, SlotMS: 1})
-	require.Len(t, d.s.index.anchoredSlots[44], 101-anchorPruneBatch)
+	require.Len(t, d.s.index.anchoredSlots[44], 101-anchorPruneBatchSize)
 	d.mustSend("gateway", &AnchorReadings{Site: 44, Slot: 101, SlotMS: 1})
 	require.Len(t, d.s.index.anchoredSlots[44], 2)
 
@@ -87,7 +87,7 @@ func TestAnchorsArePruned(t *testing.T) {
 	d.reportSample(OK, 69, 0)
 	require.Equal(t, ServiceEnded, d.service().State)
 	d.advanceTo(71_000 + dayMS)
-	require.Len(t, d.s.index.anchoredSlots[site], 66-anchorPruneBatch)
+	require.Len(t, d.s.index.anchoredSlots[site], 66-anchorPruneBatchSize)
 	d.advanceTo(71_002 + dayMS)
 	require.Empty(t, d.s.index.anchoredSlots[site])
 	require.Empty(t, d.s.services.rows)

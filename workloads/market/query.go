@@ -57,9 +57,9 @@ const (
 
 // Status codes of an answer to a query. An answer has a status instead of a transaction's result code.
 const (
-	queryFound   = 0
-	queryAbsent  = 1
-	queryUnknown = 2 // malformed
+	queryFound     = 0
+	queryAbsent    = 1
+	queryMalformed = 2
 )
 
 // answerHeader is the header of every answer: its status and the version of the state that was read.
@@ -69,7 +69,7 @@ type answerHeader struct {
 }
 
 func (r *answerHeader) encodeOrDecode(c *codec) {
-	enum8(c, &r.status, queryFound, queryUnknown)
+	enum8(c, &r.status, queryFound, queryMalformed)
 	c.u64(&r.version)
 }
 
@@ -165,17 +165,17 @@ func (s *State) DevicesByFilter(f *DeviceFilter) (matching []ID, next ID) {
 // domainRead is the prefix of an ordered read. Its first byte is not a valid envelope version.
 const domainRead = "BFTMKT/read/v1"
 
-// NewRead wraps a query in an operation. All correct replicas answer it identically, from the state at its position in
-// the order. It needs no account, costs no fee and changes only the number of applied operations. QueryTotals is
-// rejected because it scans every account.
+// NewRead wraps a query in an operation. All correct replicas answer it identically, from the state at the operation's
+// position in the total order. The operation needs no account, costs no fee and changes only the number of applied
+// operations. QueryTotals is rejected because it scans every account.
 func NewRead(query []byte) []byte { return append([]byte(domainRead), query...) }
 
 // read answers an operation made by NewRead.
 func (s *State) read(query []byte) []byte {
 	if len(query) > 0 {
 		kind := QueryKind(query[0])
-		if kind == QueryTotals || kind&^QueryProof > QuerySample && s.rules() < 2 ||
-			kind&^QueryProof > QueryAccountOf && s.rules() < tier2RulesVersion {
+		if kind == QueryTotals || kind&^QueryProof > QuerySample && s.rulesVersion() < 2 ||
+			kind&^QueryProof > QueryAccountOf && s.rulesVersion() < tier2RulesVersion {
 			query = nil
 		}
 	}
@@ -192,11 +192,11 @@ func (s *State) Query(q []byte) []byte {
 	out := codec{isEncoding: true}
 	head := answerHeader{status: queryFound, version: s.version}
 	head.encodeOrDecode(&out)
-	status := uint8(queryUnknown)
+	status := uint8(queryMalformed)
 	if s.restoreErr == nil {
 		status = s.answerQuery(kind, &c, &out)
 	}
-	if status != queryFound && kind&QueryProof == 0 || status == queryUnknown {
+	if status != queryFound && kind&QueryProof == 0 || status == queryMalformed {
 		out.b = out.b[:9]
 	}
 	out.b[0] = status
@@ -230,7 +230,7 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 		in.id(&id)
 		in.u64(&a)
 		if in.isFullyDecoded() && s.auctions.get(id) != nil {
-			bidders := page(s, s.index.bidders[id], a, cmp.Compare[uint64])
+			bidders := pageAfter(s, s.index.biddersByAuction[id], a, cmp.Compare[uint64])
 			list(out, &bidders, 1<<16-1, 57, func(c *codec, v *uint64) {
 				c.u64(v)
 				s.bids.get(partyKey{id, *v}).encodeOrDecode(c)
@@ -241,7 +241,7 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 		in.u64(&a)
 		in.id(&id)
 		if in.isFullyDecoded() && s.accounts.get(a) != nil {
-			ids := page(s, s.index.grantsByConsumer[a], id, compareID)
+			ids := pageAfter(s, s.index.grantsByConsumer[a], id, compareID)
 			list(out, &ids, 1<<16-1, 81, func(c *codec, v *ID) {
 				c.id(v)
 				s.grants.get(partyKey{*v, a}).encodeOrDecode(c)
@@ -259,7 +259,7 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 		}
 	case QueryParams:
 		if in.isFullyDecoded() {
-			rules := s.rules()
+			rules := s.rulesVersion()
 			for _, p := range paramTable {
 				if p.key.Since() > rules {
 					continue
@@ -299,12 +299,12 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 			return queryFound
 		}
 	default:
-		return queryUnknown
+		return queryMalformed
 	}
 	if in.isFullyDecoded() {
 		return queryAbsent
 	}
-	return queryUnknown
+	return queryMalformed
 }
 
 // indexAfter returns the index of the first element of a sorted list that is greater than cursor.
@@ -316,8 +316,8 @@ func indexAfter[T any](list []T, cursor T, compare func(a, b T) int) int {
 	return i
 }
 
-// page returns up to QueryLimit elements of a sorted list, starting after cursor.
-func page[T any](s *State, list []T, cursor T, compare func(a, b T) int) []T {
+// pageAfter returns up to QueryLimit elements of a sorted list, starting after cursor.
+func pageAfter[T any](s *State, list []T, cursor T, compare func(a, b T) int) []T {
 	list = list[indexAfter(list, cursor, compare):]
 	return list[:min(len(list), int(s.param(QueryLimit)))]
 }
@@ -334,91 +334,91 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 	switch kind {
 	case QueryAccount:
 		in.u64(&a)
-		table, val = find(s.accounts, a, (*Account).encodeOrDecode)
+		table, val = findRecord(s.accounts, a, (*Account).encodeOrDecode)
 	case QueryDevice:
 		in.id(&id)
-		table, val = find(s.devices, id, (*Device).encodeOrDecode)
+		table, val = findRecord(s.devices, id, (*Device).encodeOrDecode)
 	case QueryAuction:
 		in.id(&id)
-		table, val = find(s.auctions, id, (*Auction).encodeOrDecode)
+		table, val = findRecord(s.auctions, id, (*Auction).encodeOrDecode)
 	case QueryService:
 		in.id(&id)
-		table, val = find(s.services, id, (*Service).encodeOrDecode)
+		table, val = findRecord(s.services, id, (*Service).encodeOrDecode)
 	case QueryVerdict:
 		in.id(&id)
 		in.u32(&e)
-		table, val = find(s.verdicts, epochKey{id, e}, (*Judgement).encodeOrDecode)
+		table, val = findRecord(s.judgements, epochKey{id, e}, (*Judgement).encodeOrDecode)
 	case QueryChannel:
 		in.id(&id)
-		table, val = find(s.channels, id, (*Channel).encodeOrDecode)
+		table, val = findRecord(s.channels, id, (*Channel).encodeOrDecode)
 	case QueryTopic:
 		in.id(&id)
-		table, val = find(s.topics, id, (*Topic).encodeOrDecode)
+		table, val = findRecord(s.topics, id, (*Topic).encodeOrDecode)
 	case QueryGrant:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.grants, partyKey{id, a}, (*Grant).encodeOrDecode)
+		table, val = findRecord(s.grants, partyKey{id, a}, (*Grant).encodeOrDecode)
 	case QueryAnchor:
 		in.u32(&e)
 		in.u64(&a)
-		table, val = find(s.anchors, anchorKey{e, a}, (*Anchor).encodeOrDecode)
+		table, val = findRecord(s.anchors, anchorKey{e, a}, (*Anchor).encodeOrDecode)
 	case QueryBid:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.bids, partyKey{id, a}, (*Bid).encodeOrDecode)
+		table, val = findRecord(s.bids, partyKey{id, a}, (*Bid).encodeOrDecode)
 	case QueryModel:
 		in.id(&id)
-		table, val = find(s.models, id, (*Model).encodeOrDecode)
+		table, val = findRecord(s.models, id, (*Model).encodeOrDecode)
 	case QueryOffer:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.offers, partyKey{id, a}, (*Offer).encodeOrDecode)
+		table, val = findRecord(s.offers, partyKey{id, a}, (*Offer).encodeOrDecode)
 	case QueryClock:
-		table, val = find(s.clock, 0, (*Clock).encodeOrDecode)
+		table, val = findRecord(s.clock, 0, (*Clock).encodeOrDecode)
 	case QueryReadings:
 		in.id(&id)
-		table, val = find(s.readings, id, (*Readings).encodeOrDecode)
+		table, val = findRecord(s.readings, id, (*Readings).encodeOrDecode)
 	case QueryAnnounced:
 		in.id(&id)
-		table, val = find(s.announcedFirmware, id, (*Firmware).encodeOrDecode)
+		table, val = findRecord(s.announcedFirmware, id, (*Firmware).encodeOrDecode)
 	case QueryInstalled:
 		in.id(&id)
-		table, val = find(s.installedFirmware, id, (*Firmware).encodeOrDecode)
+		table, val = findRecord(s.installedFirmware, id, (*Firmware).encodeOrDecode)
 	case QueryFeature:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.features, partyKey{id, a}, (*Feature).encodeOrDecode)
+		table, val = findRecord(s.features, partyKey{id, a}, (*Feature).encodeOrDecode)
 	case QueryParcel:
 		in.id(&id)
-		table, val = find(s.parcels, id, (*Parcel).encodeOrDecode)
+		table, val = findRecord(s.parcels, id, (*Parcel).encodeOrDecode)
 	case QueryParcelEvent:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.events, partyKey{id, a}, (*ParcelEvent).encodeOrDecode)
+		table, val = findRecord(s.events, partyKey{id, a}, (*ParcelEvent).encodeOrDecode)
 	case QueryShipment:
 		in.id(&id)
-		table, val = find(s.shipments, id, (*Shipment).encodeOrDecode)
+		table, val = findRecord(s.shipments, id, (*Shipment).encodeOrDecode)
 	case QueryTariff:
 		in.id(&id)
-		table, val = find(s.tariffs, id, (*Tariff).encodeOrDecode)
+		table, val = findRecord(s.tariffs, id, (*Tariff).encodeOrDecode)
 	case QuerySession:
 		in.id(&id)
-		table, val = find(s.sessions, id, (*Session).encodeOrDecode)
+		table, val = findRecord(s.sessions, id, (*Session).encodeOrDecode)
 	case QuerySlot:
 		in.id(&id)
-		table, val = find(s.slots, id, (*Slot).encodeOrDecode)
+		table, val = findRecord(s.slots, id, (*Slot).encodeOrDecode)
 	case QueryOrder:
 		in.id(&id)
 		in.u64(&a)
-		table, val = find(s.orders, partyKey{id, a}, (*Order).encodeOrDecode)
+		table, val = findRecord(s.orders, partyKey{id, a}, (*Order).encodeOrDecode)
 	case QueryCover:
 		in.id(&id)
-		table, val = find(s.insurancePolicies, id, (*Cover).encodeOrDecode)
+		table, val = findRecord(s.insurancePolicies, id, (*Cover).encodeOrDecode)
 	default:
-		return queryUnknown
+		return queryMalformed
 	}
 	if !in.isFullyDecoded() {
-		return queryUnknown
+		return queryMalformed
 	}
 	status := uint8(queryAbsent)
 	if val != nil {
@@ -437,9 +437,9 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 	return status
 }
 
-// find looks up a record. It returns the table's number and val, a function that encodes the record. val is nil if the
-// record does not exist.
-func find[K comparable, V any](t *table[K, V], k K, fields func(*V, *codec)) (id byte, val func(*codec)) {
+// findRecord looks up a record. It returns the table's number and val, a function that encodes the record. val is nil
+// if the record does not exist.
+func findRecord[K comparable, V any](t *table[K, V], k K, fields func(*V, *codec)) (id byte, val func(*codec)) {
 	v := t.get(k)
 	if v == nil {
 		return t.id, nil
@@ -452,20 +452,20 @@ type Totals struct {
 	Supply   uint64 // excludes the money that backs a federation's sites, and unclaimed money
 	Balances uint64
 	Stakes   uint64 // free and unbonding
-	Pots     [numPots]uint64
+	Pots     [numTier1Pots]uint64
 	Accounts uint64
 	Devices  uint64
 	Now      uint64
 	// Tier2 holds the balances of PotSessions and the later pots. It is encoded only if a balance is nonzero.
-	Tier2 [allPots - numPots]uint64
+	Tier2 [numAllPots - numTier1Pots]uint64
 }
 
 // Pot returns the balance of a pot of either tier.
 func (t *Totals) Pot(p Pot) uint64 {
-	if p < numPots {
+	if p < numTier1Pots {
 		return t.Pots[p]
 	}
-	return t.Tier2[p-numPots]
+	return t.Tier2[p-numTier1Pots]
 }
 
 func (t *Totals) encodeOrDecode(c *codec) {
@@ -502,18 +502,18 @@ func (s *State) Totals() Totals {
 			t.Stakes += u.Amount
 		}
 	}
-	for p := range numPots {
+	for p := range numTier1Pots {
 		t.Pots[p] = s.Pot(p)
 	}
 	for i := range t.Tier2 {
-		t.Tier2[i] = s.Pot(numPots + Pot(i))
+		t.Tier2[i] = s.Pot(numTier1Pots + Pot(i))
 	}
 	return t
 }
 
 // OwnerChain exports a device's ownership chain; the chain of an unknown device is empty.
 func (s *State) OwnerChain(device ID) Ownership {
-	o := Ownership{Chain: s.config.chain, Device: device}
+	o := Ownership{Chain: s.config.currentChainID, Device: device}
 	d := s.devices.get(device)
 	if d == nil {
 		return o

@@ -41,7 +41,7 @@ func TestRandomTransactions(t *testing.T) {
 		for seed := range uint64((*randomTxs + leg - 1) / leg) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				version := []uint8{maxRules, 5, 4, 1, 2, 3, maxRules, maxRules}[seed%8] // a short run includes the latest rules
+				version := []uint8{maxRulesVersion, 5, 4, 1, 2, 3, maxRulesVersion, maxRulesVersion}[seed%8] // a short run includes the latest rules
 				if *randomRules != 0 {
 					version = uint8(*randomRules)
 				}
@@ -94,7 +94,7 @@ func TestRandomTransactions(t *testing.T) {
 	if *randomTxs < 50_000 || t.Failed() {
 		return
 	}
-	for _, typ := range typesOf(cmp.Or(uint64(*randomRules), maxRules)) {
+	for _, typ := range typesOf(cmp.Or(uint64(*randomRules), maxRulesVersion)) {
 		require.NotZero(t, done[typ], "%s never succeeded", typ)
 		require.NotZero(t, refused[typ], "%s was never refused", typ)
 	}
@@ -105,7 +105,7 @@ func TestRandomTransactions(t *testing.T) {
 // unreachable, and a restored snapshot must continue like the original.
 func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		version := rapid.Uint8Range(1, maxRules).Draw(rt, "rules")
+		version := rapid.Uint8Range(1, maxRulesVersion).Draw(rt, "rules")
 		c := newTxGenerator(testWithRules{t, version}, rapid.Uint64().Draw(rt, "seed"))
 		roots := map[uint64]protocols.Digest{0: c.s.Root()}
 		compare := func() {
@@ -186,18 +186,18 @@ func indices(s *State) map[string]any {
 	}
 	queue := append([]expiryKey{}, s.index.expiryQueue.Items()...)
 	return map[string]any{
-		"keys": s.index.accountByKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
-		"events": s.index.events, "occupied": s.index.sessionByConnector, "traders": s.index.traders, "covers": s.index.policiesByDevice,
-		"auditors": append([]uint64{}, s.index.auditors...), "topics": s.index.topics, "grantees": s.index.grantees,
-		"operators": s.index.operators, "offered": s.index.servicesByDevice, "peers": append([]federation.Pair{}, s.index.peers...),
+		"keys": s.index.accountByKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.biddersByAuction,
+		"events": s.index.parcelEvents, "occupied": s.index.sessionByConnector, "traders": s.index.tradersBySlot, "covers": s.index.policiesByDevice,
+		"auditors": append([]uint64{}, s.index.auditors...), "topics": s.index.topicsByDevice, "grantees": s.index.granteesByObject,
+		"operators": s.index.operatorsByMarket, "offered": s.index.servicesByDevice, "peers": append([]federation.Pair{}, s.index.peers...),
 		"offerers": s.index.providersByService, "granted": s.index.grantsByConsumer, "sites": s.index.servicesBySite, "anchored": s.index.anchoredSlots, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.beaconEpochs...),
 	}
 }
 
 // TestIndexAfterRollback compares the index after a rollback with an index rebuilt from a snapshot.
 func TestIndexAfterRollback(t *testing.T) {
-	for seed := range testenv.Size[uint64](maxRules, 20) {
-		version := uint8(1 + seed%maxRules)
+	for seed := range testenv.Size[uint64](maxRulesVersion, 20) {
+		version := uint8(1 + seed%maxRulesVersion)
 		c := newTxGenerator(testWithRules{t, version}, 100+seed)
 		for range 5 {
 			for range 200 {
@@ -220,9 +220,9 @@ func TestQueueIsBounded(t *testing.T) {
 	k := newKit(t)
 	for i := range uint64(5000) {
 		k.s.version++
-		k.s.journalStep = firstStep(k.s.version)
-		k.s.schedule(1<<40+i, ExpirePrune, ID{})
-		k.s.unschedule(1<<40+i, ExpirePrune, ID{})
+		k.s.journalStep = firstJournalStep(k.s.version)
+		k.s.scheduleExpiry(1<<40+i, ExpirePrune, ID{})
+		k.s.unscheduleExpiry(1<<40+i, ExpirePrune, ID{})
 		k.s.Release(k.s.version)
 	}
 	require.Less(t, len(k.s.index.expiryQueue.Items()), 100)
@@ -238,7 +238,7 @@ func TestFailingRuleLeavesNothing(t *testing.T) {
 	rules[0x7F] = newRule("halfway", func(s *State, _ *midwayFailingPayload) Code {
 		s.credit(s.tx.Sender, 5)
 		s.accounts.put(9999, Account{Key: Key(fill32(7))})
-		s.schedule(1, ExpirePrune, ID{})
+		s.scheduleExpiry(1, ExpirePrune, ID{})
 		s.accounts.del(accountNamed("bob"))
 		return ErrLimit
 	}, RoleSender)
@@ -272,14 +272,14 @@ func TestJournalIsBounded(t *testing.T) {
 		}
 	}
 	require.Less(t, maxEntries, 1000)
-	for _, tab := range []int{cap(c.s.accounts.undo), cap(c.s.expiry.undo), cap(c.s.bids.undo)} {
+	for _, tab := range []int{cap(c.s.accounts.undo), cap(c.s.expiryEntries.undo), cap(c.s.bids.undo)} {
 		require.Less(t, tab, 4096)
 	}
 }
 
 // The state does not depend on how often Root and Release are called.
 func TestSplitting(t *testing.T) {
-	c := newTxGenerator(testWithRules{t, maxRules}, 11)
+	c := newTxGenerator(testWithRules{t, maxRulesVersion}, 11)
 	var log [][]byte
 	for range 1500 {
 		op := c.next()
@@ -287,7 +287,7 @@ func TestSplitting(t *testing.T) {
 		c.s.Apply(op, c.verify)
 	}
 	for _, batch := range []int{1, 7, 256} {
-		s, err := New(generatorGenesis(maxRules))
+		s, err := New(generatorGenesis(maxRulesVersion))
 		require.NoError(t, err)
 		for i, op := range log {
 			s.Apply(op, c.verify)

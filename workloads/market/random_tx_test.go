@@ -195,10 +195,10 @@ func (c *txGenerator) newTransaction() []byte {
 	var co []Signer
 	sign := func(role Role, acc uint64) { co = append(co, Signer{role, acc, c.privateSeed(acc)}) }
 	kind := c.intN(35)
-	if c.s.rules() > 1 && c.intN(8) == 0 {
+	if c.s.rulesVersion() > 1 && c.intN(8) == 0 {
 		kind = 35
 	}
-	if c.s.rules() >= tier2RulesVersion && c.intN(5) < 2 {
+	if c.s.rulesVersion() >= tier2RulesVersion && c.intN(5) < 2 {
 		kind = 36
 	}
 	if c.s.usesRulesV5() && c.intN(12) == 0 {
@@ -216,7 +216,7 @@ func (c *txGenerator) newTransaction() []byte {
 		if c.intN(30) == 0 {
 			step = 1500 // more actions fall due than one tick may process
 		}
-		if c.s.rules() >= tier2RulesVersion && c.intN(150) == 0 {
+		if c.s.rulesVersion() >= tier2RulesVersion && c.intN(150) == 0 {
 			step = 2 * minuteMS // insurance is paid by the minute
 		}
 		return c.tick(now + 1 + c.uint64N(step))
@@ -275,7 +275,7 @@ func (c *txGenerator) newTransaction() []byte {
 			fallthrough
 		default:
 			p = &DeviceCheckIn{d, 0, c.uint64N(1500), 0, 0, 0}
-			if c.s.rules() > 1 {
+			if c.s.rulesVersion() > 1 {
 				p = &DeviceCheckIn{d, 0, c.uint64N(1500), c.uint64N(5_000_000), c.uint64N(4) * 600, 0}
 			}
 		}
@@ -317,7 +317,7 @@ func (c *txGenerator) newTransaction() []byte {
 			p = &BidOpen{id, a.Price + a.Price/50 + c.uint64N(900)}
 		} else {
 			seal := BidCommitment(kitChain, id, sender, bidOf(id, sender), c.salt(sender))
-			if rivals := c.s.index.bidders[id]; len(rivals) > 0 && c.intN(10) == 0 {
+			if rivals := c.s.index.biddersByAuction[id]; len(rivals) > 0 && c.intN(10) == 0 {
 				b, _ := c.s.Bid(id, rivals[0])
 				seal = b.Commitment // a copied commitment, which the sender cannot reveal
 			}
@@ -353,7 +353,7 @@ func (c *txGenerator) newTransaction() []byte {
 			PriceMax: c.uint64N(200), PanelFee: c.uint64N(50), EpochMS: uint32(c.roundUpToGrid(300 + uint64(c.intN(900)))), Epochs: 1 + uint32(c.intN(4)), Mechanism: mech,
 			Trust: uint32(c.intN(20)), SampleK: 10, HystBps: uint16(c.intN(2000)), Budget: 500 + c.amount(), UptimeBps: 9900, QMin: uint16(c.intN(3000)),
 		}
-		if c.s.rules() > 1 {
+		if c.s.rulesVersion() > 1 {
 			p.(*ServicePost).DelayMS = uint16(c.intN(2) * 100)
 		}
 	case 26, 34:
@@ -432,7 +432,7 @@ func (c *txGenerator) newTransaction() []byte {
 		}
 		c.adaptService(sender, p)
 	}
-	if c.s.rules() >= federationRulesVersion && c.intN(12) == 0 {
+	if c.s.rulesVersion() >= federationRulesVersion && c.intN(12) == 0 {
 		if op := c.randomRelayedOp(); op != nil && c.intN(3) == 0 {
 			return op
 		}
@@ -491,7 +491,7 @@ func (c *txGenerator) payerSeed(v *Channel) [32]byte {
 
 // delay returns a random DelayMS, or 0 under version 1 of the rules, which lacks the field.
 func (c *txGenerator) delay() uint16 {
-	if c.s.rules() == 1 {
+	if c.s.rulesVersion() == 1 {
 		return 0
 	}
 	return []uint16{0, 50, 100, 100, 100, 101}[c.intN(6)]
@@ -529,7 +529,7 @@ func (c *txGenerator) draftVersion2Tx() (sender uint64, p Payload, co []Signer) 
 
 // sealedBytes returns sealed bytes, usually of the required length. Version 1 of the rules ignores them.
 func (c *txGenerator) sealedBytes() []byte {
-	if c.s.rules() == 1 {
+	if c.s.rulesVersion() == 1 {
 		return nil
 	}
 	return make([]byte, []int{SealedSize, SealedSize, SealedSize, 0, SealedSize + 1}[c.intN(5)])
@@ -552,13 +552,13 @@ func (c *txGenerator) headOf(d ID) Hash {
 
 func (c *txGenerator) openEpoch() epochKey {
 	var open []epochKey
-	for _, k := range c.s.verdicts.sortedKeys() {
-		if c.s.verdicts.get(k).State == JudgementOpen {
+	for _, k := range c.s.judgements.sortedKeys() {
+		if c.s.judgements.get(k).State == JudgementOpen {
 			open = append(open, k)
 		}
 	}
 	if len(open) == 0 {
-		return pick(c, c.s.verdicts)
+		return pick(c, c.s.judgements)
 	}
 	return open[c.intN(len(open))]
 }
@@ -569,7 +569,7 @@ func (c *txGenerator) garbage() []byte {
 		b[i] = byte(c.intN(256))
 	}
 	if len(b) > 40 {
-		types := typesOf(c.s.rules())
+		types := typesOf(c.s.rulesVersion())
 		copy(b, []byte{1, 0, 0, 0, kitChain, byte(types[c.intN(len(types))])})
 		b[34], b[35] = 0, byte(len(b)-EnvelopeSize-1)
 	}

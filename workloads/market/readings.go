@@ -35,8 +35,8 @@ func ServiceSite(service ID) uint32 {
 }
 
 // senderServesSite checks the transaction's sender against the active services whose [ServiceSite] equals site. The
-// first result is true if the sender is the current provider of such a service. The second is true if, in addition,
-// that service's current epoch number equals slot.
+// first result is true if the sender is the current provider of such a service. The second result is true if, in
+// addition, that service's current epoch number equals slot.
 func (s *State) senderServesSite(site uint32, slot uint64) (provides, runs bool) {
 	for _, id := range s.index.servicesBySite[site] {
 		if v := s.services.get(id); v.State == ServiceActive && v.Active == s.tx.Sender {
@@ -79,7 +79,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.clock.get(0).wallTimeMS(), s.param(ReadingDrift)) {
 		return ErrTimestamp
 	}
-	if s.rules() >= 2 {
+	if s.rulesVersion() >= 2 {
 		s.keepReading(p)
 	}
 	s.payTriggeredPolicies(p, d)

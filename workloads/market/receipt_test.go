@@ -68,7 +68,7 @@ func TestReceipt(t *testing.T) {
 	require.Equal(t, refused, receipt("alice"), "a rejected envelope does not change the receipt")
 
 	k.mustSend("registrar", &AccountOpen{Key: k.scheme.Public(seedOf("new")), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
-	require.Equal(t, &Receipt{id(), OK, accountID(1000)}, receipt("registrar"))
+	require.Equal(t, &Receipt{id(), OK, expiryIDOfAccount(1000)}, receipt("registrar"))
 
 	s := restoreFromSnapshot(k, kitGenesis(modelledScheme, func(g *Genesis) { g.Rules = 2 }))
 	a, _ := s.Account(accountNamed("alice"))

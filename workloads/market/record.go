@@ -115,8 +115,8 @@ func (l *Link) encodeOrDecode(c *codec) {
 	c.hash(&l.Hash)
 }
 
-// Auction is an auction of access to a device, a row of table 05. Opened is State.Position at the opening. The auction
-// keeps the parameter values from that position.
+// Auction is an auction of access to a device, a row of table 05. Opened is State.Position when the auction was opened.
+// The auction keeps the parameter values from that position.
 type Auction struct {
 	Device      ID
 	Owner       uint64 // the device's owner, who cannot change while the auction is live
@@ -264,8 +264,8 @@ type Service struct {
 	Opened    uint64
 	State     ServiceState
 	Budget    uint64 // amount still locked
-	// Active is the active provider, or 0. Start is the start time of the first epoch, Epoch the current epoch, and
-	// NextEdge its end. Idle counts the epoch boundaries that passed before the first epoch.
+	// Active is the active provider, or 0. Start is the start time of the first epoch. Epoch is the current epoch, and
+	// NextEdge is the time at which that epoch ends. Idle counts the epoch boundaries that passed before the first epoch.
 	Active     uint64
 	Start      uint64
 	Epoch      uint32
@@ -291,7 +291,7 @@ type Service struct {
 	// Deposit is the amount locked to cover this cost.
 	HoldRate, Deposit, Posted uint64
 	Device                    ID // see ServicePost
-	// Setbacks counts the providers that went unpaid in one of their first eight epochs, up to a maximum of six. Each
+	// Setbacks counts the providers that went unpaid in one of their first eight epochs. The count is capped at six. Each
 	// increment doubles the wait (CooldownEpochs) before a better offer can replace the active provider.
 	Setbacks uint8
 }
@@ -417,7 +417,7 @@ func (j *Judgement) encodeOrDecode(c *codec) {
 	enum8(c, &j.Verdict, None, Fail)
 	c.u16(&j.QBucket)
 	c.hash(&j.Evidence)
-	list(c, &j.Panel, maxPanel, 8, func(c *codec, v *uint64) { c.u64(v) })
+	list(c, &j.Panel, maxPanelSize, 8, func(c *codec, v *uint64) { c.u64(v) })
 	c.u8(&j.Commits)
 	c.u8(&j.Reveals)
 	c.u64(&j.First)
@@ -454,8 +454,8 @@ type Channel struct {
 	State        ChannelState
 	Until        uint64 // end of the settlement period
 	Paid         uint64 // the amount paid to the payee when the channel closed
-	// PayerKey is the key that the payer had when the channel opened. All promises must be signed with this key. It is
-	// zero if the payer still had its original key then.
+	// PayerKey is the key that the payer had when the channel opened. All promises must be signed with this key. PayerKey
+	// is zero if the payer still had its original key at that time.
 	PayerKey Key
 	// These fields exist since version 6. Price is ChannelOpen.Price. Owner and Claimed apply if the payee is a device's
 	// account. Owner is the account that owned the device when the channel opened, and is paid instead of the device.

@@ -2,8 +2,8 @@
 
 package market
 
-// maxRep is the maximum reputation.
-const maxRep = 10_000
+// maxReputation is the maximum reputation.
+const maxReputation = 10_000
 
 // Account holds a participant's key, roles and funds. It is a row of table 01.
 type Account struct {
@@ -13,8 +13,7 @@ type Account struct {
 	Roles     uint16
 	Org       uint32
 	FreeStake uint64
-	// Score is the credibility score of a voter, Rep the reputation of an owner or
-	// provider, 0 to 10,000.
+	// Score is the credibility score of a voter. Rep is the reputation of an owner or provider, 0 to 10,000.
 	Score uint32
 	Rep   uint16
 	// Open is the number of auctions, bids, channels, services and offers that the account opened and that have not
@@ -22,7 +21,7 @@ type Account struct {
 	Open uint32
 	// Unbonds is the number of used entries in Unbonding. The entries are in the order of withdrawal.
 	Unbonds   uint8
-	Unbonding [maxUnbonding]Unbonding
+	Unbonding [maxUnbondingEntries]Unbonding
 	// Last is the receipt of the account's latest transaction that consumed a nonce. It is nil until the account sends
 	// such a transaction under version 2 of the rules or later. A stored receipt is never modified.
 	Last *Receipt
@@ -40,7 +39,7 @@ type KeyChange struct {
 	At   uint64
 }
 
-const maxUnbonding = 4
+const maxUnbondingEntries = 4
 
 // Unbonding is withdrawn stake, which returns to the balance when its unbonding period ends.
 type Unbonding struct {
@@ -78,8 +77,8 @@ func (a *Account) encodeOrDecode(c *codec) {
 	c.u32(&a.Score)
 	c.u16(&a.Rep)
 	c.u32(&a.Open)
-	more := enumWithExtensionFlag(c, &a.Unbonds, 0, maxUnbonding, a.Last != nil || a.Keys != nil)
-	for i := range min(a.Unbonds, maxUnbonding) {
+	more := enumWithExtensionFlag(c, &a.Unbonds, 0, maxUnbondingEntries, a.Last != nil || a.Keys != nil)
+	for i := range min(a.Unbonds, maxUnbondingEntries) {
 		c.u64(&a.Unbonding[i].Amount)
 		c.u64(&a.Unbonding[i].Until)
 	}

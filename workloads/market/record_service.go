@@ -30,8 +30,8 @@ func (c Cause) String() string {
 // Roster lists the voters of a service by ascending account. It is never changed once stored.
 type Roster struct{ Voters []Enrolment }
 
-// maxRoster is the maximum length of a Roster: a full panel, plus the same number of departing voters.
-const maxRoster = 2 * maxPanel
+// maxRosterSize is the maximum length of a Roster: a full panel, plus the same number of departing voters.
+const maxRosterSize = 2 * maxPanelSize
 
 // Enrolment is a voter's seat in a service. It remains in the roster until its last epoch is settled.
 type Enrolment struct {
@@ -94,12 +94,12 @@ func (b *BBox) encodeOrDecode(c *codec) {
 	c.i32(&b.MaxLon)
 }
 
-func (v *Service) hasVersion6() bool {
+func (v *Service) usesV6Fields() bool {
 	return v.Hire || v.Resolution != 0 || v.District != BBox{} || v.Quorum != 0 || v.Notice || v.UnservedMS != 0 ||
-		v.Roster != nil || v.hasVersion7()
+		v.Roster != nil || v.usesV7Fields()
 }
 
-func (v *Service) hasVersion7() bool {
+func (v *Service) usesV7Fields() bool {
 	return v.HoldRate != 0 || v.Deposit != 0 || v.Posted != 0 || v.Device != ID{} || v.Setbacks != 0
 }
 
@@ -108,7 +108,7 @@ func (v *Service) encodeOrDecodeOptional(c *codec) {
 		v.Hire, v.Resolution, v.District, v.Quorum, v.Notice, v.UnservedMS, v.Roster = false, 0, BBox{}, 0, false, 0, nil
 		v.HoldRate, v.Deposit, v.Posted, v.Device, v.Setbacks = 0, 0, 0, ID{}, 0
 	}
-	if !c.hasV6Fields(v.hasVersion6(), 3*8) {
+	if !c.hasV6Fields(v.usesV6Fields(), 3*8) {
 		c.optionalV5Fields(&v.Auditor, &v.IntervalMS, &v.BonusPool)
 		return
 	}
@@ -122,7 +122,7 @@ func (v *Service) encodeOrDecodeOptional(c *codec) {
 	c.flag(&v.Notice)
 	c.u32(&v.UnservedMS)
 	voters := v.Voters()
-	list(c, &voters, maxRoster, 25, func(c *codec, e *Enrolment) {
+	list(c, &voters, maxRosterSize, 25, func(c *codec, e *Enrolment) {
 		c.u64(&e.Voter)
 		c.u64(&e.Bond)
 		c.u32(&e.From)
@@ -132,20 +132,20 @@ func (v *Service) encodeOrDecodeOptional(c *codec) {
 	if !c.isEncoding {
 		v.setVoters(voters)
 	}
-	if c.hasV7Fields(v.hasVersion7()) {
+	if c.hasV7Fields(v.usesV7Fields()) {
 		c.u64(&v.HoldRate)
 		c.u64(&v.Deposit)
 		c.u64(&v.Posted)
 		c.id(&v.Device)
 		enum8(c, &v.Setbacks, 0, maxSetbacks)
-		c.require(v.hasVersion7())
+		c.requireCanonical(v.usesV7Fields())
 	}
-	c.require(v.hasVersion6())
+	c.requireCanonical(v.usesV6Fields())
 }
 
-func (o *Offer) hasVersion6() bool { return o.Device != ID{} || o.Notice || o.hasVersion7() }
+func (o *Offer) usesV6Fields() bool { return o.Device != ID{} || o.Notice || o.usesV7Fields() }
 
-func (o *Offer) hasVersion7() bool {
+func (o *Offer) usesV7Fields() bool {
 	return o.Queued != 0 || o.Unpaid != 0 || o.Lost != 0 || o.LostAt != 0 || o.Penalised
 }
 
@@ -153,37 +153,37 @@ func (o *Offer) encodeOrDecodeOptional(c *codec) {
 	if !c.isEncoding {
 		o.Device, o.Notice, o.Queued, o.Unpaid, o.Lost, o.LostAt, o.Penalised = ID{}, false, 0, 0, 0, 0, false
 	}
-	if !c.hasV6Fields(o.hasVersion6(), 0) {
+	if !c.hasV6Fields(o.usesV6Fields(), 0) {
 		return
 	}
 	c.id(&o.Device)
 	c.flag(&o.Notice)
-	if c.hasV7Fields(o.hasVersion7()) {
+	if c.hasV7Fields(o.usesV7Fields()) {
 		c.u32(&o.Queued)
 		c.u8(&o.Unpaid)
 		c.u64(&o.Lost)
 		c.u64(&o.LostAt)
 		c.flag(&o.Penalised)
-		c.require(o.hasVersion7())
+		c.requireCanonical(o.usesV7Fields())
 	}
-	c.require(o.hasVersion6())
+	c.requireCanonical(o.usesV6Fields())
 }
 
-func (j *Judgement) hasVersion6() bool {
+func (j *Judgement) usesV6Fields() bool {
 	return j.Cause != NoCause || j.Device != ID{} || j.UnservedMS != 0 || j.Quorum != 0 || j.Delayed
 }
 
 func (j *Judgement) encodeOrDecodeOptional(c *codec) {
-	if c.hasV6Fields(j.hasVersion6(), 0) {
+	if c.hasV6Fields(j.usesV6Fields(), 0) {
 		enum8(c, &j.Cause, NoCause, CauseRevoked)
 		c.id(&j.Device)
 		c.u32(&j.UnservedMS)
 		c.u8(&j.Quorum)
 		if setIfDecoding(c, &j.Delayed, false); c.hasV7Fields(j.Delayed) {
 			c.flag(&j.Delayed)
-			c.require(j.Delayed)
+			c.requireCanonical(j.Delayed)
 		}
-		c.require(j.hasVersion6())
+		c.requireCanonical(j.usesV6Fields())
 	} else if !c.isEncoding {
 		j.Cause, j.Device, j.UnservedMS, j.Quorum, j.Delayed = NoCause, ID{}, 0, 0, false
 	}

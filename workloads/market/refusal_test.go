@@ -310,7 +310,7 @@ var refusals = []rejectionCase{
 	{ErrStakeLocked, attemptBy("v1", &StakeWithdraw{501})},
 	{ErrLimit, func(t testing.TB) preparedTx {
 		k := kitWithDevices(t)
-		for range maxUnbonding {
+		for range maxUnbondingEntries {
 			k.mustSend("v1", &StakeWithdraw{5})
 		}
 		return k.prepare("v1", &StakeWithdraw{5})
@@ -640,7 +640,7 @@ func (a *attestation) report(scheme protocols.AppScheme, reporter uint64) *Attes
 	p := a.p
 	p.Enclave = scheme.Public(seedOf("enclave"))
 	p.BrokerSig = scheme.Sign(seedOf(a.broker), BrokerMessage(reporter, p.Service, p.Enclave))
-	p.EnclaveSig = scheme.Sign(seedOf("enclave"), p.message())
+	p.EnclaveSig = scheme.Sign(seedOf("enclave"), p.enclaveMessage())
 	return &p
 }
 
@@ -688,7 +688,7 @@ func testRefusals(t testing.TB) {
 		// kit.apply checks that a rejected transaction consumes only its nonce and fee.
 		require.Equal(t, row.code, a.apply(a.op()), "row %d, %s", i, typ)
 	}
-	if rulesOf(t) < maxRules {
+	if rulesOf(t) < maxRulesVersion {
 		return
 	}
 	for _, typ := range Types() {

@@ -27,7 +27,7 @@ func (s *State) deviceRegister(p *DeviceRegister) Code {
 	if m.OEM != oem {
 		return ErrOEMMismatch
 	}
-	return s.storeDevice(p, m, s.signerIn(RoleOwner))
+	return s.storeDevice(p, m, s.signerWithRole(RoleOwner))
 }
 
 // storeDevice stores a new device, which the maker of the device's model has approved.
@@ -39,18 +39,18 @@ func (s *State) storeDevice(p *DeviceRegister, m *Model, owner uint64) Code {
 	d := Device{
 		Key: p.DeviceKey, Model: p.Model, Class: m.Class, OEM: oem, Owner: oem, TDHash: p.TDHash,
 		Lat: p.Lat, Lon: p.Lon, Caps: p.Caps, Attrs: append([]Attr(nil), p.Attrs...),
-		Head: LinkGenesis(s.config.chain, id, oem),
+		Head: LinkGenesis(s.config.currentChainID, id, oem),
 	}
 	stored := s.devices.put(id, d)
 	if owner != oem {
-		s.addLink(id, stored, owner, 0)
+		s.transferDevice(id, stored, owner, 0)
 	}
 	s.appendResultID(id)
 	return OK
 }
 
-// addLink transfers a device to its next owner, and appends the transfer to the device's ownership chain.
-func (s *State) addLink(id ID, d *Device, to, price uint64) {
+// transferDevice transfers a device to its next owner, and appends the transfer to the device's ownership chain.
+func (s *State) transferDevice(id ID, d *Device, to, price uint64) {
 	now := s.Now()
 	l := Link{From: d.Owner, To: to, Price: price, Time: now, Hash: NextLink(d.Head, d.Owner, to, now)}
 	s.ownershipLinks.put(linkKey{id, d.Hops}, l)
@@ -83,7 +83,7 @@ func (s *State) deviceCheckOut(p *DeviceCheckOut) Code {
 		return ErrDeviceUnknown
 	case d.Owner != s.tx.Sender:
 		return ErrNotOwner
-	case d.LiveAuction != ID{} && (s.rules() < 2 || s.auctions.get(d.LiveAuction).Bids > 0):
+	case d.LiveAuction != ID{} && (s.rulesVersion() < 2 || s.auctions.get(d.LiveAuction).Bids > 0):
 		return ErrBusy
 	}
 	if d.LiveAuction != (ID{}) { // cancel the auction, which has no bids, so that its requester cannot block the device
@@ -128,8 +128,8 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 	case d.LiveAuction != ID{}, len(s.servicesServedBy(p.Device)) > 0:
 		return ErrBusy
 	case d.Key == s.accounts.get(d.Owner).Key && s.usesRulesV6():
-		// The seller's account has the same key as the device. The buyer could take over that account with a
-		// DeviceRekey.
+		// Reject the sale: the seller's account has the same key as the device, so the buyer could take over that account
+		// with a DeviceRekey.
 		return ErrBusy
 	case s.accounts.get(p.To).Balance < p.Price:
 		return ErrFunds
@@ -142,7 +142,7 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 	}
 	s.debit(p.To, p.Price)
 	s.credit(s.tx.Sender, p.Price)
-	s.addLink(p.Device, s.devices.mut(p.Device), p.To, p.Price)
+	s.transferDevice(p.Device, s.devices.mut(p.Device), p.To, p.Price)
 	return OK
 }
 
@@ -152,7 +152,7 @@ func (s *State) endSellerRights(device ID) {
 	d := s.devices.mut(device)
 	d.Gateway = 0
 	s.endGrant(device, d.Owner)
-	for _, topic := range s.index.topics[device] {
+	for _, topic := range s.index.topicsByDevice[device] {
 		s.endGrant(topic, d.Owner)
 		if s.topics.get(topic).Kind == Live {
 			s.topics.mut(topic).Suspended = s.Position()
@@ -185,7 +185,7 @@ func (s *State) deviceRevoke(p *DeviceRevoke) Code {
 	}
 	d = s.devices.mut(p.Device)
 	d.Revoked, d.Reason, d.CheckedIn = true, p.Reason, false
-	s.stopServing(p.Device)
+	s.markDeviceUnserved(p.Device)
 	if live := d.LiveAuction; live != (ID{}) {
 		s.abandonAuction(live)
 	}

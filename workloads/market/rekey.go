@@ -32,7 +32,7 @@ func (s *State) accountRekey(p *AccountRekey) Code {
 		keys.First = a.Keys.First
 	}
 	s.accounts.mut(p.Account).Keys = &keys
-	s.schedule(keys.At, ExpireRekey, accountID(p.Account))
+	s.scheduleExpiry(keys.At, ExpireRekey, expiryIDOfAccount(p.Account))
 	return OK
 }
 
@@ -50,7 +50,7 @@ func (s *State) cancelPendingKey(acc uint64) {
 	if k == nil || k.At == 0 {
 		return
 	}
-	s.unschedule(k.At, ExpireRekey, accountID(acc))
+	s.unscheduleExpiry(k.At, ExpireRekey, expiryIDOfAccount(acc))
 	a := s.accounts.mut(acc)
 	a.Keys = nil
 	if k.First != (Key{}) {

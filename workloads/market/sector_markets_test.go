@@ -239,7 +239,7 @@ func TestAParcelWithTheIDOfAChannel(t *testing.T) {
 
 // After the retention period, only permanent rows remain: parcels, tariffs, firmware and open insurance policies.
 func TestTier2IsPruned(t *testing.T) {
-	const traders = orderPruneBatch + 1
+	const traders = orderPruneBatchSize + 1
 	f := newV4Tier2Kit(t, withParam(TRetain, 1000), func(g *Genesis) {
 		g.FirstAccount = 0
 		for i := range uint64(traders) {
@@ -252,7 +252,7 @@ func TestTier2IsPruned(t *testing.T) {
 	for i := range uint64(traders) {
 		apply(1000+i, 1, &EnergyOrder{1, openSlot, Sell, 1, 5})
 	}
-	for i := range eventPruneBatch {
+	for i := range eventPruneBatchSize {
 		p := event(0, SensorReporting, 0)
 		p.EventHash = Hash(numberedKey(uint64(i)))
 		apply(120, f.account("alice").Nonce+1, p)
@@ -324,8 +324,8 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 		{"custody: ", func(s *State) { s.events.del(partyKey{kitParcel, 0}) }},
 		{"shipments: ", func(s *State) { s.shipments.mut(kitParcel).Paid = 1 }},
 		{"pots: ", func(s *State) { s.shipments.mut(ID{1}).Amount++ }},
-		{"deadlines: ", func(s *State) { s.unschedule(2000, ExpirePurchaseOrder, ID{1}) }},
-		{"deadlines: ", func(s *State) { s.schedule(1001, ExpirePurchaseOrder, ID{1}) }},
+		{"deadlines: ", func(s *State) { s.unscheduleExpiry(2000, ExpirePurchaseOrder, ID{1}) }},
+		{"deadlines: ", func(s *State) { s.scheduleExpiry(1001, ExpirePurchaseOrder, ID{1}) }},
 		{"deadlines: ", func(s *State) { s.shipments.mut(ID{1}).Deadline++ }},
 		{"sessions: ", func(s *State) { s.sessions.mut(f.runningSession).Cost++ }},
 		{"pots: ", func(s *State) { s.sessions.mut(f.runningSession).MaxCost++ }},
@@ -337,7 +337,7 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 		{"pots: ", func(s *State) { s.insurancePolicies.mut(f.cover).Sum-- }},
 	} {
 		v := f.s.Version()
-		f.s.version, f.s.journalStep = v+1, firstStep(v+1)
+		f.s.version, f.s.journalStep = v+1, firstJournalStep(v+1)
 		c.corrupt(f.s)
 		require.ErrorContains(t, Check(f.s), c.want, "row %d", i)
 		require.NoError(t, f.s.Rollback(v))

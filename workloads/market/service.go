@@ -20,8 +20,8 @@ func (s *State) servicePost(p *ServicePost) Code {
 	}
 	// Voting windows are measured in tenths of an epoch, so an epoch must last at least 10 ms. Quality and uptime range
 	// from 0 to 10,000.
-	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || !p.hasValidRequirements() ||
-		s.rules() >= offerQueueVersion && (p.Hire || p.Mechanism == Voting) &&
+	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxReputation || p.UptimeBps > maxReputation || !p.hasValidRequirements() ||
+		s.rulesVersion() >= offerQueueVersion && (p.Hire || p.Mechanism == Voting) &&
 			uint64(p.EpochMS) > s.maxServiceEpochMS() ||
 		s.isAtOpenObjectLimit(client) {
 		return ErrLimit
@@ -30,7 +30,7 @@ func (s *State) servicePost(p *ServicePost) Code {
 	if !ok {
 		return ErrRole
 	}
-	id := ServiceID(s.config.chain, client, s.tx.Nonce)
+	id := ServiceID(s.config.currentChainID, client, s.tx.Nonce)
 	s.debit(client, p.Budget+deposit)
 	s.creditPot(PotBudgets, p.Budget+deposit)
 	s.addOpenObject(client)
@@ -47,7 +47,7 @@ func (s *State) servicePost(p *ServicePost) Code {
 		v.Posted = s.Now()
 	}
 	s.services.put(id, v)
-	s.schedule(edge, ExpireServiceEpoch, id)
+	s.scheduleExpiry(edge, ExpireServiceEpoch, id)
 	s.appendResultID(id)
 	return OK
 }
@@ -94,10 +94,10 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if p.Price > v.PriceMax {
 		return ErrPrice
 	}
-	if p.Q < v.QMin || p.Q > maxRep {
+	if p.Q < v.QMin || p.Q > maxReputation {
 		return ErrQoS
 	}
-	if code := s.checkDevice(v, provider, p.Device); code != OK {
+	if code := s.checkOfferedDevice(v, provider, p.Device); code != OK {
 		return code
 	}
 	k := partyKey{p.Service, provider}
@@ -107,8 +107,8 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 		if old.Device != p.Device {
 			return ErrTermsChanged
 		}
-		if old.State == OfferLeaving && !s.usesOfferQueue(v) || s.rules() < 2 {
-			return ErrStake // the earlier offer still locks the stake
+		if old.State == OfferLeaving && !s.usesOfferQueue(v) || s.rulesVersion() < 2 {
+			return ErrStake // the provider's earlier offer still holds its stake
 		}
 		locked = old.Stake
 	}
@@ -150,7 +150,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 
 // offerValue scores an offer: a weighted sum of quality, reputation and stake, each 0 to 10,000, divided by the price.
 func (s *State) offerValue(v *Service, provider uint64, o *Offer) uint64 {
-	stake := min(mulDiv(o.Stake, maxRep, s.paramAt(StakeRef, v.Opened)), maxRep)
+	stake := min(mulDiv(o.Stake, maxReputation, s.paramAt(StakeRef, v.Opened)), maxReputation)
 	rep := uint64(s.accounts.get(provider).Rep)
 	return (5*uint64(o.Quality()) + 3*rep + 2*stake) * 1000 / max(o.Price, 1)
 }
@@ -178,7 +178,7 @@ func (s *State) bestOffer(id ID, v *Service, excluded uint64) (provider, value u
 func (s *State) isSelectable(id ID, v *Service, provider uint64, o *Offer) bool {
 	return o.State != OfferLeaving && o.Quality() >= v.QMin && o.Price <= v.PriceMax &&
 		!(s.usesOfferQueue(v) && (o.hasTooManyUnpaidEpochs() || o.LastTill <= v.Epoch)) &&
-		s.checkDevice(v, provider, o.Device) == OK && s.canReachQuorum(id, v, provider)
+		s.checkOfferedDevice(v, provider, o.Device) == OK && s.canReachQuorum(id, v, provider)
 }
 
 // activateProvider makes a candidate the active provider, and ends the previous provider's offer. Since version 7, a
@@ -201,20 +201,20 @@ func (s *State) endOffer(id ID, v *Service, provider uint64) {
 	wait := s.paramAt(TUnbond, v.Opened)
 	if o.State == OfferActive || v.Quorum != 0 && v.Pending > 0 {
 		// A suspended provider is no longer active, but may still await a verdict.
-		wait = max(wait, s.windowMS(v, FinalTenths))
+		wait = max(wait, s.verdictWindowMS(v, FinalTenths))
 	}
 	o.State = OfferLeaving
 	if o.UnlockAt = addSat(s.Now(), wait); s.usesOfferQueue(v) {
 		o.UnlockAt = s.lastVerdictDeadline(id, v, provider)
 	}
-	s.schedule(o.UnlockAt, ExpireUnbonding, id)
+	s.scheduleExpiry(o.UnlockAt, ExpireUnbonding, id)
 	if v.Active == provider {
 		v.Active = 0
 	}
 }
 
-// unlockOffers releases the stakes of the ended offers whose UnlockAt has passed.
-func (s *State) unlockOffers(id ID, deadline uint64) {
+// unlockOfferStakes releases the stakes of the ended offers whose UnlockAt has passed.
+func (s *State) unlockOfferStakes(id ID, deadline uint64) {
 	now := s.Now()
 	if v := s.services.get(id); v != nil && s.usesOfferQueue(v) {
 		now = deadline // do not unlock beyond this deadline, because a later verdict may still be in the expiry queue
@@ -237,13 +237,13 @@ func (s *State) unlockOffers(id ID, deadline uint64) {
 	}
 }
 
-// windowMS returns the length in ms of a verdict window, which parameter p gives in tenths of an epoch.
-func (s *State) windowMS(v *Service, p Param) uint64 {
+// verdictWindowMS returns the length in ms of a verdict window, which parameter p gives in tenths of an epoch.
+func (s *State) verdictWindowMS(v *Service, p Param) uint64 {
 	return uint64(v.EpochMS) * s.paramAt(p, v.Opened) / 10
 }
 
 func (s *State) verdictDeadline(v *Service, j *Judgement) uint64 {
-	return addSat(j.Due, s.windowMS(v, FinalTenths))
+	return addSat(j.Due, s.verdictWindowMS(v, FinalTenths))
 }
 
 // advanceServiceEpoch handles an epoch boundary: the ended epoch becomes due for a verdict, offers lapse, and the next
@@ -259,7 +259,7 @@ func (s *State) advanceServiceEpoch(id ID, at uint64) {
 		v.Epoch++
 		v.UnservedMS = 0
 		if v.Epoch == v.Epochs {
-			s.endIfDone(id, v)
+			s.endServiceIfDone(id, v)
 			return
 		}
 	}
@@ -291,7 +291,7 @@ func (s *State) advanceServiceEpoch(id ID, at uint64) {
 		}
 	}
 	v.NextEdge = addSat(at, uint64(v.EpochMS))
-	s.schedule(v.NextEdge, ExpireServiceEpoch, id)
+	s.scheduleExpiry(v.NextEdge, ExpireServiceEpoch, id)
 }
 
 // applyPriceChanges applies the price changes that providers have requested since the last epoch boundary.
@@ -309,7 +309,7 @@ func (s *State) endLapsedOffers(id ID, v *Service) {
 	for _, acc := range s.index.providersByService[id] {
 		o := s.offers.get(partyKey{id, acc})
 		if o.State != OfferLeaving &&
-			(o.LastTill <= v.Epoch || s.hasRepeatedFailures(v, o) || s.checkDevice(v, acc, o.Device) != OK) {
+			(o.LastTill <= v.Epoch || s.hasRepeatedFailures(v, o) || s.checkOfferedDevice(v, acc, o.Device) != OK) {
 			s.endOffer(id, v, acc)
 		}
 	}
@@ -320,16 +320,16 @@ func (s *State) endLapsedOffers(id ID, v *Service) {
 func (s *State) openJudgement(id ID, v *Service, at uint64) {
 	k := epochKey{id, v.Epoch}
 	j := Judgement{Due: at, State: JudgementOpen, Provider: v.Active}
-	if planned := cmp.Or(s.verdicts.get(k), s.config.standingPanels[id]); planned != nil {
+	if planned := cmp.Or(s.judgements.get(k), s.config.standingPanels[id]); planned != nil {
 		j.Panel = planned.Panel
-		if s.rules() >= 2 && v.Active != 0 {
+		if s.rulesVersion() >= 2 && v.Active != 0 {
 			// Remove voters with a conflict of interest, because the panel was fixed before the provider was known.
 			j.Panel = slices.DeleteFunc(slices.Clone(j.Panel), func(voter uint64) bool { return s.hasConflictOfInterest(voter, v, v.Active) })
 		}
 	}
 	v.Pending++
 	if v.Active == 0 {
-		s.verdicts.put(k, j)
+		s.judgements.put(k, j)
 		s.settleEpoch(id, v, v.Epoch, epochOutcome{})
 		return
 	}
@@ -339,8 +339,8 @@ func (s *State) openJudgement(id ID, v *Service, at uint64) {
 	} else if v.Mechanism == Voting && len(j.Panel) == 0 {
 		j.Panel = s.drawPanel(id, v, v.Epoch, v.Active)
 	}
-	s.verdicts.put(k, j)
-	s.schedule(s.verdictDeadline(v, &j), ExpireVerdict, id)
+	s.judgements.put(k, j)
+	s.scheduleExpiry(s.verdictDeadline(v, &j), ExpireVerdict, id)
 }
 
 // epochOutcome is the result of verifying an epoch.
@@ -355,7 +355,7 @@ type epochOutcome struct {
 // settleEpoch pays or slashes the provider and closes the judgement on an epoch. After a Pass or Fail, the panel fee
 // has been taken from the budget, and the caller must distribute it.
 func (s *State) settleEpoch(id ID, v *Service, epoch uint32, f epochOutcome) {
-	j := s.verdicts.mut(epochKey{id, epoch})
+	j := s.judgements.mut(epochKey{id, epoch})
 	refund := v.PriceMax + v.PanelFee
 	s.debitPot(PotBudgets, refund)
 	v.Budget -= refund
@@ -371,7 +371,7 @@ func (s *State) settleEpoch(id ID, v *Service, epoch uint32, f epochOutcome) {
 		refund -= j.Price + v.PanelFee
 		s.credit(j.Provider, j.Price)
 		a := s.accounts.mut(j.Provider)
-		a.Rep += uint16((maxRep - uint64(a.Rep)) / s.paramAt(RepGainDivisor, v.Opened))
+		a.Rep += uint16((maxReputation - uint64(a.Rep)) / s.paramAt(RepGainDivisor, v.Opened))
 		kitty := s.Pot(Kitty)
 		bonus := min(max(applyBasisPoints(kitty, s.paramAt(KittyBps, v.Opened)), s.paramAt(KittyMin, v.Opened)), kitty)
 		if s.usesRulesV5At(v.Opened) { // without this cap, a sham service could drain the treasury
@@ -387,7 +387,7 @@ func (s *State) settleEpoch(id ID, v *Service, epoch uint32, f epochOutcome) {
 	}
 	s.credit(v.Client, refund)
 	if j.Provider != 0 {
-		s.unschedule(s.verdictDeadline(v, j), ExpireVerdict, id)
+		s.unscheduleExpiry(s.verdictDeadline(v, j), ExpireVerdict, id)
 	}
 	j.State, j.Verdict, j.QBucket, j.Evidence = JudgementSettled, f.verdict, f.quality, f.evidence
 	v.Pending--
@@ -396,7 +396,7 @@ func (s *State) settleEpoch(id ID, v *Service, epoch uint32, f epochOutcome) {
 		v.Judged++
 	}
 	if s.usesOfferQueue(v) {
-		s.recordOutcome(id, v, j)
+		s.recordEpochPayment(id, v, j)
 	}
 	if f.verdict != None {
 		s.recordVerdict(id, v, j, f.verdict, f.quality)
@@ -405,7 +405,7 @@ func (s *State) settleEpoch(id ID, v *Service, epoch uint32, f epochOutcome) {
 	if s.isPruningEnabled() {
 		s.pruneEpochs(id, epoch, judged, v.Judged)
 	}
-	s.endIfDone(id, v)
+	s.endServiceIfDone(id, v)
 }
 
 // slash moves a share of the provider's stake to the treasury. Since version 7, it takes at least finePerEpoch.
@@ -431,7 +431,7 @@ func (s *State) slash(id ID, v *Service, j *Judgement, shareBps uint64) {
 
 // isEpochSettled reports whether an epoch of a service is judged.
 func (s *State) isEpochSettled(id ID, epoch uint32) bool {
-	j := s.verdicts.get(epochKey{id, epoch})
+	j := s.judgements.get(epochKey{id, epoch})
 	return j != nil && j.State == JudgementSettled
 }
 
@@ -447,7 +447,7 @@ func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, 
 		copy(o.Q[:], o.Q[1:])
 		o.Qs--
 	}
-	o.Q[o.Qs] = min(q, maxRep)
+	o.Q[o.Qs] = min(q, maxReputation)
 	o.Qs++
 	if s.usesRulesV6At(v.Opened) {
 		if verdict == Fail {
@@ -465,8 +465,8 @@ func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, 
 	}
 }
 
-// endIfDone ends a service whose epochs are over and judged.
-func (s *State) endIfDone(id ID, v *Service) {
+// endServiceIfDone ends a service whose epochs are over and judged.
+func (s *State) endServiceIfDone(id ID, v *Service) {
 	if v.State == ServiceActive && v.Epoch == v.Epochs && v.Pending == 0 {
 		s.endService(id, v)
 	}
@@ -489,7 +489,7 @@ func (s *State) endService(id ID, v *Service) {
 		}
 	}
 	if s.isPruningEnabled() {
-		s.retireService(id)
+		s.scheduleServicePruning(id)
 	}
 }
 
@@ -499,10 +499,10 @@ func (s *State) expireVerdict(id ID, deadline uint64) {
 	if v == nil {
 		return
 	}
-	due := deadline - s.windowMS(v, FinalTenths)
+	due := deadline - s.verdictWindowMS(v, FinalTenths)
 	epoch := uint32((due-v.Start)/uint64(v.EpochMS)) - 1
-	if j := s.verdicts.get(epochKey{id, epoch}); j != nil && j.State == JudgementOpen {
-		s.finalizeEpoch(id, s.services.mut(id), epoch, true)
+	if j := s.judgements.get(epochKey{id, epoch}); j != nil && j.State == JudgementOpen {
+		s.tryFinalizeEpoch(id, s.services.mut(id), epoch, true)
 	}
 }
 
@@ -512,7 +512,7 @@ func (s *State) pendingJudgement(id ID, epoch uint32, m Mechanism) (*Service, *J
 	if v == nil || v.Mechanism != m {
 		return nil, nil
 	}
-	j := s.verdicts.get(epochKey{id, epoch})
+	j := s.judgements.get(epochKey{id, epoch})
 	if j == nil || j.State != JudgementOpen {
 		return nil, nil
 	}

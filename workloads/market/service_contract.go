@@ -11,13 +11,13 @@ import "slices"
 func (p *ServicePost) hasValidRequirements() bool {
 	d := p.District
 	district := d == BBox{} || p.Hire && d.MinLat <= d.MaxLat && d.MinLon <= d.MaxLon
-	quorum := p.Quorum == 0 || p.Mechanism == Voting && p.Quorum >= minQuorum && p.Quorum <= majority(maxPanel)
+	quorum := p.Quorum == 0 || p.Mechanism == Voting && p.Quorum >= minQuorum && p.Quorum <= majority(maxPanelSize)
 	return district && quorum && (p.Hire || p.Device == ID{})
 }
 
-// checkDevice returns OK if the provider may offer the device to the service. If the service hires no device, the
-// device id must be zero.
-func (s *State) checkDevice(v *Service, provider uint64, device ID) Code {
+// checkOfferedDevice returns OK if the provider may offer the device to the service. If the service hires no device,
+// the device id must be zero.
+func (s *State) checkOfferedDevice(v *Service, provider uint64, device ID) Code {
 	switch {
 	case v.Device != ID{} && device != v.Device:
 		return ErrTermsChanged
@@ -40,9 +40,9 @@ func (s *State) servicesServedBy(device ID) (services []ID) {
 	return slices.Compact(services) // a service may be listed twice, if a former owner also offered the device
 }
 
-// stopServing is called when a device's maker revokes the device. In each service that the device serves, it marks the
-// rest of the current epoch as unpaid. The offers that name the device end with that epoch.
-func (s *State) stopServing(device ID) {
+// markDeviceUnserved is called when a device's maker revokes the device. In each service that the device serves, it
+// marks the rest of the current epoch as unpaid. The offers that name the device end with that epoch.
+func (s *State) markDeviceUnserved(device ID) {
 	for _, id := range s.servicesServedBy(device) {
 		v := s.services.mut(id)
 		v.UnservedMS += uint32(min(s.msUntil(v.NextEdge), uint64(v.EpochMS-v.UnservedMS)))
@@ -60,7 +60,7 @@ func (s *State) serviceNotice(p *ServiceNotice) Code {
 		return ErrWindow
 	}
 	if s.tx.Sender == v.Client {
-		return s.clientNotice(p.Service, v)
+		return s.applyClientNotice(p.Service, v)
 	}
 	switch o := s.offers.get(k); {
 	case o == nil:
@@ -76,14 +76,14 @@ func (s *State) serviceNotice(p *ServiceNotice) Code {
 	return OK
 }
 
-func (s *State) clientNotice(id ID, v *Service) Code {
+func (s *State) applyClientNotice(id ID, v *Service) Code {
 	if v.Notice {
 		return ErrWindow
 	}
 	v = s.services.mut(id)
 	v.Notice, v.Epochs = true, v.Epoch+1
 	if v.State == ServiceOpen {
-		s.unschedule(v.NextEdge, ExpireServiceEpoch, id)
+		s.unscheduleExpiry(v.NextEdge, ExpireServiceEpoch, id)
 		s.endService(id, v)
 	}
 	return OK
@@ -102,11 +102,11 @@ func (s *State) hasRepeatedFailures(v *Service, o *Offer) bool {
 // replaceFailedProvider looks for a successor after a Fail verdict. Since version 7, it also runs after an epoch
 // without a verdict.
 //
-// underStaked means that the stake was below the minimum even before this Fail. The provider is then removed even if
-// there is no successor. An offer with exactly the minimum stake thus survives one failure.
+// The argument underStaked means that the stake was below the minimum even before this Fail. The provider is then
+// removed even if there is no successor. An offer with exactly the minimum stake thus survives one failure.
 //
 // Only one provider is judged per epoch. In the first quarter of an epoch, the successor takes over at once and is paid
-// for the remaining time. Later, the current provider stays responsible until the epoch ends.
+// for the remaining time. After the first quarter, the current provider stays responsible until the epoch ends.
 func (s *State) replaceFailedProvider(id ID, v *Service, provider uint64, underStaked bool) {
 	o := s.offers.mut(partyKey{id, provider})
 	if underStaked {

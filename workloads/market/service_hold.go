@@ -16,7 +16,7 @@ func (s *State) maxServiceEpochMS() uint64 { return max(dayMS, 64*s.param(TickPe
 // hourlyFeeAndDeposit returns the hourly cost of keeping a new service open, and the deposit that covers this cost for
 // the service's longest possible lifetime.
 func (s *State) hourlyFeeAndDeposit(p *ServicePost) (rate, deposit uint64) {
-	if s.rules() < offerQueueVersion || s.Position() == 0 {
+	if s.rulesVersion() < offerQueueVersion || s.Position() == 0 {
 		// Services posted at position 0 (by a Prelude) are part of the genesis, and pay no fee.
 		return 0, 0
 	}
@@ -56,7 +56,7 @@ func (s *State) settleHourlyFee(v *Service) {
 func (s *State) lastVerdictDeadline(id ID, v *Service, provider uint64) uint64 {
 	at := addSat(s.Now(), 1)
 	for epoch := v.Judged; epoch < v.Epoch; epoch++ {
-		if j := s.verdicts.get(epochKey{id, epoch}); j != nil && j.State == JudgementOpen && j.Provider == provider {
+		if j := s.judgements.get(epochKey{id, epoch}); j != nil && j.State == JudgementOpen && j.Provider == provider {
 			at = max(at, s.verdictDeadline(v, j))
 		}
 	}
@@ -91,7 +91,7 @@ func (s *State) unlockStakeAboveLoss(k partyKey) {
 	s.debitPot(PotOffers, free)
 	s.accounts.mut(k.party).FreeStake += free
 	o.Stake, o.UnlockAt, o.Penalised = o.Stake-free, s.offerRemovalTime(k.object, o), true
-	s.schedule(o.UnlockAt, ExpireUnbonding, k.object)
+	s.scheduleExpiry(o.UnlockAt, ExpireUnbonding, k.object)
 }
 
 // auditorAbstain settles an epoch in which the auditor could not reach the provider. If a TEE service names no auditor,

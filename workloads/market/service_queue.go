@@ -36,9 +36,9 @@ func (v *Service) compareQueuePositions(a, b *Offer) int {
 	return cmp.Compare(a.Queued, b.Queued)
 }
 
-// recordOutcome records in the provider's offer whether a settled epoch was paid. An unpaid epoch moves the offer to
-// the back of the queue.
-func (s *State) recordOutcome(id ID, v *Service, j *Judgement) {
+// recordEpochPayment records in the provider's offer whether a settled epoch was paid. An unpaid epoch moves the offer
+// to the back of the queue.
+func (s *State) recordEpochPayment(id ID, v *Service, j *Judgement) {
 	o := s.offers.mut(partyKey{id, j.Provider})
 	if o == nil {
 		return
@@ -75,8 +75,8 @@ func (s *State) chooseProvider(id ID, v *Service) {
 	}
 }
 
-// findBetterProvider returns the provider whose offer exceeds the active provider's by enough to replace that provider
-// even without a failure. It returns 0 if there is no such offer.
+// findBetterProvider returns the provider whose offer is so much better than the active provider's offer that it
+// replaces that provider even without a failure. It returns 0 if there is no such offer.
 func (s *State) findBetterProvider(id ID, v *Service) (provider uint64) {
 	incumbent := s.offers.get(partyKey{id, v.Active})
 	current := s.offerValue(v, v.Active, incumbent)

@@ -394,13 +394,13 @@ func TestCredibility(t *testing.T) {
 					g.weight.SetUint64(1)
 					for range n {
 						var w voteGroup
-						w.weight.SetUint64(weightOf(score))
+						w.weight.SetUint64(votingWeight(score))
 						g.weight.Mul(&g.weight, &w.weight)
 					}
 					groups := []*voteGroup{g}
 					if dissent == 1 {
 						other := &voteGroup{verdict: Fail}
-						other.weight.SetUint64(weightOf(0))
+						other.weight.SetUint64(votingWeight(0))
 						groups = append(groups, other)
 					}
 					if winningGroup(groups, g, row.trust) == g {

@@ -62,7 +62,7 @@ func (c contract) startFirstEpoch(voters ...string) {
 
 func (c contract) serviceRow() *Service { return c.s.services.get(c.id) }
 
-func (c contract) verdict(epoch uint32) Judgement { return *c.s.verdicts.get(epochKey{c.id, epoch}) }
+func (c contract) verdict(epoch uint32) Judgement { return *c.s.judgements.get(epochKey{c.id, epoch}) }
 
 func (c contract) requireActive(provider string) {
 	c.t.Helper()
@@ -187,14 +187,14 @@ var contractRefusals = []rejectionCase{
 		return c.enrolment()
 	})},
 	{ErrLimit, attemptInContract("v4", func(c contract) Payload {
-		for i := range uint64(maxPanel - 3) {
+		for i := range uint64(maxPanelSize - 3) {
 			e := Envelope{Chain: kitChain, Sender: 500 + i, Nonce: 1, ValidUntil: Forever}
 			signer := Signer{RoleSender, e.Sender, seedOf(fmt.Sprint("voter", i))}
 			require.Equal(c.t, OK, c.apply(preparedTx{c.kit, e, c.enrolment(), []Signer{signer}}.op()))
 		}
 		return c.enrolment()
 	}, func(g *Genesis) {
-		for i := range uint64(maxPanel) {
+		for i := range uint64(maxPanelSize) {
 			g.Accounts = append(g.Accounts, GenesisAccount{
 				ID: 500 + i, Key: modelledScheme.Public(seedOf(fmt.Sprint("voter",
 					i))), Roles: Voter, Org: uint32(500 + i),
@@ -252,7 +252,7 @@ func (c *txGenerator) adaptService(sender uint64, p Payload) {
 		if p.Hire = c.intN(2) == 0; p.Hire != (c.intN(8) == 0) {
 			p.District, p.Resolution = kitDistrict, 720
 		}
-		if c.s.rules() >= offerQueueVersion && c.intN(8) == 0 {
+		if c.s.rulesVersion() >= offerQueueVersion && c.intN(8) == 0 {
 			p.Device = pickPreferred(c, c.s.devices,
 				func(d *Device) bool { return c.s.accounts.get(d.Owner).Has(Provider) })
 		}

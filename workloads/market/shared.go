@@ -110,7 +110,7 @@ func (r *sharedReplica) Restore(from io.Reader) error {
 	if err := s.Restore(from); err != nil {
 		return err
 	}
-	r.unreleasedNodes = []*historyNode{r.exec.baseNode(s)}
+	r.unreleasedNodes = []*historyNode{r.exec.newBaseNode(s)}
 	return nil
 }
 

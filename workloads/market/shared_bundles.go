@@ -38,7 +38,7 @@ func (g *historySegment) add(n *historyNode, at uint64, maxWeight int) (start ui
 // executedOps reached the given value.
 func (x *sharedExecution) evictBefore(executed uint64) {
 	for i, branches := range x.recentNodes {
-		x.recentNodes[i] = slices.DeleteFunc(branches, func(n *historyNode) bool { return n.createdAt < executed })
+		x.recentNodes[i] = slices.DeleteFunc(branches, func(n *historyNode) bool { return n.createdAtOp < executed })
 	}
-	x.copies = slices.DeleteFunc(x.copies, func(w *workingCopy) bool { return w.lastUsed < executed })
+	x.copies = slices.DeleteFunc(x.copies, func(w *workingCopy) bool { return w.lastUsedAtOp < executed })
 }

@@ -41,7 +41,7 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 		return append(dst, a.checks...)
 	}
 	w := x.copyForChecks(at)
-	p, _ := w.parse(op, w.Position()+1)
+	p, _ := w.parseTx(op, w.Position()+1)
 	switch p := p.(type) {
 	case *ChannelClaim:
 		defer rewindRow(w.channels, p.Channel, at.version)()
@@ -63,7 +63,7 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 func (x *sharedExecution) copyForChecks(n *historyNode) *workingCopy {
 	for _, w := range x.copies {
 		if w.canRollBackTo(n.stateID) && w.path[len(w.path)-1].signingContext == n.signingContext {
-			w.lastUsed = x.executedOps
+			w.lastUsedAtOp = x.executedOps
 			return w
 		}
 	}
@@ -80,7 +80,7 @@ func rewindRow[K comparable, V any](t *table[K, V], k K, version uint64) (restor
 			continue
 		}
 		current, exists := t.rows[k]
-		spare := takeSlot(t)
+		spare := allocateSlot(t)
 		writableRow(t, spare).val = u.old
 		if t.rows[k] = spare; u.kind == rowCreated {
 			delete(t.rows, k)

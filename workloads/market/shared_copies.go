@@ -17,7 +17,7 @@ type workingCopy struct {
 	// rolledBackTxs measures wasted work. It rises by one for each rolled-back transaction, and falls by one for each
 	// newly executed transaction.
 	rolledBackTxs  int
-	lastUsed       uint64         // sharedExecution.executedOps at the last use
+	lastUsedAtOp   uint64         // sharedExecution.executedOps at the last use
 	currentSegment historySegment // currentSegment.start is a state version
 }
 
@@ -50,7 +50,7 @@ func (w *workingCopy) push(n *historyNode, keep int) {
 func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 	for _, w := range x.copies {
 		if w.version == n.version && w.canRollBackTo(n.stateID) {
-			w.lastUsed = x.executedOps
+			w.lastUsedAtOp = x.executedOps
 			return w
 		}
 	}
@@ -79,7 +79,7 @@ func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 		n.replay(w.State)
 		w.push(n, x.journalLength())
 	}
-	w.lastUsed = x.executedOps
+	w.lastUsedAtOp = x.executedOps
 	return w
 }
 
@@ -119,7 +119,7 @@ func (x *sharedExecution) addCopy(s *State, path []stateID) *workingCopy {
 
 func (x *sharedExecution) dropIdleCopies() {
 	x.copies = slices.DeleteFunc(x.copies, func(w *workingCopy) bool {
-		return x.executedOps-w.lastUsed > uint64(len(x.recentNodes))
+		return x.executedOps-w.lastUsedAtOp > uint64(len(x.recentNodes))
 	})
 }
 
@@ -144,5 +144,5 @@ func (t *tableStore[K, V]) copyJournalTo(other anyTable, floor uint64) {
 // journalAfter returns the journal entries of the operations after a version.
 func journalAfter[K comparable, V any](t *table[K, V], version uint64) []undo[K, V] {
 	kept := t.undo[t.undoStart:]
-	return kept[sort.Search(len(kept), func(i int) bool { return kept[i].step > lastStep(version) }):]
+	return kept[sort.Search(len(kept), func(i int) bool { return kept[i].step > lastJournalStep(version) }):]
 }

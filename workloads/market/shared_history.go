@@ -46,10 +46,11 @@ type historyNode struct {
 	failedChecks []int                // indexes into checks
 	result       []byte
 
-	createdAt uint64 // sharedExecution.executedOps at creation
+	createdAtOp uint64 // sharedExecution.executedOps at creation
 
-	// Exactly one of base and parent is set. base is a full, immutable copy of the node's state. depth is the number of
-	// operations since the nearest ancestor with a base, plus the bundleSizeInOps of each bundle among them.
+	// Exactly one of the fields base and parent is set. The field base is a full, immutable copy of the node's state. The
+	// field depth is the number of operations since the nearest ancestor with a base, plus the bundleSizeInOps of each
+	// bundle among them.
 	base   *State
 	parent *historyNode
 	depth  int
@@ -60,12 +61,12 @@ func newSharedExecution(first *State, h protocols.Hasher, window int) *sharedExe
 		recentNodes: make([][]*historyNode, window), checksCache: make([]*cachedChecks,
 			window), hasher: rowHasher{Hasher: h},
 	}
-	x.initialNode = x.baseNode(first)
+	x.initialNode = x.newBaseNode(first)
 	return x
 }
 
-// baseNode returns a node without a parent for the state s, and takes ownership of s.
-func (x *sharedExecution) baseNode(s *State) *historyNode {
+// newBaseNode returns a node without a parent for the state s, and takes ownership of s.
+func (x *sharedExecution) newBaseNode(s *State) *historyNode {
 	s.tree, s.sharedTree = nil, nil
 	return &historyNode{stateSummary: x.hasher.summarize(s), base: s}
 }
@@ -111,7 +112,7 @@ func (x *sharedExecution) signatureResult(i int, c *protocols.SigCheck, verify p
 
 // execute applies an operation to a working copy and records the outcome.
 func (x *sharedExecution) execute(at *historyNode, op []byte, verify protocols.Verify) *historyNode {
-	n := &historyNode{parentID: at.stateID, parent: at, createdAt: x.executedOps}
+	n := &historyNode{parentID: at.stateID, parent: at, createdAtOp: x.executedOps}
 	var announced []protocols.SigCheck
 	if a := *x.checksCacheEntry(op); a != nil && bytes.Equal(a.op, op) {
 		n.op, announced = a.op, a.checks

@@ -55,13 +55,13 @@ func (s *stateSummary) snapshotSize() int {
 // rowHasher computes a stateSummary by hashing rows.
 type rowHasher struct {
 	protocols.Hasher
-	sum stateSummary
-	out codec
+	summary stateSummary
+	out     codec
 }
 
 // summarize computes the summary of s from all its rows.
 func (h *rowHasher) summarize(s *State) stateSummary {
-	h.sum = stateSummary{}
+	h.summary = stateSummary{}
 	for _, t := range s.tables {
 		t.sumRows(h)
 	}
@@ -70,7 +70,7 @@ func (h *rowHasher) summarize(s *State) stateSummary {
 
 // advance returns the summary of s, given the summary from before the last operation.
 func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
-	h.sum = before
+	h.summary = before
 	for _, t := range s.tables {
 		t.hashChangedRows(h, s.version)
 	}
@@ -78,10 +78,10 @@ func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
 }
 
 func (h *rowHasher) finish(s *State) stateSummary {
-	h.sum.version, h.sum.tableCount = s.version, len(s.requiredTables())+len(s.optionalTablesInUse())
-	h.sum.signingContext.rules, h.sum.signingContext.tier = uint8(s.rules()), uint8(s.Param(Tier))
-	h.sum.lastTick = s.LastTick()
-	return h.sum
+	h.summary.version, h.summary.tableCount = s.version, len(s.requiredTables())+len(s.optionalTablesInUse())
+	h.summary.signingContext.rules, h.summary.signingContext.tier = uint8(s.rulesVersion()), uint8(s.Param(Tier))
+	h.summary.lastTick = s.LastTick()
+	return h.summary
 }
 
 func (t *tableStore[K, V]) sumRows(h *rowHasher) {
@@ -94,7 +94,7 @@ func (t *tableStore[K, V]) sumRows(h *rowHasher) {
 // current values.
 func (t *tableStore[K, V]) hashChangedRows(h *rowHasher, version uint64) {
 	first := len(t.undo)
-	for first > t.undoStart && t.undo[first-1].step >= firstStep(version) {
+	for first > t.undoStart && t.undo[first-1].step >= firstJournalStep(version) {
 		first--
 	}
 	if first == len(t.undo) {
@@ -130,13 +130,13 @@ func (t *tableStore[K, V]) sumRow(h *rowHasher, k *K, v *V, sign int) {
 // addRow adds the encoded row in h.out to the sum. The argument "a" is nil unless the row is an account.
 func (h *rowHasher) addRow(keyEnd int, a *Account, sign int) {
 	c := &h.out
-	h.sum.rows.add(h.Digest(c.b), sign)
-	h.sum.rowCount += sign
-	h.sum.rowBytes += sign * len(c.b)
+	h.summary.rows.add(h.Digest(c.b), sign)
+	h.summary.rowCount += sign
+	h.summary.rowBytes += sign * len(c.b)
 	if a != nil {
 		if c.b = append(c.b[:keyEnd], a.Key[:]...); a.Keys != nil {
 			c.b = append(c.b, a.Keys.First[:]...)
 		}
-		h.sum.signingContext.keys.add(h.Digest(c.b), sign)
+		h.summary.signingContext.keys.add(h.Digest(c.b), sign)
 	}
 }

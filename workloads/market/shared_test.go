@@ -79,7 +79,7 @@ func (p *replicaPair) apply(t *testing.T, op []byte, verify protocols.Verify) {
 // snapshots.
 func TestSharedReplicasMatchStates(t *testing.T) {
 	for seed := range uint64(testenv.Size(2, 6)) {
-		rules, rng := uint8(maxRules-seed%maxRules), rand.New(rand.NewPCG(seed, 1))
+		rules, rng := uint8(maxRulesVersion-seed%maxRulesVersion), rand.New(rand.NewPCG(seed, 1))
 		ops, verify := randomHistory(t, rules, seed+1, testenv.Size(300, 1500))
 		x := newGeneratorExecution(t, rules, []int{256, 16}[seed%2])
 		pairs := make([]replicaPair, 4)
@@ -145,8 +145,8 @@ func TestSharedReplicasMatchStates(t *testing.T) {
 
 func TestSharedReplicasExecuteOnceInBoundedMemory(t *testing.T) {
 	const window = 32
-	ops, verify := randomHistory(t, maxRules, 1, 1000)
-	x := newGeneratorExecution(t, maxRules, window)
+	ops, verify := randomHistory(t, maxRulesVersion, 1, 1000)
+	x := newGeneratorExecution(t, maxRulesVersion, window)
 	replicas := []protocols.Application{x.newReplica(), x.newReplica(), x.newReplica()}
 	for _, op := range ops {
 		for _, r := range replicas {
@@ -167,7 +167,7 @@ func TestSharedReplicasExecuteOnceInBoundedMemory(t *testing.T) {
 // Checks must not roll the working copy back for a lagging replica, because the recent operations would then have to be
 // executed again.
 func TestChecksOfADeviceClaimKeepTheWorkingCopy(t *testing.T) {
-	x := newGeneratorExecution(t, maxRules, 256)
+	x := newGeneratorExecution(t, maxRulesVersion, 256)
 	ahead, lagging := x.newReplica(), x.newReplica()
 	for range 3 {
 		ahead.Apply([]byte("malformed"), nil)

@@ -40,7 +40,7 @@ func (t Type) Tier() int {
 	return 1
 }
 
-// Partner reports whether a second account may, and whether it must, sign a transaction with this payload. That
+// Partner reports whether a second account may sign a transaction with this payload, and whether it must. That
 // signature has RoleCounterparty, and is needed in addition to the signatures listed by [Type.Roles].
 func Partner(p Payload) (may, must bool) {
 	if q, ok := p.(partnerSignedPayload); ok {

@@ -23,15 +23,15 @@ const snapshotMagic = "BFTMKT/snap/v1"
 //   - the tables for the committee, bundles and the federation, if they are in use
 //   - the root
 //
-// If w is a replica's writer, it receives an immutable view of the state, to be encoded later, instead of the bytes.
-// Snapshot then takes only as long as Root, and like Root it needs exclusive access to the state.
+// If w is a replica's writer, w receives no bytes, but an immutable view of the state that is encoded later. Snapshot
+// then takes only as long as Root, and like Root it needs exclusive access to the state.
 func (s *State) Snapshot(w io.Writer) error {
 	if s.restoreErr != nil {
 		return s.restoreErr
 	}
 	v := stateView{root: Hash(s.Root())}
-	v.head = binary.BigEndian.AppendUint64(append([]byte(snapshotMagic), s.config.digest[:]...), s.version)
-	v.size = int64(len(v.head) + len(v.root))
+	v.header = binary.BigEndian.AppendUint64(append([]byte(snapshotMagic), s.config.genesisDigest[:]...), s.version)
+	v.size = int64(len(v.header) + len(v.root))
 	for _, t := range slices.Concat(s.requiredTables(), s.optionalTablesInUse()) {
 		table, size := t.view()
 		v.tables, v.size = append(v.tables, table), v.size+size
@@ -44,7 +44,7 @@ const snapshotBufferBytes = 64 << 10
 
 // stateView is a snapshot that is not encoded yet.
 type stateView struct {
-	head   []byte
+	header []byte
 	tables []*tableView
 	root   Hash
 	size   int64
@@ -52,7 +52,7 @@ type stateView struct {
 
 // encode is a view.Encoder.
 func (v *stateView) encode(w io.Writer) error {
-	_, err := w.Write(v.head) // unbuffered, so that a discarded snapshot fails before any table is sorted
+	_, err := w.Write(v.header) // unbuffered, so that a discarded snapshot fails before any table is sorted
 	b := bufio.NewWriterSize(w, int(min(v.size, snapshotBufferBytes)))
 	for _, t := range v.tables {
 		if err == nil {
@@ -91,8 +91,8 @@ func (s *State) restore(r io.Reader) error {
 		return fmt.Errorf("this is not a valid snapshot: it begins with %q, want %q", head[:len(snapshotMagic)], snapshotMagic)
 	}
 	digest, version := head[len(snapshotMagic):], binary.BigEndian.Uint64(head[len(snapshotMagic)+32:])
-	if d := Hash(digest[:32]); d != s.config.digest && !slices.Contains(s.config.formerDigests, d) {
-		return fmt.Errorf("snapshot is of genesis %x, this is %x", digest[:8], s.config.digest[:8])
+	if d := Hash(digest[:32]); d != s.config.genesisDigest && !slices.Contains(s.config.formerDigests, d) {
+		return fmt.Errorf("snapshot is of genesis %x, this is %x", digest[:8], s.config.genesisDigest[:8])
 	}
 	if version > maxVersion {
 		return fmt.Errorf("version %d, at most 2^50", version)
@@ -102,7 +102,7 @@ func (s *State) restore(r io.Reader) error {
 	}
 	s.index.reset()
 	s.tree, s.sharedTree = new(merkle.Tree), nil
-	s.version, s.releasedVersion, s.journalStep = version, version, lastStep(version)
+	s.version, s.releasedVersion, s.journalStep = version, version, lastJournalStep(version)
 	var err error
 	s.tree.Load(func() { err = s.readTables(b) })
 	if err != nil {
@@ -151,5 +151,5 @@ func (s *State) readTables(b *bufio.Reader) error {
 func (s *State) SkipTo(version uint64) {
 	s.Release(s.version)
 	version = max(version, s.version)
-	s.version, s.releasedVersion, s.journalStep = version, version, max(s.journalStep, lastStep(version))
+	s.version, s.releasedVersion, s.journalStep = version, version, max(s.journalStep, lastJournalStep(version))
 }

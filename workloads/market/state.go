@@ -48,7 +48,7 @@ type (
 		parcel ID
 		event  Hash
 	}
-	measureKey struct {
+	measurementKey struct {
 		service     ID
 		measurement Hash
 	}
@@ -74,18 +74,18 @@ type State struct {
 	topics          *table[ID, Topic]
 	services        *table[ID, Service]
 	offers          *table[partyKey, Offer]
-	verdicts        *table[epochKey, Judgement]
+	judgements      *table[epochKey, Judgement]
 	votes           *table[voteKey, Vote]
 	channels        *table[ID, Channel]
 	anchors         *table[anchorKey, Anchor]
 	lastSlotBySite  *table[uint32, uint64]
 	pots            *table[Pot, uint64]
-	expiry          *table[expiryKey, struct{}]
+	expiryEntries   *table[expiryKey, struct{}]
 	beaconShares    *table[uint16, Share]
 	beacons         *table[uint32, Beacon]
 	params          *table[paramKey, uint64]
 	brokers         *table[uint64, Broker]
-	measurements    *table[measureKey, struct{}]
+	measurements    *table[measurementKey, struct{}]
 	enclaveCounters *table[Key, uint64]
 	clock           *table[uint8, Clock]
 	readings        *table[ID, Readings]
@@ -123,26 +123,26 @@ type State struct {
 	skipBackgroundHashing bool
 
 	// Scratch space, meaningless between calls.
-	tx         Tx
-	decoder    codec
-	scratch    [256]Payload
-	buf        []byte
-	resultBody []byte // the current transaction's result, without the code
-	createdID  ID     // the id in resultBody, if any
-	verify     protocols.Verify
+	tx            Tx
+	decoder       codec
+	payloadByType [256]Payload
+	buf           []byte
+	resultBody    []byte // the current transaction's result, without the code
+	createdID     ID     // the id in resultBody, if any
+	verify        protocols.Verify
 }
 
 // config holds the immutable settings from the genesis.
 type config struct {
-	chain             uint32
-	replicas          []uint64 // accounts, by replica; replicas and f apply until a Committee is installed
+	currentChainID    uint32
+	replicaAccounts   []uint64 // accounts, by replica; replicas and f apply until a Committee is installed
 	f                 int
 	usesMinimumReport bool // see Genesis.Minimum
 	adminQuorum       int
 	adminCount        int // number of administrators, which never grows
 	supply            uint64
 	brokers           []uint64 // ascending
-	digest            Hash
+	genesisDigest     Hash
 	// usesCofactoredVerification is Genesis.Cofactored.
 	usesCofactoredVerification bool
 	// standingPanels holds Genesis.StandingPanels, by service.
@@ -174,7 +174,7 @@ func newState(cfg config) *State {
 	s.topics = newTable(s, 0x08, idKey, func(c *codec, v *Topic) { v.encodeOrDecode(c) })
 	s.services = newTable(s, 0x09, idKey, func(c *codec, v *Service) { v.encodeOrDecode(c) })
 	s.offers = newTable(s, 0x0A, party, func(c *codec, v *Offer) { v.encodeOrDecode(c) })
-	s.verdicts = newTable(s, 0x0B, func(c *codec, k *epochKey) {
+	s.judgements = newTable(s, 0x0B, func(c *codec, k *epochKey) {
 		c.id(&k.service)
 		c.u32(&k.epoch)
 	}, func(c *codec, v *Judgement) { v.encodeOrDecode(c) })
@@ -190,8 +190,8 @@ func newState(cfg config) *State {
 	}, func(c *codec, v *Anchor) { v.encodeOrDecode(c) })
 	// Two tables may share a table number, because their keys differ in length and so cannot collide.
 	s.lastSlotBySite = newTable(s, 0x0E, func(c *codec, k *uint32) { c.u32(k) }, func(c *codec, v *uint64) { c.u64(v) })
-	s.pots = newTable(s, 0x15, func(c *codec, k *Pot) { potKey(c, k) }, func(c *codec, v *uint64) { c.u64(v) })
-	s.expiry = newTable(s, 0x16, func(c *codec, k *expiryKey) {
+	s.pots = newTable(s, 0x15, func(c *codec, k *Pot) { encodeOrDecodePot(c, k) }, func(c *codec, v *uint64) { c.u64(v) })
+	s.expiryEntries = newTable(s, 0x16, func(c *codec, k *expiryKey) {
 		c.u64(&k.deadline)
 		enum8(c, &k.kind, ExpireAuctionClose, ExpireCover)
 		c.id(&k.id)
@@ -210,7 +210,7 @@ func newState(cfg config) *State {
 		}
 	}, func(c *codec, v *uint64) { c.u64(v) })
 	s.brokers = newTable(s, 0x18, u64Key, func(c *codec, v *Broker) { v.encodeOrDecode(c) })
-	s.measurements = newTable(s, 0x18, func(c *codec, k *measureKey) {
+	s.measurements = newTable(s, 0x18, func(c *codec, k *measurementKey) {
 		c.id(&k.service)
 		c.hash(&k.measurement)
 	}, nothing)
@@ -240,9 +240,9 @@ func newState(cfg config) *State {
 	return s
 }
 
-// tableCountV1 and tableCountV2 are the numbers of tables under versions 1 and 2 of the rules. The optional tables come
-// last and start empty. The first Committee fills two of them, the first bundle fills the third, and the last two are
-// used after a SiteOpen.
+// tableCountV1 and tableCountV2 are the numbers of tables under versions 1 and 2 of the rules. Five optional tables
+// come last and start empty. The first Committee fills the first two, the first bundle fills the third, and the last
+// two are used after a SiteOpen.
 const (
 	tableCountV1        = 24
 	tableCountV2        = 25
@@ -253,7 +253,7 @@ const (
 // requiredTables returns the tables that every snapshot has under the current rules. Tables of later versions are empty
 // and omitted.
 func (s *State) requiredTables() []anyTable {
-	switch s.rules() {
+	switch s.rulesVersion() {
 	case 1:
 		return s.tables[:tableCountV1]
 	case 2, 3:
@@ -299,7 +299,7 @@ func checkRollback(v, floor, current uint64) error {
 }
 
 func (s *State) revertTo(v uint64) {
-	s.journalStep = lastStep(v)
+	s.journalStep = lastJournalStep(v)
 	for _, t := range s.tables {
 		t.revert(s.journalStep)
 	}
@@ -314,7 +314,7 @@ func (s *State) Release(v uint64) {
 	}
 	s.releasedVersion = v
 	for _, t := range s.tables {
-		t.release(lastStep(v))
+		t.release(lastJournalStep(v))
 	}
 }
 
@@ -328,12 +328,12 @@ func (s *State) Root() protocols.Digest {
 	return protocols.Digest(s.tree.Root())
 }
 
-// A large state passes its changes to the Merkle tree every flushInterval transactions.
-const flushInterval = 256
+// A large state passes its changes to the Merkle tree every txsPerFlush transactions.
+const txsPerFlush = 256
 
 // startBackgroundHashing lets the tree of a large state prepare the next root in the background.
 func (s *State) startBackgroundHashing() {
-	if s.unflushedTxs >= flushInterval && !s.skipBackgroundHashing && s.tree.Large() {
+	if s.unflushedTxs >= txsPerFlush && !s.skipBackgroundHashing && s.tree.Large() {
 		s.flush()
 		s.tree.Advance()
 	}
@@ -347,7 +347,7 @@ func (s *State) flush() {
 	}
 }
 
-// Journal is the number of undo entries kept for unreleased versions.
+// Journal returns the number of undo entries kept for unreleased versions.
 func (s *State) Journal() int {
 	n := 0
 	for _, t := range s.tables {
@@ -360,7 +360,7 @@ func (s *State) Journal() int {
 func (s *State) Now() uint64 { return s.clock.get(0).Now }
 
 // Chain is the chain id.
-func (s *State) Chain() uint32 { return s.config.chain }
+func (s *State) Chain() uint32 { return s.config.currentChainID }
 
 // param returns a parameter's value at the current position.
 func (s *State) param(p Param) uint64 { return s.paramAt(p, s.Position()) }
@@ -377,8 +377,8 @@ func (s *State) paramAt(p Param, position uint64) uint64 {
 	return p.row().defaultValue
 }
 
-// rules returns the version of the rules at the current position.
-func (s *State) rules() uint64 { return s.param(RulesVersion) }
+// rulesVersion returns the version of the rules at the current position.
+func (s *State) rulesVersion() uint64 { return s.param(RulesVersion) }
 
 // reduceReputation multiplies an account's reputation by RepLossThirds/3. With the default value, the account loses a
 // third of its reputation.

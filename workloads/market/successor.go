@@ -25,33 +25,33 @@ func PresentChain(first uint32, successors []uint32) uint32 {
 // switchChainID gives the ledger its next chain id. New snapshots carry a different genesis digest, but the snapshots
 // of its predecessors can still be restored.
 func (c *config) switchChainID(chain uint32) error {
-	if chain == 0 || chain == c.chain {
-		return fmt.Errorf("genesis: chain id %d cannot succeed %d; a ledger restored from a backup needs a new chain id", chain, c.chain)
+	if chain == 0 || chain == c.currentChainID {
+		return fmt.Errorf("genesis: chain id %d cannot succeed %d; a ledger restored from a backup needs a new chain id", chain, c.currentChainID)
 	}
-	c.formerChainIDs = append([]uint32{c.chain}, c.formerChainIDs...)
-	c.formerDigests = append(c.formerDigests, c.digest)
-	b := append([]byte(snapshotMagic+"/successor"), c.digest[:]...)
-	c.chain, c.digest = chain, sha256.Sum256(binary.BigEndian.AppendUint32(b, chain))
+	c.formerChainIDs = append([]uint32{c.currentChainID}, c.formerChainIDs...)
+	c.formerDigests = append(c.formerDigests, c.genesisDigest)
+	b := append([]byte(snapshotMagic+"/successor"), c.genesisDigest[:]...)
+	c.currentChainID, c.genesisDigest = chain, sha256.Sum256(binary.BigEndian.AppendUint32(b, chain))
 	return nil
 }
 
 // findChainID returns the newest of the ledger's current and earlier chain ids that satisfies the given predicate.
 func (s *State) findChainID(holds func(chain uint32) bool) (chain uint32, ok bool) {
-	if holds(s.config.chain) {
-		return s.config.chain, true
+	if holds(s.config.currentChainID) {
+		return s.config.currentChainID, true
 	}
 	for _, chain := range s.config.formerChainIDs {
 		if holds(chain) {
 			return chain, true
 		}
 	}
-	return s.config.chain, false
+	return s.config.currentChainID, false
 }
 
 // registrationChainID returns the chain id under which a device was registered.
 func (s *State) registrationChainID(id ID, d *Device) uint32 {
 	if len(s.config.formerChainIDs) == 0 {
-		return s.config.chain
+		return s.config.currentChainID
 	}
 	first := s.ownershipLinks.get(linkKey{id, 0})
 	chain, _ := s.findChainID(func(chain uint32) bool {

@@ -7,13 +7,13 @@ import (
 	"math"
 )
 
-// eventPruneBatch is the maximum number of a parcel's events that are pruned per entry of the expiry queue.
-const eventPruneBatch = 256
+// eventPruneBatchSize is the maximum number of a parcel's events that are pruned per entry of the expiry queue.
+const eventPruneBatchSize = 256
 
 // epcisAnchor appends an event and applies it to the parcel's escrow.
 func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	id, now := p.Parent, s.Now()
-	if s.index.events[eventKey{id, p.EventHash}] {
+	if s.index.parcelEvents[eventKey{id, p.EventHash}] {
 		return ErrDuplicateEvent
 	}
 	if !s.mayRecordEvent(p) {
@@ -45,7 +45,7 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 		v.Custodian, v.Receiver = s.tx.Sender, 0
 	}
 	if v.Kept == v.Events {
-		s.reschedule(&v.Due, addSat(now, s.param(TRetain)), ExpireParcel, id)
+		s.rescheduleExpiry(&v.Due, addSat(now, s.param(TRetain)), ExpireParcel, id)
 	}
 	e := ParcelEvent{s.tx.Sender, p.BizStep, p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, now}
 	s.events.put(partyKey{id, v.Events}, e)
@@ -139,15 +139,15 @@ func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 	case s.isAtOpenObjectLimit(buyer):
 		return ErrLimit
 	}
-	s.lock(buyer, PotShipments, p.Amount+deposit)
+	s.lockFunds(buyer, PotShipments, p.Amount+deposit)
 	v := s.shipments.put(p.Parcel, Shipment{
 		Buyer: buyer, Consignee: p.Consignee, Amount: p.Amount, Deadline: p.Deadline, MaxTemp: p.MaxTemp, PenaltyBps: p.PenaltyBps, State: ShipmentLocked,
-		Due: old.Due, Opened: s.positionSinceV5(), Payee: p.Payee, Deposit: deposit,
+		Due: old.Due, Opened: s.positionOrZeroBeforeV5(), Payee: p.Payee, Deposit: deposit,
 	})
 	if parcel != nil && parcel.Receiver != 0 {
 		v.Shipper = parcel.Custodian
 	}
-	s.reschedule(&v.Due, p.Deadline, ExpirePurchaseOrder, p.Parcel)
+	s.rescheduleExpiry(&v.Due, p.Deadline, ExpirePurchaseOrder, p.Parcel)
 	return OK
 }
 
@@ -157,8 +157,8 @@ func (s *State) endShipment(id ID, state ShipmentState, toShipper uint64) {
 	forfeit := v.Deposit - min(v.Deposit, toShipper) // blocking a parcel with a tiny escrow must not be free
 	s.debitPot(PotShipments, forfeit)
 	s.creditPot(Kitty, forfeit)
-	s.unlock(v.Buyer, PotShipments, v.Amount+v.Deposit-forfeit, v.Shipper, toShipper)
-	s.reschedule(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
+	s.unlockFunds(v.Buyer, PotShipments, v.Amount+v.Deposit-forfeit, v.Shipper, toShipper)
+	s.rescheduleExpiry(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
 }
 
 // onShipmentDeadline handles an escrow's entry in the expiry queue: it refunds the escrow at its deadline, or prunes it
@@ -183,8 +183,8 @@ func (s *State) pruneParcelEvents(id ID) {
 	for n := 0; v.Kept < v.Events; n++ {
 		k := partyKey{id, v.Kept}
 		e := s.events.get(k)
-		if at := addSat(e.Time, s.param(TRetain)); at > s.Now() || n == eventPruneBatch {
-			s.reschedule(&v.Due, max(at, addSat(s.Now(), 1)), ExpireParcel, id)
+		if at := addSat(e.Time, s.param(TRetain)); at > s.Now() || n == eventPruneBatchSize {
+			s.rescheduleExpiry(&v.Due, max(at, addSat(s.Now(), 1)), ExpireParcel, id)
 			return
 		}
 		v.Before = NextEvent(v.Before, id, e)

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/app/merkle"
 )
 
-// table is one table of the state: rows by key, an undo journal, and the set of rows that changed since the tree was
-// last updated.
+// table is one table of the state: rows by key, an undo journal, and the set of rows that changed since the Merkle tree
+// was last updated.
 //
 // Each mutation belongs to a numbered step. A transaction has one step for its envelope (nonce and fee) and one for its
 // body, so that a rejected body can be rolled back alone. Reads never create journal entries; every write goes through
@@ -26,7 +26,7 @@ type table[K comparable, V any] struct {
 	snapshotBytes int64 // encoded size of all rows, as of the last flush
 	keyCodec      func(*codec, *K)
 	valueCodec    func(*codec, *V)
-	step          *uint64
+	currentStep   *uint64
 	undo          []undo[K, V]
 	undoStart     int // entries of undo before this index are released
 	dirty         []*row[K, V]
@@ -83,7 +83,7 @@ const rowsPerBlock = 32
 func newTable[K comparable, V any](s *State, id byte, key func(*codec, *K), val func(*codec, *V)) *table[K, V] {
 	t := new(tableStore[K, V])
 	t.table = table[K, V]{
-		id: id, rows: make(map[K]uint32), keyCodec: key, valueCodec: val, step: &s.journalStep,
+		id: id, rows: make(map[K]uint32), keyCodec: key, valueCodec: val, currentStep: &s.journalStep,
 		mut: t.mut, put: t.put, replace: t.replace, del: t.del,
 	}
 	s.tables = append(s.tables, t)
@@ -120,8 +120,8 @@ func writableRow[K comparable, V any](t *table[K, V], slot uint32) *row[K, V] {
 	return r
 }
 
-// takeSlot returns an unused slot.
-func takeSlot[K comparable, V any](t *table[K, V]) uint32 {
+// allocateSlot returns an unused slot.
+func allocateSlot[K comparable, V any](t *table[K, V]) uint32 {
 	if len(t.freeSlots) == 0 {
 		t.blocks = append(t.blocks, new([rowsPerBlock]row[K, V]))
 		for i := range rowsPerBlock {
@@ -145,11 +145,11 @@ func (t *tableStore[K, V]) mut(k K) *V {
 }
 
 func (t *tableStore[K, V]) journalChange(k K, r *row[K, V]) {
-	if r.step == *t.step {
+	if r.step == *t.currentStep {
 		return
 	}
-	t.appendUndo(undo[K, V]{k, *t.step, rowChanged, r.val})
-	r.step = *t.step
+	t.appendUndo(undo[K, V]{k, *t.currentStep, rowChanged, r.val})
+	r.step = *t.currentStep
 	t.markDirty(r)
 }
 
@@ -176,9 +176,9 @@ func (t *tableStore[K, V]) put(k K, v V) *V {
 		return old
 	}
 	r := t.insert(k, v)
-	r.step = *t.step
-	if *t.step > 0 { // step 0 builds the genesis state, which is never rolled back
-		t.appendUndo(undo[K, V]{key: k, step: *t.step, kind: rowCreated})
+	r.step = *t.currentStep
+	if *t.currentStep > 0 { // step 0 builds the genesis state, which is never rolled back
+		t.appendUndo(undo[K, V]{key: k, step: *t.currentStep, kind: rowCreated})
 	}
 	return &r.val
 }
@@ -192,13 +192,13 @@ func (t *tableStore[K, V]) replace(k K, v V) *V {
 // del removes a row, if it exists.
 func (t *tableStore[K, V]) del(k K) {
 	if old := t.get(k); old != nil {
-		t.appendUndo(undo[K, V]{k, *t.step, rowDeleted, *old})
-		t.drop(k)
+		t.appendUndo(undo[K, V]{k, *t.currentStep, rowDeleted, *old})
+		t.removeRow(k)
 	}
 }
 
 func (t *tableStore[K, V]) insert(k K, v V) *row[K, V] {
-	slot := takeSlot(&t.table)
+	slot := allocateSlot(&t.table)
 	r := writableRow(&t.table, slot)
 	r.used, r.key, r.val, r.dirtyIndex = true, k, v, -1
 	t.rows[k] = slot
@@ -209,7 +209,7 @@ func (t *tableStore[K, V]) insert(k K, v V) *row[K, V] {
 	return r
 }
 
-func (t *tableStore[K, V]) drop(k K) {
+func (t *tableStore[K, V]) removeRow(k K) {
 	slot := t.rows[k]
 	r := writableRow(&t.table, slot)
 	if t.onRemove != nil {
@@ -236,7 +236,7 @@ func (t *tableStore[K, V]) revert(step uint64) {
 		u := &t.undo[i]
 		switch u.kind {
 		case rowCreated:
-			t.drop(u.key)
+			t.removeRow(u.key)
 		case rowChanged:
 			r := writableRow(&t.table, t.rows[u.key])
 			r.val = u.old
@@ -279,7 +279,7 @@ func (t *tableStore[K, V]) trim() {
 	}
 }
 
-// flush passes the changes to the tree.
+// flush passes the table's changes to the Merkle tree.
 func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
 	if len(t.deletedKeys)+len(t.dirty) == 0 {
 		return scratch
@@ -319,7 +319,7 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) 
 		k       K
 		v, zero V
 	)
-	in := rowReader{r: r, table: t.id, buf: buf}
+	in := rowReader{r: r, tableID: t.id, buf: buf}
 	for in.next() {
 		v = zero
 		t.keyCodec(&in.row, &k)
@@ -327,7 +327,7 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) 
 		if t.valueCodec(&in.row, &v); !in.accept(keyLen) {
 			break
 		}
-		if t.insert(k, v); len(t.dirty) == flushInterval || in.rowsRead == in.count {
+		if t.insert(k, v); len(t.dirty) == txsPerFlush || in.rowsRead == in.totalRows {
 			t.flush(tree, buf) // flush now, while the rows are still in the CPU cache
 		}
 	}

@@ -14,14 +14,14 @@ const maxRowBytes = 4096
 
 // rowReader reads the rows of one table from a snapshot. It is not generic, so that all tables share its code.
 type rowReader struct {
-	r     *bufio.Reader
-	table byte
-	buf   []byte // scratch buffer of at least maxRowBytes bytes
+	r       *bufio.Reader
+	tableID byte
+	buf     []byte // scratch buffer of at least maxRowBytes bytes
 
-	row             codec
-	count, rowsRead uint64
-	lastKey         []byte
-	err             error
+	row                 codec
+	totalRows, rowsRead uint64
+	lastKey             []byte
+	err                 error
 }
 
 func (x *rowReader) fill(n int) bool {
@@ -32,14 +32,14 @@ func (x *rowReader) fill(n int) bool {
 // next reads a row, which the caller decodes and then passes to accept. It returns false at the end or on an error.
 func (x *rowReader) next() bool {
 	if x.rowsRead == 0 && x.fill(8) {
-		x.count = binary.BigEndian.Uint64(x.buf[:8])
+		x.totalRows = binary.BigEndian.Uint64(x.buf[:8])
 	}
-	if x.rowsRead == x.count || !x.fill(2) {
+	if x.rowsRead == x.totalRows || !x.fill(2) {
 		return false
 	}
 	size := int(binary.BigEndian.Uint16(x.buf[:2]))
 	if size > maxRowBytes {
-		x.err = fmt.Errorf("table %02x row %d of %d bytes, at most %d allowed", x.table, x.rowsRead, size, maxRowBytes)
+		x.err = fmt.Errorf("table %02x row %d of %d bytes, at most %d allowed", x.tableID, x.rowsRead, size, maxRowBytes)
 		return false
 	}
 	x.row = codec{b: x.buf[:size]}
@@ -50,9 +50,9 @@ func (x *rowReader) next() bool {
 func (x *rowReader) accept(keyLen int) bool {
 	switch {
 	case !x.row.isFullyDecoded():
-		x.err = fmt.Errorf("table %02x row %d of %d bytes is malformed", x.table, x.rowsRead, len(x.row.b))
+		x.err = fmt.Errorf("table %02x row %d of %d bytes is malformed", x.tableID, x.rowsRead, len(x.row.b))
 	case x.rowsRead > 0 && string(x.lastKey) >= string(x.row.b[:keyLen]):
-		x.err = fmt.Errorf("table %02x row %d: keys do not ascend", x.table, x.rowsRead)
+		x.err = fmt.Errorf("table %02x row %d: keys do not ascend", x.tableID, x.rowsRead)
 	default:
 		x.lastKey, x.rowsRead = append(x.lastKey[:0], x.row.b[:keyLen]...), x.rowsRead+1
 	}

@@ -26,8 +26,8 @@ func (l *keyList) endKey() {
 }
 
 // sort sorts the entries by key. The parameter depth is the length of a prefix that all their keys share. The low 32
-// bits of an entry hold the key's index. sort stores the key's next four bytes in the high 32 bits, so that comparisons
-// cause no cache misses.
+// bits of an entry hold the key's index. The function stores the key's next four bytes in the high 32 bits, so that
+// comparisons cause no cache misses.
 func (l *keyList) sort(entries []uint64, depth int) {
 	if len(entries) < 2 || depth >= maxKeyBytes {
 		return

@@ -11,7 +11,7 @@ import (
 )
 
 // saveInViews copies the row in a slot into each view that is still open, and returns the open views. Without the
-// noinline directive, it would be inlined into several methods of each table.
+// noinline directive, this function would be inlined into several methods of each table.
 //
 //go:noinline
 func saveInViews(views []*tableView, slot uint32) []*tableView {
@@ -25,8 +25,8 @@ func saveInViews(views []*tableView, slot uint32) []*tableView {
 // The executing goroutine calls save; the encoder calls write and then close.
 type tableView struct {
 	rowAccess
-	blocks, count int
-	closed        atomic.Bool
+	blockCount, usedRows int
+	closed               atomic.Bool
 	// stripes holds the locks, which are assigned to the blocks round-robin. With many locks, a descheduled encoder
 	// rarely holds the lock that execution needs.
 	stripes []viewStripe
@@ -81,7 +81,7 @@ func (t *tableStore[K, V]) view() (*tableView, int64) {
 
 // openView appends a new view to *views, and removes the closed views from that list.
 func openView(views *[]*tableView, blocks, count int, rows rowAccess) *tableView {
-	v := &tableView{rowAccess: rows, blocks: blocks, count: count, stripes: make([]viewStripe, min(blocks, maxStripes))}
+	v := &tableView{rowAccess: rows, blockCount: blocks, usedRows: count, stripes: make([]viewStripe, min(blocks, maxStripes))}
 	*views = append(slices.DeleteFunc(*views, func(v *tableView) bool { return v.closed.Load() }), v)
 	return v
 }
@@ -108,7 +108,7 @@ func (v *tableView) save(slot uint32) bool {
 	if v.closed.Load() {
 		return false
 	}
-	if int(slot/rowsPerBlock) >= v.blocks {
+	if int(slot/rowsPerBlock) >= v.blockCount {
 		return true
 	}
 	s := v.lock(slot)
@@ -126,10 +126,10 @@ func (v *tableView) close() { v.closed.Store(true) }
 
 // write encodes the table: a count, and then by ascending key each row's u16 length, key and value.
 func (v *tableView) write(w *bufio.Writer) error {
-	if _, err := w.Write(binary.BigEndian.AppendUint64(nil, uint64(v.count))); err != nil || v.count == 0 {
+	if _, err := w.Write(binary.BigEndian.AppendUint64(nil, uint64(v.usedRows))); err != nil || v.usedRows == 0 {
 		return err
 	}
-	c, copies := codec{isEncoding: true}, make([]rowRef, min(v.count, rowsPerBlock))
+	c, copies := codec{isEncoding: true}, make([]rowRef, min(v.usedRows, rowsPerBlock))
 	for slots := range slices.Chunk(v.sortedSlots(), rowsPerBlock) {
 		for i, slot := range slots { // a short loop lets the cache misses overlap
 			s := v.lock(slot)
@@ -152,8 +152,8 @@ func (v *tableView) write(w *bufio.Writer) error {
 
 // sortedSlots returns the used slots by ascending encoded key.
 func (v *tableView) sortedSlots() []uint32 {
-	keys, slots := newKeyList(v.count), make([]uint32, 0, v.count)
-	for block := range uint32(v.blocks) {
+	keys, slots := newKeyList(v.usedRows), make([]uint32, 0, v.usedRows)
+	for block := range uint32(v.blockCount) {
 		s := v.lock(block * rowsPerBlock)
 		for slot := block * rowsPerBlock; slot < (block+1)*rowsPerBlock; slot++ {
 			if v.encode(&keys.codec, v.rowAt(s, slot), false) {

@@ -16,8 +16,8 @@ import (
 
 // Snapshot views must not change while transactions, rollbacks and restores run concurrently with their encoding.
 func TestViewsAreImmutable(t *testing.T) {
-	for seed := range testenv.Size[uint64](maxRules, 20) {
-		rules := uint8(maxRules - seed%maxRules)
+	for seed := range testenv.Size[uint64](maxRulesVersion, 20) {
+		rules := uint8(maxRulesVersion - seed%maxRulesVersion)
 		c := newTxGenerator(testWithRules{t, rules}, 300+seed)
 		if seed%2 == 1 {
 			template, err := NewTemplate(generatorGenesis(rules))

@@ -17,7 +17,7 @@ func TestTemplateCopiesAreIndependent(t *testing.T) {
 		require.NoError(t, s.Snapshot(&b))
 		return b.Bytes()
 	}
-	for version := uint8(1); version <= maxRules; version++ {
+	for version := uint8(1); version <= maxRulesVersion; version++ {
 		template, err := NewTemplate(generatorGenesis(version))
 		require.NoError(t, err)
 		for seed := range uint64(3) {

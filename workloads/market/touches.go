@@ -35,7 +35,8 @@ const (
 	keyspacePaymentStreams // the payment streams to and from all other ledgers
 )
 
-// objectAccess describes an object that a transaction type touches. off and len locate its id in the payload.
+// objectAccess describes an object that a transaction type touches. The fields off and len locate the object's ID in
+// the payload.
 type objectAccess struct {
 	keyspace uint8
 	off, len int

@@ -11,20 +11,20 @@ import (
 
 // Copies of a template lag, diverge and roll back. Each is compared with a state that has its own tree.
 func TestSharedTreeGivesEachCopyItsRoot(t *testing.T) {
-	c := newTxGenerator(testWithRules{t, maxRules}, 3)
+	c := newTxGenerator(testWithRules{t, maxRulesVersion}, 3)
 	ops := make([][]byte, 1200)
 	for i := range ops {
 		ops[i] = c.next()
 		c.lastResult = c.s.Apply(ops[i], c.verify)
 	}
 	for _, limit := range []int{maxTreeHistoryBytes, 200_000, 20_000, 0} {
-		template, err := NewTemplate(generatorGenesis(maxRules))
+		template, err := NewTemplate(generatorGenesis(maxRulesVersion))
 		require.NoError(t, err)
 		shared, random := template.tree, rand.New(rand.NewPCG(1, uint64(limit)))
 		shared.maxBytes = limit
 		var pairs [4][2]*State
 		for i := range pairs {
-			own, err := New(generatorGenesis(maxRules))
+			own, err := New(generatorGenesis(maxRulesVersion))
 			require.NoError(t, err)
 			pairs[i] = [2]*State{own, template.New()}
 		}

@@ -250,7 +250,7 @@ func TestSearchFindsInjectedFederationBugs(t *testing.T) {
 		correct := rules[typ].apply
 		defer func() { rules[typ].apply = correct }()
 		rules[typ].apply = bug
-		requireFindings(t, maxRules, allHazards, "remote: "+finding)
+		requireFindings(t, maxRulesVersion, allHazards, "remote: "+finding)
 	}
 	inject(TypePeerFreeze, "a correct ledger was frozen", func(s *State, p Payload) Code { // bug: no role check
 		return federationCode(federation.Freeze(federationLedger{s}, p.(*PeerFreeze).Peer))
@@ -275,7 +275,7 @@ func TestSearchReachesUnclaimedReturns(t *testing.T) {
 		if storyFor(allHazards, seed).name != "remote" {
 			continue
 		}
-		x := runTrial(t, maxRules, allHazards, seed)
+		x := runTrial(t, maxRulesVersion, allHazards, seed)
 		require.Empty(t, x.findings, "seed %d", seed)
 		if slices.Contains(x.paymentOutcomes, federation.LeftUnclaimed) {
 			return

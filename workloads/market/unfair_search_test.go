@@ -205,7 +205,7 @@ func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
 	accepted, total, seed := make(map[Type]int), 0, uint64(0)
 	ended := make(map[federation.Outcome]int)
 	for ; total < testenv.Size(10_000, *unfairTransactions); seed++ {
-		x := runTrial(t, maxRules, allHazards, seed)
+		x := runTrial(t, maxRulesVersion, allHazards, seed)
 		if len(x.findings) > 0 {
 			t.Fatalf("seed %d, story %s: %s, after these transactions of strangers:\n%s",
 				seed, storyFor(allHazards, seed).name, x.findings, x.strangers)

@@ -84,7 +84,7 @@ func (v *serviceTrial) play(providers ...string) {
 	if v.client != "" {
 		v.mustSucceed(v.client, v.post)
 		v.id = v.resultID()
-		if v.s.rules() >= offerQueueVersion {
+		if v.s.rulesVersion() >= offerQueueVersion {
 			// The client pays the hourly fee for keeping the service open. Allow for one extra epoch at the start and
 			// one at the end.
 			v.expectPayment(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hourMS))
@@ -196,7 +196,7 @@ func (v *serviceTrial) vote(epoch uint32, due uint64, truth Verdict) {
 			p.Verdict = Pass + Fail - truth
 		}
 		if p.Verdict == Pass && v.s.usesRulesV6() {
-			p.QBucket = maxRep - uint16(voter%50)
+			p.QBucket = maxReputation - uint16(voter%50)
 		}
 		return p
 	}

@@ -16,7 +16,7 @@ import (
 func (s *State) checkCanVote(k voteKey) (*Service, Code) {
 	v, j := s.pendingJudgement(k.service, k.epoch, Voting)
 	switch {
-	case v == nil || s.Now() >= addSat(j.Due, s.windowMS(v, CommitTenths)):
+	case v == nil || s.Now() >= addSat(j.Due, s.verdictWindowMS(v, CommitTenths)):
 		return nil, ErrWindow
 	case !slices.Contains(j.Panel, k.voter):
 		return nil, ErrNotInPanel
@@ -40,7 +40,7 @@ func (s *State) verdictCommit(p *VerdictCommit) Code {
 	s.accounts.mut(voter).FreeStake -= stake
 	s.creditPot(PotVotes, stake)
 	s.votes.put(k, Vote{Seal: p.Seal, Stake: stake})
-	s.verdicts.mut(epochKey{p.Service, p.Epoch}).Commits++
+	s.judgements.mut(epochKey{p.Service, p.Epoch}).Commits++
 	return OK
 }
 
@@ -50,8 +50,8 @@ func (s *State) verdictReveal(p *VerdictReveal) Code {
 	if v == nil {
 		return ErrWindow
 	}
-	begin := addSat(j.Due, s.windowMS(v, CommitTenths))
-	if now := s.Now(); now < begin || now >= addSat(begin, s.windowMS(v, RevealTenths)) {
+	begin := addSat(j.Due, s.verdictWindowMS(v, CommitTenths))
+	if now := s.Now(); now < begin || now >= addSat(begin, s.verdictWindowMS(v, RevealTenths)) {
 		return ErrWindow
 	}
 	if !slices.Contains(j.Panel, voter) {
@@ -66,7 +66,7 @@ func (s *State) verdictReveal(p *VerdictReveal) Code {
 	vote = s.votes.mut(k)
 	vote.Revealed, vote.Verdict, vote.QBucket, vote.Evidence = true, p.Verdict, p.QBucket, p.Evidence
 	vote.Cause = p.Cause
-	j = s.verdicts.mut(epochKey{p.Service, p.Epoch})
+	j = s.judgements.mut(epochKey{p.Service, p.Epoch})
 	j.Reveals++
 	if j.First == 0 {
 		j.First = voter
@@ -88,38 +88,38 @@ func (s *State) verdictFinalize(p *VerdictFinalize) Code {
 	now := s.Now()
 	final := now >= s.verdictDeadline(v, j)
 	if v.Mechanism == Voting && !final {
-		begin := addSat(j.Due, s.windowMS(v, CommitTenths))
-		if now < begin || j.Reveals < j.Commits && now < addSat(begin, s.windowMS(v, RevealTenths)) {
+		begin := addSat(j.Due, s.verdictWindowMS(v, CommitTenths))
+		if now < begin || j.Reveals < j.Commits && now < addSat(begin, s.verdictWindowMS(v, RevealTenths)) {
 			return ErrWindow
 		}
 	}
-	if !s.finalizeEpoch(p.Service, s.services.mut(p.Service), p.Epoch, final) {
+	if !s.tryFinalizeEpoch(p.Service, s.services.mut(p.Service), p.Epoch, final) {
 		return ErrWindow
 	}
 	return OK
 }
 
-// finalizeEpoch tallies an epoch. If the final window ends without a result, the verdict is None and all stakes are
+// tryFinalizeEpoch tallies an epoch. If the final window ends without a result, the verdict is None and all stakes are
 // refunded. It returns false if the epoch remains open.
-func (s *State) finalizeEpoch(id ID, v *Service, epoch uint32, final bool) bool {
+func (s *State) tryFinalizeEpoch(id ID, v *Service, epoch uint32, final bool) bool {
 	if v.Quorum != 0 {
-		return s.tally(id, v, epoch, final)
+		return s.trySettleByQuorum(id, v, epoch, final)
 	}
-	if v.Mechanism == Voting && s.finalizeVotes(id, v, epoch) {
+	if v.Mechanism == Voting && s.trySettleByCredibility(id, v, epoch) {
 		return true
 	}
 	if !final {
 		return false
 	}
-	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
-		s.returnStake(voteKey{id, epoch, voter})
+	for _, voter := range s.judgements.get(epochKey{id, epoch}).Panel {
+		s.refundVoteStake(voteKey{id, epoch, voter})
 	}
 	s.settleEpoch(id, v, epoch, epochOutcome{cause: CauseUnverified})
 	return true
 }
 
-// returnStake refunds the stake of a vote, if the vote exists, and returns the amount.
-func (s *State) returnStake(k voteKey) uint64 {
+// refundVoteStake refunds the stake of a vote, if the vote exists, and returns the amount.
+func (s *State) refundVoteStake(k voteKey) uint64 {
 	vote := s.votes.mut(k)
 	if vote == nil {
 		return 0
@@ -133,8 +133,8 @@ func (s *State) returnStake(k voteKey) uint64 {
 	return stake
 }
 
-// forfeitStake takes a vote's stake and a third of the voter's score. It returns the stake.
-func (s *State) forfeitStake(k voteKey) uint64 {
+// forfeitVoteStake confiscates a vote's stake, and reduces the voter's score by a third. It returns the stake.
+func (s *State) forfeitVoteStake(k voteKey) uint64 {
 	vote, a := s.votes.mut(k), s.accounts.mut(k.voter)
 	stake := vote.Stake
 	s.debitPot(PotVotes, stake)
@@ -146,12 +146,12 @@ func (s *State) forfeitStake(k voteKey) uint64 {
 type voteGroup struct {
 	verdict      Verdict
 	qualityScore uint16
-	weight       big.Int // product of the voters' weights; see weightOf
+	weight       big.Int // product of the voters' weights; see votingWeight
 	logWeightSum uint64  // sum of ⌊log₂ weight⌋ over the voters
 }
 
-// weightOf converts a voter's credibility score to its voting weight, which is at least 2.
-func weightOf(score uint32) uint64 { return max(uint64(score)/3, 3) - 1 }
+// votingWeight converts a voter's credibility score to its voting weight, which is at least 2.
+func votingWeight(score uint32) uint64 { return max(uint64(score)/3, 3) - 1 }
 
 // winningGroup returns the group whose credibility exceeds 1 - 1/trust, or nil. A group's credibility is its weight
 // divided by one plus the sum of all groups' weights. If trust is 0 or 1, the group of the first revealed vote wins.
@@ -173,10 +173,10 @@ func winningGroup(groups []*voteGroup, first *voteGroup, trust uint32) *voteGrou
 	return nil
 }
 
-// finalizeVotes counts the votes and settles the epoch under the rules before version 6. It visits the voters in
-// ascending order, and rounds each reward down. It returns false if no group of votes wins.
-func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
-	j := s.verdicts.get(epochKey{id, epoch})
+// trySettleByCredibility counts the votes and settles the epoch under the rules before version 6. It visits the voters
+// in ascending order, and rounds each reward down. It returns false if no group of votes wins.
+func (s *State) trySettleByCredibility(id ID, v *Service, epoch uint32) bool {
+	j := s.judgements.get(epochKey{id, epoch})
 	bitMode := s.paramAt(QMode, v.Opened) == 1
 	groupKey := func(vote *Vote) (Verdict, uint16) {
 		if bitMode {
@@ -201,7 +201,7 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 			g.weight.SetInt64(1)
 			groups = append(groups, g)
 		}
-		w := weightOf(s.accounts.get(voter).Score)
+		w := votingWeight(s.accounts.get(voter).Score)
 		groups[i].weight.Mul(&groups[i].weight, new(big.Int).SetUint64(w))
 		groups[i].logWeightSum += uint64(bits.Len64(w) - 1)
 		if voter == j.First {
@@ -227,20 +227,20 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 		verdict, bucket := groupKey(vote)
 		if vote.Revealed && verdict == won.verdict && bucket == won.qualityScore {
 			evidence.Write(vote.Evidence[:])
-			winners = append(winners, winner{voter, uint64(bits.Len64(weightOf(a.Score)) - 1)})
-			s.returnStake(k)
+			winners = append(winners, winner{voter, uint64(bits.Len64(votingWeight(a.Score)) - 1)})
+			s.refundVoteStake(k)
 			if j.Commits > 1 && a.Score < 1<<32-1 {
 				a.Score++
 			}
 			continue
 		}
-		pool += s.forfeitStake(k)
+		pool += s.forfeitVoteStake(k)
 	}
 	q := won.qualityScore
 	if bitMode {
 		q = 0
 		if won.verdict == Pass {
-			q = maxRep
+			q = maxReputation
 		}
 	}
 	s.settleEpoch(id, v, epoch, epochOutcome{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
@@ -263,7 +263,7 @@ func (s *State) hasConflictOfInterest(acc uint64, v *Service, provider uint64) b
 
 // providerOf returns the provider of an epoch, or the active provider if the epoch is not due yet.
 func (s *State) providerOf(id ID, v *Service, epoch uint32) uint64 {
-	if j := s.verdicts.get(epochKey{id, epoch}); j != nil && j.Provider != 0 {
+	if j := s.judgements.get(epochKey{id, epoch}); j != nil && j.Provider != 0 {
 		return j.Provider
 	}
 	return v.Active
@@ -293,7 +293,7 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if v == nil {
 		return ErrNotDue
 	}
-	if !v.acceptsReporter(s.tx.Sender) || s.rules() >= 2 &&
+	if !v.acceptsReporter(s.tx.Sender) || s.rulesVersion() >= 2 &&
 		s.hasConflictOfInterest(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
@@ -311,9 +311,9 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if code != OK {
 		return code
 	}
-	q := uint32(maxRep)
+	q := uint32(maxReputation)
 	if p.K > 0 {
-		q = uint32(p.K-p.Fails) * maxRep / uint32(p.K)
+		q = uint32(p.K-p.Fails) * maxReputation / uint32(p.K)
 	}
 	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(q), p.EvidenceRoot, p.Cause, false})
 	return OK
@@ -341,12 +341,12 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 	if !v.acceptsReporter(s.tx.Sender) || s.hasConflictOfInterest(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
-	j := s.verdicts.get(epochKey{p.Service, p.Epoch})
+	j := s.judgements.get(epochKey{p.Service, p.Epoch})
 	if j == nil || j.State != JudgementOpen || p.Epoch != v.Judged || p.UpMS > p.TotalMS || p.TotalMS != uint64(v.EpochMS) {
 		return ErrReportGap
 	}
 	verdict := Fail
-	if p.UpMS*maxRep >= p.TotalMS*uint64(v.UptimeBps) {
+	if p.UpMS*maxReputation >= p.TotalMS*uint64(v.UptimeBps) {
 		verdict = Pass
 	}
 	verdict, code := s.applyDelayBound(v, verdict, p.DelayMS)
@@ -354,7 +354,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 		return code
 	}
 	evidence := sha256.Sum256(s.tx.signedBytes)
-	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(p.UpMS * maxRep / p.TotalMS), evidence, p.Cause, false})
+	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(p.UpMS * maxReputation / p.TotalMS), evidence, p.Cause, false})
 	return OK
 }
 
@@ -366,10 +366,10 @@ func (p *AttestedVerdict) appendInnerChecks(s *State, dst []protocols.SigCheck) 
 		}
 	}
 	sig := append([]byte(nil), p.EnclaveSig[:]...)
-	return append(dst, protocols.SigCheck{Key: p.Enclave, Message: p.message(), Signature: sig})
+	return append(dst, protocols.SigCheck{Key: p.Enclave, Message: p.enclaveMessage(), Signature: sig})
 }
 
-func (p *AttestedVerdict) message() []byte {
+func (p *AttestedVerdict) enclaveMessage() []byte {
 	m := EnclaveMessage(p.Service, p.Epoch, p.Counter, p.Verdict, p.QBucket, p.Measurement)
 	if p.DelayMS != 0 {
 		m = binary.BigEndian.AppendUint16(m, p.DelayMS)
@@ -383,7 +383,7 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	now := s.Now()
 	v := s.services.get(p.Service)
 	conflicted := func(acc uint64) bool {
-		return s.rules() >= 2 && v != nil && s.hasConflictOfInterest(acc, v, s.providerOf(p.Service, v, p.Epoch))
+		return s.rulesVersion() >= 2 && v != nil && s.hasConflictOfInterest(acc, v, s.providerOf(p.Service, v, p.Epoch))
 	}
 	if conflicted(s.tx.Sender) || v != nil && !v.acceptsReporter(s.tx.Sender) {
 		return ErrRole
@@ -396,12 +396,12 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 			break
 		}
 	}
-	if !vouched || !s.verifyInnerSignature(p.Enclave, p.message(), p.EnclaveSig) {
+	if !vouched || !s.verifyInnerSignature(p.Enclave, p.enclaveMessage(), p.EnclaveSig) {
 		return ErrAttestation
 	}
 	// Since version 5, a client can approve an enclave's code measurement by using it as the service's SpecHash.
 	chosen := v != nil && s.usesRulesV5At(v.Opened) && p.Measurement == v.SpecHash
-	if !chosen && s.measurements.get(measureKey{p.Service, p.Measurement}) == nil {
+	if !chosen && s.measurements.get(measurementKey{p.Service, p.Measurement}) == nil {
 		return ErrMeasurement
 	}
 	if last := s.enclaveCounters.get(p.Enclave); last != nil && p.Counter <= *last {
@@ -416,6 +416,6 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	}
 	s.enclaveCounters.put(p.Enclave, p.Counter)
 	s.settleByReport(p.Service, p.Epoch, p.DelayMS,
-		epochOutcome{verdict, p.QBucket, sha256.Sum256(p.message()), p.Cause, false})
+		epochOutcome{verdict, p.QBucket, sha256.Sum256(p.enclaveMessage()), p.Cause, false})
 	return OK
 }

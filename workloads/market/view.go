@@ -69,7 +69,7 @@ func (s *State) Offer(service ID, provider uint64) (Offer, bool) {
 
 // Judgement returns the verification state of an epoch of a service. Panel must not be changed.
 func (s *State) Judgement(service ID, epoch uint32) (Judgement, bool) {
-	return read(s.verdicts, epochKey{service, epoch})
+	return read(s.judgements, epochKey{service, epoch})
 }
 
 // Channel returns a payment channel.
@@ -127,7 +127,7 @@ func (s *State) SessionAt(station ID, connector uint8) (ID, bool) {
 func (s *State) Slot(id ID) (Slot, bool) { return read(s.slots, id) }
 
 // Traders returns the accounts that have an order in a slot, ascending. The list is valid until the next operation.
-func (s *State) Traders(slot ID) []uint64 { return s.index.traders[slot] }
+func (s *State) Traders(slot ID) []uint64 { return s.index.tradersBySlot[slot] }
 
 // Order returns an account's orders in a slot.
 func (s *State) Order(slot ID, account uint64) (Order, bool) {

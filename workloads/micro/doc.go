@@ -7,8 +7,8 @@
 // different histories show different results and roots. The hash is fast, not collision-resistant: it detects only
 // accidental divergence. The observers that check a run also compare request digests.
 //
-// A result has the configured size. It repeats the running hash, truncated to fit, so that with 8 bytes or more a
-// client can tell results apart.
+// A result has the configured size, and is filled with copies of the running hash, truncated to fit, so that with 8
+// bytes or more a client can tell results apart.
 //
 // The operations have no semantics. Use package kv for linearizability checks, or package market for a realistic
 // application.

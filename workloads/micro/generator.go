@@ -15,8 +15,8 @@ import (
 // so an operation of at least that size is unique within the run. Generator implements load.Generator.
 type Generator struct {
 	firstClient uint32
-	size        int
-	counts      []uint64
+	opBytes     int
+	opsByClient []uint64
 	padding     []byte
 }
 
@@ -29,7 +29,7 @@ func NewGenerator(size, first, clients int, seed1, seed2 uint64) (*Generator, er
 	if limit := math.MaxUint32 - int64(clients); first < 0 || int64(first) > limit {
 		return nil, fmt.Errorf("the first of %d clients is %d; allowed is 0 to %d", clients, first, limit)
 	}
-	g := &Generator{firstClient: uint32(first), size: size, counts: make([]uint64, clients), padding: make([]byte, size)}
+	g := &Generator{firstClient: uint32(first), opBytes: size, opsByClient: make([]uint64, clients), padding: make([]byte, size)}
 	r := rand.NewPCG(seed1, seed2)
 	for i := 0; i < size; i += 8 {
 		var b [8]byte
@@ -41,14 +41,14 @@ func NewGenerator(size, first, clients int, seed1, seed2 uint64) (*Generator, er
 
 // Next implements load.Generator.
 func (g *Generator) Next(client int, _ protocols.Time) (uint8, []byte, bool) {
-	return 0, g.Make(client, 0, -1, g.size), true
+	return 0, g.Make(client, 0, -1, g.opBytes), true
 }
 
 // Make returns an operation of size bytes. A negative size selects the generator's configured size.
 func (g *Generator) Make(client int, _ uint8, _, size int) []byte {
-	g.counts[client]++
+	g.opsByClient[client]++
 	if size < 0 {
-		size = g.size
+		size = g.opBytes
 	}
 	if size == 0 {
 		return nil
@@ -58,7 +58,7 @@ func (g *Generator) Make(client int, _ uint8, _, size int) []byte {
 		n += copy(op[n:], g.padding)
 	}
 	var id [12]byte
-	binary.BigEndian.PutUint64(id[:], g.counts[client])
+	binary.BigEndian.PutUint64(id[:], g.opsByClient[client])
 	binary.BigEndian.PutUint32(id[8:], g.firstClient+uint32(client))
 	copy(op, id[max(0, 8-size):]) // a short operation keeps the counter's low-order bytes
 	return op

@@ -119,10 +119,10 @@ func (a *App) Release(v uint64) { a.log.Release(v) }
 
 const snapshotSize = 8 + 8 + 16
 
-var magic = [8]byte{'m', 'i', 'c', 'r', 'o', '/', 'v', '1'}
+var snapshotMagic = [8]byte{'m', 'i', 'c', 'r', 'o', '/', 'v', '1'}
 
 func (a *App) encode(dst []byte) []byte {
-	dst = append(dst, magic[:]...)
+	dst = append(dst, snapshotMagic[:]...)
 	dst = binary.BigEndian.AppendUint64(dst, a.log.Version())
 	dst = binary.BigEndian.AppendUint64(dst, a.state.a)
 	return binary.BigEndian.AppendUint64(dst, a.state.b)
@@ -144,8 +144,8 @@ func (a *App) Restore(r io.Reader) error {
 		}
 		return fmt.Errorf("micro: %w", err)
 	}
-	if [8]byte(b[:8]) != magic {
-		return fmt.Errorf("micro: snapshot begins with %q; want %q", b[:8], magic[:])
+	if [8]byte(b[:8]) != snapshotMagic {
+		return fmt.Errorf("micro: snapshot begins with %q; want %q", b[:8], snapshotMagic[:])
 	}
 	a.state = hashState{binary.BigEndian.Uint64(b[16:]), binary.BigEndian.Uint64(b[24:])}
 	a.log.Reset(binary.BigEndian.Uint64(b[8:]))

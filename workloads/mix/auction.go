@@ -14,7 +14,7 @@ import (
 // auction is a sealed-bid auction of a device, from its opening to the delivery of the access key.
 type auction struct {
 	id             market.ID
-	device         int
+	deviceIndex    int
 	owner          *account
 	kind           market.AuctionKind
 	mode           market.AuctionMode
@@ -28,13 +28,13 @@ type auction struct {
 	nextCandidate  int
 	winnerDefaults bool     // the winner does not pay, and the runner-up pays instead
 	buyer          *account // the sender of the batch request that opened the auction, or nil
-	bidDelay       int64    // time from the opening to the bids, in ms
-	// runnerUpDelay is the time in ms from the earliest end of the winner's payment window to the runner-up's payment.
-	runnerUpDelay int64
+	bidDelayMS     int64    // time from the opening to the bids, in ms
+	// runnerUpDelayMS is the time in ms from the earliest end of the winner's payment window to the runner-up's payment.
+	runnerUpDelayMS int64
 }
 
 type bid struct {
-	acc          *account
+	bidder       *account
 	amount       uint64
 	lockedAmount uint64
 	salt         market.Hash
@@ -78,7 +78,7 @@ func (g *Generator) newAuction() *auction {
 		}
 	}
 	g.devices[d].busy = true
-	return &auction{device: d, owner: g.account(g.shard.users, g.devices[d].owner), kind: market.FirstPrice, mode: market.Full}
+	return &auction{deviceIndex: d, owner: g.account(g.shard.users, g.devices[d].owner), kind: market.FirstPrice, mode: market.Full}
 }
 
 func (g *Generator) startAuction() bool {
@@ -99,7 +99,7 @@ func (g *Generator) startAuction() bool {
 func (s *auction) planDeadlines(g *Generator) {
 	// The bids are sent once the opening transaction has a result, and wait behind the bids of earlier auctions.
 	g.unsentBids += g.cfg.Bidders
-	s.commitUntil = g.clockMS() + g.measuredLatency.mean/1000 + g.deliveryTimeMS(g.unsentBids)
+	s.commitUntil = g.clockMS() + g.measuredLatency.meanMicros/1000 + g.deliveryTimeMS(g.unsentBids)
 	s.payWindowMS = g.windowMS()
 	if g.hasTimetable() {
 		s.commitUntil = g.clockMS() + g.windowMS()
@@ -112,10 +112,10 @@ func (s *auction) planDeadlines(g *Generator) {
 	if s.winnerDefaults { // the runner-up can pay only after ledger time has passed two deadlines
 		slack := g.deliveryTimeMS(g.cfg.Bidders)
 		// Add a margin, because the latency may rise during this long session.
-		if s.runnerUpDelay = 2 * g.whenLedgerPasses(0); !g.cfg.isSteady() {
-			s.runnerUpDelay += slack
+		if s.runnerUpDelayMS = 2 * g.whenLedgerPasses(0); !g.cfg.isSteady() {
+			s.runnerUpDelayMS += slack
 		}
-		s.payWindowMS = s.runnerUpDelay + slack
+		s.payWindowMS = s.runnerUpDelayMS + slack
 	} else if g.cfg.DefaultPermille == 0 { // no bidder defaults, so a long payment window delays no session
 		s.payWindowMS *= 16
 	}
@@ -126,11 +126,11 @@ func (s *auction) buildPayload(g *Generator, step uint8, arg int) (market.Payloa
 	case stepAuctionOpen:
 		s.planDeadlines(g)
 		p := &market.AuctionOpen{
-			Device: g.devices[s.device].id, Kind: s.kind, Mode: s.mode, Reserve: floorPrice, Term: g.cfg.accessTerm(),
+			Device: g.devices[s.deviceIndex].id, Kind: s.kind, Mode: s.mode, Reserve: floorPrice, Term: g.cfg.accessTermMS(),
 			CommitUntil: uint64(s.commitUntil), RevealUntil: uint64(s.revealUntil), PayMS: uint32(min(s.payWindowMS, 1<<31)),
 		}
 		if s.mode == market.Bond {
-			p.Bond = bond
+			p.Bond = bidBond
 		}
 		return p, nil
 	case stepCommit:
@@ -138,7 +138,7 @@ func (s *auction) buildPayload(g *Generator, step uint8, arg int) (market.Payloa
 		b := &s.bids[arg]
 		return &market.BidCommit{
 			Auction: s.id, Lock: b.lockedAmount,
-			Commitment: market.BidCommitment(g.w.cluster.Chain, s.id, b.acc.wallet.Account, b.amount, b.salt),
+			Commitment: market.BidCommitment(g.w.cluster.Chain, s.id, b.bidder.wallet.Account, b.amount, b.salt),
 		}, nil
 	case stepReveal:
 		return &market.BidReveal{Auction: s.id, Amount: s.bids[arg].amount, Salt: s.bids[arg].salt}, nil
@@ -239,17 +239,17 @@ func (s *auction) placeBids(g *Generator, now int64) {
 			acc = g.account(g.shard.users, g.pickUser(draw, bidsAlready))
 		}
 		seen = append(seen, acc)
-		b := bid{acc: acc, amount: uint64(floorPrice + g.uniform(9*floorPrice)), salt: deriveSalt(acc.wallet.Seed, s.id, uint64(i)), skipsReveal: g.chance(g.cfg.UnrevealedPermille)}
+		b := bid{bidder: acc, amount: uint64(floorPrice + g.uniform(9*floorPrice)), salt: deriveSalt(acc.wallet.Seed, s.id, uint64(i)), skipsReveal: g.chance(g.cfg.UnrevealedPermille)}
 		b.lockedAmount = b.amount + uint64(g.uniform(floorPrice))
 		if s.mode == market.Bond {
-			b.lockedAmount = bond
+			b.lockedAmount = bidBond
 		}
 		s.bids = append(s.bids, b)
 		s.pendingReveals++
 		g.unsentBids++
 		due := int64(0)
-		if s.bidDelay > 0 {
-			due = now + s.bidDelay
+		if s.bidDelayMS > 0 {
+			due = now + s.bidDelayMS
 		}
 		if g.hasTimetable() && span > 0 {
 			before := g.w.lateBidSampler.Before(g.r.Uint64(), time.Duration(span)*time.Millisecond)
@@ -269,7 +269,7 @@ func (s *auction) scheduleReveal(g *Generator, i int) {
 	if s.buyer != nil { // reveal at once, to leave time for the later auctions of the same batch
 		spread = 0
 	}
-	g.scheduleBetween(s.revealFrom+int64(g.uniform(int(min(spread, 1<<30))+1)), s.revealUntil, s, s.bids[i].acc,
+	g.scheduleBetween(s.revealFrom+int64(g.uniform(int(min(spread, 1<<30))+1)), s.revealUntil, s, s.bids[i].bidder,
 		stepReveal, i)
 }
 
@@ -290,7 +290,7 @@ func (s *auction) onBidFinished(g *Generator) {
 		if x.amount != y.amount {
 			return x.amount > y.amount
 		}
-		tx, ty := market.TieHash(s.id, x.acc.wallet.Account), market.TieHash(s.id, y.acc.wallet.Account)
+		tx, ty := market.TieHash(s.id, x.bidder.wallet.Account), market.TieHash(s.id, y.bidder.wallet.Account)
 		return bytes.Compare(tx[:], ty[:]) < 0
 	})
 	due := g.whenLedgerPasses(s.revealUntil)
@@ -318,13 +318,13 @@ func (s *auction) onClosed(g *Generator, now int64) {
 	}
 }
 
-// schedulePayment makes the next-ranked bidder either pay or miss its payment window. It applies to bond mode, in which
-// bidders lock only a bond and pay after winning. The argument "from" is an upper bound on the time at which that
+// schedulePayment makes the next-ranked bidder either pay or miss its payment window. It is used only in bond mode, in
+// which bidders lock only a bond and pay after winning. The argument "from" is an upper bound on the time at which that
 // bidder's payment window opens.
 func (s *auction) schedulePayment(g *Generator, from int64) {
 	if s.winnerDefaults && len(s.rankedBids) > 1 && !g.cfg.Explicit {
 		turn, runnerUp := s.revealUntil+s.payWindowMS, s.rankedBids[1]
-		g.scheduleBetween(turn+s.runnerUpDelay, turn+s.payWindowMS, s, s.bids[runnerUp].acc, stepPay, runnerUp)
+		g.scheduleBetween(turn+s.runnerUpDelayMS, turn+s.payWindowMS, s, s.bids[runnerUp].bidder, stepPay, runnerUp)
 		return
 	}
 	cascade, margin := g.cfg.param(market.Cascade), g.ledgerLagMS()
@@ -337,7 +337,7 @@ func (s *auction) schedulePayment(g *Generator, from int64) {
 		i := s.rankedBids[s.nextCandidate]
 		s.nextCandidate++
 		if s.winnerDefaults && s.nextCandidate > 1 || !s.winnerDefaults && !g.chance(g.cfg.DefaultPermille) {
-			g.scheduleBetween(from, from+s.payWindowMS, s, s.bids[i].acc, stepPay, i)
+			g.scheduleBetween(from, from+s.payWindowMS, s, s.bids[i].bidder, stepPay, i)
 			return
 		}
 		if g.cfg.Explicit {
@@ -356,5 +356,5 @@ func (s *auction) giveUp(g *Generator, now int64) {
 
 // releaseDevice makes the device available for other auctions from the given time on.
 func (s *auction) releaseDevice(g *Generator, at int64) {
-	g.devices[s.device].busy, g.devices[s.device].freeAt = false, at
+	g.devices[s.deviceIndex].busy, g.devices[s.deviceIndex].freeAt = false, at
 }

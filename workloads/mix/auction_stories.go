@@ -46,7 +46,7 @@ func (g *Generator) startUnpaidAuction() bool {
 type batchRequest struct{ lots []*auction }
 
 func (g *Generator) startBatchRequest() bool {
-	buyer := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	buyer := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	if buyer < 0 {
 		return false
 	}
@@ -61,7 +61,7 @@ func (g *Generator) startBatchRequest() bool {
 		return false
 	}
 	slices.SortFunc(s.lots, func(a, b *auction) int {
-		return bytes.Compare(g.devices[a.device].id[:], g.devices[b.device].id[:])
+		return bytes.Compare(g.devices[a.deviceIndex].id[:], g.devices[b.deviceIndex].id[:])
 	})
 	g.schedule(0, s, s.lots[0].buyer, stepAuctionOpen, 0)
 	return true
@@ -69,24 +69,24 @@ func (g *Generator) startBatchRequest() bool {
 
 func (s *batchRequest) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
 	// The buyer sends one transaction at a time, so stagger the lots within their shared commit and reveal windows.
-	spacing := 2 * g.measuredLatency.mean / 1000
+	spacing := 2 * g.measuredLatency.meanMicros / 1000
 	if g.cfg.isSteady() {
 		spacing = g.cfg.stepMS()
 	}
 	g.unsentBids += len(s.lots) * g.cfg.Bidders
-	commitUntil := g.clockMS() + g.measuredLatency.mean/1000 + int64(len(s.lots)-1)*spacing + g.deliveryTimeMS(g.unsentBids)
+	commitUntil := g.clockMS() + g.measuredLatency.meanMicros/1000 + int64(len(s.lots)-1)*spacing + g.deliveryTimeMS(g.unsentBids)
 	var revealUntil int64
 	for i, lot := range s.lots {
-		lot.bidDelay = int64(i) * spacing
-		lot.revealFrom = g.auctionPacer.reserveTime(g, Auction, g.whenLedgerPasses(commitUntil)) + lot.bidDelay
+		lot.bidDelayMS = int64(i) * spacing
+		lot.revealFrom = g.auctionPacer.reserveTime(g, Auction, g.whenLedgerPasses(commitUntil)) + lot.bidDelayMS
 		revealUntil = max(revealUntil, lot.revealFrom+g.deliveryTimeMS(len(s.lots)*g.cfg.Bidders))
 	}
 	p := &market.AuctionBatchOpen{
-		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.accessTerm(),
+		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.accessTermMS(),
 		CommitUntil: uint64(commitUntil), RevealUntil: uint64(revealUntil),
 	}
 	for _, lot := range s.lots {
-		device, buyer := g.devices[lot.device].id, &lot.buyer.wallet
+		device, buyer := g.devices[lot.deviceIndex].id, &lot.buyer.wallet
 		lot.id = market.AuctionID(buyer.Chain, device, buyer.Account, buyer.Nonce+1)
 		lot.commitUntil, lot.revealUntil = commitUntil, revealUntil
 		p.Devices = append(p.Devices, device)

@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	stepOpen uint8 = iota
+	stepChannelOpen uint8 = iota
 	stepDeposit
 	stepClaim
 	stepStartSettle
@@ -49,14 +49,14 @@ func (s *channel) paymentCount(g *Generator) uint64 {
 
 func (g *Generator) startChannel() bool {
 	n := g.shard.users.n
-	from := g.findIdle(g.shard.users, g.uniform(n))
+	from := g.findIdleAccount(g.shard.users, g.uniform(n))
 	if from < 0 {
 		return false
 	}
 	to := g.pickUser(func() int { return g.drawShardPayee(from) }, func(user int) bool { return user == from })
 	s := &channel{
 		payer: g.account(g.shard.users, from), payee: g.account(g.shard.users, to),
-		payeeAccount: g.shard.account(g.shard.users, to),
+		payeeAccount: g.shard.accountID(g.shard.users, to),
 		deposit:      10_000, settleMS: uint64(4*g.tickMS + 6*g.latencyMS()), lifetimeMS: g.randomDelayMS(),
 	}
 	if g.cfg.isSteady() {
@@ -71,19 +71,19 @@ func (g *Generator) startChannel() bool {
 		s.closeMethod = endBySettle
 	}
 	if g.cfg.Stories {
-		s.payeeAccount = g.shard.account(g.shard.sensors, to)
+		s.payeeAccount = g.shard.accountID(g.shard.sensors, to)
 		if g.channelCount%4 == 1 {
 			s.payee, s.deposit = g.account(g.shard.sensors, to), s.paymentCount(g)*promisePrice
 		}
 	}
 	g.channelCount++
-	g.schedule(0, s, s.payer, stepOpen, 0)
+	g.schedule(0, s, s.payer, stepChannelOpen, 0)
 	return true
 }
 
 func (s *channel) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	switch step {
-	case stepOpen:
+	case stepChannelOpen:
 		return &market.ChannelOpen{Payee: s.payeeAccount, Deposit: s.deposit, SettleMS: s.settleMS}, nil
 	case stepDeposit:
 		return &market.ChannelDeposit{Channel: s.id, Amount: 1_000}, nil
@@ -124,7 +124,7 @@ func (s *channel) onResult(g *Generator, j *job, code market.Code, result []byte
 	}
 	now := g.clockMS()
 	switch j.step {
-	case stepOpen:
+	case stepChannelOpen:
 		if len(result) < 18 {
 			g.stats.GivenUp++
 			return

@@ -13,8 +13,8 @@ import (
 const chargingSessionsPerCycle = 36
 
 const (
-	kwhPrice = 400
-	maxCost  = 100_000
+	kwhPrice        = 400
+	maxChargingCost = 100_000
 	// maxChargingMS is the maximum charging time under a timetable, in ms.
 	maxChargingMS = 3_600_000
 	// maxOperatorBacklog limits an operator's queued transactions. At this limit, the operator's stations get no new
@@ -45,13 +45,13 @@ func tariffOf(id market.ID, price uint64) market.TariffPut {
 
 // chargingSession is a charging session from the reservation to the stop, or a change of tariff.
 type chargingSession struct {
-	id                  market.ID
-	station             int
-	connector           uint8
-	noShow              bool // the driver does not come
-	driver, operator    *account
-	expiresAt           int64
-	startedAt, duration int64
+	id                    market.ID
+	stationIndex          int
+	connector             uint8
+	noShow                bool // the driver does not come
+	driver, operator      *account
+	expiresAt             int64
+	startedAt, durationMS int64
 }
 
 const (
@@ -64,7 +64,7 @@ const (
 
 // startCharging starts a session at a popular station or, if that station is unavailable, at one of the next few.
 func (g *Generator) startCharging() bool {
-	driver := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	driver := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	if driver < 0 || len(g.stations) == 0 {
 		return false
 	}
@@ -75,9 +75,9 @@ func (g *Generator) startCharging() bool {
 	s.connector = uint8(uint64(g.uniform(256)) + s.driver.wallet.Nonce)
 	tariff, first := turn%12 == 5, g.shard.stationZipf.Key(g.r.Uint64())
 	for i := range 64 {
-		s.station, s.connector = (first+i)%len(g.stations), s.connector+1
-		s.operator = g.account(g.shard.users, g.shard.devices[s.station].owner)
-		switch x := &g.stations[s.station]; {
+		s.stationIndex, s.connector = (first+i)%len(g.stations), s.connector+1
+		s.operator = g.account(g.shard.users, g.shard.devices[s.stationIndex].owner)
+		switch x := &g.stations[s.stationIndex]; {
 		case x.changingTariff || len(s.operator.waitingJobs) >= maxOperatorBacklog:
 		case tariff && x.pendingReservations == 0:
 			x.changingTariff = true
@@ -97,29 +97,29 @@ func (g *Generator) startCharging() bool {
 }
 
 func (s *chargingSession) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
-	id, x, now := g.shard.devices[s.station].id, &g.stations[s.station], g.clockMS()
+	id, x, now := g.shard.devices[s.stationIndex].id, &g.stations[s.stationIndex], g.clockMS()
 	switch step {
 	case stepTariff:
 		p := tariffOf(id, uint64(kwhPrice/2+g.uniform(kwhPrice)))
 		return &p, nil
 	case stepReserve:
 		s.expiresAt = now + 2*g.windowMS() + 4*maxOperatorBacklog*g.latencyMS()
-		return &market.SessionReserve{Station: id, Connector: s.connector, Revision: x.tariffChanges + 1, MaxCost: maxCost, Expires: uint64(s.expiresAt)}, nil
+		return &market.SessionReserve{Station: id, Connector: s.connector, Revision: x.tariffChanges + 1, MaxCost: maxChargingCost, Expires: uint64(s.expiresAt)}, nil
 	case stepStart:
 		if now+g.latencyMS() >= s.expiresAt {
 			g.stats.GivenUp++
 			s.scheduleExpiry(g)
 			return nil, nil
 		}
-		s.startedAt, s.duration = now, g.randomDelayMS()
+		s.startedAt, s.durationMS = now, g.randomDelayMS()
 		if slot := min(g.cfg.slotMS(), int64(15*time.Minute/time.Millisecond)); slot > 0 {
 			// Charge the car for one to three 15-minute slots.
-			s.duration = slot + int64(g.uniform(int(2*slot)))
+			s.durationMS = slot + int64(g.uniform(int(2*slot)))
 		}
 		return &market.SessionStart{Session: s.id, Time: uint64(now)}, nil
 	case stepStop:
 		return &market.SessionStop{
-			Session: s.id, MeterWh: uint64(2_000 + g.uniform(38_000)), Time: uint64(s.startedAt + s.duration), RecordHash: deriveSalt(s.operator.wallet.Seed, s.id, 0),
+			Session: s.id, MeterWh: uint64(2_000 + g.uniform(38_000)), Time: uint64(s.startedAt + s.durationMS), RecordHash: deriveSalt(s.operator.wallet.Seed, s.id, 0),
 		}, []market.Signer{s.driver.wallet.Signer(market.RoleCounterparty)}
 	}
 	if !g.cfg.Explicit { // the ledger's expiry queue has ended the reservation
@@ -134,7 +134,7 @@ func (s *chargingSession) scheduleExpiry(g *Generator) {
 }
 
 func (s *chargingSession) onResult(g *Generator, j *job, code market.Code, result []byte) {
-	x, ok := &g.stations[s.station], code == market.OK
+	x, ok := &g.stations[s.stationIndex], code == market.OK
 	if !ok && j.step != stepExpire {
 		g.stats.GivenUp++
 	}
@@ -156,7 +156,7 @@ func (s *chargingSession) onResult(g *Generator, j *job, code market.Code, resul
 		}
 	case stepStart:
 		if ok {
-			g.schedule(s.startedAt+s.duration, s, s.operator, stepStop, 0)
+			g.schedule(s.startedAt+s.durationMS, s, s.operator, stepStop, 0)
 		} else {
 			s.scheduleExpiry(g)
 		}

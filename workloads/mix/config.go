@@ -72,15 +72,15 @@ type Config struct {
 	// collects all other operations. The default is Classes(), or all families with tier 2.
 	Classes []string
 	// Day, if not 0, selects timetable mode and is the length of the simulated day. Each family then starts its sessions
-	// by its own arrival process, and the transactions of all families add up to Rate. The generator is a load.Planner in
-	// this mode.
+	// by its own arrival process, and the transaction rates of all families add up to Rate. The generator is a
+	// load.Planner in this mode.
 	Day time.Duration
 	// Seed determines the random choices that are common to the timetables of all shards.
 	Seed uint64
 	// Tick is the time between two ticks of ledger time, 10 ms to 1 h, default 250 ms.
 	Tick time.Duration
 	// TickDelay is the minimum time that a generator allows for a tick to reach the ledger, 0 to 1 h. Set it for lossy
-	// links: their rare long delays stop ledger time, but do not show in the measured latency.
+	// links, whose rare long delays stop ledger time, but do not show in the measured latency.
 	TickDelay time.Duration
 	// Origin is the wall clock at ledger time 0; the replicas' clocks subtract Origin from the times that they report to
 	// the ledger.
@@ -97,9 +97,9 @@ type Config struct {
 	// Users is the number of ordinary accounts per shard, 8..MaxUsers. They act as owners, bidders, payers and clients of
 	// services. The default is 64 plus twice the number of clients per shard.
 	Users int
-	// Makers is the number of OEM accounts per shard, and Voters the number of accounts that sit on voting panels; each
-	// is 0..MaxUsers. Makers is raised to at least Users/16, and Voters to at least Users/8. The numbers of providers and
-	// auditors grow with Voters.
+	// Makers is the number of OEM accounts per shard, and Voters is the number of accounts that sit on voting panels;
+	// each is 0..MaxUsers. Makers is raised to at least Users/16, and Voters to at least Users/8. The numbers of
+	// providers and auditors grow with Voters.
 	Makers, Voters int
 	// Clients is the number of clients across all shards. The population grows with it.
 	Clients int
@@ -116,7 +116,7 @@ type Config struct {
 	StationTheta arrival.Milli
 	// Alpha is the exponent of the power law that determines how late bids are sent (see arrival.Sniper), default 0.2.
 	Alpha arrival.Milli
-	// Bidders per auction, 1..16, default 5.
+	// Bidders is the number of bidders per auction, 1..16, default 5.
 	Bidders int
 	// Hot is the number of concurrent English auctions per shard, 1..64, default 10. Crowd is the number of bidders in
 	// each, 1..1024, default 48.
@@ -147,8 +147,8 @@ type Config struct {
 	Explicit bool
 	// Params sets marketplace parameters at genesis. Only those in Tunable are allowed.
 	Params []market.GenesisParam
-	// Shard is this process's index among the Shards processes that share a ledger. Each simulates a different part of
-	// the population. Shards is 1..ShardLimit, default 1.
+	// Shard is this process's index among the Shards processes that share a ledger. Each process simulates a different
+	// part of the population. Shards is 1..ShardLimit, default 1.
 	Shard, Shards int
 	// Horizon, if not 0, selects a steady mix. Such a mix runs on a virtual clock that advances with each transaction;
 	// see the package comment.
@@ -230,10 +230,10 @@ func (c *Config) totalWeight() (sum uint64) {
 	return sum
 }
 
-// accessTerm returns the duration of device access, in ms, that is requested when an auction is opened. For tier 2
+// accessTermMS returns the duration of device access, in ms, that is requested when an auction is opened. For tier 2
 // mixes it returns 0, which selects the owner's maximum. These mixes use newer ledger rules, which would reject a
 // longer duration.
-func (c *Config) accessTerm() uint64 {
+func (c *Config) accessTermMS() uint64 {
 	if c.hasTier2() {
 		return 0
 	}
@@ -394,8 +394,9 @@ func (c Config) epochLength() time.Duration {
 	return c.Tick * time.Duration(c.EpochTicks)
 }
 
-// ResolveEpochs sets Epochs, if it is 0, so that the services last as long as the load. An unbounded load (0) keeps the
-// default. It returns an error if the epochs end before the load does and the mix would have nothing left to send.
+// ResolveEpochs sets Epochs, if it is 0, so that the services last as long as the load. If the load's duration is
+// unbounded (load <= 0), Epochs is left unchanged. ResolveEpochs returns an error if the epochs end before the load
+// does and the mix would have nothing left to send.
 func (c *Config) ResolveEpochs(load time.Duration) error {
 	if c.Lead() == 0 || load <= 0 {
 		return nil
@@ -415,11 +416,12 @@ func (c *Config) ResolveEpochs(load time.Duration) error {
 	return nil
 }
 
-// milliOpsPerVote and milliOpsPerSampling count the transactions of the two kinds of service session, in thousandths. A
-// vote has commits, reveals and the finalization. A sampled service has the post, offers, anchors and reports.
+// milliOpsPerVote and milliOpsPerSampledService count the transactions of the two kinds of service session, in
+// thousandths. A vote has commits, reveals and the finalization. A sampled service has the post, offers, anchors and
+// reports.
 func (c *Config) milliOpsPerVote() uint64 { return uint64(2000*c.Panel + 1000) }
 
-const milliOpsPerSampling = 3000 + 2000*sampledEpochs
+const milliOpsPerSampledService = 3000 + 2000*sampledEpochs
 
 // milliOpsPerSession is how many transactions a session of the family makes on
 // average, in thousandths.
@@ -448,9 +450,9 @@ func (c *Config) milliOpsPerSession(f Family) uint64 {
 		case c.NoSampling:
 			return c.milliOpsPerVote()
 		case c.Services == 0:
-			return milliOpsPerSampling
+			return milliOpsPerSampledService
 		}
-		return (c.milliOpsPerVote() + milliOpsPerSampling) / 2
+		return (c.milliOpsPerVote() + milliOpsPerSampledService) / 2
 	case Channel:
 		return 2083 // four of every 48 channels need a third transaction
 	case English: // open, bids, key
@@ -474,7 +476,7 @@ func (c *Config) milliOpsPerSession(f Family) uint64 {
 	case Cover:
 		return 3000
 	case Firmware:
-		return 2000 + 1000*rolloutDevices
+		return 2000 + 1000*devicesPerRollout
 	default:
 		return 1000
 	}

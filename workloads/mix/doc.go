@@ -3,9 +3,9 @@
 // Package mix simulates the users and devices of the marketplace: it generates the transactions of workload mixes over
 // workloads/market.
 //
-// A [World] is the population: accounts with their keys, device models, checked-in devices and running services. Its
-// genesis is the first state of every replica. A [Generator] (a load.Generator) creates the transactions of this
-// population. This package uses these terms:
+// A [World] is the population: accounts with their keys, device models, checked-in devices and running services. The
+// World's genesis is the first state of every replica. A [Generator] (a load.Generator) creates the transactions of
+// this population. This package uses these terms:
 //
 //   - A session is a sequence of related transactions, its steps, from several accounts. Examples are an auction, a
 //     channel, a registration, a verdict and a transfer. Some steps wait for a certain ledger time.
@@ -86,9 +86,9 @@
 //
 // A mix may contain the closing transactions AuctionClose and ChannelSettle. The ledger's expiry queue would normally
 // close these objects first, at the tick itself, and every closing transaction would be refused. The genesis of such a
-// mix therefore slows the expiry queue down by setting the queue's batch size, the parameter k_exp, to 1.
+// mix therefore slows the expiry queue down by setting the queue's batch size (the parameter k_exp) to 1.
 //
-// Voting panels are fixed in genesis for the first [Config.Epochs] epochs, because a generator cannot read from the
+// Voting panels are fixed in the genesis for the first [Config.Epochs] epochs, because a generator cannot read from the
 // ledger which voters were drawn. Services that are posted during the run are verified by sampling.
 //
 // Bidders and payees may be drawn from a Zipf distribution, but even a popular account sends its transactions one by

@@ -11,10 +11,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// An anchor covers one reading from each of a site's devicesPerSite devices, for a time slot of slotMS.
+// An anchor covers one reading from each of a site's devicesPerSite devices, for a time slot of anchorSlotMS.
 const (
 	devicesPerSite = 100
-	slotMS         = 900_000
+	anchorSlotMS   = 900_000
 )
 
 // anchorSession is a session that submits the Merkle root of a site's readings for one time slot.
@@ -24,7 +24,7 @@ type anchorSession struct {
 }
 
 func (g *Generator) startAnchor() bool {
-	site := g.findIdle(g.shard.gateways, g.uniform(g.shard.gateways.n))
+	site := g.findIdleAccount(g.shard.gateways, g.uniform(g.shard.gateways.n))
 	if site < 0 {
 		return false
 	}
@@ -36,7 +36,7 @@ func (g *Generator) startAnchor() bool {
 func (s *anchorSession) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
 	low := int32(10 + g.uniform(20))
 	return &market.AnchorReadings{
-		Site: g.shard.firstSite + uint32(s.site), Slot: s.slot, SlotMS: slotMS, Count: devicesPerSite,
+		Site: g.shard.firstSite + uint32(s.site), Slot: s.slot, SlotMS: anchorSlotMS, Count: devicesPerSite,
 		Root: deriveSalt(g.account(g.shard.gateways, s.site).wallet.Seed, market.ID{}, s.slot), Sum: devicesPerSite * int64(low+5), Min: low, Max: low + 10,
 	}, nil
 }
@@ -50,7 +50,7 @@ type readingSession struct {
 }
 
 func (g *Generator) startReading() bool {
-	gateway := g.findIdle(g.shard.gateways, g.uniform(g.shard.gateways.n))
+	gateway := g.findIdleAccount(g.shard.gateways, g.uniform(g.shard.gateways.n))
 	d := g.drawIdleDevice()
 	if g.w.hasRulesV5() && gateway >= 0 && d >= 0 {
 		// A gateway may report only for its own devices, so change d to a nearby index whose device belongs to this
@@ -84,8 +84,8 @@ func (g *Generator) drawIdleDevice() int {
 
 func (s *readingSession) buildPayload(g *Generator, _ uint8, _ int) (market.Payload, []market.Signer) {
 	x := &g.readingCursors[s.device]
-	x.time = max(x.time+1, uint64(max(g.clockMS(), 0)))
-	return &market.ReadingAppend{Device: g.shard.devices[s.device].id, Seq: s.seq, Time: x.time, Value: int64(g.uniform(10_000)), Unit: 1}, nil
+	x.timeMS = max(x.timeMS+1, uint64(max(g.clockMS(), 0)))
+	return &market.ReadingAppend{Device: g.shard.devices[s.device].id, Seq: s.seq, Time: x.timeMS, Value: int64(g.uniform(10_000)), Unit: 1}, nil
 }
 
 func (s *readingSession) onResult(g *Generator, _ *job, code market.Code, _ []byte) {
@@ -98,8 +98,8 @@ func (s *readingSession) onResult(g *Generator, _ *job, code market.Code, _ []by
 
 // readingCursor holds the sequence number and time of a device's last reading.
 type readingCursor struct {
-	seq, time uint64
-	busy      bool
+	seq, timeMS uint64
+	busy        bool
 }
 
 // Access to a device's live topic costs topicPrice per hour. A broker caches an access check for brokerCacheTTL. Any
@@ -116,7 +116,7 @@ var topicName = market.Hash(sha256.Sum256([]byte("live")))
 type accessPurchase struct{ topic market.ID }
 
 func (g *Generator) startAccessPurchase() bool {
-	user := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	user := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	if user < 0 || len(g.shard.devices) == 0 {
 		return false
 	}
@@ -155,7 +155,7 @@ func (g *Generator) startUptimeReport() bool {
 	n, ms, now := len(g.shard.auditedServices), int64(g.w.epochMS()), g.clockMS()
 	for n > 0 && g.uptimeReportCount/n < g.cfg.Epochs {
 		service, epoch := g.uptimeReportCount%n, g.uptimeReportCount/n
-		due := g.w.serviceStart(g.cfg.Shard, service) + int64(epoch+1)*ms
+		due := g.w.serviceStartMS(g.cfg.Shard, service) + int64(epoch+1)*ms
 		if now < g.whenLedgerPasses(due) {
 			return false
 		}
@@ -203,8 +203,8 @@ type englishAuction struct {
 
 // The duration of an English auction and its maximum extension, in ticks.
 const (
-	englishAuctionTicks  = 60
-	englishOvertimeTicks = 10
+	englishAuctionTicks      = 60
+	englishMaxExtensionTicks = 10
 )
 
 const (
@@ -217,7 +217,7 @@ func (g *Generator) startEnglishAuction() bool {
 	now := g.clockMS()
 	// The first auctions are shortened as if they had started at staggered times before the load, so that some auction is
 	// always nearing its end.
-	pace := g.englishAuctionInterval()
+	pace := g.englishAuctionIntervalMicros()
 	concurrent := g.cfg.Hot
 	if pace > 0 {
 		concurrent = min(concurrent, int(1000*englishAuctionTicks*g.tickMS/pace)+1)
@@ -244,12 +244,12 @@ func (g *Generator) startEnglishAuction() bool {
 	return false
 }
 
-// englishAuctionInterval returns the interval in microseconds at which the shard must open English auctions to reach
-// Config.Rate. It returns 0 for a closed loop, where only Config.Hot limits the auctions.
+// englishAuctionIntervalMicros returns the interval in microseconds at which the shard must open English auctions to
+// reach Config.Rate. It returns 0 for a closed loop, where only Config.Hot limits the auctions.
 //
 // The interval cannot be derived from the measured time between a user's transactions, because an auction's bids come
 // long after its opening.
-func (g *Generator) englishAuctionInterval() int64 {
+func (g *Generator) englishAuctionIntervalMicros() int64 {
 	if g.cfg.Rate == 0 {
 		return 0
 	}
@@ -260,10 +260,10 @@ func (s *englishAuction) buildPayload(g *Generator, step uint8, _ int) (market.P
 	switch step {
 	case stepEnglishOpen:
 		end := g.clockMS() + s.durationTicks*g.tickMS
-		s.latestEnd = end + englishOvertimeTicks*g.tickMS
+		s.latestEnd = end + englishMaxExtensionTicks*g.tickMS
 		return &market.AuctionOpen{
 			Device: g.devices[s.device].id, Kind: market.English, Mode: market.Full, Reserve: floorPrice,
-			Term:        g.cfg.accessTerm(),
+			Term:        g.cfg.accessTermMS(),
 			CommitUntil: uint64(end), RevealUntil: uint64(s.latestEnd),
 		}, nil
 	case stepBid:
@@ -313,7 +313,7 @@ func (s *englishAuction) end(g *Generator, free int64) {
 // scheduleLateBids schedules all bids of the auction. The time from each bid to the auction's end follows a power law.
 func (s *englishAuction) scheduleLateBids(g *Generator, now int64) {
 	guard := 3*g.latencyMS() + 2*g.sendDelayMS + g.tickMS
-	end := s.latestEnd - englishOvertimeTicks*g.tickMS - guard
+	end := s.latestEnd - englishMaxExtensionTicks*g.tickMS - guard
 	for range g.cfg.Crowd {
 		u := g.w.bidderZipf.Key(g.r.Uint64())
 		if g.account(g.shard.users, u) == s.owner {
@@ -324,7 +324,7 @@ func (s *englishAuction) scheduleLateBids(g *Generator, now int64) {
 			due = end - g.w.lateBidSampler.Before(g.r.Uint64(), time.Duration(end-now)*time.Millisecond).Milliseconds()
 		}
 		s.pendingBids++
-		g.scheduleBetween(due, s.latestEnd-englishOvertimeTicks*g.tickMS, s, g.account(g.shard.users, u), stepBid, 0)
+		g.scheduleBetween(due, s.latestEnd-englishMaxExtensionTicks*g.tickMS, s, g.account(g.shard.users, u), stepBid, 0)
 	}
 }
 
@@ -338,8 +338,8 @@ type auctionBatch struct {
 	revealUntil int64
 }
 
-func (g *Generator) startBatch() bool {
-	user := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+func (g *Generator) startAuctionBatch() bool {
+	user := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	if user < 0 || len(g.shard.devices) == 0 {
 		return false
 	}
@@ -369,7 +369,7 @@ func (s *auctionBatch) buildPayload(g *Generator, _ uint8, _ int) (market.Payloa
 	commit := g.clockMS() + window
 	s.revealUntil = commit + window
 	p := &market.AuctionBatchOpen{
-		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.accessTerm(), CommitUntil: uint64(commit), RevealUntil: uint64(s.revealUntil),
+		Kind: market.FirstPrice, Mode: market.Full, MaxPrice: floorPrice, Term: g.cfg.accessTermMS(), CommitUntil: uint64(commit), RevealUntil: uint64(s.revealUntil),
 	}
 	for _, d := range s.devices {
 		p.Devices = append(p.Devices, g.devices[d].id)
@@ -400,13 +400,13 @@ func (g *Generator) startDepositReclaim() bool {
 	}
 	i := g.shard.deviceZipf.Key(g.r.Uint64())
 	for k := range n {
-		x := &g.channelSettling[(i+k)%n]
+		x := &g.isChannelSettling[(i+k)%n]
 		ch := g.shard.channels[(i+k)%n]
 		if *x || g.account(g.shard.users, ch.payer).busy {
 			continue
 		}
 		*x = true
-		payer, payee := g.shard.account(g.shard.users, ch.payer), g.shard.account(g.shard.users, ch.payee)
+		payer, payee := g.shard.accountID(g.shard.users, ch.payer), g.shard.accountID(g.shard.users, ch.payee)
 		g.schedule(0, &abandonedChannel{market.ChannelID(g.w.cluster.Chain, payer, payee, 0)},
 			g.account(g.shard.users, ch.payer), 0, 0)
 		return true

@@ -48,8 +48,8 @@ func (g *Generator) startEnergySession() bool {
 		g.openSlot() {
 		return true
 	}
-	for len(g.slotsOpen) > 0 {
-		s := g.slotsOpen[0]
+	for len(g.openSlots) > 0 {
+		s := g.openSlots[0]
 		if s.scheduledOrders < tradersPerMarket && s.acceptsOrders(g) {
 			g.schedule(0, s, s.household(g, s.scheduledOrders), stepOrder, s.scheduledOrders)
 			s.scheduledOrders++
@@ -57,14 +57,14 @@ func (g *Generator) startEnergySession() bool {
 			return true
 		}
 		g.orderCapacity -= tradersPerMarket - s.scheduledOrders
-		g.slotsOpen[0], g.slotsOpen = nil, g.slotsOpen[1:]
+		g.openSlots[0], g.openSlots = nil, g.openSlots[1:]
 	}
 	return false
 }
 
 // openSlot opens a slot in the next neighbourhood, in round-robin order.
 func (g *Generator) openSlot() bool {
-	hood := g.findIdle(g.shard.operators, g.nextNeighbourhood%g.shard.operators.n)
+	hood := g.findIdleAccount(g.shard.operators, g.nextNeighbourhood%g.shard.operators.n)
 	if hood < 0 {
 		return false
 	}
@@ -146,7 +146,7 @@ func (s *tradingSlot) onOpened(g *Generator) {
 		g.schedule(s.orderDeadline+g.ledgerLagMS(), s, g.account(g.shard.operators, s.neighbourhood), stepClear, 0)
 	}
 	if g.cfg.Day == 0 {
-		g.slotsOpen = append(g.slotsOpen, s)
+		g.openSlots = append(g.openSlots, s)
 		return
 	}
 	now := g.clockMS()

@@ -4,15 +4,15 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// rolloutDevices is the number of devices per model that have accounts and acknowledge new firmware.
-const rolloutDevices = 8
+// devicesPerRollout is the number of devices per model that have accounts and acknowledge new firmware.
+const devicesPerRollout = 8
 
 // firmwareRollout is a session that releases new firmware for a device model. The maker announces the firmware, and the
 // devices install it. The owner of the last device then buys a feature.
 type firmwareRollout struct {
-	model       int
+	modelIndex  int
 	version     uint32
-	image       market.Hash
+	imageHash   market.Hash
 	pendingAcks int
 }
 
@@ -28,7 +28,7 @@ func (g *Generator) startRollout() bool {
 	for i := range min(n, 32) {
 		if m := (from + i) % n; !g.rolloutActive[m] {
 			g.rolloutActive[m] = true
-			g.schedule(0, &firmwareRollout{model: m}, g.account(g.shard.oems, m), stepAnnounce, 0)
+			g.schedule(0, &firmwareRollout{modelIndex: m}, g.account(g.shard.oems, m), stepAnnounce, 0)
 			return true
 		}
 	}
@@ -36,13 +36,13 @@ func (g *Generator) startRollout() bool {
 }
 
 func (s *firmwareRollout) buildPayload(g *Generator, step uint8, device int) (market.Payload, []market.Signer) {
-	maker, model := &g.account(g.shard.oems, s.model).wallet, modelID(g.cfg.Shard, s.model)
+	maker, model := &g.account(g.shard.oems, s.modelIndex).wallet, modelID(g.cfg.Shard, s.modelIndex)
 	switch step {
 	case stepAnnounce: // derive the version from the nonce, so that it exceeds the versions of earlier runs
-		s.version, s.image = uint32(maker.Nonce+1), deriveSalt(maker.Seed, model, maker.Nonce)
-		return &market.FirmwareAnnounce{Model: model, Version: s.version, ImageHash: s.image, Size: 1 << 20}, nil
+		s.version, s.imageHash = uint32(maker.Nonce+1), deriveSalt(maker.Seed, model, maker.Nonce)
+		return &market.FirmwareAnnounce{Model: model, Version: s.version, ImageHash: s.imageHash, Size: 1 << 20}, nil
 	case stepAck:
-		return &market.FirmwareAck{Device: g.shard.devices[device].id, Version: s.version, ImageHash: s.image}, nil
+		return &market.FirmwareAck{Device: g.shard.devices[device].id, Version: s.version, ImageHash: s.imageHash}, nil
 	}
 	return &market.FeatureUnlock{Device: g.shard.devices[device].id, Feature: 1, Until: uint64(g.clockMS() + topicAccessMS), Price: 200},
 		[]market.Signer{maker.Signer(market.RoleCounterparty)}
@@ -54,7 +54,7 @@ func (s *firmwareRollout) onResult(g *Generator, j *job, code market.Code, _ []b
 	}
 	switch {
 	case j.step == stepAnnounce && code == market.OK:
-		for d := s.model; d < g.shard.deviceAccounts.n; d += g.shard.oems.n {
+		for d := s.modelIndex; d < g.shard.deviceAccounts.n; d += g.shard.oems.n {
 			s.pendingAcks++
 			g.schedule(g.clockMS()+g.randomDelayMS(), s, g.account(g.shard.deviceAccounts, d), stepAck, d)
 		}
@@ -63,6 +63,6 @@ func (s *firmwareRollout) onResult(g *Generator, j *job, code market.Code, _ []b
 			g.schedule(0, s, g.account(g.shard.users, g.shard.devices[j.arg].owner), stepUnlock, j.arg)
 		}
 	default:
-		g.rolloutActive[s.model] = false
+		g.rolloutActive[s.modelIndex] = false
 	}
 }

@@ -95,7 +95,8 @@ func (s *Stats) sessionCounter(f Family) *uint64 {
 	return &s.Tier2[f-numTier1Families]
 }
 
-// session is a running sequence of transactions, each of which is a step. arg distinguishes steps of the same kind.
+// session is a running sequence of transactions, each of which is a step. A step's argument "arg" distinguishes steps
+// of the same kind.
 type session interface {
 	// buildPayload returns the transaction of a step just before it is sent, or nil to skip the step.
 	buildPayload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer)
@@ -112,12 +113,12 @@ type job struct {
 	family   Family
 	queuedAt protocols.Time // when the job entered its current queue
 	arg      int
-	// The job is sent no earlier than "due" and no later than "deadline". Both are in ms of wall clock, and 0 means no
+	// The job is sent no earlier than dueMS and no later than deadlineMS. Both are in ms of wall clock, and 0 means no
 	// bound.
-	due, deadline int64
-	sortKey       int64 // sort key in a jobHeap
-	seq           uint64
-	r             *rand.PCG // the session's random stream
+	dueMS, deadlineMS int64
+	sortKey           int64 // sort key in a jobHeap
+	seq               uint64
+	r                 *rand.PCG // the session's random stream
 }
 
 // codeExpired is the result code for a job that missed its deadline and was not sent.
@@ -159,7 +160,7 @@ type Generator struct {
 	readyHead              int     // index of the next job in readyJobs
 	deadlineJobs           jobHeap // ready jobs that have a deadline, by deadline
 	futureJobs             jobHeap // jobs that are not due yet, by due time
-	seq                    uint64
+	lastJobSeq             uint64
 	inFlight               []*job        // by user
 	lastTypes              []market.Type // the type of each user's last transaction
 	sentAt                 []protocols.Time
@@ -172,10 +173,10 @@ type Generator struct {
 	openEnglishAuctions    int              // English auctions under way
 	lastAnchorSlots        []uint64         // the last slot of each gateway
 	readingCursors         []readingCursor  // indexed by device
-	channelSettling        []bool           // by channel: settlement has started
+	isChannelSettling      []bool           // by channel: settlement has started
 	tickMS                 int64            // the tick period
-	// latencyMicros is the smoothed latency, and idleMicros the smoothed time from a user's result to its next request.
-	// Before its first sample, each field holds an initial estimate, which is negated to mark it as such.
+	// latencyMicros is the smoothed latency, and idleMicros is the smoothed time from a user's result to its next
+	// request. Before its first sample, each field holds an initial estimate, which is negated to mark it as such.
 	latencyMicros, idleMicros int64
 	sendDelayMS               int64 // how late recent transactions were sent, in ms
 	nextEnglishAuctionAt      int64 // when the next English auction may open, in microseconds of wall clock
@@ -192,7 +193,7 @@ type Generator struct {
 
 	stations          []station
 	pallets           []pallet
-	slotsOpen         []*tradingSlot // slots that accept orders, oldest first
+	openSlots         []*tradingSlot // slots that accept orders, oldest first
 	orderCapacity     int            // orders that fit into the open slots and those being opened
 	nextNeighbourhood int            // the neighbourhood whose turn it is
 	rolloutActive     []bool         // by model: a firmware rollout is in progress
@@ -213,9 +214,9 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	if r := uint64(w.cfg.Rate); r > 0 {
 		g.idleMicros = -int64(min(uint64(users*w.cfg.Shards)*1_000_000*uint64(arrival.PerSecond)/r, uint64(time.Hour/time.Microsecond)))
 	}
-	g.familyRand = g.stream(familyChoiceStream, 0)
+	g.familyRand = g.sessionRand(familyChoiceStream, 0)
 	g.devices = append([]device(nil), g.shard.devices...)
-	g.lastAnchorSlots, g.channelSettling = make([]uint64, g.shard.gateways.n), make([]bool, len(g.shard.channels))
+	g.lastAnchorSlots, g.isChannelSettling = make([]uint64, g.shard.gateways.n), make([]bool, len(g.shard.channels))
 	if w.cfg.hasFamily(Reading) || w.cfg.hasFamily(Cover) {
 		g.readingCursors = make([]readingCursor, len(g.shard.devices))
 	}
@@ -231,7 +232,7 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	for _, gr := range g.shard.groups() {
 		for i := range gr.n {
 			g.accounts = append(g.accounts, account{wallet: market.Wallet{
-				Scheme: scheme, Chain: market.PresentChain(w.cluster.Chain, w.cluster.Successors), Account: g.shard.account(gr, i), Seed: seedOf(w.cluster.Chain, gr.kind, w.cfg.Shard, i),
+				Scheme: scheme, Chain: market.PresentChain(w.cluster.Chain, w.cluster.Successors), Account: g.shard.accountID(gr, i), Seed: seedOf(w.cluster.Chain, gr.kind, w.cfg.Shard, i),
 			}})
 		}
 	}
@@ -285,8 +286,8 @@ func (g *Generator) account(gr accountGroup, i int) *account { return &g.account
 // familyChoiceStream is a pseudo-family that identifies the stream for selecting families.
 const familyChoiceStream Family = 0xff
 
-// stream returns the random stream of a session.
-func (g *Generator) stream(f Family, session uint64) *rand.PCG {
+// sessionRand returns the random stream of a session.
+func (g *Generator) sessionRand(f Family, session uint64) *rand.PCG {
 	const golden = 0x9e3779b97f4a7c15 // spreads the numbers over all bits
 	// Map the family to a stream number. Number 5 is reserved for the stream that selects families, so each family
 	// after Transfer uses its own number plus one.
@@ -353,9 +354,9 @@ func (g *Generator) sendTimeMicros(ops uint64) int64 {
 	return int64(ops) * max(abs(g.latencyMicros)+abs(g.idleMicros), 100) / int64(len(g.inFlight)) / 1100
 }
 
-// findIdle returns the index of an account in the group that has nothing to send. It tries a few accounts starting at
-// the given index, then a few spread across the group. It returns -1 if all of these are busy.
-func (g *Generator) findIdle(gr accountGroup, from int) int {
+// findIdleAccount returns the index of an account in the group that has nothing to send. It tries a few accounts
+// starting at the given index, then a few spread across the group. It returns -1 if all of these are busy.
+func (g *Generator) findIdleAccount(gr accountGroup, from int) int {
 	const near = 32
 	skip := max(gr.n-2*near, 0) / near
 	for k := range min(gr.n, 2*near) {
@@ -369,35 +370,35 @@ func (g *Generator) findIdle(gr accountGroup, from int) int {
 
 // schedule schedules a step of a session. The argument "due" is in ms of wall clock; 0 means now.
 func (g *Generator) schedule(due int64, s session, acc *account, step uint8, arg int) {
-	g.push(&job{session: s, acc: acc, step: step, arg: arg, due: due, r: g.r, family: g.family})
+	g.enqueueJob(&job{session: s, acc: acc, step: step, arg: arg, dueMS: due, r: g.r, family: g.family})
 }
 
 // scheduleBetween is like [Generator.schedule], but for a step that the ledger rejects after a deadline.
 func (g *Generator) scheduleBetween(due, deadline int64, s session, acc *account, step uint8, arg int) {
-	g.push(&job{session: s, acc: acc, step: step, arg: arg, due: due, deadline: deadline, r: g.r, family: g.family})
+	g.enqueueJob(&job{session: s, acc: acc, step: step, arg: arg, dueMS: due, deadlineMS: deadline, r: g.r, family: g.family})
 }
 
-func (g *Generator) push(j *job) {
+func (g *Generator) enqueueJob(j *job) {
 	j.queuedAt = g.now
 	if g.cfg.isSteady() { // do not send the step before the current virtual time, which script.onResult has set
-		j.due = max(j.due, g.clockMS())
+		j.dueMS = max(j.dueMS, g.clockMS())
 	}
-	if j.due == 0 {
+	if j.dueMS == 0 {
 		g.makeReady(j)
 		return
 	}
-	g.seq++
-	j.sortKey, j.seq = j.due, g.seq
+	g.lastJobSeq++
+	j.sortKey, j.seq = j.dueMS, g.lastJobSeq
 	g.futureJobs.push(j)
 }
 
 func (g *Generator) makeReady(j *job) {
-	if j.deadline == 0 || g.hasTimetable() {
+	if j.deadlineMS == 0 || g.hasTimetable() {
 		g.readyJobs = append(g.readyJobs, j)
 		return
 	}
-	g.seq++
-	j.sortKey, j.seq = j.deadline, g.seq
+	g.lastJobSeq++
+	j.sortKey, j.seq = j.deadlineMS, g.lastJobSeq
 	g.deadlineJobs.push(j)
 }
 
@@ -410,8 +411,8 @@ func (g *Generator) retry(j *job) bool {
 	g.stats.Retried++
 	again := *j
 	again.retries++
-	again.due = g.clockMS() + g.tickMS
-	g.push(&again)
+	again.dueMS = g.clockMS() + g.tickMS
+	g.enqueueJob(&again)
 	return true
 }
 
@@ -422,11 +423,11 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		updateMovingAverage(&g.idleMicros, now.Sub(at))
 		g.idleSince[user] = 0
 	}
-	for !g.hasTimetable() && len(g.futureJobs) > 0 && g.futureJobs[0].due <= clock {
+	for !g.hasTimetable() && len(g.futureJobs) > 0 && g.futureJobs[0].dueMS <= clock {
 		g.makeReady(g.futureJobs.pop())
 	}
 	for starts := 0; ; {
-		j := g.pop()
+		j := g.popReadyJob()
 		if j == nil {
 			if starts++; g.hasTimetable() || g.cfg.isSteady() || starts > maxStartsPerCall || !g.startAnySession() {
 				return 0, nil, false
@@ -438,7 +439,7 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 			continue
 		}
 		g.r, g.family, g.now = j.r, j.family, now
-		if j.deadline != 0 && clock >= j.deadline {
+		if j.deadlineMS != 0 && clock >= j.deadlineMS {
 			g.stats.Expired++
 			g.releaseAccount(j.acc)
 			j.session.onResult(g, j, codeExpired, nil)
@@ -453,8 +454,8 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 		if err != nil { // no payload here is too long
 			panic("mix: " + err.Error())
 		}
-		if j.due != 0 {
-			g.sendDelayMS = max(clock-j.due, g.sendDelayMS-g.sendDelayMS/16-1, 0)
+		if j.dueMS != 0 {
+			g.sendDelayMS = max(clock-j.dueMS, g.sendDelayMS-g.sendDelayMS/16-1, 0)
 		}
 		j.acc.busy = true
 		g.inFlight[user], g.lastTypes[user] = j, p.Type()
@@ -484,8 +485,9 @@ func (g *Generator) releaseAccount(a *account) {
 	}
 }
 
-// pop removes and returns the ready job with the earliest deadline or, if none has a deadline, the oldest ready job.
-func (g *Generator) pop() *job {
+// popReadyJob removes and returns the ready job with the earliest deadline or, if none has a deadline, the oldest ready
+// job.
+func (g *Generator) popReadyJob() *job {
 	if len(g.deadlineJobs) > 0 {
 		return g.deadlineJobs.pop()
 	}
@@ -575,8 +577,8 @@ func (g *Generator) startFallback() bool {
 	case !g.canPlanDeadlines():
 		return (g.cfg.hasFamily(Auction) || g.cfg.hasFamily(Service)) && g.startSession(Transfer)
 	case g.cfg.SampleSurplus && g.cfg.hasFamily(Service):
-		g.r = g.stream(Service, g.stats.Sessions[Service])
-		if g.family = Service; g.startSampling() {
+		g.r = g.sessionRand(Service, g.stats.Sessions[Service])
+		if g.family = Service; g.startSampledService() {
 			g.stats.Sessions[Service]++
 			g.stats.Surplus++
 			return true
@@ -590,8 +592,8 @@ const weightAlreadyTried = 1<<64 - 1
 // startSession opens a session of the given family, and reports whether that was possible.
 func (g *Generator) startSession(f Family) bool {
 	n := g.stats.sessionCounter(f)
-	g.r, g.family = g.stream(f, *n), f
-	if !g.startFamily(f) {
+	g.r, g.family = g.sessionRand(f, *n), f
+	if !g.startFamilySession(f) {
 		return false
 	}
 	*n++
@@ -601,7 +603,7 @@ func (g *Generator) startSession(f Family) bool {
 // randomDelayMS returns a random delay of one to eight ticks, in ms.
 func (g *Generator) randomDelayMS() int64 { return g.tickMS + int64(g.uniform(int(7*g.tickMS))) }
 
-func (g *Generator) startFamily(f Family) bool {
+func (g *Generator) startFamilySession(f Family) bool {
 	switch f {
 	case Register:
 		return g.startRegistration()
@@ -623,7 +625,7 @@ func (g *Generator) startFamily(f Family) bool {
 	case English:
 		return g.startEnglishAuction()
 	case Batch:
-		return g.startBatch()
+		return g.startAuctionBatch()
 	case Uptime:
 		return g.startUptimeReport()
 	case Crash:

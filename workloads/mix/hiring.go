@@ -27,10 +27,10 @@ type hiringSession struct {
 	client                    *account
 	firstProvider, firstVoter int // indexes of the first provider and the first voter
 	epochMS                   int64
-	// earliestPost and latestPost bound the ledger time at which the service was posted.
-	earliestPost, latestPost int64
-	pendingSignUps           int // offers and enrolments without a result yet
-	signUpFailed             bool
+	// earliestPostMS and latestPostMS bound the ledger time at which the service was posted.
+	earliestPostMS, latestPostMS int64
+	pendingSignUps               int // offers and enrolments without a result yet
+	signUpFailed                 bool
 }
 
 const (
@@ -55,7 +55,7 @@ func (g *Generator) startHiring() bool {
 	if g.cfg.Stories {
 		return g.startReplacement(replacementMechanisms[g.indexInCycle(g.replacementCount, len(replacementMechanisms))])
 	}
-	client := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	client := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	if client < 0 {
 		return false
 	}
@@ -80,7 +80,7 @@ func (s *hiringSession) buildPayload(g *Generator, step uint8, provider int) (ma
 	switch step {
 	case stepPostRequirements:
 		s.epochMS = g.hiringEpochMS(min(g.cfg.CommitTenths, g.cfg.RevealTenths), g.cfg.Panel+2)
-		s.earliestPost = g.clockMS() - g.whenLedgerPasses(0)
+		s.earliestPostMS = g.clockMS() - g.whenLedgerPasses(0)
 		return g.w.addCameraRequirements(&market.ServicePost{
 			SpecHash: sha256.Sum256([]byte("camera/720p")), DelayMS: 200, PriceMax: servicePrice, EpochMS: uint32(s.epochMS),
 			Epochs: epochs, Mechanism: market.Voting, MinStake: minStake, PanelFee: panelFee,
@@ -101,21 +101,21 @@ func (s *hiringSession) onResult(g *Generator, j *job, code market.Code, result 
 	switch {
 	case j.step == stepNotice:
 	case j.step != stepPostRequirements:
-		s.signUpFailed = s.signUpFailed || code != market.OK || g.clockMS() >= j.deadline
+		s.signUpFailed = s.signUpFailed || code != market.OK || g.clockMS() >= j.deadlineMS
 		if s.pendingSignUps--; s.pendingSignUps == 0 {
 			s.scheduleNoticeAndVote(g)
 		}
 	case code != market.OK || len(result) < 18:
 		g.stats.GivenUp++
 	default:
-		s.id, s.latestPost, s.pendingSignUps = market.ID(result[2:18]), g.clockMS(), 2+g.cfg.Panel
+		s.id, s.latestPostMS, s.pendingSignUps = market.ID(result[2:18]), g.clockMS(), 2+g.cfg.Panel
 		for i := range 2 {
 			provider := (s.firstProvider + i) % g.shard.providers.n
-			g.scheduleBetween(0, s.earliestPost+s.epochMS, s, g.account(g.shard.providers, provider), stepOfferCamera,
+			g.scheduleBetween(0, s.earliestPostMS+s.epochMS, s, g.account(g.shard.providers, provider), stepOfferCamera,
 				provider)
 		}
 		for i := range g.cfg.Panel {
-			g.scheduleBetween(0, s.earliestPost+s.epochMS, s, g.voter(s.firstVoter+i), stepEnrol, 0)
+			g.scheduleBetween(0, s.earliestPostMS+s.epochMS, s, g.voter(s.firstVoter+i), stepEnrol, 0)
 		}
 	}
 }
@@ -128,8 +128,8 @@ func (s *hiringSession) scheduleNoticeAndVote(g *Generator) {
 		g.schedule(0, s, s.client, stepNotice, 0)
 		return
 	}
-	g.schedule(g.whenLedgerPasses(s.latestPost+s.epochMS), s, s.client, stepNotice, 0)
-	g.openVote(g.planHiringVote(s.id, 0, s.epochMS, s.earliestPost, s.latestPost), s.firstVoter)
+	g.schedule(g.whenLedgerPasses(s.latestPostMS+s.epochMS), s, s.client, stepNotice, 0)
+	g.openVote(g.planHiringVote(s.id, 0, s.epochMS, s.earliestPostMS, s.latestPostMS), s.firstVoter)
 }
 
 // planHiringVote plans the vote on one epoch of a service. The arguments "earliest" and "latest" bound the ledger time
@@ -173,7 +173,7 @@ func (w *World) buildCameras(k *population, shard int) {
 		key := seedOf(w.genesis.Chain, "camera", shard, i)
 		k.cameras = append(k.cameras, market.DeviceID(key))
 		w.genesis.Devices = append(w.genesis.Devices, market.GenesisDevice{
-			Key: key, Model: modelID(shard, 0), Owner: k.account(k.providers, i), Lat: district.MinLat, Lon: district.MinLon,
+			Key: key, Model: modelID(shard, 0), Owner: k.accountID(k.providers, i), Lat: district.MinLat, Lon: district.MinLon,
 		})
 	}
 }

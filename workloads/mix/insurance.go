@@ -23,7 +23,7 @@ const (
 const damageReadingUnit = 2
 
 func (g *Generator) startInsurance() bool {
-	insurer := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	insurer := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	d := g.drawIdleDevice()
 	if insurer < 0 || d < 0 {
 		return false
@@ -39,7 +39,7 @@ func (s *insurancePolicy) buildPayload(g *Generator, step uint8, _ int) (market.
 	switch step {
 	case stepCoverOpen:
 		return &market.CoverOpen{
-			Insured: g.shard.account(g.shard.users, d.owner), Device: d.id, Unit: damageReadingUnit, Threshold: 1, Sum: 1_000, MinutePrice: 10,
+			Insured: g.shard.accountID(g.shard.users, d.owner), Device: d.id, Unit: damageReadingUnit, Threshold: 1, Sum: 1_000, MinutePrice: 10,
 			Gateway: g.w.zeroBeforeV5(g.shard.gatewayOf(s.device)),
 		}, nil
 	case stepCoverPay:
@@ -48,8 +48,8 @@ func (s *insurancePolicy) buildPayload(g *Generator, step uint8, _ int) (market.
 		return &market.CoverClose{Cover: s.id}, nil
 	}
 	x := &g.readingCursors[s.device]
-	x.time = max(x.time+1, uint64(max(g.clockMS()-g.ledgerLagMS(), 0)))
-	return &market.ReadingAppend{Device: d.id, Seq: x.seq + 1, Time: x.time, Value: 1, Unit: damageReadingUnit}, nil
+	x.timeMS = max(x.timeMS+1, uint64(max(g.clockMS()-g.ledgerLagMS(), 0)))
+	return &market.ReadingAppend{Device: d.id, Seq: x.seq + 1, Time: x.timeMS, Value: 1, Unit: damageReadingUnit}, nil
 }
 
 func (s *insurancePolicy) onResult(g *Generator, j *job, code market.Code, result []byte) {

@@ -260,7 +260,7 @@ func TestNoncesAreRepaired(t *testing.T) {
 	g := s.world.NewGenerator(s, 4)
 	acc := g.account(g.shard.users, 0)
 	send := func() market.Code {
-		op, err := acc.wallet.Tx(&market.Transfer{To: g.shard.account(g.shard.users, 1), Amount: 1})
+		op, err := acc.wallet.Tx(&market.Transfer{To: g.shard.accountID(g.shard.users, 1), Amount: 1})
 		require.NoError(t, err)
 		code := market.CodeOf(s.state.Apply(op, s.verify))
 		acc.wallet.Answered(code)
@@ -458,7 +458,7 @@ func TestShardsDivideTheKeys(t *testing.T) {
 		require.Equal(t, want, w.shards[shard].deviceZipf.Keys())
 	}
 	g := w.Shard(1).NewGenerator(newTestHost(t, cfg, modelledScheme()), 4)
-	g.r = g.stream(Transfer, 0)
+	g.r = g.sessionRand(Transfer, 0)
 	count := map[uint64]int{}
 	var per [4]int
 	for range 20_000 {
@@ -466,14 +466,14 @@ func TestShardsDivideTheKeys(t *testing.T) {
 		count[acc]++
 		for s := range w.shards {
 			k := &w.shards[s]
-			if acc >= k.account(k.users, 0) && acc < k.account(k.users, k.users.n) {
+			if acc >= k.accountID(k.users, 0) && acc < k.accountID(k.users, k.users.n) {
 				per[s]++
 			}
 		}
 	}
 	require.Equal(t, 20_000, per[0]+per[1]+per[2]+per[3])
 	n := w.cfg.Users
-	top := w.shards[0].account(w.shards[0].users, n/3)
+	top := w.shards[0].accountID(w.shards[0].users, n/3)
 	require.InDelta(t, q32ToFloat(w.payeeZipf.Share(0)), float64(count[top])/20_000, 0.01, "rank 0 of all users")
 	require.Greater(t, per[3], 2_000)
 

@@ -8,8 +8,8 @@ import "time"
 // user. Sessions compute their deadlines from these values, so no session with deadlines starts until hasEstimate is
 // true.
 type latencyStats struct {
-	mean, deviation int64 // in microseconds
-	resultCount     int64
+	meanMicros, deviationMicros int64 // in microseconds
+	resultCount                 int64
 	// sentBeforeFirstResult counts the transactions that were sent before the first result.
 	sentBeforeFirstResult int64
 	hasEstimate           bool
@@ -26,16 +26,16 @@ func (l *latencyStats) add(d time.Duration, users int) {
 	l.resultCount++
 	if !l.hasEstimate {
 		// The first transactions are sent together and queue behind each other, so give later results more weight.
-		l.mean += (us - l.mean) * 3 / (l.resultCount + 2)
-		l.deviation = l.mean / 4
+		l.meanMicros += (us - l.meanMicros) * 3 / (l.resultCount + 2)
+		l.deviationMicros = l.meanMicros / 4
 		// The first few results may reflect only the protocol's startup. If there are few users, the estimate therefore
 		// needs more than one result per user.
 		l.hasEstimate = l.resultCount >= max(l.sentBeforeFirstResult*3/4, min(2*l.sentBeforeFirstResult+1, 9))
 		return
 	}
 	weight := min(int64(max(16, 2*users)), l.resultCount)
-	l.deviation += (abs(us-l.mean) - l.deviation) / weight
-	l.mean += (us - l.mean) / weight
+	l.deviationMicros += (abs(us-l.meanMicros) - l.deviationMicros) / weight
+	l.meanMicros += (us - l.meanMicros) / weight
 }
 
 // hasTimetable reports whether Config.Day is set, so that each step is sent exactly when it is due. Otherwise a step
@@ -51,7 +51,7 @@ func (g *Generator) sendGapMicros() int64 {
 	if g.hasTimetable() || g.cfg.isSteady() {
 		return 0
 	}
-	return (g.measuredLatency.mean + abs(g.idleMicros)) / int64(len(g.inFlight))
+	return (g.measuredLatency.meanMicros + abs(g.idleMicros)) / int64(len(g.inFlight))
 }
 
 // deliveryTimeMS returns the time within which the given number of ready transactions very likely reach the ledger.
@@ -61,7 +61,7 @@ func (g *Generator) deliveryTimeMS(transactions int) int64 {
 	if g.cfg.isSteady() {
 		return g.cfg.horizonMS()
 	}
-	return (g.measuredLatency.mean+4*g.measuredLatency.deviation+int64(transactions*3/2+3)*g.sendGapMicros())/1000 + 20
+	return (g.measuredLatency.meanMicros+4*g.measuredLatency.deviationMicros+int64(transactions*3/2+3)*g.sendGapMicros())/1000 + 20
 }
 
 // whenLedgerPasses returns the wall-clock time by which ledger time has very likely passed t.
@@ -71,19 +71,19 @@ func (g *Generator) whenLedgerPasses(t int64) int64 {
 	}
 	// The time between two ticks is at least the request latency, because each tick waits for the reply to the previous
 	// tick.
-	period := max(1000*g.tickMS, g.measuredLatency.mean)
-	delay := max(g.cfg.TickDelay.Microseconds(), g.measuredLatency.mean+2*g.measuredLatency.deviation)
+	period := max(1000*g.tickMS, g.measuredLatency.meanMicros)
+	delay := max(g.cfg.TickDelay.Microseconds(), g.measuredLatency.meanMicros+2*g.measuredLatency.deviationMicros)
 	return t + (period+delay)/1000 + 10
 }
 
 // stepPacer spreads the later transactions (steps) of one family's sessions evenly over time.
 //
 // A generator opens a session whenever it has nothing else to send, so it opens too many sessions at the start. If all
-// of them took equally long, their later steps would come in waves and miss their deadlines. The stepPacer makes the
-// surplus sessions take longer. The transaction mix is then stationary once the first session has ended.
+// these sessions took equally long, their later steps would come in waves and miss their deadlines. The stepPacer makes
+// the surplus sessions take longer. The transaction mix is then stationary once the first session has ended.
 type stepPacer struct {
-	lastBookedMicros int64 // the last booked time, in microseconds of wall clock
-	pendingSessions  int64 // sessions that have reserved a time but not yet sent their step
+	lastReservedMicros int64 // the last reserved time, in microseconds of wall clock
+	pendingSessions    int64 // sessions that have reserved a time but not yet sent their step
 }
 
 // peekFreeTime returns the next free time for a step, in ms of wall clock, without reserving it. The argument
@@ -94,9 +94,9 @@ func (c *stepPacer) peekFreeTime(g *Generator, f Family, earliest int64) int64 {
 
 // reserveTime is like [stepPacer.peekFreeTime], but reserves the time for a session that is starting.
 func (c *stepPacer) reserveTime(g *Generator, f Family, earliest int64) int64 {
-	c.lastBookedMicros = c.nextFreeMicros(g, f, earliest)
+	c.lastReservedMicros = c.nextFreeMicros(g, f, earliest)
 	c.pendingSessions++
-	return max(c.lastBookedMicros/1000, earliest)
+	return max(c.lastReservedMicros/1000, earliest)
 }
 
 // reserveTimeWithoutDeadline is like [stepPacer.reserveTime], but for a step that has no deadline. It delays the step
@@ -122,7 +122,7 @@ func (c *stepPacer) nextFreeMicros(g *Generator, f Family, earliest int64) int64
 	spacing := int64(ops) * g.sendGapMicros() / 1050
 	// The argument "earliest" is a noisy estimate. Use the midpoint between the current time and that estimate as the
 	// lower bound, so that one outlier does not delay all later sessions.
-	return min(max(500*(g.clockMS()+earliest), c.lastBookedMicros+spacing), 1000*earliest+c.pendingSessions*spacing)
+	return min(max(500*(g.clockMS()+earliest), c.lastReservedMicros+spacing), 1000*earliest+c.pendingSessions*spacing)
 }
 
 // pickUser draws a user by popularity, skipping excluded users. An account can have only one transaction in flight, so
@@ -139,6 +139,6 @@ func (g *Generator) pickUser(draw func() int, excluded func(user int) bool) int 
 			u = g.nextUser
 		}
 	}
-	g.account(users, u).eligibleAt = now + 2*g.measuredLatency.mean/1000
+	g.account(users, u).eligibleAt = now + 2*g.measuredLatency.meanMicros/1000
 	return u
 }

@@ -12,12 +12,12 @@ import (
 // registration is a session that adds one device. The device is registered, and its owner then checks it in, which
 // makes it available for auctions.
 type registration struct {
-	route registrationRoute
-	maker *account
-	owner int
-	seed  [32]byte
-	key   market.Key
-	model market.ID
+	route      registrationRoute
+	maker      *account
+	ownerIndex int
+	seed       [32]byte
+	key        market.Key
+	model      market.ID
 }
 
 const (
@@ -42,7 +42,7 @@ const (
 var registrationRoutes = [...]registrationRoute{bySale, byCertificate, byMaker, byCertificate}
 
 func (g *Generator) startRegistration() bool {
-	oem := g.findIdle(g.shard.oems, g.registrationCount%g.shard.oems.n)
+	oem := g.findIdleAccount(g.shard.oems, g.registrationCount%g.shard.oems.n)
 	if oem < 0 {
 		return false
 	}
@@ -50,17 +50,17 @@ func (g *Generator) startRegistration() bool {
 	if g.devicesFromEarlierRuns > 0 { // earlier runs on this ledger have already used these device numbers
 		kind += " after " + strconv.FormatUint(g.devicesFromEarlierRuns, 10)
 	}
-	s := &registration{owner: g.uniform(g.shard.users.n), seed: seedOf(g.w.cluster.Chain, kind, g.cfg.Shard, g.registrationCount), model: modelID(g.cfg.Shard, oem)}
+	s := &registration{ownerIndex: g.uniform(g.shard.users.n), seed: seedOf(g.w.cluster.Chain, kind, g.cfg.Shard, g.registrationCount), model: modelID(g.cfg.Shard, oem)}
 	s.maker = g.account(g.shard.oems, oem)
 	if g.cfg.Stories {
 		s.route = registrationRoutes[g.indexInCycle(g.registrationCount, len(registrationRoutes))]
 	}
 	sender := s.maker
 	if s.route == byCertificate {
-		if idle := g.findIdle(g.shard.users, s.owner); idle >= 0 {
-			s.owner = idle
+		if idle := g.findIdleAccount(g.shard.users, s.ownerIndex); idle >= 0 {
+			s.ownerIndex = idle
 		}
-		sender = g.account(g.shard.users, s.owner)
+		sender = g.account(g.shard.users, s.ownerIndex)
 	}
 	g.registrationCount++
 	s.key = g.env.Scheme().Public(s.seed)
@@ -71,9 +71,9 @@ func (g *Generator) startRegistration() bool {
 func (s *registration) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	if step == stepCheckIn {
 		g.checkInPacer.pendingSessions--
-		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, Term: g.cfg.accessTerm()}, nil
+		return &market.DeviceCheckIn{Device: market.DeviceID(s.key), MinPrice: floorPrice, Term: g.cfg.accessTermMS()}, nil
 	}
-	owner, maker := &g.account(g.shard.users, s.owner).wallet, &s.maker.wallet
+	owner, maker := &g.account(g.shard.users, s.ownerIndex).wallet, &s.maker.wallet
 	if step == stepSell {
 		id := market.DeviceID(s.key)
 		return &market.OwnershipTransfer{
@@ -113,9 +113,9 @@ func (s *registration) onResult(g *Generator, j *job, code market.Code, _ []byte
 		case bySale:
 			g.confirmEvent(deviceSale)
 		}
-		g.schedule(g.checkInPacer.reserveTimeWithoutDeadline(g, Register, g.clockMS()), s, g.account(g.shard.users, s.owner),
+		g.schedule(g.checkInPacer.reserveTimeWithoutDeadline(g, Register, g.clockMS()), s, g.account(g.shard.users, s.ownerIndex),
 			stepCheckIn, 0)
 	case len(g.devices) < MaxDevices:
-		g.devices = append(g.devices, device{id: market.DeviceID(s.key), owner: s.owner})
+		g.devices = append(g.devices, device{id: market.DeviceID(s.key), owner: s.ownerIndex})
 	}
 }

@@ -14,7 +14,7 @@ import (
 // service ends after the first epoch that the successor is certain to serve.
 //
 // The ledger accepts an epoch's anchor (the Merkle root of its data) only from the active provider, so accepted anchors
-// confirm the change.
+// confirm that the provider was replaced.
 type providerReplacement struct {
 	id              market.ID
 	mechanism       market.Mechanism
@@ -23,16 +23,16 @@ type providerReplacement struct {
 	firstVoter      int
 	epochMS         int64
 	lastEpoch       int
-	// earliestPost and latestPost bound the ledger time at which the service was posted.
-	earliestPost, latestPost int64
-	pendingSignUps           int // offers and enrolments without a result yet
-	signUpFailed             bool
-	incumbentServed          bool
+	// earliestPostingMS and latestPostingMS bound the ledger time at which the service was posted.
+	earliestPostingMS, latestPostingMS int64
+	pendingSignUps                     int // offers and enrolments without a result yet
+	signUpFailed                       bool
+	incumbentServed                    bool
 }
 
 // The additional steps of a replacement session. The session's first steps are the same as in a hiringSession.
 const (
-	stepServe = stepNotice + 1 + iota
+	stepAnchorEpoch = stepNotice + 1 + iota
 	stepVerify
 )
 
@@ -41,9 +41,9 @@ const (
 	minSlashBps      = 10_000 / replacementStake // at a lower rate, the slashed amount rounds to 0
 )
 
-// replacementMechanisms is the cycle of verification mechanisms that consecutive replacement sessions use. Voting is
-// rare, because a service that is verified by vote lasts many epochs, and a steady mix must execute all these epochs to
-// build its genesis.
+// replacementMechanisms is the cycle of verification mechanisms that consecutive replacement sessions use. Voting
+// appears rarely in the cycle, because a service that is verified by vote lasts many epochs, and a steady mix must
+// execute all these epochs to build its genesis.
 var replacementMechanisms = [...]market.Mechanism{
 	market.Sampling, market.Uptime, market.Voting, market.Sampling, market.Uptime,
 	market.Sampling, market.Uptime, market.Sampling, market.Uptime,
@@ -76,7 +76,7 @@ func (c *Config) milliOpsPerReplacement() (ops uint64) {
 }
 
 func (g *Generator) startReplacement(m market.Mechanism) bool {
-	client := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	client := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	if client < 0 {
 		return false
 	}
@@ -96,14 +96,14 @@ func (s *providerReplacement) buildPayload(g *Generator, step uint8, arg int) (m
 	switch step {
 	case stepPostRequirements:
 		return s.buildPost(g), nil
-	case stepOfferCamera: // the first provider asks half the price, so it wins regardless of reputation
+	case stepOfferCamera: // the first provider asks half the price, so the ledger selects it regardless of reputation
 		return &market.ProviderOffer{
 			Service: s.id, Price: servicePrice / 2 * uint64(1+arg), Stake: replacementStake, Q: 9000,
 			TTLEpochs: uint32(s.lastEpoch + 1), Device: g.shard.camera(s.providers[arg]),
 		}, nil
 	case stepEnrol:
 		return &market.VoterEnrol{Service: s.id}, nil
-	case stepServe:
+	case stepAnchorEpoch:
 		return epochAnchor(s.id, arg, s.epochMS, s.client), nil
 	case stepVerify:
 		return s.buildReport(g, arg), nil
@@ -128,7 +128,7 @@ func (s *providerReplacement) buildPost(g *Generator) *market.ServicePost {
 	default:
 		p.Auditor, p.UptimeBps = s.auditor.wallet.Account, 9900
 	}
-	s.epochMS, s.earliestPost = g.hiringEpochMS(shortest, parties), g.clockMS()-g.whenLedgerPasses(0)
+	s.epochMS, s.earliestPostingMS = g.hiringEpochMS(shortest, parties), g.clockMS()-g.whenLedgerPasses(0)
 	p.EpochMS = uint32(s.epochMS)
 	return g.w.addCameraRequirements(p)
 }
@@ -152,14 +152,14 @@ func (s *providerReplacement) onResult(g *Generator, j *job, code market.Code, r
 			g.stats.GivenUp++
 			return
 		}
-		s.id, s.latestPost = market.ID(result[2:18]), g.clockMS()
+		s.id, s.latestPostingMS = market.ID(result[2:18]), g.clockMS()
 		s.scheduleSignUps(g)
 	case stepOfferCamera, stepEnrol:
-		s.signUpFailed = s.signUpFailed || code != market.OK || g.clockMS() >= j.deadline
+		s.signUpFailed = s.signUpFailed || code != market.OK || g.clockMS() >= j.deadlineMS
 		if s.pendingSignUps--; s.pendingSignUps == 0 {
 			s.scheduleFirstEpoch(g)
 		}
-	case stepServe:
+	case stepAnchorEpoch:
 		s.onAnchorResult(g, j.arg, code == market.OK)
 	case stepVerify:
 		switch code {
@@ -177,11 +177,11 @@ func (s *providerReplacement) onResult(g *Generator, j *job, code market.Code, r
 func (s *providerReplacement) scheduleSignUps(g *Generator) {
 	for i, provider := range s.providers {
 		s.pendingSignUps++
-		g.scheduleBetween(0, s.earliestPost+s.epochMS, s, g.account(g.shard.providers, provider), stepOfferCamera, i)
+		g.scheduleBetween(0, s.earliestPostingMS+s.epochMS, s, g.account(g.shard.providers, provider), stepOfferCamera, i)
 	}
 	for i := 0; s.mechanism == market.Voting && i < g.cfg.Panel; i++ {
 		s.pendingSignUps++
-		g.scheduleBetween(0, s.earliestPost+s.epochMS, s, g.voter(s.firstVoter+i), stepEnrol, 0)
+		g.scheduleBetween(0, s.earliestPostingMS+s.epochMS, s, g.voter(s.firstVoter+i), stepEnrol, 0)
 	}
 }
 
@@ -197,7 +197,7 @@ func (s *providerReplacement) scheduleFirstEpoch(g *Generator) {
 	switch s.mechanism {
 	case market.Voting:
 		for epoch := range s.lastEpoch + 1 {
-			v := g.planHiringVote(s.id, epoch, s.epochMS, s.earliestPost, s.latestPost)
+			v := g.planHiringVote(s.id, epoch, s.epochMS, s.earliestPostingMS, s.latestPostingMS)
 			if epoch == 0 {
 				v.failingService = s
 			}
@@ -212,12 +212,12 @@ func (s *providerReplacement) scheduleFirstEpoch(g *Generator) {
 
 // epochStart returns the ledger time by which an epoch has begun.
 func (s *providerReplacement) epochStart(epoch int) int64 {
-	return s.latestPost + int64(epoch+1)*s.epochMS
+	return s.latestPostingMS + int64(epoch+1)*s.epochMS
 }
 
 func (s *providerReplacement) scheduleAnchor(g *Generator, epoch, provider int) {
 	g.scheduleBetween(g.whenLedgerPasses(s.epochStart(epoch)), s.epochStart(epoch+1), s,
-		g.account(g.shard.providers, provider), stepServe, epoch)
+		g.account(g.shard.providers, provider), stepAnchorEpoch, epoch)
 }
 
 func (s *providerReplacement) onAnchorResult(g *Generator, epoch int, accepted bool) {

@@ -77,7 +77,7 @@ func (w *World) Questions() []market.Question {
 		p.readingCursors, p.hasAuction = make([]readingCursor, len(k.devices)), make([]bool, len(k.devices))
 		for i, d := range k.devices {
 			list = append(list, market.Ask(market.QueryDevice, func(d *market.Device) error {
-				p.readingCursors[i], p.hasAuction[i] = readingCursor{seq: d.ReadSeq, time: d.ReadTime}, d.LiveAuction != market.ID{}
+				p.readingCursors[i], p.hasAuction[i] = readingCursor{seq: d.ReadSeq, timeMS: d.ReadTime}, d.LiveAuction != market.ID{}
 				return nil
 			}, d.id))
 		}
@@ -94,7 +94,7 @@ func (w *World) Questions() []market.Question {
 	if w.cfg.Weights[Crash] > 0 {
 		p.channelSettled = make([]bool, len(k.channels))
 		for i, c := range k.channels {
-			id := market.ChannelID(w.cluster.Chain, k.account(k.users, c.payer), k.account(k.users, c.payee), 0)
+			id := market.ChannelID(w.cluster.Chain, k.accountID(k.users, c.payer), k.accountID(k.users, c.payee), 0)
 			list = append(list, market.Ask(market.QueryChannel, func(c *market.Channel) error {
 				p.channelSettled[i] = c.State != market.ChannelOpened
 				return nil
@@ -117,8 +117,8 @@ func (w *World) Questions() []market.Question {
 				p.pallets[i].custodian, p.pallets[i].receiver = v.Custodian, v.Receiver
 				return nil
 			}, d.id)), allowMissing(market.Ask(market.QueryShipment, func(v *market.Shipment) error {
-				if p.pallets[i].prunedAt = int64(v.Due); v.State == market.ShipmentLocked {
-					p.pallets[i].prunedAt += w.cfg.retentionMS() + w.cfg.Tick.Milliseconds()
+				if p.pallets[i].escrowPrunedAt = int64(v.Due); v.State == market.ShipmentLocked {
+					p.pallets[i].escrowPrunedAt += w.cfg.retentionMS() + w.cfg.Tick.Milliseconds()
 				}
 				return nil
 			}, d.id)))
@@ -160,7 +160,7 @@ func (g *Generator) resume(p *resumeState) {
 	if g.cfg.hasLingeringAuctions() {
 		g.excludeAuctionedDevices(p.hasAuction)
 	}
-	copy(g.channelSettling, p.channelSettled)
+	copy(g.isChannelSettling, p.channelSettled)
 	copy(g.stations, p.stations)
 	copy(g.pallets, p.pallets)
 	// New slot and device numbers must exceed all numbers that earlier runs used. Derive them from the account's nonce,
@@ -179,7 +179,7 @@ func (g *Generator) resume(p *resumeState) {
 
 // excludeAuctionedDevices marks each device that has an open auction as unavailable. It also spreads these devices
 // evenly over the popularity ranks, because they would otherwise fill the top ranks. The search for a free device tries
-// only a few neighbouring ranks, and would then fail.
+// only a few neighbouring ranks, and would fail if they were all unavailable.
 func (g *Generator) excludeAuctionedDevices(live []bool) {
 	var taken, free []device
 	for i, d := range g.devices {
@@ -190,7 +190,7 @@ func (g *Generator) excludeAuctionedDevices(live []bool) {
 		case g.cfg.Explicit: // the device stays busy, because the run that would have closed its auction has ended
 			d.busy = true
 		default:
-			d.freeAt = g.clockMS() + (englishAuctionTicks+englishOvertimeTicks)*g.tickMS + g.ledgerLagMS()
+			d.freeAt = g.clockMS() + (englishAuctionTicks+englishMaxExtensionTicks)*g.tickMS + g.ledgerLagMS()
 		}
 		taken = append(taken, d)
 	}

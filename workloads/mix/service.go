@@ -29,13 +29,13 @@ type vote struct {
 }
 
 type panelSeat struct {
-	acc     *account
-	verdict market.Verdict
-	salt    market.Hash
+	voterAccount *account
+	verdict      market.Verdict
+	salt         market.Hash
 }
 
 const (
-	stepVote uint8 = iota
+	stepCommitVote uint8 = iota
 	stepRevealVote
 	stepFinalize
 )
@@ -52,12 +52,12 @@ func (g *Generator) startService() bool {
 		return true
 	}
 	vote := g.chance(500) && g.startVote()
-	if !vote && (g.cfg.NoSampling || !g.startSampling()) {
+	if !vote && (g.cfg.NoSampling || !g.startSampledService()) {
 		if vote = g.startVote(); !vote {
 			return false
 		}
 	}
-	ops := int64(milliOpsPerSampling)
+	ops := int64(milliOpsPerSampledService)
 	if vote {
 		ops = int64(g.cfg.milliOpsPerVote())
 	}
@@ -72,7 +72,7 @@ func (g *Generator) startVote() bool {
 	n, now, allowance := len(g.shard.services), g.clockMS(), g.deliveryTimeMS(g.cfg.Panel)
 	for ; n > 0 && g.voteCount/n < g.cfg.Epochs; g.voteCount++ {
 		service, epoch := g.voteCount%n, g.voteCount/n
-		due := g.w.serviceStart(g.cfg.Shard, service) + int64(epoch+1)*int64(g.w.epochMS())
+		due := g.w.serviceStartMS(g.cfg.Shard, service) + int64(epoch+1)*int64(g.w.epochMS())
 		if now < due+g.ledgerLagMS() {
 			return false // the epoch may not have ended in ledger time yet
 		}
@@ -112,9 +112,9 @@ func (g *Generator) openVote(s vote, firstVoter int) {
 		if g.chance(20) && (j == 4 || !g.cfg.hasTier2() && !g.cfg.isSteady() && !g.cfg.Stories) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
-		s.seats = append(s.seats, panelSeat{acc: acc, verdict: v, salt: deriveSalt(acc.wallet.Seed, s.id, uint64(s.epoch))})
+		s.seats = append(s.seats, panelSeat{voterAccount: acc, verdict: v, salt: deriveSalt(acc.wallet.Seed, s.id, uint64(s.epoch))})
 		s.pendingVoters++
-		g.scheduleBetween(s.commitFrom, s.commitUntil, &s, acc, stepVote, j)
+		g.scheduleBetween(s.commitFrom, s.commitUntil, &s, acc, stepCommitVote, j)
 	}
 }
 
@@ -124,8 +124,8 @@ func (s *vote) buildPayload(g *Generator, step uint8, arg int) (market.Payload, 
 	}
 	seat := &s.seats[arg]
 	evidence := sha256.Sum256(s.id[:])
-	if step == stepVote {
-		return &market.VerdictCommit{Service: s.id, Epoch: s.epoch, Seal: market.VoteSeal(s.id, s.epoch, seat.acc.wallet.Account, seat.verdict, seat.qualityBucket(), evidence, seat.salt)}, nil
+	if step == stepCommitVote {
+		return &market.VerdictCommit{Service: s.id, Epoch: s.epoch, Seal: market.VoteSeal(s.id, s.epoch, seat.voterAccount.wallet.Account, seat.verdict, seat.qualityBucket(), evidence, seat.salt)}, nil
 	}
 	return &market.VerdictReveal{
 		Service: s.id, Epoch: s.epoch, Verdict: seat.verdict, QBucket: seat.qualityBucket(), Evidence: evidence,
@@ -134,7 +134,7 @@ func (s *vote) buildPayload(g *Generator, step uint8, arg int) (market.Payload, 
 	}, nil
 }
 
-// qualityBucket returns the coarse quality that the voter reports. It depends only on the verdict.
+// qualityBucket returns the coarse quality score that the voter reports. The score depends only on the verdict.
 func (s *panelSeat) qualityBucket() uint16 {
 	if s.verdict == market.Pass {
 		return 9000
@@ -151,8 +151,8 @@ func (s *vote) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 		}
 	case j.step == stepFinalize:
 		g.stats.GivenUp++
-	case code == market.ErrWindow && g.clockMS()+g.tickMS < j.deadline && g.retry(j): // the window is not open yet
-	case j.step == stepVote && code == market.OK:
+	case code == market.ErrWindow && g.clockMS()+g.tickMS < j.deadlineMS && g.retry(j): // the window is not open yet
+	case j.step == stepCommitVote && code == market.OK:
 		g.scheduleBetween(s.revealFrom, s.revealUntil, s, j.acc, stepRevealVote, j.arg)
 	default:
 		if code == market.OK {
@@ -164,14 +164,14 @@ func (s *vote) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 			s.revealMissing = true
 		}
 		if s.pendingVoters--; s.pendingVoters == 0 {
-			s.finish(g)
+			s.scheduleFinalization(g)
 		}
 	}
 }
 
-// finish schedules the vote's finalization. If no majority of the panel has revealed, or if a vote with partOfHiring
-// lacks a reveal, finish sends nothing, and the ledger's expiry queue settles the epoch.
-func (s *vote) finish(g *Generator) {
+// scheduleFinalization schedules the vote's finalization. If no majority of the panel has revealed, or if a vote with
+// partOfHiring lacks a reveal, finish sends nothing, and the ledger's expiry queue settles the epoch.
+func (s *vote) scheduleFinalization(g *Generator) {
 	if !s.partOfHiring {
 		g.votePacer.pendingSessions--
 	}
@@ -213,14 +213,14 @@ const (
 	stepReport
 )
 
-func (g *Generator) startSampling() bool {
+func (g *Generator) startSampledService() bool {
 	n := g.shard.providers.n
-	client := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
-	first := g.findIdle(g.shard.providers, g.uniform(n))
+	client := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
+	first := g.findIdleAccount(g.shard.providers, g.uniform(n))
 	if client < 0 || first < 0 {
 		return false
 	}
-	second := g.findIdle(g.shard.providers, (first+1+g.uniform(n-1))%n)
+	second := g.findIdleAccount(g.shard.providers, (first+1+g.uniform(n-1))%n)
 	if second < 0 || second == first {
 		return false
 	}
@@ -229,7 +229,7 @@ func (g *Generator) startSampling() bool {
 		epochMS: max(g.windowMS(), 2*(g.whenLedgerPasses(0)+g.latencyMS())),
 	}
 	if g.cfg.Stories {
-		// A provider replacement starts after every votesPerHiring votes. Count this session as a vote, so that
+		// A provider replacement starts after every votesPerHiring votes. Count this sampled service as a vote, so that
 		// replacements continue even if no epoch is left to vote on.
 		g.votesSinceHiring++
 	}

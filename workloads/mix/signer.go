@@ -36,7 +36,7 @@ func generatorScheme(host protocols.AppScheme) protocols.AppScheme {
 }
 
 // Verify implements protocols.AppScheme. A generator verifies only signatures that it has just created, so Verify first
-// tries the cheap way: it signs again with the last key and compares.
+// tries a shortcut: it signs the message again with the last key used, and compares the signatures.
 func (s *insecureFastSigner) Verify(key [32]byte, message, signature []byte) bool {
 	if key == s.Public(s.lastSeed) {
 		if own := s.Sign(s.lastSeed, message); string(own[:]) == string(signature) {

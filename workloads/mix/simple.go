@@ -13,7 +13,7 @@ import (
 type transfer struct{ to, amount uint64 }
 
 func (g *Generator) startTransfer() bool {
-	from := g.findIdle(g.shard.users, g.uniform(g.shard.users.n))
+	from := g.findIdleAccount(g.shard.users, g.uniform(g.shard.users.n))
 	if from < 0 {
 		return false
 	}
@@ -49,7 +49,7 @@ func (g *Generator) drawGlobalPayee(from int) uint64 {
 	if c == g.shard && to == from {
 		to = (to + 1) % n
 	}
-	return c.account(c.users, to)
+	return c.accountID(c.users, to)
 }
 
 // deriveSalt derives a blinding value from a seed; it cannot be guessed without the seed.

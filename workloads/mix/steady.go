@@ -22,12 +22,12 @@ type script struct {
 	protocols.LoadEnv // nil, because a generator calls only the methods that script defines
 	w                 *World
 	g                 *Generator
-	now               int64
+	nowMS             int64
 	sources           []sessionSource
 	// preludeLog holds the transactions that runPrelude executed. It is empty if the world copies its genesis state from
 	// a template.
 	preludeLog []preludeTransaction
-	// mu guards the fields now, sources and g after the prelude, because real client hosts have their own goroutines.
+	// mu guards the fields nowMS, sources and g after the prelude, because real client hosts have their own goroutines.
 	mu sync.Mutex
 }
 
@@ -38,15 +38,15 @@ type preludeTransaction struct {
 
 // sessionSource starts sessions of one kind at a fixed interval.
 type sessionSource struct {
-	family              Family
-	start               func(*Generator) bool
-	nextStart, interval int64
-	sessionMS           int64 // time from the first to the last transaction of a session
-	devicesPerSession   int   // the number of devices that a session auctions
+	family                  Family
+	start                   func(*Generator) bool
+	nextStartMS, intervalMS int64
+	sessionMS               int64 // time from the first to the last transaction of a session
+	devicesPerSession       int   // the number of devices that a session auctions
 }
 
 func (s *script) Clock() protocols.Time {
-	return protocols.Time(s.now) * protocols.Time(time.Millisecond)
+	return protocols.Time(s.nowMS) * protocols.Time(time.Millisecond)
 }
 func (s *script) Scheme() protocols.AppScheme    { return s.w.scheme }
 func (s *script) Stream(string) (uint64, uint64) { return s.w.cfg.Seed, ^s.w.cfg.Seed }
@@ -55,7 +55,7 @@ func newScript(w *World) *script {
 	s := &script{w: w, sources: w.cfg.sessionSources()}
 	s.g = w.NewGenerator(s, max(w.cfg.Clients, 1))
 	s.g.latencyMicros = 1000 * w.cfg.stepMS()
-	s.g.measuredLatency = latencyStats{mean: s.g.latencyMicros, hasEstimate: true}
+	s.g.measuredLatency = latencyStats{meanMicros: s.g.latencyMicros, hasEstimate: true}
 	return s
 }
 
@@ -65,21 +65,21 @@ func newScript(w *World) *script {
 func (s *script) runPrelude(apply func(now uint64, op []byte) ([]byte, error)) error {
 	var end int64
 	for _, src := range s.sources {
-		end = max(end, src.nextStart+src.sessionMS)
+		end = max(end, src.nextStartMS+src.sessionMS)
 	}
 	for i := range s.sources {
-		if src := &s.sources[i]; src.nextStart == 0 {
-			src.nextStart = end - src.sessionMS + 1
+		if src := &s.sources[i]; src.nextStartMS == 0 {
+			src.nextStartMS = end - src.sessionMS + 1
 		}
 	}
-	for s.now <= end {
+	for s.nowMS <= end {
 		if _, op, ok := s.next(0); ok {
-			result, err := apply(uint64(s.now), op)
+			result, err := apply(uint64(s.nowMS), op)
 			if err != nil {
 				return fmt.Errorf("these options allow no steady start; set start to cold: %w", err)
 			}
 			if !s.w.cluster.CopyGenesis {
-				s.preludeLog = append(s.preludeLog, preludeTransaction{uint64(s.now), bytes.Clone(op)})
+				s.preludeLog = append(s.preludeLog, preludeTransaction{uint64(s.nowMS), bytes.Clone(op)})
 			}
 			s.onResult(0, result)
 		}
@@ -113,17 +113,17 @@ func (s *script) next(user int) (class uint8, op []byte, ok bool) {
 func (s *script) advance() {
 	g, first := s.g, &s.sources[0]
 	for i := range s.sources {
-		if s.sources[i].nextStart < first.nextStart {
+		if s.sources[i].nextStartMS < first.nextStartMS {
 			first = &s.sources[i]
 		}
 	}
-	if len(g.futureJobs) > 0 && g.futureJobs[0].due <= first.nextStart {
-		s.now = max(s.now, g.futureJobs[0].due)
+	if len(g.futureJobs) > 0 && g.futureJobs[0].dueMS <= first.nextStartMS {
+		s.nowMS = max(s.nowMS, g.futureJobs[0].dueMS)
 		return
 	}
-	s.now = first.nextStart
-	first.nextStart += first.interval
-	g.r, g.family = g.stream(first.family, uint64(s.now)), first.family
+	s.nowMS = first.nextStartMS
+	first.nextStartMS += first.intervalMS
+	g.r, g.family = g.sessionRand(first.family, uint64(s.nowMS)), first.family
 	if first.start(g) {
 		g.stats.Sessions[first.family]++
 	}
@@ -132,10 +132,10 @@ func (s *script) advance() {
 // onResult passes a result to the generator as if it had arrived exactly Config.stepMS after its request. The real
 // latency therefore does not shift the session's later steps.
 func (s *script) onResult(user int, result []byte) protocols.Outcome {
-	now := s.now
-	s.now = time.Duration(s.g.sentAt[user]).Milliseconds() + s.w.cfg.stepMS()
+	now := s.nowMS
+	s.nowMS = time.Duration(s.g.sentAt[user]).Milliseconds() + s.w.cfg.stepMS()
 	outcome := s.g.Result(user, s.Clock(), nil, result)
-	s.now = now
+	s.nowMS = now
 	return outcome
 }
 
@@ -145,7 +145,7 @@ func (s *script) onResult(user int, result []byte) protocols.Outcome {
 func (w *World) SteadyTime() uint64 {
 	w.script.mu.Lock()
 	defer w.script.mu.Unlock()
-	return uint64(w.script.now) + 1
+	return uint64(w.script.nowMS) + 1
 }
 
 // SteadyGenerator returns the generator of a steady mix for one client process. The parameter first is the number of

@@ -34,9 +34,9 @@ func (c *Config) stepMS() int64    { return stepTicks * c.Tick.Milliseconds() }
 
 func (c *Config) steadyHiringEpochMS() int64 { return 2 * (c.horizonMS() + c.stepMS()) }
 
-// lastRevealMS returns the time from the posting of a service that is verified by vote to the start of its last reveal
-// window.
-func (c *Config) lastRevealMS() int64 {
+// lastRevealOffsetMS applies to a service that is verified by vote. It returns the time from the service's posting to
+// the start of its last reveal window.
+func (c *Config) lastRevealOffsetMS() int64 {
 	tenths := 20 + steadyCommitTenths
 	if c.Stories {
 		tenths += 10 * c.successorEpoch(market.Voting)
@@ -51,7 +51,7 @@ func (c *Config) genesisServiceDelayMS() int64 {
 	if !c.isSteady() || !c.hasHirings {
 		return 0
 	}
-	return c.lastRevealMS() - c.epochLength().Milliseconds()*steadyCommitTenths/10
+	return c.lastRevealOffsetMS() - c.epochLength().Milliseconds()*steadyCommitTenths/10
 }
 
 func (c *Config) checkSteady() error {
@@ -89,9 +89,9 @@ func (c *Config) configureSteadyMix() {
 	for _, src := range c.sessionSources() {
 		switch src.family {
 		case Register:
-			c.Makers = max(c.Makers, 2*int(c.stepMS()/src.interval))
+			c.Makers = max(c.Makers, 2*int(c.stepMS()/src.intervalMS))
 		case Auction:
-			c.Devices = min(c.Devices+src.devicesPerSession*int(src.sessionMS/src.interval)*5/4, MaxDevices)
+			c.Devices = min(c.Devices+src.devicesPerSession*int(src.sessionMS/src.intervalMS)*5/4, MaxDevices)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (c *Config) sessionIntervalMS(f Family) int64 {
 	ops := c.milliOpsPerSession(f)
 	if f == Service {
 		if ops = c.milliOpsPerVote(); !c.NoSampling {
-			ops += milliOpsPerSampling
+			ops += milliOpsPerSampledService
 		}
 		if c.hasHirings {
 			ops += c.milliOpsPerHiring() / uint64(c.votesPerHiring())
@@ -119,7 +119,7 @@ func (c *Config) sessionSources() (list []sessionSource) {
 	// add appends a session source. The source starts every n-th session of its family, where n is the first argument.
 	add := func(every int64, src sessionSource) {
 		if c.hasFamily(src.family) {
-			src.interval = every * c.sessionIntervalMS(src.family)
+			src.intervalMS = every * c.sessionIntervalMS(src.family)
 			list = append(list, src)
 		}
 	}
@@ -145,12 +145,12 @@ func (c *Config) sessionSources() (list []sessionSource) {
 	epoch := c.epochLength().Milliseconds()
 	add(1, sessionSource{
 		family: Service, start: (*Generator).startVote,
-		nextStart: c.genesisServiceDelayMS() + epoch + horizon, sessionMS: epoch*steadyCommitTenths/10 + step,
+		nextStartMS: c.genesisServiceDelayMS() + epoch + horizon, sessionMS: epoch*steadyCommitTenths/10 + step,
 	})
 	if !c.NoSampling {
-		add(1, sessionSource{family: Service, start: (*Generator).startSampling, sessionMS: (2*sampledEpochs + 3) * (horizon + step)})
+		add(1, sessionSource{family: Service, start: (*Generator).startSampledService, sessionMS: (2*sampledEpochs + 3) * (horizon + step)})
 	}
-	votes, voted := int64(c.votesPerHiring()), c.lastRevealMS()+horizon+2*step
+	votes, voted := int64(c.votesPerHiring()), c.lastRevealOffsetMS()+horizon+2*step
 	switch {
 	case c.Stories && c.hasHirings:
 		for i, m := range replacementMechanisms {

@@ -9,22 +9,22 @@ import "github.com/edgebft/edgebft/workloads/market"
 // records a single event.
 const supplySessionsPerCycle = 97
 
-// maxTemp is the temperature limit of a paid shipment, in tenths of °C.
-const maxTemp = 80
+// maxTempTenthsC is the temperature limit of a paid shipment, in tenths of °C.
+const maxTempTenthsC = 80
 
 // pallet is a parcel that circulates between sites indefinitely, so that the ledger does not grow. Each site is
 // represented by a user's account. Pallet i has the ID of device i.
 type pallet struct {
 	custodian, receiver uint64 // accounts; both are 0 before commissioning, and receiver is 0 unless in transit
-	prunedAt            int64  // ledger time by which the pallet's last escrow has been pruned
+	escrowPrunedAt      int64  // ledger time by which the pallet's last escrow has been pruned
 	busy                bool
 }
 
 // shipment is a pallet's next event or, with an escrow, its whole trip to the next site.
 type shipment struct {
-	pallet    int
-	hasEscrow bool
-	nextSite  uint64 // the next site
+	palletIndex int
+	hasEscrow   bool
+	nextSite    uint64 // the next site
 }
 
 // stepEscrow creates a shipment's escrow. All other steps of a shipment are market.BizStep values.
@@ -45,15 +45,15 @@ func (g *Generator) startSupplyChainSession() bool {
 	paid, first := *g.stats.sessionCounter(Supply)%supplySessionsPerCycle == supplySessionsPerCycle-1, g.shard.stationZipf.Key(g.r.Uint64())
 	site := g.uniform(users.n)
 	for i := range 256 {
-		s := shipment{pallet: (first + i) % len(g.pallets), hasEscrow: paid &&
-			i < 192, nextSite: g.shard.account(users, (site+i)%users.n)}
-		x := &g.pallets[s.pallet]
+		s := shipment{palletIndex: (first + i) % len(g.pallets), hasEscrow: paid &&
+			i < 192, nextSite: g.shard.accountID(users, (site+i)%users.n)}
+		x := &g.pallets[s.palletIndex]
 		step, sender := market.Shipping, x.custodian
 		switch {
 		case x.busy || s.nextSite == x.custodian:
 			continue
 		case s.hasEscrow:
-			if x.custodian == 0 || x.receiver != 0 || x.prunedAt > max(past, 0) {
+			if x.custodian == 0 || x.receiver != 0 || x.escrowPrunedAt > max(past, 0) {
 				continue
 			}
 			step, sender = market.BizStep(stepEscrow), s.nextSite
@@ -74,12 +74,12 @@ func (g *Generator) startSupplyChainSession() bool {
 }
 
 func (s *shipment) buildPayload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
-	id, x, now := g.shard.devices[s.pallet].id, &g.pallets[s.pallet], g.clockMS()
+	id, x, now := g.shard.devices[s.palletIndex].id, &g.pallets[s.palletIndex], g.clockMS()
 	if step == stepEscrow {
 		deadline := now + 100*g.windowMS()
-		x.prunedAt = deadline + g.cfg.retentionMS() + g.ledgerLagMS()
+		x.escrowPrunedAt = deadline + g.cfg.retentionMS() + g.ledgerLagMS()
 		return &market.ShipmentEscrow{
-			Parcel: id, Consignee: s.nextSite, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000,
+			Parcel: id, Consignee: s.nextSite, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTempTenthsC, PenaltyBps: 2_000,
 			Payee: g.w.zeroBeforeV5(x.custodian),
 		}, nil
 	}
@@ -94,7 +94,7 @@ func (s *shipment) buildPayload(g *Generator, step uint8, _ int) (market.Payload
 	case market.Shipping:
 		p.ReadPoint = s.nextSite
 	case market.SensorReporting: // one reading in twenty is too warm
-		p.Disposition = uint16(market.TempOffset + maxTemp - 37 + g.uniform(40))
+		p.Disposition = uint16(market.TempOffset + maxTempTenthsC - 37 + g.uniform(40))
 	default:
 		sender = x.receiver
 	}
@@ -104,7 +104,7 @@ func (s *shipment) buildPayload(g *Generator, step uint8, _ int) (market.Payload
 }
 
 func (s *shipment) onResult(g *Generator, j *job, code market.Code, _ []byte) {
-	x := &g.pallets[s.pallet]
+	x := &g.pallets[s.palletIndex]
 	if code != market.OK {
 		g.stats.GivenUp++
 		x.busy = false
@@ -123,7 +123,7 @@ func (s *shipment) onResult(g *Generator, j *job, code market.Code, _ []byte) {
 	case !s.hasEscrow:
 		x.busy = false
 	case step == market.Receiving:
-		x.busy, x.prunedAt = false, g.clockMS()+g.cfg.retentionMS()
+		x.busy, x.escrowPrunedAt = false, g.clockMS()+g.cfg.retentionMS()
 	case step == market.SensorReporting:
 		g.schedule(0, s, g.siteAccount(x.receiver), uint8(market.Receiving), 0)
 	default:

@@ -102,7 +102,7 @@ func (g *Generator) Plan(now protocols.Time) (next protocols.Time, missed int) {
 	}
 	zero := g.env.Now() - (g.env.Clock() - g.cfg.Origin) // the host time at which clockMS is 0
 	for len(g.futureJobs) > 0 {
-		at := zero.Add(time.Duration(g.futureJobs[0].due) * time.Millisecond)
+		at := zero.Add(time.Duration(g.futureJobs[0].dueMS) * time.Millisecond)
 		if at > now {
 			return min(next, at), missed
 		}

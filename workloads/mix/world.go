@@ -114,7 +114,7 @@ type World struct {
 // Amounts, in base units. All accounts are rich: no session fails for lack of money.
 const (
 	floorPrice         = 1_000
-	bond               = 500
+	bidBond            = 500
 	servicePrice       = 100
 	panelFee           = 20
 	minStake           = 1_000
@@ -153,7 +153,7 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	if w.lateBidSampler, err = arrival.NewSniper(cfg.Alpha); err != nil {
 		return nil, err
 	}
-	w.build()
+	w.buildGenesis()
 	if cluster.AmendGenesis != nil {
 		cluster.AmendGenesis(w.genesis)
 	}
@@ -216,7 +216,7 @@ func (w *World) Shard(i int) *World {
 }
 
 // Genesis returns the description of the replicas' initial state. It excludes the transactions that a steady mix
-// executes before the load. The caller must not modify it.
+// executes before the load. The caller must not modify the result.
 func (w *World) Genesis() *market.Genesis { return w.genesis }
 
 // ReplicaKeys returns the public application keys of the replicas.
@@ -228,7 +228,7 @@ func (w *World) ReplicaKeys() [][32]byte {
 	return keys
 }
 
-func (w *World) build() {
+func (w *World) buildGenesis() {
 	c := &w.cfg
 	g := &market.Genesis{Chain: w.cluster.Chain, Successors: w.cluster.Successors, F: w.cluster.F, Minimum: w.cluster.Minimum, Kitty: 1_000_000}
 	w.genesis, g.Cofactored = g, w.cluster.Cofactored
@@ -262,14 +262,14 @@ func (w *World) build() {
 		{Key: market.RevealTenths, Value: uint64(c.RevealTenths)},
 		{Key: market.FinalTenths, Value: uint64(c.verdictDeadlineTenths())},
 	} {
-		if p.Value != p.Key.Default() { // a row with the default would change the root of existing ledgers
+		if p.Value != p.Key.Default() { // storing a default value as a row would change the root of existing ledgers
 			g.Params = append(g.Params, p)
 		}
 	}
 	if c.Weights[English] > 0 {
 		g.Params = append(g.Params,
-			market.GenesisParam{Key: market.EnglishWindow, Value: englishOvertimeTicks * tick},
-			market.GenesisParam{Key: market.EnglishExtension, Value: englishOvertimeTicks * tick})
+			market.GenesisParam{Key: market.EnglishWindow, Value: englishMaxExtensionTicks * tick},
+			market.GenesisParam{Key: market.EnglishExtension, Value: englishMaxExtensionTicks * tick})
 	}
 	if c.hasTier2() {
 		g.Rules = 4
@@ -319,7 +319,7 @@ func (k *population) gatewayOf(device int) uint64 {
 	if k.gateways.n == 0 {
 		return 0
 	}
-	return k.account(k.gateways, device%k.gateways.n)
+	return k.accountID(k.gateways, device%k.gateways.n)
 }
 
 // Organisation IDs. Roles that verify each other's work belong to different organisations.
@@ -378,24 +378,24 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		k.operators = add("operator", n, func(_ int, a *market.GenesisAccount) { a.Roles = market.MarketOp })
 	}
 	if c.hasFamily(Firmware) { // the device accounts use the devices' keys
-		k.deviceAccounts = add("device", min(devices, rolloutDevices*k.oems.n), func(int, *market.GenesisAccount) {})
+		k.deviceAccounts = add("device", min(devices, devicesPerRollout*k.oems.n), func(int, *market.GenesisAccount) {})
 	}
 	for i := range k.oems.n {
-		g.Models = append(g.Models, market.GenesisModel{ID: modelID(shard, i), Model: market.Model{OEM: k.account(k.oems, i), Class: uint16(i % 16)}})
+		g.Models = append(g.Models, market.GenesisModel{ID: modelID(shard, i), Model: market.Model{OEM: k.accountID(k.oems, i), Class: uint16(i % 16)}})
 	}
 	for i := range devices {
 		key := w.scheme.Public(seedOf(g.Chain, "device", shard, i))
 		owner := c.Users - 1 - i%c.Users // the most frequent bidders own the least popular devices
 		k.devices = append(k.devices, device{id: market.DeviceID(key), owner: owner})
 		g.Devices = append(g.Devices, market.GenesisDevice{
-			Key: key, Model: modelID(shard, i%k.oems.n), Owner: k.account(k.users, owner), CheckedIn: true, MinPrice: floorPrice,
+			Key: key, Model: modelID(shard, i%k.oems.n), Owner: k.accountID(k.users, owner), CheckedIn: true, MinPrice: floorPrice,
 			Gateway: w.zeroBeforeV5(k.gatewayOf(i)),
 		})
 	}
 	if c.Stories && c.hasFamily(Channel) {
 		k.sensors = add("sensor", c.Users, func(i int, a *market.GenesisAccount) {
 			a.Balance = 0
-			owner := k.account(k.users, i)
+			owner := k.accountID(k.users, i)
 			g.Devices = append(g.Devices, market.GenesisDevice{Key: a.Key, Model: modelID(shard, 0), Owner: owner})
 		})
 	}
@@ -428,7 +428,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 			p := channelParties{payer: i % n, payee: (i%n + 1 + i/n) % n}
 			k.channels = append(k.channels, p)
 			g.Channels = append(g.Channels, market.GenesisChannel{
-				Payer: k.account(k.users, p.payer), Payee: k.account(k.users, p.payee), Deposit: abandonedDeposit, Settle: abandonedSettleMS,
+				Payer: k.accountID(k.users, p.payer), Payee: k.accountID(k.users, p.payee), Deposit: abandonedDeposit, Settle: abandonedSettleMS,
 			})
 		}
 	}
@@ -442,11 +442,11 @@ func (w *World) buildService(k *population, shard, i int) {
 	id := market.ID(seed[:16])
 	k.services = append(k.services, id)
 	g.Services = append(g.Services, market.GenesisService{
-		ID: id, Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
+		ID: id, Client: k.accountID(k.users, i%k.users.n), Provider: k.accountID(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
 		Post: *w.addCameraRequirements(&market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Voting, Trust: 100, PanelFee: panelFee,
 		}),
-		Start: uint64(w.serviceStart(shard, i)), Device: k.camera(i),
+		Start: uint64(w.serviceStartMS(shard, i)), Device: k.camera(i),
 	})
 	if c.isSteady() {
 		g.StandingPanels = append(g.StandingPanels, market.GenesisPanel{Service: id, Voters: w.panel(k, i, 0)})
@@ -467,7 +467,7 @@ func (w *World) buildService(k *population, shard, i int) {
 func (w *World) panel(k *population, service, epoch int) []uint64 {
 	voters := make([]uint64, w.cfg.Panel)
 	for j := range voters {
-		voters[j] = k.account(k.voters, w.voterInSeat(k, service, epoch, j))
+		voters[j] = k.accountID(k.voters, w.voterInSeat(k, service, epoch, j))
 	}
 	return voters
 }
@@ -478,12 +478,12 @@ func (w *World) buildAuditedService(k *population, shard, i int) {
 	seed := seedOf(g.Chain, "watched", shard, i)
 	k.auditedServices = append(k.auditedServices, market.ID(seed[:16]))
 	g.Services = append(g.Services, market.GenesisService{
-		ID: k.auditedServices[i], Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
+		ID: k.auditedServices[i], Client: k.accountID(k.users, i%k.users.n), Provider: k.accountID(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
 		Post: market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Uptime, UptimeBps: 9900, PanelFee: panelFee,
-			Auditor: w.zeroBeforeV5(k.account(k.auditors, i%k.auditors.n)),
+			Auditor: w.zeroBeforeV5(k.accountID(k.auditors, i%k.auditors.n)),
 		},
-		Start: uint64(w.serviceStart(shard, i)),
+		Start: uint64(w.serviceStartMS(shard, i)),
 	})
 }
 
@@ -495,9 +495,9 @@ func (w *World) voterInSeat(k *population, service, epoch, j int) int {
 	return ((service+epoch*7)*w.cfg.Panel + j) % k.voters.n
 }
 
-// serviceStart returns a service's start time, in ms of ledger time. Start times are staggered evenly, so that the
+// serviceStartMS returns a service's start time, in ms of ledger time. Start times are staggered evenly, so that the
 // services' epochs do not all end at once.
-func (w *World) serviceStart(shard, service int) int64 {
+func (w *World) serviceStartMS(shard, service int) int64 {
 	c := &w.cfg
 	return c.genesisServiceDelayMS() + int64(w.epochMS())*int64(service*c.Shards+shard)/int64(c.Services*c.Shards)
 }
@@ -516,4 +516,6 @@ func modelID(shard, i int) (id market.ID) {
 	return id
 }
 
-func (k *population) account(g accountGroup, i int) uint64 { return k.firstAccount + uint64(g.first+i) }
+func (k *population) accountID(g accountGroup, i int) uint64 {
+	return k.firstAccount + uint64(g.first+i)
+}

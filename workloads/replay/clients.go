@@ -14,9 +14,9 @@ import (
 // client index.
 const minSerialDigits = 8
 
-// numberClientNames numbers the clients of a trace in the sort order of their names. It returns nil if the trace
+// assignClientNumbers numbers the clients of a trace in the sort order of their names. It returns nil if the trace
 // already uses client indexes.
-func numberClientNames(r *csvtable.Reader, column csvtable.Column) map[string]int {
+func assignClientNumbers(r *csvtable.Reader, column csvtable.Column) map[string]int {
 	if r.Position(clientColumn) == 0 {
 		return nil
 	}

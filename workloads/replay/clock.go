@@ -23,7 +23,7 @@ func splitDateTime(cell string) (date, clock string) {
 	return date, cell[len(date):]
 }
 
-// parseTimeOfDay reads a time of day such as 14:05, 2:05:09 PM or 14:05:09.25 +0200. If the text has a numeric UTC
+// parseTimeOfDay parses a time of day such as 14:05, 2:05:09 PM or 14:05:09.25 +0200. If the text has a numeric UTC
 // offset, the result is converted to UTC. The function also returns the zone's abbreviation, if any.
 func parseTimeOfDay(text string) (since time.Duration, zone string, ok bool) {
 	if strings.ContainsFunc(text, unicode.IsSpace) {

@@ -65,16 +65,16 @@ type dateParser struct {
 	// column is the column that holds the dates: timeColumn or dateColumn. columnName is its name in the header.
 	column     int
 	columnName string
-	// orders lists the date orders in which all dates so far are valid.
-	orders     []string
-	days       []day
-	dayIndex   map[day]int32
-	dayOfEvent []int32 // by event
+	// possibleOrders lists the date orders in which all dates so far are valid.
+	possibleOrders []string
+	days           []day
+	dayIndex       map[day]int32
+	dayOfEvent     []int32 // by event
 }
 
 // newDateParser returns a dateParser if the current row has a date and a time, and otherwise nil.
 func newDateParser(r *csvtable.Reader, own []csvtable.Column) *dateParser {
-	c := &dateParser{column: timeColumn, orders: dateOrders, dayIndex: map[day]int32{}}
+	c := &dateParser{column: timeColumn, possibleOrders: dateOrders, dayIndex: map[day]int32{}}
 	if _, _, ok := parseTimeOfDay(r.Text(timeColumn)); ok && len(own) > dateColumn {
 		c.column = dateColumn
 	}
@@ -82,9 +82,9 @@ func newDateParser(r *csvtable.Reader, own []csvtable.Column) *dateParser {
 	text, clock := c.dateAndTime(r)
 	if i := slices.IndexFunc(dateOrders,
 		func(order string) bool { return strings.HasSuffix(c.columnName, order) }); i >= 0 {
-		c.orders = dateOrders[i : i+1]
+		c.possibleOrders = dateOrders[i : i+1]
 	} else if strings.Count(text, ".") >= 2 { // no locale has the month first in 01.03.2025
-		c.orders = dateOrders[:2]
+		c.possibleOrders = dateOrders[:2]
 	}
 	if c.column == timeColumn && !isDateTime(text+clock) {
 		return nil
@@ -112,7 +112,7 @@ func (c *dateParser) readTimeOfDay(r *csvtable.Reader) time.Duration {
 		i = int32(len(c.days))
 		d := day{strings.Clone(date), strings.Clone(zone)}
 		c.days, c.dayIndex[d] = append(c.days, d), i
-		if c.orders = validDateOrders(date, c.orders); len(c.orders) == 0 {
+		if c.possibleOrders = validDateOrders(date, c.possibleOrders); len(c.possibleOrders) == 0 {
 			r.Failf(c.column, "is %q; a valid date is needed, in the order of the header and the rows above",
 				r.Text(c.column))
 		} else if (zone == "") != (c.days[0].zone == "") {
@@ -140,7 +140,7 @@ func (c *dateParser) addDates(t *Trace) error {
 			return fail("the time zone %s is ambiguous or unknown, and other rows have another; "+
 				"replace it by its offset, such as +05:30", d.zone)
 		}
-		for k, order := range c.orders {
+		for k, order := range c.possibleOrders {
 			first, _ := parseDate(c.days[0].date, order)
 			own, _ := parseDate(d.date, order)
 			start := own.Sub(first) - offset
@@ -165,7 +165,7 @@ func (c *dateParser) suggestedHeaders() string {
 		stem = "date"
 	}
 	var names []string
-	for _, order := range c.orders {
+	for _, order := range c.possibleOrders {
 		names = append(names, stem+order)
 	}
 	return "name the column " + strings.Join(names, " or ")

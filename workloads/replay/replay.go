@@ -14,10 +14,10 @@
 // count as unset.
 //
 // A column of timestamps may replace t_ms: dates with times, Unix times, or numbers whose unit is the suffix of the
-// column's name (time_s). The timestamps are sorted, and the load starts with the earliest. A file with no other column
-// needs no header. Dates may be in a separate column. If their field order is ambiguous, the column's name must state
-// it (date_dmy, timestamp_mdy). Clients may have names instead of numbers, and their column may also be called
-// client_id.
+// column's name (time_s). The timestamps are sorted, and the load starts with the earliest. A file that holds only
+// timestamps needs no header. Dates may be in a separate column. If the order of day, month and year is ambiguous, the
+// column's name must state that order (date_dmy, timestamp_mdy). Clients may have names instead of numbers, and their
+// column may also be called client_id.
 //
 // CSV files saved by spreadsheets and data frame libraries are accepted; package csvtable defines the rules.
 package replay
@@ -79,7 +79,7 @@ func Parse(file string, data []byte) (*Trace, error) {
 		return nil, err
 	}
 	t := &Trace{File: file, Notes: r.Notes()}
-	names := numberClientNames(r, own[clientColumn])
+	names := assignClientNumbers(r, own[clientColumn])
 	var format timeFormat
 	for r.Next() {
 		e := Event{Key: Left, Size: Left, Line: r.Line()}
@@ -87,7 +87,7 @@ func Parse(file string, data []byte) (*Trace, error) {
 			r.Failf(timeColumn, "is empty; every request needs its time")
 		}
 		if len(t.Events) == 0 {
-			format = detectFormat(r, own)
+			format = detectTimeFormat(r, own)
 		}
 		e.At, e.Client = format.read(r), readClient(r, names)
 		for _, x := range []struct {

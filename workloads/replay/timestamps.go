@@ -20,10 +20,10 @@ var unitSuffixes = []string{"_s", "_ms", "_us", "_ns"}
 type timeFormat struct {
 	isRelative bool        // t_ms: from the start of the load, ascending
 	dates      *dateParser // nil for numeric times
-	unit       int         // the unit of numeric times, as an index into unitSuffixes
+	unitIndex  int         // the unit of numeric times, as an index into unitSuffixes
 }
 
-func detectFormat(r *csvtable.Reader, own []csvtable.Column) (f timeFormat) {
+func detectTimeFormat(r *csvtable.Reader, own []csvtable.Column) (f timeFormat) {
 	cell, column := r.Text(timeColumn), own[timeColumn].Name
 	if f.dates = newDateParser(r, own); f.dates != nil {
 		return f
@@ -32,9 +32,9 @@ func detectFormat(r *csvtable.Reader, own []csvtable.Column) (f timeFormat) {
 	unix := guessUnixTimeUnit(cell)
 	switch {
 	case named >= 0:
-		f.unit, f.isRelative = named, column == columns[timeColumn].Name && unix != named
+		f.unitIndex, f.isRelative = named, column == columns[timeColumn].Name && unix != named
 	case unix >= 0:
-		f.unit = unix
+		f.unitIndex = unix
 	default:
 		r.Failf(timeColumn, "is %q, which is neither a date and time such as 2025-03-01 14:05:09.250 nor a Unix time; "+
 			"for elapsed times, name the unit in the header: t_s, t_ms, t_us or t_ns", cell)
@@ -68,7 +68,7 @@ func (f timeFormat) read(r *csvtable.Reader) time.Duration {
 	if f.isRelative {
 		limit = int64(MaxTime)
 	}
-	ns, _ := r.Number(timeColumn, 9-3*f.unit, limit)
+	ns, _ := r.Number(timeColumn, 9-3*f.unitIndex, limit)
 	return time.Duration(ns)
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // tactics are the ways in which an attacker deviates from the rules.
-type tactics struct{ equivocate, scatter, fork, withhold, voteAll bool }
+type tactics struct{ equivocate, splitVote, fork, withhold, voteAll bool }
 
 // attacks returns the attacks that work on every protocol built on this package. Their messages carry valid signatures.
 func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.Attack) {
@@ -19,7 +19,7 @@ func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.At
 		tactics
 	}{
 		{"two-faced", "proposes two blocks in one view and casts every kind of vote", tactics{equivocate: true, voteAll: true}},
-		{"split-vote", "proposes a different block to each replica", tactics{scatter: true}},
+		{"split-vote", "proposes a different block to each replica", tactics{splitVote: true}},
 		{"tail-fork", "extends an older or abandoned block and casts every kind of vote", tactics{fork: true, voteAll: true}},
 		{"favourites", "proposes to just enough replicas for a certificate, and serves no blocks", tactics{withhold: true}},
 		{"traitor", "combines two-faced, split-vote, tail-fork and favourites", tactics{true, true, true, true, true}},
@@ -27,7 +27,7 @@ func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.At
 		rate := []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}
 		all = append(all, adversary.Own(a.name, a.doc, rate, table,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &attacker{tactics: a.tactics, spec: s, rate: o.Int("rate")}
+				return &attacker{tactics: a.tactics, spec: s, ratePermille: o.Int("rate")}
 			}))
 	}
 	return all
@@ -37,8 +37,8 @@ func (s *Spec) attacks(table func() *protocols.MessageTable) (all []protocols.At
 type attacker struct {
 	adversary.Honest
 	tactics
-	spec *Spec
-	rate int
+	spec         *Spec
+	ratePermille int
 
 	recentBlocks     []Ref  // the last maxForkDepth proposed blocks of other replicas
 	lastAttackedView uint64 // the last view whose proposal was replaced
@@ -73,20 +73,20 @@ func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group,
 	})
 	switch {
 	case b.View == t.lastAttackedView: // drop retransmissions of the original proposal
-	case t.fork && len(older) > 0 && a.Chance(t.rate):
+	case t.fork && len(older) > 0 && a.Chance(t.ratePermille):
 		b.Parent = older[a.Rand().IntN(len(older))]
 		t.propose(a, e, to, b)
-	case t.equivocate && len(b.Requests) > 0 && a.Chance(t.rate):
+	case t.equivocate && len(b.Requests) > 0 && a.Chance(t.ratePermille):
 		some, rest := a.Split(to, func(protocols.NodeID) bool { return a.Chance(500) })
 		t.propose(a, e, some, b)
-		b.dropRequest()
+		b.dropLastRequest()
 		t.propose(a, e, rest, b)
-	case t.scatter && len(b.Requests) > 0 && a.Chance(t.rate):
+	case t.splitVote && len(b.Requests) > 0 && a.Chance(t.ratePermille):
 		for i, id := range to {
 			b.Requests = slices.Repeat(p.Block.Requests[:1], i)
 			t.propose(a, e, protocols.Group{id}, b)
 		}
-	case t.withhold && a.Chance(t.rate):
+	case t.withhold && a.Chance(t.ratePermille):
 		threshold, _ := t.spec.Votes[0].thresholds(a.Config().N, a.Config().F)
 		to = slices.Clone(to)
 		a.Rand().Shuffle(len(to), func(i, j int) { to[i], to[j] = to[j], to[i] })
@@ -110,7 +110,7 @@ func (t *attacker) vote(a *adversary.Actor, e protocols.Env, to protocols.Group,
 		case !t.voteAll:
 		case !v.Timeout:
 			a.Pass(e, to, NewVote(e.Auth(), Kind(kind), block))
-		case a.Chance(t.rate):
+		case a.Chance(t.ratePermille):
 			a.Pass(e, to, NewVote(e.Auth(), Kind(kind), Ref{View: block.View}))
 		}
 	}

@@ -16,7 +16,7 @@ type Chain struct {
 	spec       *Spec
 	replica    *kit.Replica
 	successors protocols.Group // the other replicas, in the order in which they lead after this replica
-	err        error           // the first API misuse by the Spec or its rules
+	misuseErr  error           // the first API misuse by the Spec or its rules
 
 	view         uint64
 	reportedView uint64          // the last view reported to observers
@@ -31,12 +31,12 @@ type Chain struct {
 	nodes     []*node // the same nodes as in the map blocks, sorted by view
 
 	pacemaker
-	blockFetch, certificateFetch fetcher
-	expectedAncestor             Ref // the parent of the last fetched block, which probably arrives next
+	blockFetcher, certificateFetcher fetcher
+	expectedAncestor                 Ref // the parent of the last fetched block, which probably arrives next
 
-	lazyRecords int // certificates logged since the last vote
-	stepping    bool
-	changed     bool // the running rule has had an effect
+	certificatesSinceVote int // certificates logged since the last vote
+	stepping              bool
+	ruleHadEffect         bool // the running rule has had an effect
 }
 
 func newChain(s *Spec, r *kit.Replica) *Chain {
@@ -47,7 +47,7 @@ func newChain(s *Spec, r *kit.Replica) *Chain {
 	}
 	for _, v := range s.Votes {
 		if threshold, limit := v.thresholds(r.N, r.F); threshold < 1 || limit < threshold || limit > r.N {
-			c.err = fmt.Errorf("%s has Threshold %d and Max %d; they must satisfy 1 <= Threshold <= Max <= n, which is %d",
+			c.misuseErr = fmt.Errorf("%s has Threshold %d and Max %d; they must satisfy 1 <= Threshold <= Max <= n, which is %d",
 				v.Name, threshold, limit, r.N)
 		}
 	}
@@ -63,14 +63,14 @@ func (c *Chain) auth() protocols.Auth { return c.replica.Env().Auth() }
 
 // stopOnMisuse stops the replica because of an error in the Spec or its rules.
 func (c *Chain) stopOnMisuse(format string, args ...any) {
-	if c.err == nil {
-		c.err = fmt.Errorf(format, args...)
-		c.reportError()
+	if c.misuseErr == nil {
+		c.misuseErr = fmt.Errorf(format, args...)
+		c.reportMisuse()
 	}
 }
 
-func (c *Chain) reportError() {
-	note := fmt.Sprintf("protocol %s misuses package blockchain: %v", c.spec.Name, c.err)
+func (c *Chain) reportMisuse() {
+	note := fmt.Sprintf("protocol %s misuses package blockchain: %v", c.spec.Name, c.misuseErr)
 	c.replica.Env().Emit(protocols.Event{Kind: protocols.EventUnfit, Note: note})
 }
 
@@ -102,19 +102,19 @@ func (e engine) Step() {
 	c := e.Chain
 	// Step can be reentered, because executing a block can submit a request. Leave the work to the outer call.
 	if c.stepping {
-		c.changed = true
+		c.ruleHadEffect = true
 		return
 	}
 	c.stepping = true
-	for c.changed = true; c.changed && c.err == nil; {
-		c.changed, c.awaitedDelays, c.certificateFetch.wantedItem = false, 0, fetchItem{}
+	for c.ruleHadEffect = true; c.ruleHadEffect && c.misuseErr == nil; {
+		c.ruleHadEffect, c.awaitedDelays, c.certificateFetcher.wantedItem = false, 0, fetchItem{}
 		c.decide()
-		c.finishRecovery()
-		for i := 0; i < len(c.spec.Rules) && !c.changed; i++ {
+		c.tryFinishRecovery()
+		for i := 0; i < len(c.spec.Rules) && !c.ruleHadEffect; i++ {
 			c.spec.Rules[i](c)
 		}
 	}
-	if c.stepping = false; c.err != nil {
+	if c.stepping = false; c.misuseErr != nil {
 		return
 	}
 	if c.reportedView != c.view {

@@ -164,7 +164,7 @@ func TestInvalidVotesAndCertificatesAreNotCounted(t *testing.T) {
 	} {
 		f.deliver(1, m)
 		require.Zero(t, f.Count(acceptKind, block)+f.Count(abandonKind, block)+f.Count(acceptKind, Ref{View: 1}), name)
-		require.NoError(t, f.err, name)
+		require.NoError(t, f.misuseErr, name)
 	}
 	f.deliver(0, NewVote(authOf(0), acceptKind, block))
 	f.deliver(0, NewVote(authOf(0), acceptKind, block))
@@ -278,7 +278,7 @@ func TestCommitAcceptsAncestorsAndIgnoresGenesis(t *testing.T) {
 	f.certify(acceptKind, refOf(child))
 	f.deliver(0, child)
 	f.Commit(parent)
-	require.NoError(t, f.err)
+	require.NoError(t, f.misuseErr)
 	require.Equal(t, parent, f.Committed())
 }
 

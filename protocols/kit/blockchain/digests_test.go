@@ -12,5 +12,5 @@ import (
 
 func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound((*Block).Ref, "0.Requests.Auth", "0.Requests.Signed"))
-	require.Empty(t, fields.Unbound(Ref.subject))
+	require.Empty(t, fields.Unbound(Ref.signedDigest))
 }

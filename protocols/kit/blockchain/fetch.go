@@ -74,8 +74,8 @@ func (f *fetcher) send() {
 }
 
 func (c *Chain) initFetchers() {
-	c.blockFetch = fetcher{
-		replica: c.replica, timer: c.replica.NewTimer(c.blockFetch.send),
+	c.blockFetcher = fetcher{
+		replica: c.replica, timer: c.replica.NewTimer(c.blockFetcher.send),
 		isMissing: func(w fetchItem) bool { return w.ref.View > c.root.View && c.blocks[w.ref] == nil },
 		newRequest: func(w fetchItem) protocols.WireMessage {
 			if at := c.firstIndexAbove(w.ref.View - 1); at > 0 {
@@ -84,8 +84,8 @@ func (c *Chain) initFetchers() {
 			return &fetchAncestors{w.ref, c.root.View}
 		},
 	}
-	c.certificateFetch = fetcher{
-		replica: c.replica, timer: c.replica.NewTimer(c.certificateFetch.send),
+	c.certificateFetcher = fetcher{
+		replica: c.replica, timer: c.replica.NewTimer(c.certificateFetcher.send),
 		isMissing: func(w fetchItem) bool {
 			return w.ref.View > c.committed.View && c.tally(w.kind, w.ref.View).certificateSize(w.ref.ID) == 0
 		},
@@ -96,18 +96,18 @@ func (c *Chain) initFetchers() {
 // updateFetchers requests missing certificates and blocks. A leader requests its parent block immediately, because all
 // other replicas are waiting for its proposal.
 func (c *Chain) updateFetchers() {
-	c.certificateFetch.update(false)
+	c.certificateFetcher.update(false)
 	block := c.missingBlock()
 	// Prefer to fetch from a replica that voted early. That replica has the block, and unlike the proposer it has no
 	// copies waiting in its send queue.
 	for voter, ref := range c.Votes(0, block.View) {
 		if ref == block && voter != c.replica.Self && voter != c.leader(block.View) {
-			c.blockFetch.source = voter
+			c.blockFetcher.source = voter
 			break
 		}
 	}
-	c.blockFetch.wantedItem = fetchItem{ref: block}
-	c.blockFetch.update(c.isLeader() && !c.Voted(0, c.view) && block != c.expectedAncestor)
+	c.blockFetcher.wantedItem = fetchItem{ref: block}
+	c.blockFetcher.update(c.isLeader() && !c.Voted(0, c.view) && block != c.expectedAncestor)
 }
 
 // missingBlock returns the block to fetch next, or the zero Ref. It considers only certified blocks and their
@@ -117,18 +117,19 @@ func (c *Chain) missingBlock() Ref {
 		return Ref{}
 	}
 	if c.root.ref != c.committed {
-		return c.firstMissing(c.committed)
+		return c.highestMissingBlock(c.committed)
 	}
 	for ref := range c.Certificates(0) {
-		if missing := c.firstMissing(ref); missing != (Ref{}) {
+		if missing := c.highestMissingBlock(ref); missing != (Ref{}) {
 			return missing
 		}
 	}
 	return Ref{}
 }
 
-// firstMissing returns the highest missing block between the given block and the last decided block, or the zero Ref.
-func (c *Chain) firstMissing(ref Ref) Ref {
+// highestMissingBlock returns the highest missing block between the given block and the last decided block, or the zero
+// Ref.
+func (c *Chain) highestMissingBlock(ref Ref) Ref {
 	for ref.View > c.root.View {
 		n := c.blocks[ref]
 		if n == nil {
@@ -180,7 +181,7 @@ func (c *Chain) findDecided(ref Ref, slot uint64) (*Block, uint64) {
 // onAncestor handles a fetched block. It accepts only the requested block or the parent of the last accepted block.
 // Both are authentic, because a certificate covers their hashes, directly or through a descendant.
 func (c *Chain) onAncestor(from protocols.NodeID, b *Block) {
-	f := &c.blockFetch
+	f := &c.blockFetcher
 	for _, ref := range [...]Ref{f.timerItem.ref, f.wantedItem.ref, c.expectedAncestor} {
 		if ref.View == b.View && f.isMissing(fetchItem{ref: ref}) && c.replica.WellFormed(b.Requests) &&
 			b.Ref(c.auth()) == ref {

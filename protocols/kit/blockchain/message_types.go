@@ -19,16 +19,16 @@ func (b *Block) Ref(h protocols.Hasher) Ref {
 
 // NewVote signs a vote without logging it, for attacks and tests. A [Rule] calls [Chain.Vote] instead.
 func NewVote(a protocols.Auth, kind Kind, ref Ref) *Vote {
-	return &Vote{Ref: ref, Signature: a.Sign(kind.Tag(), ref.subject(a)), kind: kind}
+	return &Vote{Ref: ref, Signature: a.Sign(kind.Tag(), ref.signedDigest(a)), kind: kind}
 }
 
-func (r Ref) subject(h protocols.Hasher) protocols.Digest { return kit.Subject(h, r.ID, r.View) }
+func (r Ref) signedDigest(h protocols.Hasher) protocols.Digest { return kit.Subject(h, r.ID, r.View) }
 
 func (r Ref) round(phase uint8) (protocols.Round, protocols.Digest) {
 	return protocols.Round{View: r.View, Phase: phase}, r.ID
 }
 
-func (b *Block) dropRequest() { b.Requests = b.Requests[:max(len(b.Requests)-1, 0)] }
+func (b *Block) dropLastRequest() { b.Requests = b.Requests[:max(len(b.Requests)-1, 0)] }
 
 // Phase numbers within a view. The proposal has the first phase, then each kind of vote has its own phase, and fetching
 // has the last phase.
@@ -55,7 +55,7 @@ func (s *Spec) messageTypes() []protocols.MessageType {
 			func(m *fetchAncestors) (round, digest) { return m.Ref.round(phaseFetch) })),
 		kit.Bulk(kit.Message("ANCESTOR",
 			func(m *Block) (round, digest) { return Ref{m.View, m.Parent.ID}.round(phaseFetch) },
-			kit.Mutation("drop request", (*Block).dropRequest))),
+			kit.Mutation("drop request", (*Block).dropLastRequest))),
 		kit.Record[record]("vote record"),
 	}
 	for kind := range s.Votes {
@@ -71,7 +71,7 @@ func proposalType() protocols.MessageType {
 	mt := kit.WithBatch(kit.Once(kit.Message("PROPOSE", about,
 		kit.Mutation("view+1", func(m *Proposal) { m.Block.View++ }),
 		kit.Mutation("extend genesis", func(m *Proposal) { m.Block.Parent = Ref{} }),
-		kit.Mutation("drop request", func(m *Proposal) { m.Block.dropRequest() }),
+		kit.Mutation("drop request", func(m *Proposal) { m.Block.dropLastRequest() }),
 	)), func(m *Proposal) []protocols.Request { return m.Block.Requests })
 	mt.Questions = func(m protocols.WireMessage, _ int) []protocols.Question {
 		b := &m.(*Proposal).Block

@@ -17,18 +17,18 @@ type pacemaker struct {
 	//   - awaitedDelays is the next time that a rule waits for, or 0.
 	elapsedDelays, deadlineDelays, awaitedDelays int
 	viewTimer                                    *kit.Timer
-	// timeouts counts the views that have timed out at this replica since the last commit.
-	timeouts uint64
+	// timeoutsSinceCommit counts the views that have timed out at this replica since the last commit.
+	timeoutsSinceCommit uint64
 
-	// emptyTimer delays an empty block.
-	emptyTimer        *kit.Timer
-	emptyTimerExpired bool
+	// emptyBlockTimer delays an empty block.
+	emptyBlockTimer        *kit.Timer
+	emptyBlockTimerExpired bool
 }
 
 func (c *Chain) initPacemaker() {
 	c.fastSkip = kit.NewFastSkip(c.replica.Config)
 	c.viewTimer = c.replica.NewTimer(func() { c.elapsedDelays = c.deadlineDelays })
-	c.emptyTimer = c.replica.NewTimer(func() { c.emptyTimerExpired = true })
+	c.emptyBlockTimer = c.replica.NewTimer(func() { c.emptyBlockTimerExpired = true })
 }
 
 // Expired reports whether the current view has lasted at least multiple*D, where D is the assumed bound on the message
@@ -80,17 +80,17 @@ func (c *Chain) stallDoublings() uint64 { return max(c.stallLevel(c.view), 2) - 
 //   - Empty blocks have not led to a commit for many views.
 func (c *Chain) emptyBlockDue(parent *node) bool {
 	needed := c.spec.Chained || parent == c.root && c.replica.PeerWaiting()
-	if stalls := c.stallLevel(c.view); c.emptyTimerExpired || stalls == 1 || stalls == 0 && needed {
+	if stalls := c.stallLevel(c.view); c.emptyBlockTimerExpired || stalls == 1 || stalls == 0 && needed {
 		return true
 	}
-	c.emptyTimer.StartAdaptive(func() time.Duration { return c.replica.RoundTimeout(c.stallDoublings()) / 4 })
+	c.emptyBlockTimer.StartAdaptive(func() time.Duration { return c.replica.RoundTimeout(c.stallDoublings()) / 4 })
 	return false
 }
 
 func (c *Chain) resetTimers() {
 	c.viewTimer.Stop()
-	c.emptyTimer.Stop()
-	c.elapsedDelays, c.emptyTimerExpired = 0, false
+	c.emptyBlockTimer.Stop()
+	c.elapsedDelays, c.emptyBlockTimerExpired = 0, false
 }
 
 func (c *Chain) updateTimers() {
@@ -107,7 +107,7 @@ func (c *Chain) updateTimers() {
 // viewTimeout returns the duration of viewTimer. The duration doubles only after f+1 timeouts, since up to f timeouts
 // may be due to faulty leaders rather than a slow network.
 func (c *Chain) viewTimeout() time.Duration {
-	doublings := max(c.timeouts/uint64(c.replica.F+1), c.stallDoublings())
+	doublings := max(c.timeoutsSinceCommit/uint64(c.replica.F+1), c.stallDoublings())
 	return c.replica.RoundTimeout(doublings) / 2 * time.Duration(c.deadlineDelays-c.elapsedDelays)
 }
 
@@ -119,7 +119,7 @@ func (c *Chain) suspectLeader() {
 	case r.invalid:
 		c.replica.Suspect(leader, c.view, "invalid proposal")
 	case c.elapsedDelays > 0:
-		c.timeouts++
+		c.timeoutsSinceCommit++
 		c.replica.Suspect(leader, c.view, "the view has timed out")
 		if r.proposal == nil && !c.isLeader() {
 			c.fastSkip.Missed(leader)

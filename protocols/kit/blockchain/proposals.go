@@ -45,7 +45,7 @@ func (c *Chain) Propose(parent Ref) {
 // yet to arrive. This is common, because votes often overtake their block. [Chain.Height] returns 0 for such a block.
 func (c *Chain) awaitsBlockAbove(view uint64) bool {
 	for ref := range c.Certificates(0) {
-		if ref.View > view && c.firstMissing(ref) != (Ref{}) {
+		if ref.View > view && c.highestMissingBlock(ref) != (Ref{}) {
 			return true
 		}
 	}
@@ -55,7 +55,7 @@ func (c *Chain) awaitsBlockAbove(view uint64) bool {
 // inFlightFilter returns a predicate that is true for the requests in the given block and in its undecided ancestors.
 func (c *Chain) inFlightFilter(tip Ref) func(protocols.RequestKey) bool {
 	keys := make(map[protocols.RequestKey]bool)
-	for _, n := range c.path(tip) {
+	for _, n := range c.undecidedPath(tip) {
 		for i := range n.Requests {
 			keys[n.Requests[i].Key()] = true
 		}
@@ -77,7 +77,7 @@ func (c *Chain) Proposal() (block Ref, ok bool) {
 	}
 	if !r.verified {
 		if !c.replica.Authentic(n.Requests) {
-			r.invalid, c.changed = true, true
+			r.invalid, c.ruleHadEffect = true, true
 			return Ref{}, false
 		}
 		r.verified = true
@@ -88,7 +88,7 @@ func (c *Chain) Proposal() (block Ref, ok bool) {
 
 func (c *Chain) onProposal(from protocols.NodeID, m *Proposal) {
 	b := &m.Block
-	r := c.admit(from, b.View)
+	r := c.admitMessage(from, b.View)
 	if r == nil || from != c.leader(b.View) || b.View <= c.root.View || r.proposal != nil || r.invalid {
 		return
 	}
@@ -105,6 +105,6 @@ func (c *Chain) onProposal(from protocols.NodeID, m *Proposal) {
 	if r.invalid = !c.signedBy(from, vote); r.invalid {
 		return
 	}
-	r.proposal, c.certificateFetch.source = c.addBlock(vote.Ref, b), from
+	r.proposal, c.certificateFetcher.source = c.addBlock(vote.Ref, b), from
 	c.countVote(from, vote)
 }

@@ -12,12 +12,12 @@ import (
 // failure could lose every copy of a certified block.
 func (c *Chain) logVote(v *Vote) {
 	m := &record{View: c.view, Committed: c.committed, Votes: []loggedVote{{uint8(v.kind), v.Ref}}}
-	for _, n := range c.path(v.Ref) {
+	for _, n := range c.undecidedPath(v.Ref) {
 		if !n.logged && n.linked {
 			n.logged, m.Blocks = true, append(m.Blocks, *n.Block)
 		}
 	}
-	c.lazyRecords = 0
+	c.certificatesSinceVote = 0
 	c.replica.Persist(m, c.summaryRecord)
 }
 
@@ -26,7 +26,7 @@ func (c *Chain) logVote(v *Vote) {
 // never votes.
 func (c *Chain) logCertificate(m *certificate) {
 	r := &record{Certificates: []certificate{*m}}
-	if c.lazyRecords++; c.lazyRecords%viewWindow == 0 {
+	if c.certificatesSinceVote++; c.certificatesSinceVote%viewWindow == 0 {
 		c.replica.Persist(r, c.summaryRecord)
 	} else {
 		c.replica.PersistLazily(r)
@@ -57,8 +57,8 @@ func (c *Chain) summaryRecord() protocols.WireMessage {
 
 // Start restores the state of the previous incarnation.
 func (e engine) Start(log []protocols.Record) {
-	if e.err != nil {
-		e.reportError()
+	if e.misuseErr != nil {
+		e.reportMisuse()
 		return
 	}
 	for _, r := range log {
@@ -96,13 +96,13 @@ func (c *Chain) restore(m *record) {
 	}
 }
 
-// finishRecovery lets a replica that lost its disk vote again, once it has decided a block above view horizon+1. The
-// horizon is a view that some quorum had not passed when the disk was lost.
+// tryFinishRecovery lets a replica that lost its disk vote again, once it has decided a block above view horizon+1. The
+// horizon is a view that no member of some quorum had passed when the disk was lost.
 //
 // This is safe because every certificate has a correct signer in that quorum, so no view above the horizon had a
 // certificate. Entering a view requires a certificate for the view before. The lost votes are therefore for views up to
 // horizon+1, and the replica never votes below the committed view.
-func (c *Chain) finishRecovery() {
+func (c *Chain) tryFinishRecovery() {
 	if !c.replica.Recovering() {
 		return
 	}

@@ -60,7 +60,7 @@ func (c *Chain) lastStoredViews(first, last uint64) []*viewMessages {
 func (c *Chain) resendCertificates(to protocols.NodeID, first, last uint64) {
 	for _, r := range slices.Backward(c.lastStoredViews(first, last)) {
 		for _, m := range r.certificates() {
-			c.replica.Resend(to, m, r.view, binary.BigEndian.Uint64(m.Ref.ID[:])^uint64(m.size()*maxKinds+int(m.Kind)))
+			c.replica.Resend(to, m, r.view, binary.BigEndian.Uint64(m.Ref.ID[:])^uint64(m.signerCount()*maxKinds+int(m.Kind)))
 		}
 	}
 }

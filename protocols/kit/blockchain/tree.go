@@ -56,8 +56,8 @@ func (c *Chain) linkToParents(nodes []*node) {
 	}
 }
 
-// path returns a block and its undecided ancestors, the highest first, as far as they are present.
-func (c *Chain) path(ref Ref) (path []*node) {
+// undecidedPath returns a block and its undecided ancestors, the highest first, as far as they are present.
+func (c *Chain) undecidedPath(ref Ref) (path []*node) {
 	for n := c.blocks[ref]; n != nil; n = c.blocks[n.Parent] {
 		path = append(path, n)
 	}
@@ -114,7 +114,7 @@ func (c *Chain) coveredByCertificate(block Ref) bool {
 	at, _ := c.findViewIndex(block.View)
 	for _, r := range c.storedViews[at:] {
 		for _, m := range r.certificates() {
-			if m.Ref == block || slices.ContainsFunc(c.path(m.Ref), func(n *node) bool { return n.Parent == block }) {
+			if m.Ref == block || slices.ContainsFunc(c.undecidedPath(m.Ref), func(n *node) bool { return n.Parent == block }) {
 				return true
 			}
 		}
@@ -124,7 +124,7 @@ func (c *Chain) coveredByCertificate(block Ref) bool {
 
 func (c *Chain) setCommitted(block Ref) {
 	if block.View > c.committed.View {
-		c.committed, c.timeouts, c.changed = block, 0, true
+		c.committed, c.timeoutsSinceCommit, c.ruleHadEffect = block, 0, true
 	}
 	if c.view <= block.View {
 		c.view = block.View + 1
@@ -134,7 +134,7 @@ func (c *Chain) setCommitted(block Ref) {
 }
 
 func (c *Chain) pruneViews() {
-	at, _ := c.findViewIndex(c.firstView())
+	at, _ := c.findViewIndex(c.lowestStoredView())
 	c.storedViews = slices.Delete(c.storedViews, 0, at)
 }
 
@@ -143,7 +143,7 @@ func (c *Chain) decide() {
 	if n := c.blocks[c.committed]; n == nil || !n.linked {
 		return
 	}
-	for _, n := range slices.Backward(c.path(c.committed)) {
+	for _, n := range slices.Backward(c.undecidedPath(c.committed)) {
 		c.root = n
 		c.replica.Decide(n.View, n.ref.ID, n.Requests, n.Block)
 	}

@@ -62,7 +62,7 @@ func (c *Chain) viewMessages(view uint64) *viewMessages {
 func (c *Chain) openViewMessages(view uint64) *viewMessages {
 	at, ok := c.findViewIndex(view)
 	if !ok {
-		if view < c.firstView() || len(c.storedViews) >= maxStoredViews {
+		if view < c.lowestStoredView() || len(c.storedViews) >= maxStoredViews {
 			return nil
 		}
 		c.storedViews = slices.Insert(c.storedViews, at, &viewMessages{view: view, tallies: make([]tally, len(c.spec.Votes))})
@@ -70,16 +70,17 @@ func (c *Chain) openViewMessages(view uint64) *viewMessages {
 	return c.storedViews[at]
 }
 
-// firstView returns the lowest view whose messages are stored. It can be below the committed view, because proposals of
-// committed blocks may still be in transit.
-func (c *Chain) firstView() uint64 {
+// lowestStoredView returns the lowest view whose messages are stored. It can be below the committed view, because
+// proposals of committed blocks may still be in transit.
+func (c *Chain) lowestStoredView() uint64 {
 	return max(c.root.View, max(c.committed.View, viewWindow+1)-viewWindow)
 }
 
-// admit is called when a message of the given view arrives from a peer. It records that the peer takes part in that
-// view, and returns the store in which to keep the message. It returns nil if the view is too far ahead of the current
-// view, or if the view has no store and none may be created: the view is too far behind, or maxStoredViews is reached.
-func (c *Chain) admit(from protocols.NodeID, view uint64) *viewMessages {
+// admitMessage is called when a message of the given view arrives from a peer. It records that the peer takes part in
+// that view, and returns the store in which to keep the message. It returns nil if the view is too far ahead of the
+// current view, or if the view has no store and none may be created: the view is too far behind, or maxStoredViews is
+// reached.
+func (c *Chain) admitMessage(from protocols.NodeID, view uint64) *viewMessages {
 	c.peerViews[from] = max(c.peerViews[from], view)
 	c.fastSkip.Heard(from)
 	switch {
@@ -114,7 +115,7 @@ func (c *Chain) Enter(view uint64) {
 			"and enter the next view on its certificate", view, c.view, view-1)
 		return
 	}
-	c.view, c.changed = view, true
+	c.view, c.ruleHadEffect = view, true
 	c.resetTimers()
 	if leader := c.leader(view); !c.isLeader() && c.peerViews[leader] < view {
 		c.replica.Env().Send(leader, proofs[0])

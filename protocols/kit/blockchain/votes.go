@@ -24,7 +24,7 @@ type ballot struct {
 	id    protocols.Digest
 }
 
-func (m *certificate) size() (signers int) {
+func (m *certificate) signerCount() (signers int) {
 	for _, b := range m.Votes.Signers {
 		signers += bits.OnesCount8(b)
 	}
@@ -35,7 +35,7 @@ func (m *certificate) size() (signers int) {
 func (t *tally) certificateSize(id protocols.Digest) int {
 	for i := 0; t != nil && i < len(t.certificates); i++ {
 		if m := t.certificates[i]; m.Ref.ID == id {
-			return m.size()
+			return m.signerCount()
 		}
 	}
 	return 0
@@ -92,14 +92,14 @@ func (c *Chain) Vote(kind Kind, ref Ref) {
 }
 
 func (c *Chain) maySign(kind Kind, view uint64) bool {
-	return c.err == nil && !c.replica.Recovering() && view >= c.committed.View && !c.Voted(kind, view) &&
+	return c.misuseErr == nil && !c.replica.Recovering() && view >= c.committed.View && !c.Voted(kind, view) &&
 		c.openViewMessages(view) != nil
 }
 
 // castVote signs, logs and counts a vote of this replica.
 func (c *Chain) castVote(kind Kind, ref Ref) *Vote {
 	t := c.tally(kind, ref.View)
-	t.ownVote, c.changed = NewVote(c.auth(), kind, ref), true
+	t.ownVote, c.ruleHadEffect = NewVote(c.auth(), kind, ref), true
 	c.logVote(t.ownVote)
 	c.countVote(c.replica.Self, t.ownVote)
 	return t.ownVote
@@ -134,7 +134,7 @@ func (c *Chain) Count(kind Kind, ref Ref) int {
 }
 
 // Certificates yields each Ref for which the replica holds a certificate of the given kind, from the highest view down
-// to the view of [Chain.Committed]. Their blocks may not have arrived yet. The loop body may act on the Chain.
+// to the view of [Chain.Committed]. The certified blocks may not have arrived yet. The loop body may act on the Chain.
 func (c *Chain) Certificates(kind Kind) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
 		for at := len(c.storedViews); c.checkKindDeclared(kind) && at > 0 && c.storedViews[at-1].view >= c.committed.View; {
@@ -159,14 +159,14 @@ func (c *Chain) Require(kind Kind, ref Ref) bool {
 	if c.tally(kind, ref.View).certificateSize(ref.ID) > 0 {
 		return true
 	}
-	if f := &c.certificateFetch; f.wantedItem == (fetchItem{}) {
+	if f := &c.certificateFetcher; f.wantedItem == (fetchItem{}) {
 		f.wantedItem = fetchItem{kind, ref}
 	}
 	return false
 }
 
 func (c *Chain) onVote(from protocols.NodeID, m *Vote) {
-	r := c.admit(from, m.Ref.View)
+	r := c.admitMessage(from, m.Ref.View)
 	if r == nil || !c.isRelevant(m.kind, m.Ref) || r.tallies[m.kind].votes.Has(from) {
 		return
 	}
@@ -176,7 +176,7 @@ func (c *Chain) onVote(from protocols.NodeID, m *Vote) {
 }
 
 func (c *Chain) signedBy(voter protocols.NodeID, m *Vote) bool {
-	return c.replica.Verify(m.Tag(), voter, m.Ref.subject(c.auth()), m.Signature)
+	return c.replica.Verify(m.Tag(), voter, m.Ref.signedDigest(c.auth()), m.Signature)
 }
 
 // countVote adds a verified vote to the message store of the vote's view, which must exist. It builds a certificate
@@ -203,9 +203,9 @@ func (c *Chain) reachesNewThreshold(kind Kind, ref Ref, votes int) bool {
 
 func (c *Chain) onCertificate(from protocols.NodeID, m *certificate) {
 	kind := Kind(m.Kind)
-	if c.isRelevant(kind, m.Ref) && c.reachesNewThreshold(kind, m.Ref, m.size()) &&
-		c.replica.VerifyCertificate(kind.Tag(), m.Ref.subject(c.auth()), &m.Votes, m.size()) {
-		c.certificateFetch.source, c.blockFetch.source = from, from
+	if c.isRelevant(kind, m.Ref) && c.reachesNewThreshold(kind, m.Ref, m.signerCount()) &&
+		c.replica.VerifyCertificate(kind.Tag(), m.Ref.signedDigest(c.auth()), &m.Votes, m.signerCount()) {
+		c.certificateFetcher.source, c.blockFetcher.source = from, from
 		c.addCertificate(m)
 	}
 }

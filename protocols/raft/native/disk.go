@@ -28,11 +28,11 @@ type diskState struct {
 	dir          string
 	meta         *walfiles.Meta
 	snaps        raft.SnapshotStore
-	state        io.ReadCloser // the latest snapshot's state, or nil
+	snapshotData io.ReadCloser // the latest snapshot's state, or nil
 	hasRaftState bool          // a term, log entries or a snapshot are stored
 	self         raft.ServerID // the server that owns the directory, or "" if not recorded
 
-	position, truncated uint64 // the log position and the count of truncated entries: see log.go
+	position, truncatedEntries uint64 // the log position and the count of truncated entries: see log.go
 }
 
 func (d *diskState) logDir() string { return filepath.Join(d.dir, "log") }
@@ -48,8 +48,8 @@ func readDisk(dir string, logger hclog.Logger) (d *diskState, err error) {
 		return d, nil
 	}
 	defer func() {
-		if err != nil && d.state != nil {
-			err = errors.Join(err, d.state.Close())
+		if err != nil && d.snapshotData != nil {
+			err = errors.Join(err, d.snapshotData.Close())
 		}
 	}()
 	if err := os.MkdirAll(d.logDir(), 0o700); err != nil {
@@ -91,9 +91,9 @@ func (d *diskState) readPosition(last uint64) error {
 		return err
 	}
 	if len(b) == 8 {
-		d.truncated = binary.BigEndian.Uint64(b)
+		d.truncatedEntries = binary.BigEndian.Uint64(b)
 	}
-	d.position = d.truncated + last
+	d.position = d.truncatedEntries + last
 	recorded, err := walfiles.ReadLevel(filepath.Join(d.logDir(), positionFile))
 	if err == nil && recorded > d.position {
 		err = fmt.Errorf("%w: the log ends with entry %d, and %d durable entries are missing", types.ErrCorrupt, last, recorded-d.position)
@@ -128,7 +128,7 @@ func (d *diskState) readSnapshot() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	d.state = state
+	d.snapshotData = state
 	return meta.Index, nil
 }
 
@@ -142,7 +142,7 @@ type checksumStore struct {
 // checksumFile is stored next to the snapshot's metadata. Snapshots of older releases lack it.
 const checksumFile = "meta.sum"
 
-func (s checksumStore) sum(id string) (string, error) {
+func (s checksumStore) metadataChecksum(id string) (string, error) {
 	data, err := os.ReadFile(filepath.Join(s.dir, id, "meta.json"))
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:]), err
@@ -153,7 +153,7 @@ func (s checksumStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	want, err := os.ReadFile(filepath.Join(s.dir, id, checksumFile))
 	if err == nil {
 		var sum string
-		if sum, err = s.sum(id); err == nil && sum != string(want) {
+		if sum, err = s.metadataChecksum(id); err == nil && sum != string(want) {
 			err = fmt.Errorf("%w: the metadata of snapshot %s has a wrong checksum", types.ErrCorrupt, id)
 		}
 	}
@@ -185,7 +185,7 @@ func (s checksumStore) Create(version raft.SnapshotVersion, index, term uint64, 
 
 type checksumSink struct {
 	raft.SnapshotSink
-	s checksumStore
+	store checksumStore
 }
 
 // Close implements raft.SnapshotSink. A crash during Close leaves a snapshot without a checksum file.
@@ -193,9 +193,9 @@ func (k checksumSink) Close() error {
 	if err := k.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	sum, err := k.s.sum(k.ID())
+	sum, err := k.store.metadataChecksum(k.ID())
 	if err != nil {
 		return err
 	}
-	return disk.Replace(filepath.Join(k.s.dir, k.ID(), checksumFile), []byte(sum))
+	return disk.Replace(filepath.Join(k.store.dir, k.ID(), checksumFile), []byte(sum))
 }

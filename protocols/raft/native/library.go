@@ -22,9 +22,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/raft/native/internal/nosync"
 )
 
-// segmentSize is the size of a preallocated log segment, in bytes. snapshotsKept is the number of snapshots on disk.
+// segmentBytes is the size of a preallocated log segment, in bytes. snapshotsKept is the number of snapshots on disk.
 const (
-	segmentSize   = 8 << 20
+	segmentBytes  = 8 << 20
 	snapshotsKept = 2
 )
 
@@ -39,11 +39,11 @@ type library struct {
 	trans *transport
 	files []io.Closer
 
-	requests chan []byte // entries for the library; the capacity is the option "window"
-	joins    chan joinRequest
-	stop     chan struct{}
-	stopped  chan struct{} // closed once the library has stopped
-	running  sync.WaitGroup
+	entryQueue chan []byte // entries for the library; the capacity is the option "window"
+	joins      chan joinRequest
+	stop       chan struct{}
+	stopped    chan struct{} // closed once the library has stopped
+	goroutines sync.WaitGroup
 }
 
 type joinRequest struct {
@@ -75,7 +75,7 @@ func startLibrary(
 ) (lib *library, err error) {
 	o := c.Options
 	lib = &library{
-		host: host, self: serverID(c.Self, incarnation), requests: make(chan []byte, o.Int("window")), joins: make(chan joinRequest, c.N), stop: make(chan struct{}), stopped: make(chan struct{}),
+		host: host, self: serverID(c.Self, incarnation), entryQueue: make(chan []byte, o.Int("window")), joins: make(chan joinRequest, c.N), stop: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	defer func() {
 		if err != nil {
@@ -92,12 +92,12 @@ func startLibrary(
 		return lib, err
 	}
 	lib.trans = &transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streamLayer{host, address(c.Self)}, MaxPool: 3, MaxRPCsInFlight: o.Int("rpcs_in_flight"), Timeout: rpcTimeout, Logger: logger,
+		Stream: streamLayer{host, serverAddress(c.Self)}, MaxPool: 3, MaxRPCsInFlight: o.Int("rpcs_in_flight"), Timeout: rpcTimeout, Logger: logger,
 	})}
 	if !d.hasRaftState && incarnation == 0 {
 		var servers raft.Configuration
 		for i := range c.N {
-			servers.Servers = append(servers.Servers, raft.Server{ID: serverID(protocols.NodeID(i), 0), Address: address(protocols.NodeID(i))})
+			servers.Servers = append(servers.Servers, raft.Server{ID: serverID(protocols.NodeID(i), 0), Address: serverAddress(protocols.NodeID(i))})
 		}
 		if err := raft.BootstrapCluster(conf, logs, stable, snaps, lib.trans, servers); err != nil {
 			return lib, err
@@ -114,9 +114,9 @@ func startLibrary(
 		}
 		return false
 	}))
-	lib.running.Go(func() { lib.watchLeader(news) })
-	lib.running.Go(lib.propose)
-	lib.running.Go(lib.processJoins)
+	lib.goroutines.Go(func() { lib.watchLeader(news) })
+	lib.goroutines.Go(lib.proposeLoop)
+	lib.goroutines.Go(lib.processJoins)
 	return lib, nil
 }
 
@@ -134,7 +134,7 @@ func (lib *library) openStores(
 	if !lib.host.Sync() {
 		vfs = nosync.FS{VFS: vfs}
 	}
-	w, err := raftwal.Open(d.logDir(), raftwal.WithMetaStore(d.meta), raftwal.WithSegmentSize(segmentSize), raftwal.WithSegmentFiler(segment.NewFiler(d.logDir(), vfs)), raftwal.WithLogger(logger))
+	w, err := raftwal.Open(d.logDir(), raftwal.WithMetaStore(d.meta), raftwal.WithSegmentSize(segmentBytes), raftwal.WithSegmentFiler(segment.NewFiler(d.logDir(), vfs)), raftwal.WithLogger(logger))
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -158,7 +158,7 @@ func (lib *library) close() {
 	if lib.trans != nil {
 		err = errors.Join(err, lib.trans.Close())
 	}
-	lib.running.Wait()
+	lib.goroutines.Wait()
 	for _, f := range lib.files {
 		err = errors.Join(err, f.Close())
 	}
@@ -189,31 +189,31 @@ func (lib *library) watchLeader(news chan raft.Observation) {
 func (lib *library) leader() (id protocols.NodeID, leads bool, term uint64) {
 	leads, term, id = lib.raft.State() == raft.Leader, lib.raft.CurrentTerm(), protocols.Nobody
 	if _, s := lib.raft.LeaderWithID(); s != "" {
-		if r, _, ok := parseServer(s); ok {
+		if r, _, ok := parseServerID(s); ok {
 			id = r
 		}
 	}
 	return id, leads && id != protocols.Nobody, term
 }
 
-// submit queues an entry for the library without blocking, and reports whether it fitted. The queue has room for as
+// queueEntry queues an entry for the library without blocking, and reports whether it fitted. The queue has room for as
 // many entries as the option "window" allows, so it overflows only if entries from before a leader change are still
 // queued.
-func (lib *library) submit(body []byte) bool {
+func (lib *library) queueEntry(body []byte) bool {
 	select {
-	case lib.requests <- body:
+	case lib.entryQueue <- body:
 		return true
 	default:
 		return false
 	}
 }
 
-// propose passes queued entries to the library, which may block. It ignores the results: the lane is notified when
+// proposeLoop passes queued entries to the library, which may block. It ignores the results: the lane is notified when
 // entries are committed or the leader changes.
-func (lib *library) propose() {
+func (lib *library) proposeLoop() {
 	for {
 		select {
-		case body := <-lib.requests:
+		case body := <-lib.entryQueue:
 			lib.raft.Apply(body, 0)
 		case <-lib.stop:
 			return
@@ -255,7 +255,7 @@ func (lib *library) processJoins() {
 
 func (lib *library) replaceServer(j joinRequest) error {
 	for _, s := range lib.raft.GetConfiguration().Configuration().Servers {
-		id, incarnation, ok := parseServer(s.ID)
+		id, incarnation, ok := parseServerID(s.ID)
 		if !ok || id != j.id {
 			continue
 		}
@@ -266,7 +266,7 @@ func (lib *library) replaceServer(j joinRequest) error {
 			return err
 		}
 	}
-	return lib.raft.AddVoter(serverID(j.id, j.incarnation), address(j.id), 0, rpcTimeout).Error()
+	return lib.raft.AddVoter(serverID(j.id, j.incarnation), serverAddress(j.id), 0, rpcTimeout).Error()
 }
 
 // fsm implements the library's state machine interface by forwarding all calls to the replica's lane (event loop).
@@ -276,7 +276,7 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	m := &apply{logs, make(chan struct{})}
+	m := &applyRequest{logs, make(chan struct{})}
 	f.lib.host.Tell(m)
 	select {
 	case <-m.done:
@@ -298,7 +298,7 @@ type streamLayer struct {
 
 // Dial implements raft.StreamLayer.
 func (l streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	id, _, ok := parseServer(raft.ServerID(to) + ".0")
+	id, _, ok := parseServerID(raft.ServerID(to) + ".0")
 	if !ok {
 		return nil, fmt.Errorf("raft: %q is not a valid replica address", to)
 	}

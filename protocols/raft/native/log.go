@@ -44,14 +44,14 @@ type logStore struct {
 	host protocols.NativeHost
 
 	// The library appends in one goroutine and compacts in another. Both depend on the log's last index.
-	mu        sync.Mutex
-	truncated uint64
-	watermark *walfiles.Level // nil if nothing is synced
+	mu             sync.Mutex
+	truncatedCount uint64
+	watermark      *walfiles.Level // nil if nothing is synced
 }
 
 // newLogStore wraps a log and starts tracking its position. incarnation identifies the server that owns the log.
 func (d *diskState) newLogStore(w *raftwal.WAL, host protocols.NativeHost, incarnation uint64) (*logStore, error) {
-	e := &logStore{WAL: w, meta: d.meta, truncated: d.truncated, host: host}
+	e := &logStore{WAL: w, meta: d.meta, truncatedCount: d.truncatedEntries, host: host}
 	if host.Sync() {
 		watermark, err := walfiles.OpenLevel(filepath.Join(d.logDir(), positionFile))
 		if err != nil {
@@ -107,7 +107,7 @@ func (e *logStore) StoreLogs(logs []*raft.Log) error {
 	if err := e.WAL.StoreLogs(logs); err != nil {
 		return err
 	}
-	return e.recordPosition(e.truncated + logs[len(logs)-1].Index)
+	return e.recordPosition(e.truncatedCount + logs[len(logs)-1].Index)
 }
 
 // DeleteRange implements raft.LogStore. Entries deleted from the end count as truncated; entries deleted from the start
@@ -124,11 +124,11 @@ func (e *logStore) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if from = max(from, first); to >= last && from <= last {
-		givenUp := e.truncated + last - from + 1
+		givenUp := e.truncatedCount + last - from + 1
 		if err := e.meta.SetStable([]byte(keyTruncated), binary.BigEndian.AppendUint64(nil, givenUp)); err != nil {
 			return err
 		}
-		e.truncated = givenUp
+		e.truncatedCount = givenUp
 	}
 	return e.WAL.DeleteRange(from, to)
 }

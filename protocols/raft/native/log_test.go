@@ -169,6 +169,6 @@ func TestCompactionConcurrentWithAppends(t *testing.T) {
 	last, err := e.LastIndex()
 	require.NoError(t, err)
 	require.Zero(t, last, "nothing is left")
-	require.Positive(t, e.truncated)
+	require.Positive(t, e.truncatedCount)
 	require.NoError(t, e.Close())
 }

@@ -535,10 +535,10 @@ func TestSupportedHostsAndServerIDs(t *testing.T) {
 	require.NotZero(t, e.Hosts&protocols.Native)
 	require.Nil(t, protocols.NativeOf(nil))
 	for id, s := range map[protocols.NodeID]string{0: "0.0", 12: "12.7"} {
-		got, incarnation, ok := parseServer(serverID(id, map[protocols.NodeID]uint64{0: 0, 12: 7}[id]))
+		got, incarnation, ok := parseServerID(serverID(id, map[protocols.NodeID]uint64{0: 0, 12: 7}[id]))
 		require.True(t, ok)
 		require.Equal(t, s, fmt.Sprintf("%d.%d", got, incarnation))
 	}
-	_, _, ok := parseServer("x.1")
+	_, _, ok := parseServerID("x.1")
 	require.False(t, ok)
 }

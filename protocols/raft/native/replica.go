@@ -47,17 +47,17 @@ type Replica struct {
 	progress   probe.Progress
 	inFlight   map[protocols.RequestKey]struct{}
 
-	entry          []byte // the next entry for the library: concatenated encoded requests
-	entryRequests  int    // the number of requests in entry
-	batchMax       int    // the maximum number of requests in an entry
-	flushScheduled bool   // timerEntry is set
+	nextEntry         []byte // the next entry for the library: concatenated encoded requests
+	entryRequestCount int    // the number of requests in nextEntry
+	batchMax          int    // the maximum number of requests in an entry
+	flushScheduled    bool   // timerEntry is set
 
 	scratch protocols.Request // reused for decoding entries
 
 	// replayErr is set if log replay yields a different state root than before the restart. The replica then stops
 	// executing requests and taking snapshots.
-	replayErr         error
-	persistedRequests atomic.Uint64 // requests in the last snapshot that the library has stored
+	replayErr             error
+	persistedRequestCount atomic.Uint64 // requests in the last snapshot that the library has stored
 }
 
 const (
@@ -82,13 +82,13 @@ func serverID(id protocols.NodeID, incarnation uint64) raft.ServerID {
 	return raft.ServerID(fmt.Sprintf("%d.%d", id, incarnation))
 }
 
-// address returns the address under which the library reaches a replica.
-func address(id protocols.NodeID) raft.ServerAddress {
+// serverAddress returns the address under which the library reaches a replica.
+func serverAddress(id protocols.NodeID) raft.ServerAddress {
 	return raft.ServerAddress(strconv.Itoa(int(id)))
 }
 
-// parseServer is the inverse of serverID.
-func parseServer(s raft.ServerID) (id protocols.NodeID, incarnation uint64, ok bool) {
+// parseServerID is the inverse of serverID.
+func parseServerID(s raft.ServerID) (id protocols.NodeID, incarnation uint64, ok bool) {
 	number, rest, _ := strings.Cut(string(s), ".")
 	i, err := strconv.ParseInt(number, 10, 32)
 	incarnation, e := strconv.ParseUint(rest, 10, 64)
@@ -104,7 +104,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, false, 0)
 	x.exec.ReportState(x.cfg.OnStateChange)
 	x.exec.UseJournal(x.cfg.Journal)
-	lib, err := x.begin(boot)
+	lib, err := x.restoreAndStart(boot)
 	if u := (incompatibleError{}); errors.As(err, &u) {
 		env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: err.Error()})
 		return
@@ -119,24 +119,24 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	x.host.OnStop(lib.close)
 	x.refreshLeader()
-	x.join()
+	x.requestJoin()
 }
 
-// begin restores the state from disk and starts the library.
-func (x *Replica) begin(boot protocols.Boot) (*library, error) {
+// restoreAndStart restores the state from disk and starts the library.
+func (x *Replica) restoreAndStart(boot protocols.Boot) (*library, error) {
 	d, err := x.loadIdentity(boot)
 	if err != nil {
 		return nil, err
 	}
-	if d.state != nil {
-		err := x.restore(d.state)
-		if e := d.state.Close(); errors.As(err, new(*fs.PathError)) || e != nil {
+	if d.snapshotData != nil {
+		err := x.restore(d.snapshotData)
+		if e := d.snapshotData.Close(); errors.As(err, new(*fs.PathError)) || e != nil {
 			return nil, errors.Join(err, e)
 		}
 		if err != nil {
 			return nil, incompatibleError{fmt.Errorf("the latest snapshot is intact but cannot be restored: %w", err)}
 		}
-		d.state = nil
+		d.snapshotData = nil
 	}
 	return startLibrary(x.cfg, x.host, d, x.lossIncarnation)
 }
@@ -166,7 +166,7 @@ func (x *Replica) loadIdentity(boot protocols.Boot) (*diskState, error) {
 		return nil, err
 	}
 	begun := boot.Kind == protocols.Fresh
-	if id, incarnation, ok := parseServer(d.self); ok {
+	if id, incarnation, ok := parseServerID(d.self); ok {
 		if id != x.cfg.Self {
 			return nil, incompatibleError{fmt.Errorf("%s holds the persistent state of replica %d, but this is replica %d", d.dir, id, x.cfg.Self)}
 		}
@@ -194,11 +194,11 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		if e.From.IsReplica() && int(e.From) < x.cfg.N && x.isLeader {
 			x.lib.queueJoin(e.From, m.Life)
 		}
-	case *apply:
+	case *applyRequest:
 		x.onApply(m)
-	case *snapshot:
+	case *snapshotRequest:
 		x.onSnapshot(m)
-	case *restore:
+	case *restoreRequest:
 		err := x.restore(m.from)
 		if err == nil {
 			x.emitTransfer()
@@ -213,14 +213,14 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 func (x *Replica) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case timerJoin:
-		x.join()
+		x.requestJoin()
 	case timerEntry:
 		x.flushScheduled = false
 		x.propose()
 	}
 }
 
-// onRequest handles REQUEST from its client, or passed on by a replica.
+// onRequest handles a REQUEST that comes from its client or was forwarded by a replica.
 func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request) {
 	if !r.Client.IsClient() || len(r.Ident) != 0 || len(r.Op) > protocols.MaxOperation || from != r.Client && !from.IsReplica() {
 		return
@@ -240,7 +240,7 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request) {
 		if x.isLeader && x.pending.Len() == 0 && len(x.inFlight) < x.window {
 			x.addToEntry(r) // bypass the empty queue
 		} else if x.pending.Add(r, x.env.Now()) {
-			x.submit()
+			x.submitPending()
 		}
 	case from == r.Client:
 		x.env.Send(x.leader, r)
@@ -265,8 +265,8 @@ func (x *Replica) reply(k protocols.RequestKey, result []byte) {
 	x.env.Send(k.Client, &protocols.Reply{View: x.view, Client: k.Client, Timestamp: k.Timestamp, Replica: x.env.Self(), Result: result})
 }
 
-// submit hands waiting requests to the library, if this replica leads.
-func (x *Replica) submit() {
+// submitPending hands waiting requests to the library, if this replica leads.
+func (x *Replica) submitPending() {
 	for x.isLeader && x.pending.Len() > 0 && len(x.inFlight) < x.window {
 		r := x.pending.Oldest()
 		k := r.Key()
@@ -283,14 +283,14 @@ func (x *Replica) submit() {
 // request is not delayed.
 func (x *Replica) addToEntry(r *protocols.Request) {
 	body := protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Op: r.Op} // only these fields are replicated
-	entry, err := body.MarshalMsg(x.entry)
+	entry, err := body.MarshalMsg(x.nextEntry)
 	if err != nil {
 		return // cannot happen: the request was decoded from a message
 	}
 	x.inFlight[r.Key()] = struct{}{}
-	x.entry = entry
-	x.entryRequests++
-	if x.entryRequests >= x.batchMax || len(x.entry) >= fullEntryBytes {
+	x.nextEntry = entry
+	x.entryRequestCount++
+	if x.entryRequestCount >= x.batchMax || len(x.nextEntry) >= fullEntryBytes {
 		x.propose()
 	} else if !x.flushScheduled {
 		x.flushScheduled = true
@@ -301,13 +301,13 @@ func (x *Replica) addToEntry(r *protocols.Request) {
 // propose hands the entry to the library. If the queue is full or this replica no longer leads, the entry is dropped
 // and the clients retransmit.
 func (x *Replica) propose() {
-	if x.entryRequests == 0 {
+	if x.entryRequestCount == 0 {
 		return
 	}
-	if !x.isLeader || !x.lib.submit(x.entry) {
-		x.releaseInFlight(x.entry)
+	if !x.isLeader || !x.lib.queueEntry(x.nextEntry) {
+		x.releaseInFlight(x.nextEntry)
 	}
-	x.entry, x.entryRequests = make([]byte, 0, len(x.entry)+len(x.entry)/4), 0 // the library keeps the old buffer
+	x.nextEntry, x.entryRequestCount = make([]byte, 0, len(x.nextEntry)+len(x.nextEntry)/4), 0 // the library keeps the old buffer
 }
 
 // releaseInFlight removes the requests of a dropped entry from inFlight, so that their retransmissions are ordered.
@@ -322,19 +322,19 @@ func (x *Replica) releaseInFlight(entry []byte) {
 	}
 }
 
-// apply asks the replica to execute a batch of committed entries. The channel apply.done is closed after execution.
-type apply struct {
+// applyRequest asks the replica to execute a batch of committed entries. The channel done is closed after execution.
+type applyRequest struct {
 	logs []*raft.Log
 	done chan struct{}
 }
 
 // Tag implements protocols.Message.
-func (*apply) Tag() protocols.Tag { return tagApply }
+func (*applyRequest) Tag() protocols.Tag { return tagApply }
 
 // requestsPerStateRoot is the interval, in executed requests, at which the state root is reported to observers.
 const requestsPerStateRoot = 128
 
-func (x *Replica) onApply(m *apply) {
+func (x *Replica) onApply(m *applyRequest) {
 	defer close(m.done)
 	for _, l := range m.logs {
 		if l.Type != raft.LogCommand {
@@ -351,7 +351,7 @@ func (x *Replica) onApply(m *apply) {
 			x.execute(&x.scratch)
 		}
 	}
-	x.submit()
+	x.submitPending()
 }
 
 func (x *Replica) execute(r *protocols.Request) {
@@ -365,13 +365,13 @@ func (x *Replica) execute(r *protocols.Request) {
 		x.reply(k, res.Reply)
 	}
 	if !res.Duplicate && x.exec.Executed()%requestsPerStateRoot == 0 {
-		x.checkpoint()
+		x.verifyAndRecordRoot()
 	}
 }
 
-// checkpoint compares the state root with the root that an earlier incarnation recorded, and records the current root
-// for the next incarnation.
-func (x *Replica) checkpoint() {
+// verifyAndRecordRoot compares the state root with the root that an earlier incarnation recorded, and records the
+// current root for the next incarnation.
+func (x *Replica) verifyAndRecordRoot() {
 	index, root := x.exec.Executed(), x.exec.Application().Root()
 	if x.replayErr = divergence.CheckReplay(x.cfg.Journal, index, root); x.replayErr != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: x.replayErr.Error()})
@@ -422,7 +422,7 @@ func (x *Replica) refreshLeader() {
 		x.env.Emit(ev)
 	}
 	if leads {
-		x.submit()
+		x.submitPending()
 		return
 	}
 	x.pending.Each(func(r *protocols.Request) bool {
@@ -432,8 +432,8 @@ func (x *Replica) refreshLeader() {
 	})
 }
 
-// join sends JOIN periodically until this replica has been readmitted after a disk loss.
-func (x *Replica) join() {
+// requestJoin sends JOIN periodically until this replica has been readmitted after a disk loss.
+func (x *Replica) requestJoin() {
 	if x.lossIncarnation == 0 {
 		return
 	}

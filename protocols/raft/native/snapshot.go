@@ -19,13 +19,13 @@ import (
 // and uses the host's storage if the state is large. The lane then continues while the library copies the state into
 // the library's snapshot files. To restore a state, the lane streams it from those files while the library waits.
 
-// snapshot asks the replica to serialise its state. The channel snapshot.done receives an *fsmSnapshot or an error.
-type snapshot struct{ done chan any }
+// snapshotRequest asks the replica to serialise its state. The channel done receives an *fsmSnapshot or an error.
+type snapshotRequest struct{ done chan any }
 
 // Tag implements protocols.Message.
-func (*snapshot) Tag() protocols.Tag { return tagSnapshot }
+func (*snapshotRequest) Tag() protocols.Tag { return tagSnapshot }
 
-func (x *Replica) onSnapshot(m *snapshot) {
+func (x *Replica) onSnapshot(m *snapshotRequest) {
 	if j := x.cfg.Journal; j != nil {
 		// A snapshot lets the library discard the log. Take none until replay has reproduced the last recorded state
 		// root.
@@ -33,7 +33,7 @@ func (x *Replica) onSnapshot(m *snapshot) {
 			m.done <- raft.ErrNothingNewToSnapshot
 			return
 		}
-		j.Compacted(x.persistedRequests.Load())
+		j.Compacted(x.persistedRequestCount.Load())
 	}
 	digest, _ := x.exec.Digest()
 	s, err := x.exec.SnapshotTo(x.env, x.exec.Executed())
@@ -41,17 +41,17 @@ func (x *Replica) onSnapshot(m *snapshot) {
 		m.done <- err
 		return
 	}
-	m.done <- &fsmSnapshot{digest, s, x.exec.Executed(), &x.persistedRequests}
+	m.done <- &fsmSnapshot{digest, s, x.exec.Executed(), &x.persistedRequestCount}
 }
 
-// restore asks the lane to replace the state.
-type restore struct {
+// restoreRequest asks the lane to replace the state.
+type restoreRequest struct {
 	from io.ReadCloser
 	done chan error
 }
 
 // Tag implements protocols.Message.
-func (*restore) Tag() protocols.Tag { return tagRestore }
+func (*restoreRequest) Tag() protocols.Tag { return tagRestore }
 
 // restore loads the state from a snapshot. A *fs.PathError means that reading from the disk failed.
 func (x *Replica) restore(from io.ReadCloser) error {
@@ -77,9 +77,9 @@ func (x *Replica) restore(from io.ReadCloser) error {
 
 // snapshotReader is a protocols.State that can be read only once, sequentially.
 type snapshotReader struct {
-	from     io.Reader
-	at, size int64
-	err      error // the last read error
+	from         io.Reader
+	offset, size int64
+	err          error // the last read error
 }
 
 var _ protocols.State = (*snapshotReader)(nil)
@@ -108,11 +108,11 @@ func (s *snapshotReader) Size() int64 { return s.size }
 
 // ReadAt implements io.ReaderAt.
 func (s *snapshotReader) ReadAt(b []byte, at int64) (int, error) {
-	if at != s.at {
-		return 0, fmt.Errorf("raft: non-sequential snapshot read at byte %d; expected byte %d", at, s.at)
+	if at != s.offset {
+		return 0, fmt.Errorf("raft: non-sequential snapshot read at byte %d; expected byte %d", at, s.offset)
 	}
 	n, err := io.ReadFull(s.from, b)
-	s.at += int64(n)
+	s.offset += int64(n)
 	if err != nil {
 		s.err = err
 	}
@@ -129,10 +129,10 @@ func (*snapshotReader) Release() {}
 
 // fsmSnapshot is a state that the lane has serialised and the library has yet to store.
 type fsmSnapshot struct {
-	digest    protocols.Digest
-	state     *smr.State
-	index     uint64
-	persisted *atomic.Uint64 // set to fsmSnapshot.index once the state is stored
+	digest           protocols.Digest
+	state            *smr.State
+	executedRequests uint64
+	persistedCount   *atomic.Uint64 // set to fsmSnapshot.executedRequests once the state is stored
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -149,7 +149,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		return errors.Join(err, sink.Cancel())
 	}
 	if err = sink.Close(); err == nil {
-		s.persisted.Store(s.index)
+		s.persistedCount.Store(s.executedRequests)
 	}
 	return err
 }
@@ -159,7 +159,7 @@ func (s *fsmSnapshot) Release() { s.state.Release() }
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	m := &snapshot{make(chan any, 1)}
+	m := &snapshotRequest{make(chan any, 1)}
 	f.lib.host.Tell(m)
 	select {
 	case x := <-m.done:
@@ -174,7 +174,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM.
 func (f *fsm) Restore(from io.ReadCloser) error {
-	m := &restore{from, make(chan error, 1)}
+	m := &restoreRequest{from, make(chan error, 1)}
 	f.lib.host.Tell(m)
 	select {
 	case err := <-m.done:

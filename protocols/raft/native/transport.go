@@ -71,7 +71,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 		return nil, err
 	}
 	p := &pipeline{AppendPipeline: inner, answers: make(chan raft.AppendFuture), stop: make(chan struct{})}
-	go p.check(id)
+	go p.forwardCheckedResponses(id)
 	return p, nil
 }
 
@@ -84,7 +84,7 @@ type pipeline struct {
 	once    sync.Once
 }
 
-func (p *pipeline) check(id raft.ServerID) {
+func (p *pipeline) forwardCheckedResponses(id raft.ServerID) {
 	for {
 		select {
 		case f := <-p.AppendPipeline.Consumer():

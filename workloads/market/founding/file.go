@@ -124,7 +124,7 @@ func ClockSeed(seed [32]byte) [32]byte {
 	return [32]byte(h.Sum(nil))
 }
 
-// Read reads and validates a genesis file, and also checks the state root that the file states.
+// Read reads and validates a genesis file, and also checks the state root recorded in the file.
 func Read(path string) (*File, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

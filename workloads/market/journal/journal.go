@@ -12,8 +12,8 @@
 // and a follower does not execute them.
 //
 // A snapshot is taken when a follower requests the first chunk and there is no snapshot from which the retained
-// operations continue. The snapshot is dropped after [Patience] operations without a chunk request. Until then each
-// replica holds the state twice.
+// operations continue. The snapshot is dropped after [Patience] operations without a chunk request. While the snapshot
+// exists, each replica holds the state twice.
 package journal
 
 import (
@@ -34,8 +34,8 @@ import (
 const magic = "BFTMKT/log/v1"
 
 const (
-	// Kept is the maximum number of retained operations, and maxRetainedBytes their maximum total size. All of them fit
-	// into one reply.
+	// Kept is the maximum number of retained operations, and maxRetainedBytes their maximum total size. All retained
+	// operations fit into one reply.
 	Kept             = 4096
 	maxRetainedBytes = protocols.MaxOperation * 3 / 4
 	// maxChunkBytes is the maximum size of a snapshot chunk in a reply.
@@ -68,7 +68,7 @@ type record struct {
 // stateCopy is an immutable snapshot of the marketplace at one version.
 type stateCopy struct {
 	version, lastRequestVersion uint64 // the marketplace's version, and the Ledger's version at the last chunk request
-	root, sum                   protocols.Digest
+	root, dataHash              protocols.Digest
 	data                        []byte
 }
 
@@ -94,7 +94,7 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
 	}
 	entry := entryOf(l.DueCommittee(), op)
 	l.ops = append(l.ops, record{entry, l.historyDigest})
-	l.historyDigest = chainDigest(l.historyDigest, entry)
+	l.historyDigest = extendDigest(l.historyDigest, entry)
 	l.totalBytes += len(entry)
 	for l.visibleBytes += len(entry); l.visibleBytes > maxRetainedBytes ||
 		version+1-l.visibleBaseVersion > Kept; l.visibleBaseVersion++ {
@@ -122,7 +122,7 @@ func Split(entry []byte) (c *market.Committee, op []byte, err error) {
 	return nil, entry, nil
 }
 
-func chainDigest(sum protocols.Digest, op []byte) protocols.Digest {
+func extendDigest(sum protocols.Digest, op []byte) protocols.Digest {
 	return sha256.Sum256(append(sum[:], op...))
 }
 
@@ -184,7 +184,7 @@ func (l *Ledger) Root() protocols.Digest {
 	b = append(b, l.historyDigest[:]...)
 	if c := l.servedSnapshot; c != nil {
 		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, c.version), c.lastRequestVersion)
-		b = append(append(b, c.root[:]...), c.sum[:]...)
+		b = append(append(b, c.root[:]...), c.dataHash[:]...)
 	}
 	marketRoot := l.State.Root()
 	return sha256.Sum256(append(b, marketRoot[:]...))
@@ -238,14 +238,14 @@ func (l *Ledger) Restore(r io.Reader) error {
 	for range min(in.u32(), Kept+1) {
 		op := in.take(int64(min(in.u32(), maxRetainedBytes+1)))
 		n.ops = append(n.ops, record{op, n.historyDigest})
-		n.historyDigest, n.visibleBytes, n.totalBytes = chainDigest(n.historyDigest,
+		n.historyDigest, n.visibleBytes, n.totalBytes = extendDigest(n.historyDigest,
 			op), n.visibleBytes+len(op), n.totalBytes+len(op)
 	}
 	if flag := in.take(1); !in.failed && flag[0] == 1 {
 		c := &stateCopy{version: in.u64(), lastRequestVersion: in.u64()}
 		copy(c.root[:], in.take(int64(len(c.root))))
 		c.data = in.take(int64(min(in.u64(), 1<<40)))
-		c.sum = sha256.Sum256(c.data)
+		c.dataHash = sha256.Sum256(c.data)
 		n.servedSnapshot = c
 	}
 	if in.failed || len(n.ops) > Kept || n.visibleBytes > maxRetainedBytes {

@@ -99,19 +99,19 @@ func (l *Ledger) answer(q []byte) []byte {
 func (l *Ledger) copyState() *stateCopy {
 	var v view.Snapshot
 	if err := l.State.Snapshot(&v); err != nil {
-		return nil // a failed Restore has left the state, and thus this replica, unusable
+		return nil // the state is unusable after a failed Restore, and so is this replica
 	}
 	b := bytes.NewBuffer(make([]byte, 0, v.Size()))
 	_ = v.Encode(b) // writing to a buffer cannot fail
-	return &stateCopy{version: l.State.Version(), root: l.State.Root(), sum: sha256.Sum256(b.Bytes()), data: b.Bytes()}
+	return &stateCopy{version: l.State.Version(), root: l.State.Root(), dataHash: sha256.Sum256(b.Bytes()), data: b.Bytes()}
 }
 
-var errAnswer = errors.New("journal: the result is not a journal reply: the marketplace keeps no journal")
+var errNotJournalReply = errors.New("journal: the result is not a journal reply: the marketplace keeps no journal")
 
 // Decode decodes the result of a query.
 func Decode(result []byte) (a Answer, err error) {
 	if len(result) < 9 {
-		return a, errAnswer
+		return a, errNotJournalReply
 	}
 	a.Version = binary.BigEndian.Uint64(result[1:])
 	b := result[9:]
@@ -119,27 +119,27 @@ func Decode(result []byte) (a Answer, err error) {
 	case kindGone:
 		a.Gone = true
 		if len(b) > 0 {
-			return a, errAnswer
+			return a, errNotJournalReply
 		}
 		return a, nil
 	case kindAfter, kindPiece:
 	default:
-		return a, errAnswer
+		return a, errNotJournalReply
 	}
 	if len(b) < len(a.Root) {
-		return a, errAnswer
+		return a, errNotJournalReply
 	}
 	b = b[copy(a.Root[:], b):]
 	if result[0] == kindPiece {
 		if len(b) < 8 {
-			return a, errAnswer
+			return a, errNotJournalReply
 		}
 		a.Size, a.Data = binary.BigEndian.Uint64(b), b[8:]
 		return a, nil
 	}
 	for len(b) > 0 {
 		if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
-			return a, errAnswer
+			return a, errNotJournalReply
 		}
 		n := 4 + int(binary.BigEndian.Uint32(b))
 		a.Operations = append(a.Operations, b[4:n:n])

@@ -26,8 +26,8 @@
 //
 // and under version 2 of the rules:
 //
-//	keys       the winner reads the key it paid for, and replaces its own, which is lost
-//	owner      an owner sets a device's location, term and price, and reclaims it
+//	keys       an auction's winner reads the access key that it paid for, and replaces its lost account key
+//	owner      an owner sets a device's location, term and price, and reclaims the device
 //	bargain    a provider changes its price; late answers fail; related parties cannot give verdicts
 //
 // and under version 4, which has tier 2:
@@ -35,7 +35,7 @@
 //	AC11       tariffs of a charging station: steps, the driver's limit, a reservation that expires
 //	AC12       three pallets in a cold chain: too warm, cool enough, too late
 //	charging   a session with a price for time, which an offline station reports late
-//	energy     five neighbours trade a quarter of an hour, and one delivers too little
+//	energy     five neighbours trade energy for a 15-minute slot, and one delivers too little
 //	cover      30 minutes of insurance, with and without a reading over the limit
 //	firmware   tier 2 is enabled at a log position; firmware is installed and a feature sold
 //

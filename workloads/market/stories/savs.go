@@ -15,7 +15,7 @@ import (
 func (b *builder) addVotingStory() {
 	client := b.addAccount("client", 3900, withOrg(1)) // another 1,100 are locked in the service's budget
 	provider := b.addAccount("provider", 1000, withRoles(market.Provider), withOrg(2), func(a *market.GenesisAccount) { a.Rep = 9000 })
-	service := id16(0x77)
+	service := repeatedByteID(0x77)
 	scores := []uint32{0, 0, 12, 30, 30}
 	votes := []market.Verdict{market.Fail, market.Pass, market.Fail, market.Fail, market.Fail}
 	voters := make([]*market.Wallet, len(scores))
@@ -34,23 +34,23 @@ func (b *builder) addVotingStory() {
 
 	const bucket = 12
 	evidence := hashOf("evidence")
-	b.now = 1000 // the first epoch ends
+	b.nowMS = 1000 // the first epoch ends
 	for i, v := range voters {
 		seal := market.VoteSeal(service, 0, v.Account, votes[i], bucket, evidence, salt(v))
-		b.do(fmt.Sprintf("v%d commits", i+1), v, &market.VerdictCommit{Service: service, Seal: seal}, market.OK)
+		b.addTx(fmt.Sprintf("v%d commits", i+1), v, &market.VerdictCommit{Service: service, Seal: seal}, market.OK)
 	}
-	b.do("a stranger commits", client, &market.VerdictCommit{Service: service}, market.ErrNotInPanel)
-	b.now = 1700
+	b.addTx("a stranger commits", client, &market.VerdictCommit{Service: service}, market.ErrNotInPanel)
+	b.nowMS = 1700
 	for i, v := range voters {
-		b.do(fmt.Sprintf("v%d reveals %s", i+1, votes[i]), v,
+		b.addTx(fmt.Sprintf("v%d reveals %s", i+1, votes[i]), v,
 			&market.VerdictReveal{Service: service, Verdict: votes[i], QBucket: bucket, Evidence: evidence, Salt: salt(v)}, market.OK)
 	}
-	b.now = 1750
-	b.do("finalize", client, &market.VerdictFinalize{Service: service}, market.OK)
-	b.do("finalize again", client, &market.VerdictFinalize{Service: service}, market.ErrNotDue)
+	b.nowMS = 1750
+	b.addTx("finalize", client, &market.VerdictFinalize{Service: service}, market.OK)
+	b.addTx("finalize again", client, &market.VerdictFinalize{Service: service}, market.ErrNotDue)
 
 	b.expectBalances(client, 4900, provider, 1000)
-	b.treasury += 202
+	b.expectedTreasury += 202
 	b.checkAtEnd(func(s *market.State) error {
 		j, _ := s.Judgement(service, 0)
 		o, _ := s.Offer(service, provider.Account)
@@ -97,7 +97,7 @@ func buildSamplingStory(b *builder) {
 	client := b.addAccount("client", 0, withOrg(1))
 	provider := b.addAccount("provider", 0, withRoles(market.Provider), withOrg(2))
 	auditor := b.addAccount("auditor", 0, withRoles(market.Auditor), withOrg(3))
-	service := id16(0x11)
+	service := repeatedByteID(0x11)
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
 		ID: service, Client: client.Account, Provider: provider.Account, Price: 10, Q: 9000,
 		Post: market.ServicePost{PriceMax: 12, PanelFee: 1, EpochMS: 1000, Epochs: sampleEpochs, Mechanism: market.Sampling, SampleK: sampleSize},
@@ -105,23 +105,23 @@ func buildSamplingStory(b *builder) {
 	// A second service has no bad units.
 	honest := b.addAccount("honest client", 0, withOrg(1))
 	good := b.addAccount("honest provider", 0, withRoles(market.Provider), withOrg(4))
-	clean := id16(0x12)
+	clean := repeatedByteID(0x12)
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
 		ID: clean, Client: honest.Account, Provider: good.Account, Price: 10, Q: 9000,
 		Post: market.ServicePost{PriceMax: 12, PanelFee: 1, EpochMS: 1000, Epochs: cleanEpochs, Mechanism: market.Sampling, SampleK: sampleSize},
 	})
 	for e := range uint32(sampleEpochs) {
-		b.now = 1000 * (uint64(e) + 1)
+		b.nowMS = 1000 * (uint64(e) + 1)
 		if e < cleanEpochs {
-			b.do(fmt.Sprintf("report on clean epoch %d", e), auditor,
+			b.addTx(fmt.Sprintf("report on clean epoch %d", e), auditor,
 				&market.SampleReport{Service: clean, Epoch: e, K: sampleSize, Fails: countSampledBadUnits(clean, e, nil)}, market.OK)
 		}
 		if e == 0 {
-			b.do("one unit short", auditor, &market.SampleReport{Service: service, Epoch: e, K: sampleSize - 1}, market.ErrSampleSize)
-			b.do("not due", auditor, &market.SampleReport{Service: service, Epoch: 1, K: sampleSize}, market.ErrNotDue)
-			b.do("no auditor", client, &market.SampleReport{Service: service, Epoch: e, K: sampleSize}, market.ErrRole)
+			b.addTx("one unit short", auditor, &market.SampleReport{Service: service, Epoch: e, K: sampleSize - 1}, market.ErrSampleSize)
+			b.addTx("not due", auditor, &market.SampleReport{Service: service, Epoch: 1, K: sampleSize}, market.ErrNotDue)
+			b.addTx("no auditor", client, &market.SampleReport{Service: service, Epoch: e, K: sampleSize}, market.ErrRole)
 		}
-		b.do(fmt.Sprintf("report on epoch %d", e), auditor,
+		b.addTx(fmt.Sprintf("report on epoch %d", e), auditor,
 			&market.SampleReport{Service: service, Epoch: e, K: sampleSize, Fails: countSampledBadUnits(service, e, badUnits)}, market.OK)
 	}
 	const passed = sampleEpochs - expectedFailedEpochs
@@ -147,7 +147,7 @@ func buildAttestationStory(b *builder) {
 	provider := b.addAccount("provider", 0, withRoles(market.Provider), withOrg(2))
 	reporter := b.addAccount("reporter", 0, withOrg(3))
 	broker := b.addAccount("broker", 0, withRoles(market.TEEBroker), withOrg(4))
-	service, m1, m2 := id16(0x33), hashOf("m1"), hashOf("m2")
+	service, m1, m2 := repeatedByteID(0x33), hashOf("m1"), hashOf("m2")
 	const epochs = 6
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
 		ID: service, Client: client.Account, Provider: provider.Account, Price: 1000, Q: 9000,
@@ -168,22 +168,22 @@ func buildAttestationStory(b *builder) {
 	paid := func(amount uint64) {
 		b.checkNow(func(s *market.State) error { return checkBalance(s, provider, amount) })
 	}
-	b.now = 100
-	b.do("counter 1", reporter, report(0, 1, m1, broker.Seed), market.OK)
+	b.nowMS = 100
+	b.addTx("counter 1", reporter, report(0, 1, m1, broker.Seed), market.OK)
 	paid(1000)
-	b.do("the same report under a new nonce", reporter, report(0, 1, m1, broker.Seed), market.ErrCounterReplay)
-	b.now = 200
-	b.do("another build", reporter, report(1, 2, m2, broker.Seed), market.ErrMeasurement)
-	b.do("enclave not signed by the broker", reporter, report(1, 2, m1, forger), market.ErrAttestation)
+	b.addTx("the same report under a new nonce", reporter, report(0, 1, m1, broker.Seed), market.ErrCounterReplay)
+	b.nowMS = 200
+	b.addTx("another build", reporter, report(1, 2, m2, broker.Seed), market.ErrMeasurement)
+	b.addTx("enclave not signed by the broker", reporter, report(1, 2, m1, forger), market.ErrAttestation)
 	tampered := report(1, 2, m1, broker.Seed)
 	tampered.Counter = 3
-	b.do("counter changed after signing", reporter, tampered, market.ErrAttestation)
-	b.now = 499 // epoch 3 has awaited its verdict since time 400
-	b.do("broker still valid", reporter, report(3, 2, m1, broker.Seed), market.OK)
+	b.addTx("counter changed after signing", reporter, tampered, market.ErrAttestation)
+	b.nowMS = 499 // epoch 3 has awaited its verdict since time 400
+	b.addTx("broker still valid", reporter, report(3, 2, m1, broker.Seed), market.OK)
 	paid(2000)
-	b.now = 500
-	b.do("broker revoked", reporter, report(4, 3, m1, broker.Seed), market.ErrAttestation)
-	b.now = 700 // epochs without an attested verdict are settled as None
+	b.nowMS = 500
+	b.addTx("broker revoked", reporter, report(4, 3, m1, broker.Seed), market.ErrAttestation)
+	b.nowMS = 700 // epochs without an attested verdict are settled as None
 	b.expectBalances(client, 4*1005, provider, 2000, reporter, 10)
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Service(service)
@@ -197,7 +197,7 @@ func buildUptimeStory(b *builder) {
 	provider := b.addAccount("provider", 0, withRoles(market.Provider), withOrg(2))
 	auditor := b.addAccount("auditor", 0, withRoles(market.Auditor), withOrg(3))
 	friend := b.addAccount("friend", 0, withRoles(market.Auditor), withOrg(2))
-	service := id16(0x55)
+	service := repeatedByteID(0x55)
 	const total = 86_400_000
 	b.genesis.Services = append(b.genesis.Services, market.GenesisService{
 		ID: service, Client: client.Account, Provider: provider.Account, Price: 1000, Q: 9900,
@@ -207,13 +207,13 @@ func buildUptimeStory(b *builder) {
 	verdicts := []market.Verdict{market.Pass, market.Fail, market.Pass, market.Fail}
 	for e, up := range ups {
 		report := &market.UptimeReport{Service: service, Epoch: uint32(e), UpMS: up, TotalMS: total}
-		b.now = total * (uint64(e) + 1)
-		b.do("report of the provider's organisation", friend, report, market.ErrRole)
+		b.nowMS = total * (uint64(e) + 1)
+		b.addTx("report of the provider's organisation", friend, report, market.ErrRole)
 		if e > 0 {
 			overlap := &market.UptimeReport{Service: service, Epoch: uint32(e) - 1, UpMS: total, TotalMS: total}
-			b.do("report overlapping the previous window", auditor, overlap, market.ErrReportGap)
+			b.addTx("report overlapping the previous window", auditor, overlap, market.ErrReportGap)
 		}
-		b.do(fmt.Sprintf("%d of %d ms", up, total), auditor, report, market.OK)
+		b.addTx(fmt.Sprintf("%d of %d ms", up, total), auditor, report, market.OK)
 	}
 	b.expectBalances(client, 2000, provider, 2000)
 	b.checkAtEnd(func(s *market.State) error {
@@ -235,15 +235,15 @@ func buildProvidersStory(b *builder) {
 	for i := range p {
 		p[i] = b.addAccount(fmt.Sprintf("p%d", i+1), 0, withRoles(market.Provider), withOrg(uint32(2+i)), func(a *market.GenesisAccount) { a.FreeStake = 1000 })
 	}
-	b.do("service", client, &market.ServicePost{
+	b.addTx("service", client, &market.ServicePost{
 		PriceMax: 1000, EpochMS: 1000, Epochs: 4, Mechanism: market.Sampling, SampleK: 10, HystBps: 1000, Budget: 4000,
 	}, market.OK)
 	service := market.ServiceID(chainID, client.Account, client.Nonce)
 	offer := func(i int, price uint64) {
-		b.do(fmt.Sprintf("p%d offers it for %d", i+1, price), p[i], &market.ProviderOffer{Service: service, Price: price, Stake: 1000, Q: 9000, TTLEpochs: 9}, market.OK)
+		b.addTx(fmt.Sprintf("p%d offers it for %d", i+1, price), p[i], &market.ProviderOffer{Service: service, Price: price, Stake: 1000, Q: 9000, TTLEpochs: 9}, market.OK)
 	}
 	report := func(epoch uint32, fails uint16) {
-		b.do(fmt.Sprintf("%d bad units in epoch %d", fails, epoch), auditor, &market.SampleReport{Service: service, Epoch: epoch, K: 10, Fails: fails}, market.OK)
+		b.addTx(fmt.Sprintf("%d bad units in epoch %d", fails, epoch), auditor, &market.SampleReport{Service: service, Epoch: epoch, K: 10, Fails: fails}, market.OK)
 	}
 	serves := func(i int) {
 		b.checkNow(func(s *market.State) error {
@@ -253,23 +253,23 @@ func buildProvidersStory(b *builder) {
 	}
 	offer(0, 500)
 	offer(1, 600)
-	b.now = 1000
+	b.nowMS = 1000
 	serves(0)
-	b.now = 2000
+	b.nowMS = 2000
 	report(0, 3)
 	serves(1)
-	b.now = 3000
+	b.nowMS = 3000
 	report(1, 0)
 	offer(2, 300)
 	serves(1)
-	b.now = 4000
+	b.nowMS = 4000
 	report(2, 0)
 	serves(2)
-	b.now = 5000
+	b.nowMS = 5000
 	report(3, 0)
 	// The treasury receives the 200 slashed from p1, and pays a tenth of its balance for each passed epoch.
 	b.expectBalances(client, 3500, p[0], 0, p[1], 600+20+600+18, p[2], 300+16)
-	b.treasury += 200 - 20 - 18 - 16
+	b.expectedTreasury += 200 - 20 - 18 - 16
 	b.checkAtEnd(func(s *market.State) error {
 		v, _ := s.Service(service)
 		o, _ := s.Offer(service, p[0].Account)

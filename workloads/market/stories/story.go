@@ -99,7 +99,7 @@ func All(scheme protocols.AppScheme) ([]Story, error) {
 		{"cover", buildInsuranceStory},
 		{"firmware", buildFirmwareStory},
 	} {
-		st, err := compose(scheme, write.name, write.fn)
+		st, err := buildStory(scheme, write.name, write.fn)
 		if err != nil {
 			return nil, err
 		}
@@ -124,18 +124,18 @@ func Named(scheme protocols.AppScheme, name string) (Story, error) {
 	return Story{}, fmt.Errorf("no story %q%s; known are %s", name, protocols.Suggest(name, names), strings.Join(names, ", "))
 }
 
-// builder assembles a story. Each part of the story sets the field "now" and adds transactions. Ticks are inserted at
-// the end, after sorting by time, so that several parts can share a builder.
+// builder assembles a story. Each part of the story sets the field nowMS and adds transactions. The method build later
+// sorts these by time and inserts the ticks, so that several parts can share a builder.
 type builder struct {
-	scheme      protocols.AppScheme
-	genesis     market.Genesis
-	now         uint64
-	steps       []timedStep
-	checks      []func(*market.State) error
-	treasury    uint64 // expected final balance of the treasury, summed over the story's parts
-	fees        uint64
-	nextAccount uint64 // handle of the next account
-	err         error
+	scheme           protocols.AppScheme
+	genesis          market.Genesis
+	nowMS            uint64
+	steps            []timedStep
+	finalChecks      []func(*market.State) error
+	expectedTreasury uint64 // expected final balance of the treasury, summed over the story's parts
+	expectedFees     uint64
+	nextAccount      uint64 // handle of the next account
+	err              error
 }
 
 type timedStep struct {
@@ -144,15 +144,15 @@ type timedStep struct {
 }
 
 const (
-	chainID  = 7
-	replicas = 4
-	faults   = 1
+	chainID      = 7
+	replicaCount = 4
+	maxFaults    = 1
 )
 
 // seed derives a private key from a name.
 func seed(name string) [32]byte { return sha256.Sum256([]byte("story/" + name)) }
 
-func id16(b byte) (id market.ID) {
+func repeatedByteID(b byte) (id market.ID) {
 	for i := range id {
 		id[i] = b
 	}
@@ -161,10 +161,10 @@ func id16(b byte) (id market.ID) {
 
 func hashOf(name string) market.Hash { return sha256.Sum256([]byte(name)) }
 
-func compose(scheme protocols.AppScheme, name string, write func(*builder)) (Story, error) {
+func buildStory(scheme protocols.AppScheme, name string, write func(*builder)) (Story, error) {
 	b := &builder{scheme: scheme, nextAccount: 1001}
-	b.genesis = market.Genesis{Chain: chainID, F: faults, AdminQuorum: 1, FirstAccount: 100_000}
-	for r := range uint64(replicas) {
+	b.genesis = market.Genesis{Chain: chainID, F: maxFaults, AdminQuorum: 1, FirstAccount: 100_000}
+	for r := range uint64(replicaCount) {
 		b.genesis.Replicas = append(b.genesis.Replicas, r+1)
 		b.genesis.Accounts = append(b.genesis.Accounts, market.GenesisAccount{ID: r + 1, Key: scheme.Public(replicaSeed(r))})
 	}
@@ -182,8 +182,8 @@ func replicaSeed(r uint64) [32]byte { return seed(fmt.Sprintf("replica-%d", r)) 
 // build sorts the steps by time and inserts the ticks.
 func (b *builder) build(name string) (Story, error) {
 	genesis := b.genesis
-	checks := append(slices.Clone(b.checks), func(s *market.State) error {
-		return errors.Join(checkEqual("KITTY", s.Pot(market.Kitty), b.treasury), checkEqual("FEES", s.Pot(market.Fees), b.fees))
+	checks := append(slices.Clone(b.finalChecks), func(s *market.State) error {
+		return errors.Join(checkEqual("KITTY", s.Pot(market.Kitty), b.expectedTreasury), checkEqual("FEES", s.Pot(market.Fees), b.expectedFees))
 	})
 	st := Story{Name: name, Genesis: &genesis, Check: func(s *market.State) error {
 		for _, check := range checks {
@@ -207,8 +207,8 @@ func (b *builder) build(name string) (Story, error) {
 		if l.at > now {
 			now = l.at
 			tick++
-			reports := make([]market.ClockReport, 0, 2*faults+1)
-			for r := range uint64(2*faults + 1) {
+			reports := make([]market.ClockReport, 0, 2*maxFaults+1)
+			for r := range uint64(2*maxFaults + 1) {
 				reports = append(reports, market.SignClock(b.scheme, replicaSeed(r), chainID, uint16(r), tick, now))
 			}
 			op, err := market.NewClockTick(chainID, tick, reports)
@@ -258,8 +258,8 @@ func withOrg(o uint32) func(*market.GenesisAccount) {
 	return func(a *market.GenesisAccount) { a.Org = o }
 }
 
-// do adds a transaction at the current time and returns its wire form.
-func (b *builder) do(comment string, w *market.Wallet, p market.Payload, want market.Code, co ...market.Signer) []byte {
+// addTx adds a transaction at the current time and returns its wire form.
+func (b *builder) addTx(comment string, w *market.Wallet, p market.Payload, want market.Code, co ...market.Signer) []byte {
 	op, err := w.Tx(p, co...)
 	if err != nil {
 		b.err = errors.Join(b.err, err)
@@ -273,20 +273,22 @@ func (b *builder) do(comment string, w *market.Wallet, p market.Payload, want ma
 }
 
 func (b *builder) addRawTx(comment string, op []byte, want market.Code) {
-	b.steps = append(b.steps, timedStep{b.now, Step{Tx: op, Want: want, Comment: comment}})
+	b.steps = append(b.steps, timedStep{b.nowMS, Step{Tx: op, Want: want, Comment: comment}})
 }
 
-// read adds an ordered read.
-func (b *builder) read(comment string, query []byte, answer func([]byte) error) {
-	b.steps = append(b.steps, timedStep{b.now, Step{Tx: market.NewRead(query), Comment: comment, Answer: answer}})
+// addRead adds an ordered read.
+func (b *builder) addRead(comment string, query []byte, answer func([]byte) error) {
+	b.steps = append(b.steps, timedStep{b.nowMS, Step{Tx: market.NewRead(query), Comment: comment, Answer: answer}})
 }
 
 // checkNow adds a state check at this point of the story.
 func (b *builder) checkNow(check func(*market.State) error) {
-	b.steps = append(b.steps, timedStep{b.now, Step{After: check}})
+	b.steps = append(b.steps, timedStep{b.nowMS, Step{After: check}})
 }
 
-func (b *builder) checkAtEnd(check func(*market.State) error) { b.checks = append(b.checks, check) }
+func (b *builder) checkAtEnd(check func(*market.State) error) {
+	b.finalChecks = append(b.finalChecks, check)
+}
 
 // checkEqual returns an error if the two values differ. The argument "what" is the value's name in the error message.
 func checkEqual[T comparable](what string, got, expected T) error {

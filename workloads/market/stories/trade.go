@@ -16,8 +16,8 @@ import (
 func buildRegistrationStory(b *builder) {
 	oem1 := b.addAccount("oem-1", 0, withRoles(market.OEM))
 	oem2 := b.addAccount("oem-2", 0, withRoles(market.OEM))
-	model := id16(0x4D)
-	b.do("model M of class 7", oem1, &market.ModelPut{Model: model, Class: 7}, market.OK)
+	model := repeatedByteID(0x4D)
+	b.addTx("model M of class 7", oem1, &market.ModelPut{Model: model, Class: 7}, market.OK)
 
 	prices := []uint64{500, 600, 900, 700, 800, 650}
 	owners := make([]*market.Wallet, 6)
@@ -28,7 +28,7 @@ func buildRegistrationStory(b *builder) {
 		if withKey {
 			co = append(co, market.Signer{Role: market.RoleDevice, Seed: seed(name)})
 		}
-		b.do(comment, oem, &market.DeviceRegister{DeviceKey: key, Model: model, Attrs: []market.Attr{{Key: 1, Value: attr}}}, want, co...)
+		b.addTx(comment, oem, &market.DeviceRegister{DeviceKey: key, Model: model, Attrs: []market.Attr{{Key: 1, Value: attr}}}, want, co...)
 		return market.DeviceID(key)
 	}
 	for i := range owners {
@@ -36,7 +36,7 @@ func buildRegistrationStory(b *builder) {
 		ids[i] = register(fmt.Sprintf("d%d", i+1), oem1, owners[i], fmt.Sprintf("d%d", i+1), uint32(10*(i+1)), market.OK, true)
 	}
 	for i := range 5 {
-		b.do(fmt.Sprintf("d%d checks in", i+1), owners[i], &market.DeviceCheckIn{Device: ids[i], MinPrice: prices[i]}, market.OK)
+		b.addTx(fmt.Sprintf("d%d checks in", i+1), owners[i], &market.DeviceCheckIn{Device: ids[i], MinPrice: prices[i]}, market.OK)
 	}
 	register("d7 signed by another OEM", oem2, owners[0], "d7", 70, market.ErrOEMMismatch, true)
 	register("d7 without the device's signature", oem1, owners[0], "d7", 70, market.ErrCoSignature, false)
@@ -44,12 +44,12 @@ func buildRegistrationStory(b *builder) {
 
 	filter := &market.DeviceFilter{Class: 7, Attrs: []market.AttrRange{{Key: 1, Min: 20, Max: 60}}, MaxPrice: 800, CheckedIn: true}
 	sees := func(expected ...market.ID) {
-		b.read("query", market.NewQuery(market.QueryDevices, filter), deviceListChecker(expected...))
+		b.addRead("query", market.NewQuery(market.QueryDevices, filter), deviceListChecker(expected...))
 	}
 	sees(ids[1], ids[3], ids[4])
-	b.do("auction on d6, which is not checked in", owners[0],
+	b.addTx("auction on d6, which is not checked in", owners[0],
 		&market.AuctionOpen{Device: ids[5], Kind: market.FirstPrice, Mode: market.Full, Reserve: 650, CommitUntil: 100, RevealUntil: 200}, market.ErrNotCheckedIn)
-	b.do("d2 checks out", owners[1], &market.DeviceCheckOut{Device: ids[1]}, market.OK)
+	b.addTx("d2 checks out", owners[1], &market.DeviceCheckOut{Device: ids[1]}, market.OK)
 	sees(ids[3], ids[4])
 	b.checkAtEnd(func(s *market.State) error {
 		chain := s.OwnerChain(ids[0])
@@ -89,19 +89,19 @@ const monthMS = 2_592_000_000
 // openAuction opens an auction and returns its id.
 func (b *builder) openAuction(owner *market.Wallet, p *market.AuctionOpen) market.ID {
 	p.Term = monthMS
-	b.do("auction opens", owner, p, market.OK)
+	b.addTx("auction opens", owner, p, market.OK)
 	return market.AuctionID(chainID, p.Device, owner.Account, owner.Nonce)
 }
 
 func salt(w *market.Wallet) market.Hash { return hashOf(fmt.Sprintf("salt-%d", w.Account)) }
 
-func (b *builder) commit(a market.ID, w *market.Wallet, amount, lock uint64, want market.Code) {
-	b.do(fmt.Sprintf("%d commits", w.Account), w,
+func (b *builder) commitBid(a market.ID, w *market.Wallet, amount, lock uint64, want market.Code) {
+	b.addTx(fmt.Sprintf("%d commits", w.Account), w,
 		&market.BidCommit{Auction: a, Commitment: market.BidCommitment(chainID, a, w.Account, amount, salt(w)), Lock: lock}, want)
 }
 
-func (b *builder) reveal(a market.ID, w *market.Wallet, amount uint64, want market.Code) {
-	b.do(fmt.Sprintf("%d reveals %d", w.Account, amount), w, &market.BidReveal{Auction: a, Amount: amount, Salt: salt(w)}, want)
+func (b *builder) revealBid(a market.ID, w *market.Wallet, amount uint64, want market.Code) {
+	b.addTx(fmt.Sprintf("%d reveals %d", w.Account, amount), w, &market.BidReveal{Auction: a, Amount: amount, Salt: salt(w)}, want)
 }
 
 // phaseChecker returns a check that auction a is in phase p.
@@ -116,31 +116,31 @@ func (b *builder) addFirstPriceStory() {
 	c3, c4 := b.addAccount("ac2-c3", 10_000), b.addAccount("ac2-c4", 10_000)
 	dev := b.addDevice("ac2-device", own)
 
-	b.now = 0
+	b.nowMS = 0
 	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 2000, CommitUntil: 100, RevealUntil: 200})
-	b.commit(a, c1, 4000, 6000, market.OK)
-	b.commit(a, c2, 5500, 6000, market.OK)
-	b.commit(a, c3, 5000, 5000, market.OK)
-	b.commit(a, c4, 2500, 3000, market.OK)
-	b.commit(a, c1, 4100, 5000, market.ErrDuplicateBid)
-	b.now = 100
-	b.commit(a, own, 4000, 6000, market.ErrPhase)
-	b.reveal(a, c1, 4000, market.OK)
-	b.reveal(a, c2, 5500, market.OK)
-	b.reveal(a, c3, 5001, market.ErrEscrow)
-	b.reveal(a, c3, 5000, market.OK)
-	b.now = 200
+	b.commitBid(a, c1, 4000, 6000, market.OK)
+	b.commitBid(a, c2, 5500, 6000, market.OK)
+	b.commitBid(a, c3, 5000, 5000, market.OK)
+	b.commitBid(a, c4, 2500, 3000, market.OK)
+	b.commitBid(a, c1, 4100, 5000, market.ErrDuplicateBid)
+	b.nowMS = 100
+	b.commitBid(a, own, 4000, 6000, market.ErrPhase)
+	b.revealBid(a, c1, 4000, market.OK)
+	b.revealBid(a, c2, 5500, market.OK)
+	b.revealBid(a, c3, 5001, market.ErrEscrow)
+	b.revealBid(a, c3, 5000, market.OK)
+	b.nowMS = 200
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
 		return errors.Join(checkEqual("winner", v.Winner, c2.Account), checkEqual("price", v.Price, 5500), checkEqual("award escrow", v.Escrow, 5500),
 			checkBalance(s, c1, 10_000), checkBalance(s, c2, 4500), checkBalance(s, c3, 10_000), checkBalance(s, c4,
 				9700))
 	})
-	b.do("second close; the tick was the first", c1, &market.AuctionClose{Auction: a}, market.ErrPhase)
-	b.now = 210
-	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
+	b.addTx("second close; the tick was the first", c1, &market.AuctionClose{Auction: a}, market.ErrPhase)
+	b.nowMS = 210
+	b.addTx("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
 	b.expectBalances(own, 5500, c1, 10_000, c2, 4500, c3, 10_000, c4, 9700)
-	b.treasury += 300
+	b.expectedTreasury += 300
 	b.checkAtEnd(func(s *market.State) error {
 		g, _ := s.Grant(dev, c2.Account)
 		return errors.Join(checkEqual("grant start", g.Start, 210), checkEqual("grant end", g.End, 2_592_000_210), phaseChecker(a, market.PhaseDelivered)(s))
@@ -155,26 +155,26 @@ func buildSecondPriceStory(b *builder) {
 	c1, c2, c3 := b.addAccount("c1", 10_000), b.addAccount("c2", 10_000), b.addAccount("c3", 10_000)
 	dev := b.addDevice("device", own)
 	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.SecondPrice, Mode: market.Full, Reserve: 2000, CommitUntil: 100, RevealUntil: 200})
-	b.commit(a, c1, 4000, 6000, market.OK)
-	b.commit(a, c2, 5500, 6000, market.OK)
-	b.commit(a, c3, 5000, 5000, market.OK)
-	b.now = 100
-	b.reveal(a, c1, 4000, market.OK)
-	b.reveal(a, c2, 5500, market.OK)
-	b.reveal(a, c3, 5000, market.OK)
-	b.now = 200
+	b.commitBid(a, c1, 4000, 6000, market.OK)
+	b.commitBid(a, c2, 5500, 6000, market.OK)
+	b.commitBid(a, c3, 5000, 5000, market.OK)
+	b.nowMS = 100
+	b.revealBid(a, c1, 4000, market.OK)
+	b.revealBid(a, c2, 5500, market.OK)
+	b.revealBid(a, c3, 5000, market.OK)
+	b.nowMS = 200
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
 		return errors.Join(checkEqual("winner", v.Winner, c2.Account), checkEqual("price", v.Price, 5000))
 	})
-	b.now = 210
-	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
+	b.nowMS = 210
+	b.addTx("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
 	b.checkNow(func(s *market.State) error { return checkEqual("FEES", s.Pot(market.Fees), 100) })
-	b.now = 60_000
+	b.nowMS = 60_000
 	b.checkNow(func(s *market.State) error { return checkEqual("FEES after the epoch", s.Pot(market.Fees), 0) })
 	b.expectBalances(own, 4900, c1, 10_000, c2, 5000, c3, 10_000)
 	b.checkAtEnd(func(s *market.State) error {
-		for r := range uint64(replicas) {
+		for r := range uint64(replicaCount) {
 			if err := checkBalance(s, &market.Wallet{Account: r + 1}, 25); err != nil {
 				return err
 			}
@@ -189,14 +189,14 @@ func buildKeyWithheldStory(b *builder) {
 	own, c1 := b.addAccount("own", 0), b.addAccount("c1", 10_000)
 	dev := b.addDevice("device", own)
 	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
-	b.commit(a, c1, 4000, 4000, market.OK)
-	b.now = 100
-	b.reveal(a, c1, 4000, market.OK)
-	b.now = 200
+	b.commitBid(a, c1, 4000, 4000, market.OK)
+	b.nowMS = 100
+	b.revealBid(a, c1, 4000, market.OK)
+	b.nowMS = 200
 	b.checkNow(phaseChecker(a, market.PhaseAwarded))
-	b.now = 1200
+	b.nowMS = 1200
 	b.checkNow(phaseChecker(a, market.PhaseCancelled))
-	b.do("key after the refund", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.ErrPhase)
+	b.addTx("key after the refund", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.ErrPhase)
 	b.expectBalances(own, 0, c1, 10_000)
 	b.checkAtEnd(func(s *market.State) error {
 		v, _ := s.Account(own.Account)
@@ -211,11 +211,11 @@ func buildTokensPerHourStory(b *builder) {
 	dev := b.addDevice("device", jane)
 	const hourMS = 3_600_000
 	public, live := hashOf("minute average"), hashOf("live")
-	b.do("public topic", jane, &market.TopicPut{Device: dev, Topic: public, Kind: market.Public}, market.OK)
-	b.do("live topic", jane, &market.TopicPut{Device: dev, Topic: live, Kind: market.Live, UnitPrice: 500, UnitMS: hourMS, MinUnits: 1}, market.OK)
+	b.addTx("public topic", jane, &market.TopicPut{Device: dev, Topic: public, Kind: market.Public}, market.OK)
+	b.addTx("live topic", jane, &market.TopicPut{Device: dev, Topic: live, Kind: market.Live, UnitPrice: 500, UnitMS: hourMS, MinUnits: 1}, market.OK)
 	topic := market.TopicID(chainID, dev, live)
 	buy := func(want market.Code) {
-		b.do("john buys an hour", john, &market.AccessBuy{Topic: topic, Units: 1, MaxTotal: 500, Cred: make([]byte, 80)}, want)
+		b.addTx("john buys an hour", john, &market.AccessBuy{Topic: topic, Units: 1, MaxTotal: 500, Cred: make([]byte, 80)}, want)
 	}
 	end := func(expected uint64) {
 		b.checkNow(func(s *market.State) error {
@@ -223,10 +223,10 @@ func buildTokensPerHourStory(b *builder) {
 			return checkEqual("grant end", g.End, expected)
 		})
 	}
-	b.now = 1_000_000
+	b.nowMS = 1_000_000
 	buy(market.OK)
 	end(4_600_000)
-	b.now = 2_800_000
+	b.nowMS = 2_800_000
 	buy(market.OK)
 	end(8_200_000)
 	buy(market.ErrFunds)
@@ -256,12 +256,12 @@ func channelParties(payer, payee uint64) ([32]byte, market.ID) {
 func (b *builder) addChannelStory() {
 	john, jane := b.addAccount("john", 1000), b.addAccount("jane", 0)
 	secret, id := channelParties(john.Account, jane.Account)
-	b.now = 10
-	b.do("john opens", john, &market.ChannelOpen{Payee: jane.Account, Deposit: 600, SettleMS: 172_800_000}, market.OK)
-	b.now = 3600
+	b.nowMS = 10
+	b.addTx("john opens", john, &market.ChannelOpen{Payee: jane.Account, Deposit: 600, SettleMS: 172_800_000}, market.OK)
+	b.nowMS = 3600
 	last := market.SignPromise(b.scheme, secret, chainID, id, Owed(Payments))
-	claim := b.do("jane claims 500", jane, last.Claim(), market.OK)
-	b.do("the same claim under a new nonce", jane, last.Claim(), market.ErrChannelState)
+	claim := b.addTx("jane claims 500", jane, last.Claim(), market.OK)
+	b.addTx("the same claim under a new nonce", jane, last.Claim(), market.ErrChannelState)
 	b.addRawTx("the old envelope again", claim, market.ErrNonceReplay)
 	b.expectBalances(john, 500, jane, 500)
 	b.checkAtEnd(func(s *market.State) error {
@@ -288,33 +288,33 @@ func (b *builder) addBondStory() {
 	own := b.addAccount("bond-own", 0)
 	c1, c2, c3 := b.addAccount("bond-c1", 5000), b.addAccount("bond-c2", 5000), b.addAccount("bond-c3", 5000)
 	dev := b.addDevice("bond-device", own)
-	b.now = 0
+	b.nowMS = 0
 	a := b.openAuction(own, &market.AuctionOpen{Device: dev, Kind: market.FirstPrice, Mode: market.Bond, Reserve: 2000, Bond: 501, CommitUntil: 150, RevealUntil: 300, PayMS: 500})
-	b.commit(a, c1, 4000, 501, market.OK)
-	b.commit(a, c2, 3000, 501, market.OK)
-	b.commit(a, c3, 2500, 500, market.ErrEscrow)
-	b.commit(a, c3, 2500, 501, market.OK)
-	b.now = 150
-	b.reveal(a, c1, 4000, market.OK)
-	b.reveal(a, c2, 3000, market.OK)
-	b.reveal(a, c3, 2500, market.OK)
-	b.now = 300
+	b.commitBid(a, c1, 4000, 501, market.OK)
+	b.commitBid(a, c2, 3000, 501, market.OK)
+	b.commitBid(a, c3, 2500, 500, market.ErrEscrow)
+	b.commitBid(a, c3, 2500, 501, market.OK)
+	b.nowMS = 150
+	b.revealBid(a, c1, 4000, market.OK)
+	b.revealBid(a, c2, 3000, market.OK)
+	b.revealBid(a, c3, 2500, market.OK)
+	b.nowMS = 300
 	b.checkNow(phaseChecker(a, market.PhasePay))
-	b.do("out of turn", c2, &market.AwardPay{Auction: a, Amount: 3000}, market.ErrNotWinner)
-	b.now = 800
+	b.addTx("out of turn", c2, &market.AwardPay{Auction: a, Amount: 3000}, market.ErrNotWinner)
+	b.nowMS = 800
 	b.checkNow(func(s *market.State) error {
 		v, _ := s.Auction(a)
 		return errors.Join(checkEqual("candidate", v.Candidate, c2.Account), checkEqual("pay deadline", v.Deadline, 1300), checkBalance(s, own, 250), checkBalance(s, c1, 4499))
 	})
-	b.do("too late", c1, &market.AwardPay{Auction: a, Amount: 4000}, market.ErrNotWinner)
-	b.now = 850
-	b.do("wrong amount", c2, &market.AwardPay{Auction: a, Amount: 2999}, market.ErrEscrow)
-	b.do("c2 pays", c2, &market.AwardPay{Auction: a, Amount: 3000}, market.OK)
-	b.do("c3 pays as well", c3, &market.AwardPay{Auction: a, Amount: 2500}, market.ErrAlreadyAwarded)
-	b.now = 900
-	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
+	b.addTx("too late", c1, &market.AwardPay{Auction: a, Amount: 4000}, market.ErrNotWinner)
+	b.nowMS = 850
+	b.addTx("wrong amount", c2, &market.AwardPay{Auction: a, Amount: 2999}, market.ErrEscrow)
+	b.addTx("c2 pays", c2, &market.AwardPay{Auction: a, Amount: 3000}, market.OK)
+	b.addTx("c3 pays as well", c3, &market.AwardPay{Auction: a, Amount: 2500}, market.ErrAlreadyAwarded)
+	b.nowMS = 900
+	b.addTx("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
 	b.expectBalances(own, 3250, c1, 4499, c2, 2000, c3, 5000)
-	b.treasury += 251
+	b.expectedTreasury += 251
 	b.checkAtEnd(phaseChecker(a, market.PhaseDelivered))
 }
 
@@ -326,11 +326,11 @@ func buildBatchStory(b *builder) {
 	wanted := make([]market.ID, 3)
 	for i, floor := range []uint64{1000, 1200, 1501} {
 		wanted[i] = b.addDevice(fmt.Sprintf("device %d", i+1), own)
-		b.do(fmt.Sprintf("device %d for %d at least", i+1, floor), own, &market.DeviceCheckIn{Device: wanted[i], MinPrice: floor}, market.OK)
+		b.addTx(fmt.Sprintf("device %d for %d at least", i+1, floor), own, &market.DeviceCheckIn{Device: wanted[i], MinPrice: floor}, market.OK)
 	}
 	sorted := slices.Clone(wanted)
 	slices.SortFunc(sorted, func(a, b market.ID) int { return bytes.Compare(a[:], b[:]) })
-	b.do("c1 asks for all of them, for 1,500 at most", c1, &market.AuctionBatchOpen{
+	b.addTx("c1 asks for all of them, for 1,500 at most", c1, &market.AuctionBatchOpen{
 		Kind: market.English, Mode: market.Full, MaxPrice: 1500, Term: monthMS, CommitUntil: 100_000, RevealUntil: 125_000, Devices: sorted,
 	}, market.OK)
 	var auctions [3]market.ID
@@ -341,7 +341,7 @@ func buildBatchStory(b *builder) {
 		return errors.Join(phaseChecker(auctions[0], market.PhaseCommit)(s), phaseChecker(auctions[1], market.PhaseCommit)(s), phaseChecker(auctions[2], 0)(s))
 	})
 	bid := func(w *market.Wallet, amount uint64, want market.Code) {
-		b.do(fmt.Sprintf("%d bids %d", w.Account, amount), w, &market.BidOpen{Auction: auctions[0], Amount: amount}, want)
+		b.addTx(fmt.Sprintf("%d bids %d", w.Account, amount), w, &market.BidOpen{Auction: auctions[0], Amount: amount}, want)
 	}
 	ends := func(expected uint64) {
 		b.checkNow(func(s *market.State) error {
@@ -349,26 +349,26 @@ func buildBatchStory(b *builder) {
 			return checkEqual("end of the auction", a.CommitUntil, expected)
 		})
 	}
-	b.now = 50_000
+	b.nowMS = 50_000
 	bid(own, 1000, market.ErrSelfBid)
 	bid(c1, 1000, market.OK)
 	bid(c2, 1009, market.ErrReserve)
 	ends(100_000)
-	b.now = 95_000
+	b.nowMS = 95_000
 	bid(c2, 1010, market.OK)
 	ends(110_000)
-	b.now = 109_999
+	b.nowMS = 109_999
 	bid(c1, 2000, market.OK)
 	ends(120_000)
-	b.now = 119_000
+	b.nowMS = 119_000
 	bid(c2, 3000, market.OK)
 	ends(125_000)
-	b.now = 124_999
+	b.nowMS = 124_999
 	bid(c1, 4000, market.OK)
 	ends(125_000)
-	b.now = 125_000
+	b.nowMS = 125_000
 	bid(c2, 5000, market.ErrPhase)
-	b.do("key", own, &market.KeyDeliver{Auction: auctions[0], SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
+	b.addTx("key", own, &market.KeyDeliver{Auction: auctions[0], SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
 	b.expectBalances(own, 4000, c1, 6000, c2, 10_000)
 	b.checkAtEnd(func(s *market.State) error {
 		return errors.Join(phaseChecker(auctions[0], market.PhaseDelivered)(s),

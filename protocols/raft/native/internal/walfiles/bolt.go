@@ -21,8 +21,8 @@ import (
 // other store.
 const BoltFile = "wal-meta.db"
 
-// boltMaxSize bounds the file size in bytes. The file is 32 KiB while a log has fewer than about a hundred segments.
-const boltMaxSize = 16 << 20
+// boltMaxBytes bounds the file size in bytes. The file is 32 KiB while a log has fewer than about a hundred segments.
+const boltMaxBytes = 16 << 20
 
 // ReadBolt reads the bbolt file in which raft-wal kept its segment list and its key-value pairs (none in a log that
 // only stores entries). It never writes or maps memory. It reports invalid content as types.ErrCorrupt; any other error
@@ -36,7 +36,7 @@ func ReadBolt(path string) (types.PersistentState, map[string][]byte, error) {
 	if err != nil {
 		return types.PersistentState{}, nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(f, boltMaxSize+1))
+	data, err := io.ReadAll(io.LimitReader(f, boltMaxBytes+1))
 	if err = errors.Join(err, f.Close()); err != nil {
 		return types.PersistentState{}, nil, err
 	}
@@ -58,7 +58,7 @@ func parseBolt(data []byte) (state types.PersistentState, values map[string][]by
 			values[name] = bytes.Clone(v)
 		} else if k != boltStateKey {
 			return state, nil, fmt.Errorf("%q is not a valid log metadata key", k)
-		} else if err := parseState(v, &state); err != nil {
+		} else if err := parseSegmentList(v, &state); err != nil {
 			return state, nil, fmt.Errorf("segment list: %w", err)
 		}
 	}
@@ -87,10 +87,10 @@ const (
 
 // boltRoot is the root of one version of the content, stored in one of the first two pages.
 type boltRoot struct {
-	pageSize  uint64 // page size in bytes
-	root      uint64
-	pageCount uint64 // number of pages in use
-	version   uint64 // version number
+	pageSize   uint64 // page size in bytes
+	rootPageID uint64
+	pageCount  uint64 // number of pages in use
+	version    uint64 // version number
 }
 
 func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
@@ -115,8 +115,8 @@ func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
 
 // boltContent returns the values of the latest version, keyed by "bucket/key".
 func boltContent(data []byte) (map[string][]byte, error) {
-	if len(data) > boltMaxSize {
-		return nil, fmt.Errorf("the file exceeds %d bytes", boltMaxSize)
+	if len(data) > boltMaxBytes {
+		return nil, fmt.Errorf("the file exceeds %d bytes", boltMaxBytes)
 	}
 	now, err := parseRoot(data, 0)
 	if err != nil {
@@ -166,12 +166,12 @@ func union(a, b map[string][]byte) map[string][]byte {
 // readContent reads the buckets of a version with their values.
 func (r boltRoot) readContent(data []byte) (map[string][]byte, error) {
 	all := make(map[string][]byte)
-	top, err := r.readLeaf(data, r.root)
+	top, err := r.readLeaf(data, r.rootPageID)
 	if err != nil {
 		return nil, err
 	}
 	for _, bucket := range top {
-		if !bucket.bucket || len(bucket.value) < boltBucketSize {
+		if !bucket.isBucket || len(bucket.value) < boltBucketSize {
 			return nil, fmt.Errorf("%q is not a valid bucket", bucket.key)
 		}
 		var inside []boltItem
@@ -184,7 +184,7 @@ func (r boltRoot) readContent(data []byte) (map[string][]byte, error) {
 			return nil, fmt.Errorf("bucket %q: %w", bucket.key, err)
 		}
 		for _, item := range inside {
-			if item.bucket {
+			if item.isBucket {
 				return nil, fmt.Errorf("bucket %q contains a nested bucket", bucket.key)
 			}
 			all[string(bucket.key)+"/"+string(item.key)] = item.value
@@ -211,7 +211,7 @@ func (r boltRoot) readLeaf(data []byte, id uint64) ([]boltItem, error) {
 }
 
 type boltItem struct {
-	bucket     bool
+	isBucket   bool
 	key, value []byte
 }
 
@@ -245,19 +245,19 @@ func parseLeaf(page []byte, id uint64) ([]boltItem, error) {
 	return items, nil
 }
 
-// parseState decodes the segment list, and accepts only states that the library can have written.
-func parseState(raw []byte, state *types.PersistentState) error {
+// parseSegmentList decodes the segment list, and accepts only states that the library can have written.
+func parseSegmentList(raw []byte, state *types.PersistentState) error {
 	if err := json.Unmarshal(raw, state); err != nil {
 		return err
 	}
 	if again, err := json.Marshal(state); err != nil || !bytes.Equal(again, raw) {
 		return errors.New("the encoding differs from the library's")
 	}
-	return checkState(state)
+	return checkSegmentList(state)
 }
 
-// checkState validates a segment list: the segments must be contiguous, and only the last is unsealed.
-func checkState(state *types.PersistentState) error {
+// checkSegmentList validates a segment list: the segments must be contiguous, and only the last is unsealed.
+func checkSegmentList(state *types.PersistentState) error {
 	for i, s := range state.Segments {
 		last := i == len(state.Segments)-1
 		switch {

@@ -27,9 +27,9 @@ import (
 // atomically on every change. A wrong checksum therefore means corruption, never an unfinished write.
 const metaFile = "meta"
 
-// changesFile stores, as a [Level], how often metaFile was replaced. The count reveals a stale metaFile, which could
-// list the wrong segments or lack the latest vote.
-const changesFile = "meta.changes"
+// changeCountFile stores, as a [Level], how often metaFile was replaced. The count reveals a stale metaFile, which
+// could list the wrong segments or lack the latest vote.
+const changeCountFile = "meta.changes"
 
 // Meta is a types.MetaStore. The zero value is ready for Read or Load.
 type Meta struct {
@@ -65,7 +65,7 @@ func (m *Meta) Read(dir string) error {
 	if err != nil {
 		return err
 	}
-	changes, err := ReadLevel(filepath.Join(dir, changesFile))
+	changes, err := ReadLevel(filepath.Join(dir, changeCountFile))
 	if err != nil {
 		return err
 	}
@@ -84,10 +84,10 @@ func (m *Meta) Read(dir string) error {
 // Range returns the indexes of the first and last entry that Read found, or 0, 0 for an empty log.
 func (m *Meta) Range() (first, last uint64) {
 	s := m.content.State.Segments
-	if len(s) == 0 || len(s) == 1 && m.lastSegment.entries == 0 {
+	if len(s) == 0 || len(s) == 1 && m.lastSegment.entryCount == 0 {
 		return 0, 0
 	}
-	return s[0].MinIndex, s[len(s)-1].BaseIndex + uint64(m.lastSegment.entries) - 1
+	return s[0].MinIndex, s[len(s)-1].BaseIndex + uint64(m.lastSegment.entryCount) - 1
 }
 
 func (c *metaContent) parse(data []byte) error {
@@ -123,8 +123,8 @@ func (m *Meta) readLegacy(dir string) error {
 			return fmt.Errorf("%w: %s has segments that %s does not list, and a listed segment is missing", types.ErrCorrupt, dir, BoltFile)
 		}
 	}
-	// The recorded candidate may be corrupt. Replace it with a name that matches no server, so that this server cannot
-	// vote a second time in that term.
+	// The ID of the candidate that this server last voted for may be corrupt. Replace it with a name that matches no
+	// server, so that this server cannot vote a second time in that term.
 	if _, ok := m.content.Values["LastVoteCand"]; ok {
 		m.content.Values["LastVoteCand"] = []byte("?")
 	}
@@ -155,7 +155,7 @@ func (m *Meta) sealLastSegment() {
 	state := &m.content.State
 	s := &state.Segments[len(state.Segments)-1]
 	now := time.Now()
-	s.MaxIndex, s.IndexStart, s.SealTime = s.BaseIndex+uint64(m.lastSegment.entries)-1, uint64(m.lastSegment.indexOffset), now
+	s.MaxIndex, s.IndexStart, s.SealTime = s.BaseIndex+uint64(m.lastSegment.entryCount)-1, uint64(m.lastSegment.indexOffset), now
 	state.Segments = append(state.Segments, types.SegmentInfo{
 		ID: state.NextSegmentID, BaseIndex: s.MaxIndex + 1, MinIndex: s.MaxIndex + 1, Codec: s.Codec, CreateTime: now, SizeLimit: s.SizeLimit,
 	})
@@ -163,7 +163,7 @@ func (m *Meta) sealLastSegment() {
 }
 
 // boltPlaceholder replaces the content of the bbolt file. Without that file, an older release would start an empty log
-// and delete the segments. With the placeholder, it rejects the file as invalid.
+// and delete the segments. With the placeholder, that release rejects the file as invalid.
 const boltPlaceholder = "The file meta has taken the place of this one. This text keeps programs that do not know it from removing the log.\n"
 
 // write replaces the metadata with c, and makes the change durable.
@@ -178,7 +178,7 @@ func (m *Meta) write(c metaContent) error {
 		return err
 	}
 	m.content = c
-	if err := WriteLevel(filepath.Join(m.dir, changesFile), c.Changes); err != nil {
+	if err := WriteLevel(filepath.Join(m.dir, changeCountFile), c.Changes); err != nil {
 		return err
 	}
 	if !m.placeholderWritten {

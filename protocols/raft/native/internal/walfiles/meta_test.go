@@ -170,13 +170,13 @@ func TestDamagedLog(t *testing.T) {
 	require.Len(t, names, 2)
 	all := readFiles(t, dir)
 	for name, data := range all {
-		if name == BoltFile || name == changesFile { // these files hold only redundant data
+		if name == BoltFile || name == changeCountFile { // these files hold only redundant data
 			continue
 		}
 		usedBytes := len(data)
 		for _, s := range names {
 			if name == segment.FileName(s) {
-				usedBytes = readGroups([]byte(data)).end
+				usedBytes = readGroups([]byte(data)).endOffset
 			}
 		}
 		last := name == segment.FileName(names[1])
@@ -191,7 +191,7 @@ func TestDamagedLog(t *testing.T) {
 				require.ErrorIs(t, err, types.ErrCorrupt)
 				require.Less(t, i, usedBytes, "byte %d of %s", i, name)
 			case last:
-				require.GreaterOrEqual(t, m.lastSegment.entries, good.lastSegment.entries-3, "byte %d of %s", i, name)
+				require.GreaterOrEqual(t, m.lastSegment.entryCount, good.lastSegment.entryCount-3, "byte %d of %s", i, name)
 			default:
 				require.GreaterOrEqual(t, i, usedBytes, "byte %d of %s", i, name)
 			}
@@ -219,8 +219,8 @@ func TestOlderMeta(t *testing.T) {
 	put(metaFile, older[metaFile])
 	require.ErrorIs(t, new(Meta).Read(dir), types.ErrCorrupt)
 	put(metaFile, newest[metaFile])
-	for _, unknown := range []string{older[changesFile], "", "damaged"} {
-		put(changesFile, unknown)
+	for _, unknown := range []string{older[changeCountFile], "", "damaged"} {
+		put(changeCountFile, unknown)
 		require.NoError(t, new(Meta).Read(dir))
 	}
 }

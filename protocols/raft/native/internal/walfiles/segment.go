@@ -27,8 +27,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // completeGroups describes the intact prefix of a segment: the groups of entries that end with a valid checksum.
 type completeGroups struct {
-	end         int // the end offset of the last group, or 0
-	entries     int
+	endOffset   int // the end offset of the last group, or 0
+	entryCount  int
 	indexOffset int // the offset of the index that seals the segment, or 0 if unsealed
 }
 
@@ -52,8 +52,8 @@ func readFrame(data []byte, at int) (kind uint8, value uint32, next int, ok bool
 	return kind, value, next, next <= len(data)
 }
 
-// readGroup reads one checksummed group of entries. Its frames start at data[at], and its checksum covers the bytes
-// starting at data[from]. It returns the zero value for an incomplete group.
+// readGroup reads one checksummed group of entries. The group's frames start at data[at], and its checksum covers the
+// bytes starting at data[from]. readGroup returns the zero value for an incomplete group.
 func readGroup(data []byte, from, at int) (g completeGroups) {
 	for {
 		kind, value, next, ok := readFrame(data, at)
@@ -61,13 +61,13 @@ func readGroup(data []byte, from, at int) (g completeGroups) {
 		case !ok:
 			return completeGroups{}
 		case kind == segment.FrameEntry:
-			g.entries++
+			g.entryCount++
 		case kind == segment.FrameIndex:
 			g.indexOffset = at + frameHeaderSize
 		case crc32.Checksum(data[from:at], castagnoli) != value:
 			return completeGroups{}
 		default:
-			g.end = next
+			g.endOffset = next
 			return g
 		}
 		at = next
@@ -77,12 +77,12 @@ func readGroup(data []byte, from, at int) (g completeGroups) {
 func readGroups(data []byte) (all completeGroups) {
 	at := segmentHeaderSize
 	for all.indexOffset == 0 {
-		g := readGroup(data, all.end, at)
-		if g.end == 0 {
+		g := readGroup(data, all.endOffset, at)
+		if g.endOffset == 0 {
 			break
 		}
-		all = completeGroups{g.end, all.entries + g.entries, g.indexOffset}
-		at = all.end
+		all = completeGroups{g.endOffset, all.entryCount + g.entryCount, g.indexOffset}
+		at = all.endOffset
 	}
 	return all
 }
@@ -108,21 +108,21 @@ func checkSegment(dir string, s *types.SegmentInfo, last bool) (completeGroups, 
 	bad := func(format string, args ...any) (completeGroups, error) {
 		return g, fmt.Errorf("%w: %s: %s", types.ErrCorrupt, path, fmt.Sprintf(format, args...))
 	}
-	if g.end > 0 && (binary.LittleEndian.Uint64(data) != segmentMagic || binary.LittleEndian.Uint64(data[8:]) != s.BaseIndex || binary.LittleEndian.Uint64(data[16:]) != s.ID) {
+	if g.endOffset > 0 && (binary.LittleEndian.Uint64(data) != segmentMagic || binary.LittleEndian.Uint64(data[8:]) != s.BaseIndex || binary.LittleEndian.Uint64(data[16:]) != s.ID) {
 		return bad("its header belongs to another segment")
 	}
 	if !last {
-		if uint64(g.indexOffset) != s.IndexStart || s.BaseIndex+uint64(g.entries) <= s.MaxIndex {
-			return bad("only %d entries are intact, up to byte %d", g.entries, g.end)
+		if uint64(g.indexOffset) != s.IndexStart || s.BaseIndex+uint64(g.entryCount) <= s.MaxIndex {
+			return bad("only %d entries are intact, up to byte %d", g.entryCount, g.endOffset)
 		}
 		return g, nil
 	}
 	if g.indexOffset > 0 {
 		return g, nil
 	}
-	for at := max(g.end, segmentHeaderSize); at+frameHeaderSize <= len(data); at += frameHeaderSize {
-		if data[at] == segment.FrameEntry && readGroup(data, at, at).end > 0 {
-			return bad("the entries from byte %d on are corrupt, and intact entries follow at byte %d", g.end, at)
+	for at := max(g.endOffset, segmentHeaderSize); at+frameHeaderSize <= len(data); at += frameHeaderSize {
+		if data[at] == segment.FrameEntry && readGroup(data, at, at).endOffset > 0 {
+			return bad("the entries from byte %d on are corrupt, and intact entries follow at byte %d", g.endOffset, at)
 		}
 	}
 	return g, nil
