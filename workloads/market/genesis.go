@@ -241,8 +241,8 @@ func (g *Genesis) config() (config, error) {
 			return cfg, fmt.Errorf("genesis: accounts %d and %d have the same key", keys[a.Key], a.ID)
 		case a.Roles&^allRoles != 0:
 			return cfg, fmt.Errorf("genesis: account %d has unknown roles %#x", a.ID, a.Roles&^allRoles)
-		case a.Rep > maxReputation:
-			return cfg, fmt.Errorf("genesis: account %d has reputation %d, at most %d", a.ID, a.Rep, maxReputation)
+		case a.Rep > maxRating:
+			return cfg, fmt.Errorf("genesis: account %d has reputation %d, at most %d", a.ID, a.Rep, maxRating)
 		}
 		seen[a.ID], keys[a.Key] = true, a.ID
 		if a.Roles&Admin != 0 {
@@ -516,8 +516,8 @@ func (v *GenesisService) addToState(s *State, known func(uint64, string) error) 
 		return fmt.Errorf("genesis: service %x has the id that the queue gives account %d; one of the first 8 bytes must not be 0", v.ID, acc)
 	}
 	p := &v.Post
-	if p.EpochMS < 10 || p.Epochs == 0 || v.Price > p.PriceMax || v.Q > maxReputation || p.Mechanism < Sampling || p.Mechanism > Uptime {
-		return fmt.Errorf("genesis: service %x: epochs of at least 10 ms, at least one, price up to price_max, quality up to %d and a known mechanism needed", v.ID, maxReputation)
+	if p.EpochMS < 10 || p.Epochs == 0 || v.Price > p.PriceMax || v.Q > maxRating || p.Mechanism < Sampling || p.Mechanism > Uptime {
+		return fmt.Errorf("genesis: service %x: epochs of at least 10 ms, at least one, price up to price_max, quality up to %d and a known mechanism needed", v.ID, maxRating)
 	}
 	if v.Start > MaxSupply {
 		return fmt.Errorf("genesis: service %x starts at %d ms; at most 2^62 are allowed", v.ID, v.Start)

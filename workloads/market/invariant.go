@@ -164,7 +164,7 @@ func (c *invariantChecker) checkAccounts() {
 		if id == 0 || id >= next {
 			c.fail("account %d is not below the next handle %d", id, next)
 		}
-		if a.Rep > maxReputation {
+		if a.Rep > maxRating {
 			c.fail("reputation: account %d has reputation %d", id, a.Rep)
 		}
 		for i := range a.Unbonding {

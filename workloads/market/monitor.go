@@ -269,7 +269,7 @@ func (m *Monitor) checkReputation(s *State, old *Monitor) error {
 		if lost {
 			rep = rep * s.paramAt(RepLossThirds, opened) / 3
 		} else {
-			rep += (maxReputation - rep) / s.paramAt(RepGainDivisor, opened)
+			rep += (maxRating - rep) / s.paramAt(RepGainDivisor, opened)
 		}
 		events[acc] = event{events[acc].count + 1, rep}
 	}

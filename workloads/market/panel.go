@@ -253,9 +253,9 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 	evidence.Sum(f.evidence[:0])
 	if s.paramAt(QMode, v.Opened) == 0 {
 		// Use the k-th lowest score, with k = Quorum, so that fewer voters than a quorum cannot lower the quality.
-		f.quality = min(buckets[j.Quorum-1], maxReputation)
+		f.quality = min(buckets[j.Quorum-1], maxRating)
 	} else if verdict == Pass {
-		f.quality = maxReputation
+		f.quality = maxRating
 	}
 	return f
 }

@@ -155,7 +155,7 @@ var paramTable = []paramRow{
 	{OpenObjects, "open_objects", 1024, 1, math.MaxUint32},
 	{GrantTerm, "grant_term_ms", 30 * dayMS, 0, math.MaxUint64},
 	{SlashBps, "slash_bps", 2000, 0, 10_000},
-	{RepInit, "rep_init", 5000, 0, maxReputation},
+	{RepInit, "rep_init", 5000, 0, maxRating},
 	{RepGainDivisor, "rep_gain_divisor", 32, 1, math.MaxUint16},
 	{RepLossThirds, "rep_loss_thirds", 2, 0, 3},
 	{KittyBps, "kitty_bps", 1000, 0, 10_000},

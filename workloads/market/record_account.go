@@ -2,8 +2,8 @@
 
 package market
 
-// maxReputation is the maximum reputation.
-const maxReputation = 10_000
+// maxRating is the top of the scale that reputation, quality scores and uptime share.
+const maxRating = 10_000
 
 // Account holds a participant's key, roles and funds. It is a row of table 01.
 type Account struct {

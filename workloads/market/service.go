@@ -20,7 +20,7 @@ func (s *State) servicePost(p *ServicePost) Code {
 	}
 	// Voting windows are measured in tenths of an epoch, so an epoch must last at least 10 ms. Quality and uptime range
 	// from 0 to 10,000.
-	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxReputation || p.UptimeBps > maxReputation || !p.hasValidRequirements() ||
+	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRating || p.UptimeBps > maxRating || !p.hasValidRequirements() ||
 		s.rulesVersion() >= offerQueueVersion && (p.Hire || p.Mechanism == Voting) &&
 			uint64(p.EpochMS) > s.maxServiceEpochMS() ||
 		s.isAtOpenObjectLimit(client) {
@@ -94,7 +94,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if p.Price > v.PriceMax {
 		return ErrPrice
 	}
-	if p.Q < v.QMin || p.Q > maxReputation {
+	if p.Q < v.QMin || p.Q > maxRating {
 		return ErrQoS
 	}
 	if code := s.checkOfferedDevice(v, provider, p.Device); code != OK {
@@ -150,7 +150,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 
 // offerValue scores an offer: a weighted sum of quality, reputation and stake, each 0 to 10,000, divided by the price.
 func (s *State) offerValue(v *Service, provider uint64, o *Offer) uint64 {
-	stake := min(mulDiv(o.Stake, maxReputation, s.paramAt(StakeRef, v.Opened)), maxReputation)
+	stake := min(mulDiv(o.Stake, maxRating, s.paramAt(StakeRef, v.Opened)), maxRating)
 	rep := uint64(s.accounts.get(provider).Rep)
 	return (5*uint64(o.Quality()) + 3*rep + 2*stake) * 1000 / max(o.Price, 1)
 }
@@ -371,7 +371,7 @@ func (s *State) settleEpoch(id ID, v *Service, epoch uint32, f epochOutcome) {
 		refund -= j.Price + v.PanelFee
 		s.credit(j.Provider, j.Price)
 		a := s.accounts.mut(j.Provider)
-		a.Rep += uint16((maxReputation - uint64(a.Rep)) / s.paramAt(RepGainDivisor, v.Opened))
+		a.Rep += uint16((maxRating - uint64(a.Rep)) / s.paramAt(RepGainDivisor, v.Opened))
 		kitty := s.Pot(Kitty)
 		bonus := min(max(applyBasisPoints(kitty, s.paramAt(KittyBps, v.Opened)), s.paramAt(KittyMin, v.Opened)), kitty)
 		if s.usesRulesV5At(v.Opened) { // without this cap, a sham service could drain the treasury
@@ -447,7 +447,7 @@ func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, 
 		copy(o.Q[:], o.Q[1:])
 		o.Qs--
 	}
-	o.Q[o.Qs] = min(q, maxReputation)
+	o.Q[o.Qs] = min(q, maxRating)
 	o.Qs++
 	if s.usesRulesV6At(v.Opened) {
 		if verdict == Fail {

@@ -21,7 +21,7 @@ var contractCases = []contractCase{
 		require.Equal(c.t, CauseNoQuorum, j.Cause)
 		require.Zero(c.t, j.Slashed)
 		c.requireGains(gains{"bob": 160 - 3200, "p1": 100, "treasury": 50})
-		c.runVote(1, maxReputation, maxReputation, maxReputation)
+		c.runVote(1, maxRating, maxRating, maxRating)
 		c.requireStakes(450, 400, 450, 450, 450)
 		require.Len(c.t, c.serviceRow().Voters(), 3)
 	}},
@@ -29,7 +29,7 @@ var contractCases = []contractCase{
 		c.startFirstEpoch(kitVoters...)
 		for epoch := range uint32(4) {
 			require.Equal(c.t, epoch < 3, c.serviceRow().Enrolled(accountNamed("v4")))
-			c.runVote(epoch, maxReputation, maxReputation, maxReputation, voterAbstains)
+			c.runVote(epoch, maxRating, maxRating, maxRating, voterAbstains)
 		}
 		c.requireEarned("p1", 400)
 		c.requireStakes(450, 450, 450, 500, 500)
@@ -38,7 +38,7 @@ var contractCases = []contractCase{
 		c.mustSend("v1", &StakeDeposit{90_000})
 		c.startFirstEpoch(kitVoters...)
 		for epoch := range uint32(9) {
-			require.Equal(c.t, Pass, c.runVote(epoch, 0, 0, maxReputation, maxReputation, maxReputation).Verdict)
+			require.Equal(c.t, Pass, c.runVote(epoch, 0, 0, maxRating, maxRating, maxRating).Verdict)
 		}
 		c.requireStakes(90_000, 0, 450, 450, 450)
 	}},
@@ -48,16 +48,16 @@ var contractCases = []contractCase{
 		c.mustSend("v3", c.enrolment())
 		c.advanceTo(2000)
 		c.mustSend("v4", c.enrolment())
-		j := c.runVote(0, 0, 0, maxReputation)
+		j := c.runVote(0, 0, 0, maxRating)
 		require.Equal(c.t, None, j.Verdict)
 		require.Len(c.t, j.Panel, 3, "v4 enrolled after the epoch began")
 		require.Len(c.t, c.verdict(1).Panel, 4)
 	}},
 	{"measurement errors cost no stake", Voting, func(c contract) {
 		c.startFirstEpoch(kitVoters...)
-		require.EqualValues(c.t, 9960, c.runVote(0, 9900, 9950, 9960, maxReputation, 8900).QBucket)
+		require.EqualValues(c.t, 9960, c.runVote(0, 9900, 9950, 9960, maxRating, 8900).QBucket)
 		c.requireEarned("v1", 15)
-		require.Equal(c.t, CauseLate, c.runVote(1, 0, 0, 9800, 9900, maxReputation).Cause)
+		require.Equal(c.t, CauseLate, c.runVote(1, 0, 0, 9800, 9900, maxRating).Cause)
 		c.requireStakes(450, 450, 450, 450, 450)
 		c.runVote(2, 9900, 9900, 9900, 8899, voterWithholds)
 		c.requireStakes(450, 450, 450, 400, 400)
@@ -67,10 +67,10 @@ var contractCases = []contractCase{
 		c.mustSend("v3", c.voterLeavePayload())
 		c.advancePastEpoch(0, 0)
 		c.mustSend("v4", c.voterLeavePayload())
-		c.runVote(0, maxReputation, maxReputation)
+		c.runVote(0, maxRating, maxRating)
 		c.requireActive("")
 		c.mustSend("v5", c.enrolment())
-		c.runVote(1, maxReputation, maxReputation)
+		c.runVote(1, maxRating, maxRating)
 		c.requireStakes(450, 450, 500, 450)
 		c.requireActive("p1")
 	}},
@@ -79,7 +79,7 @@ var contractCases = []contractCase{
 		c.mustSend("p2", c.offerOf("p2"))
 		c.runVote(0, 0, 0, 0)
 		c.requireActive("p2")
-		require.Equal(c.t, cameraOf("p1"), c.runVote(1, maxReputation, maxReputation, maxReputation).Device)
+		require.Equal(c.t, cameraOf("p1"), c.runVote(1, maxRating, maxRating, maxRating).Device)
 		c.requireEarned("p1", 100)
 		c.requireEarned("p2", 0)
 	}},
@@ -120,8 +120,8 @@ var contractCases = []contractCase{
 		c.advancePastEpoch(0, 1)
 		c.mustSend("bob", c.notice())
 		c.mustReject(ErrWindow, "bob", c.notice())
-		c.runVote(0, maxReputation, maxReputation, maxReputation)
-		c.runVote(1, maxReputation, maxReputation, maxReputation)
+		c.runVote(0, maxRating, maxRating, maxRating)
+		c.runVote(1, maxRating, maxRating, maxRating)
 		c.requireGains(gains{"bob": -320, "p1": 200, "v1": 40, "v2": 40, "v3": 40})
 		c.requireStakes(500, 500, 500)
 	}},

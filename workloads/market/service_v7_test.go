@@ -71,7 +71,7 @@ var queueCases = []contractCase{
 	}},
 	{"only a quorum of voters can have a provider fined", Voting, func(c contract) {
 		c.startFirstEpoch("v1", "v2", "v3")
-		require.Zero(c.t, c.runVote(0, voterAbstains, 0, maxReputation).Slashed)
+		require.Zero(c.t, c.runVote(0, voterAbstains, 0, maxRating).Slashed)
 		require.EqualValues(c.t, 1, c.runVote(1, voterAbstains, 0, voterAbstains).Slashed)
 	}},
 	{"three unpaid epochs of eight end an offer", Uptime, func(c contract) {
@@ -104,12 +104,12 @@ var queueCases = []contractCase{
 		c.startFirstEpoch("v1", "v2", "v3")
 		c.mustSend("v3", c.voterLeavePayload())
 		c.offerAt("p2", 1, 1000)
-		c.runVote(0, maxReputation, maxReputation, maxReputation)
+		c.runVote(0, maxRating, maxRating, maxRating)
 		c.requireActive("")
 		c.mustSend("v3", c.enrolment())
 		c.advancePastEpoch(3, 0)
 		c.requireActive("p1")
-		c.runVote(3, maxReputation, maxReputation, maxReputation)
+		c.runVote(3, maxRating, maxRating, maxRating)
 		c.requireActive("p2")
 		require.Equal(c.t, OfferCandidate, c.s.offers.get(partyKey{c.id, accountNamed("p1")}).State)
 	}},
@@ -148,7 +148,7 @@ var queueCases = []contractCase{
 	}},
 	{"an outvoted voter loses only its fee", Voting, func(c contract) {
 		c.startFirstEpoch(kitVoters...)
-		c.runVote(0, 0, voterWithholds, maxReputation, maxReputation, maxReputation)
+		c.runVote(0, 0, voterWithholds, maxRating, maxRating, maxRating)
 		c.requireStakes(450, 400)
 		c.requireEarned("v1", 0)
 	}},

@@ -196,7 +196,7 @@ func (v *serviceTrial) vote(epoch uint32, due uint64, truth Verdict) {
 			p.Verdict = Pass + Fail - truth
 		}
 		if p.Verdict == Pass && v.s.usesRulesV6() {
-			p.QBucket = maxReputation - uint16(voter%50)
+			p.QBucket = maxRating - uint16(voter%50)
 		}
 		return p
 	}

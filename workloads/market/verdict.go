@@ -240,7 +240,7 @@ func (s *State) trySettleByCredibility(id ID, v *Service, epoch uint32) bool {
 	if bitMode {
 		q = 0
 		if won.verdict == Pass {
-			q = maxReputation
+			q = maxRating
 		}
 	}
 	s.settleEpoch(id, v, epoch, epochOutcome{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
@@ -311,9 +311,9 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if code != OK {
 		return code
 	}
-	q := uint32(maxReputation)
+	q := uint32(maxRating)
 	if p.K > 0 {
-		q = uint32(p.K-p.Fails) * maxReputation / uint32(p.K)
+		q = uint32(p.K-p.Fails) * maxRating / uint32(p.K)
 	}
 	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(q), p.EvidenceRoot, p.Cause, false})
 	return OK
@@ -346,7 +346,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 		return ErrReportGap
 	}
 	verdict := Fail
-	if p.UpMS*maxReputation >= p.TotalMS*uint64(v.UptimeBps) {
+	if p.UpMS*maxRating >= p.TotalMS*uint64(v.UptimeBps) {
 		verdict = Pass
 	}
 	verdict, code := s.applyDelayBound(v, verdict, p.DelayMS)
@@ -354,7 +354,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 		return code
 	}
 	evidence := sha256.Sum256(s.tx.signedBytes)
-	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(p.UpMS * maxReputation / p.TotalMS), evidence, p.Cause, false})
+	s.settleByReport(p.Service, p.Epoch, p.DelayMS, epochOutcome{verdict, uint16(p.UpMS * maxRating / p.TotalMS), evidence, p.Cause, false})
 	return OK
 }
 
